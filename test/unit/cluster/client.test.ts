@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { askCluster, sharedFiles } from "../../../src/cluster/client.ts";
 import { createFolder } from "../../support/control.ts";
 
-test("what is shared is the text without node, and each zone file with what it includes", (t) => {
+test("the shared files are the configuration without node, and each zone file with its includes", (t) => {
   const { write } = createFolder(t);
   const zones = "zones: { a.example: { file: zones/a } }\nzoneFolders: [{ folder: more }]\n";
   const file = write("azimuth.yaml", `node:\n  name: ns1\n${zones}`);
@@ -25,7 +25,7 @@ test("what is shared is the text without node, and each zone file with what it i
   assert.equal(Buffer.from(shared.files[0]!.octets).toString(), zones);
 });
 
-test("what other servers would not find is refused, with what to do", (t) => {
+test("a file that other servers would not find is refused, with advice", (t) => {
   const { folder, write } = createFolder(t);
   write("zones/a", "");
   const refusalOf = (text: string): string => {
@@ -42,7 +42,7 @@ test("what other servers would not find is refused, with what to do", (t) => {
   assert.match(refusalOf("zones: ["), /has errors/);
 });
 
-test("without a cluster the reason names that", async (t) => {
+test("without a cluster the error states that there is none", async (t) => {
   const { folder } = createFolder(t);
   const reply = await askCluster(join(folder, "control.sock"), { kind: "history" });
   assert.equal(reply.kind, "unreachable");

@@ -144,14 +144,18 @@ async function run(t: TestContext, etcd: Etcd | null): Promise<void> {
   const world = { threads, store: useClusterStore(t, threads.folder), etcd };
   for (const name of NAMES) threads.start(name);
   await threads.agree(NAMES);
-  await t.test("changes of all servers get one order", () => agreeOnOneOrder(world));
+  await t.test("changes from all servers are applied in one order", () => agreeOnOneOrder(world));
   await t.test("a large change is made, a huge one refused", () => takeLargeChanges(world));
-  await t.test("a change counts only under its revision", () => checkRevisions(world));
+  await t.test("a change applies only under the revision that it was made for", () =>
+    checkRevisions(world),
+  );
   await t.test("servers that do not serve a change are named", () => waitForOthers(world));
   await t.test("a damaged or removed store is fetched again", () => fetchLostFiles(world));
   await t.test("a merge may be larger than any message", () => takeIndivisible(world));
-  await t.test("a server alone refuses changes", () => refuseAlone(world));
+  await t.test("a server without a majority refuses changes", () => refuseAlone(world));
 }
 
-test("with Raft", { skip: skipTls }, (t) => run(t, null));
-test("with etcd", { skip: skipTls || skipEtcd }, async (t) => run(t, await startEtcd(t)));
+test("the store keeps its guarantees with Raft", { skip: skipTls }, (t) => run(t, null));
+test("the store keeps its guarantees with etcd", { skip: skipTls || skipEtcd }, async (t) =>
+  run(t, await startEtcd(t)),
+);

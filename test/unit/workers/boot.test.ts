@@ -16,7 +16,7 @@ import { readerData } from "../../support/kernel/readers.ts";
 import { saved } from "../../support/table/saved.ts";
 
 for (const given of ["with its start", "by a message"]) {
-  test(`a thread maps the memories, says its state, counts turns and sees the wish to stop; its data comes ${given}`, async (t) => {
+  test(`a thread maps the memories, reports its state, counts turns and stops on request; its data comes ${given}`, async (t) => {
     const memory = createMemory(16);
     const data = readerData(memory, { reader: 3 });
     const boot = new URL("../../../workers/boot.ts", import.meta.url).href;
@@ -55,7 +55,7 @@ for (const given of ["with its start", "by a message"]) {
   });
 }
 
-test("a thread without data reads the saved table if it is told to, and waits on", async (t) => {
+test("a thread without data reads the saved table on request, and keeps waiting for its data", async (t) => {
   const { folder } = createFolder(t);
   const { octets } = await saved(folder);
   const memory = createMemory(16);

@@ -16,7 +16,7 @@ function unwrap(moved: unknown): { value: unknown; buffers: readonly ArrayBuffer
   };
 }
 
-test("a batch of zones: results in their order, those before a slow zone at once, then the end", async (t) => {
+test("a batch of zones returns results in order, without holding earlier ones for a slow zone", async (t) => {
   const { folder, write } = createFolder(t);
   const jobs = desiredState(folder).zones.map((zone) => ({ ...zone, known: null }));
   const slow = { ...jobs[0]!, file: write("slow", "$GENERATE 1-2 h$ A 192.0.2.$\n") };

@@ -6,7 +6,7 @@ import type { ReaderSockets } from "../../../src/runtime/dataplane/threads.ts";
 import { createSocketSet } from "../../../workers/sockets.ts";
 import { bind } from "../../../workers/udp/dgram.ts";
 
-test("sockets of addresses that are gone stay open, but not too many", async (t) => {
+test("sockets of removed addresses stay open, up to a limit", async (t) => {
   let report = (_: ReaderSockets): void => {};
   const set = createSocketSet((message) => report(message));
   t.after(set.close);

@@ -9,7 +9,7 @@ import { createFolder } from "../../support/control.ts";
 import { workerEntry } from "../../support/program.ts";
 import { saved } from "../../support/table/saved.ts";
 
-test("the thread says once what is wrong with a table, and ends", async (t) => {
+test("the verifier reports the faults of a table once, and exits", async (t) => {
   const { folder } = createFolder(t);
   await saved(folder);
   const memory = createMemory(16);

@@ -32,7 +32,7 @@ const certificate = (changes: object = {}) => ({
   ...changes,
 });
 
-test("a token has its name and role, and others are strangers", () => {
+test("a known token gives its name and role, and unknown tokens give no identity", () => {
   assert.equal(by("Bearer abc"), reader);
   assert.equal(by("bearer  abc"), reader);
   assert.deepEqual(by("Bearer abd"), { detail: "The token is not valid.", isGuess: true });
@@ -42,7 +42,7 @@ test("a token has its name and role, and others are strangers", () => {
   assert.match(JSON.stringify(by(undefined)), /needs a token/);
 });
 
-test("for a browser the token is a password, whatever the name", () => {
+test("a browser sends the token as its password, with any user name", () => {
   const basic = (text: string) => by(`Basic ${Buffer.from(text).toString("base64")}`);
   assert.equal(basic("anybody:abc"), reader);
   assert.equal(basic(":abc"), reader);
@@ -50,7 +50,7 @@ test("for a browser the token is a password, whatever the name", () => {
   assert.equal("isGuess" in basic("abc:abd"), true);
 });
 
-test("a certificate counts by any of its names, once its authority is sure", () => {
+test("a certificate matches by any of its names, once its CA is verified", () => {
   assert.equal(by(undefined, false, certificate()), admin);
   const expired = certificate({ authorized: false, authorizationError: "CERT_HAS_EXPIRED" });
   assert.match(JSON.stringify(by(undefined, false, expired)), /refused: it has expired/);
@@ -64,7 +64,7 @@ test("a certificate counts by any of its names, once its authority is sure", () 
   );
 });
 
-test("on this machine everybody may operate, but a token has only its role", () => {
+test("local callers may operate without a token, but a token has only its role", () => {
   assert.deepEqual(by(undefined, true), { name: "", role: "operate" });
   assert.deepEqual(by("Basic YTpi", true), { name: "", role: "operate" });
   assert.deepEqual(by("Bearer abc", true), reader);

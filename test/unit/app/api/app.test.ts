@@ -47,7 +47,7 @@ function sendRaw(text: string): Promise<string> {
   });
 }
 
-test("a document comes as JSON that nobody keeps", async () => {
+test("a document is sent as JSON that must not be cached", async () => {
   const got = await ask(base, "/api/v1/status");
   assert.equal(got.status, 200);
   assert.equal(got.headers["content-type"], "application/json; charset=utf-8");
@@ -69,7 +69,7 @@ test("an unknown path is a 404 problem", async () => {
   }
 });
 
-test("a wrong method is a 405 problem that says which are right", async () => {
+test("a wrong method is a 405 problem that lists the allowed methods", async () => {
   const posted = await ask(base, "/api/v1/zones/example.org", { method: "POST" });
   assert.deepEqual([posted.status, posted.headers["allow"]], [405, "GET, HEAD, DELETE"]);
   const got = await ask(base, "/api/v1/reload");
@@ -85,7 +85,7 @@ test("a reload is done and logged", async () => {
   assert.ok(log.lines.includes("info API request"));
 });
 
-test("a body is refused, whatever its size and kind", async () => {
+test("a route that takes no body refuses one of any size and type", async () => {
   const before = reloads;
   const cases = [
     { type: "application/json", body: "{}", status: 415 },
@@ -101,7 +101,7 @@ test("a body is refused, whatever its size and kind", async () => {
   assert.equal(reloads, before);
 });
 
-test("a body is JSON of some size, or refused before it is read as a whole", async () => {
+test("a body must be JSON within the size limit, or is refused before it is fully read", async () => {
   const path = "/api/v1/acme/present";
   const post = (body: string, more: object = {}) => {
     const headers = { "content-type": "application/json", ...more };
@@ -123,7 +123,7 @@ test("a body is JSON of some size, or refused before it is read as a whole", asy
   assert.match(await sendRaw(`${head}Transfer-Encoding: chunked\r\n\r\n${chunk}`), / 413 /);
 });
 
-test("a page that rebinds its name to loopback is misdirected", async () => {
+test("a DNS rebinding request is refused as misdirected", async () => {
   const got = await ask(base, "/api/v1/status", { headers: { host: "evil.example" } });
   assert.equal(got.status, 421);
   assert.match(String(got.headers["content-type"]), /problem\+json/);
@@ -132,7 +132,7 @@ test("a page that rebinds its name to loopback is misdirected", async () => {
   assert.ok(log.lines.includes("warn API request refused"));
 });
 
-test("who is refused again and again does not fill the log", async () => {
+test("a repeatedly refused client does not flood the log", async () => {
   const refused = () => log.lines.filter((line) => line === "warn API request refused").length;
   const headers = { host: "evil.example" };
   for (let i = 0; i < 20; i += 1) await ask(base, "/metrics", { headers });
@@ -152,7 +152,7 @@ test("a path that is not well encoded is a 400 problem", async () => {
   assert.match(String(got.headers["content-type"]), /problem\+json/);
 });
 
-test("a failure of a route is a 500 problem without its inside", async () => {
+test("a failing route gives a 500 problem without internal details", async () => {
   const got = await ask(base, "/api/v1/endpoints");
   assert.equal(got.status, 500);
   assert.doesNotMatch(got.body, /surprise/);
@@ -160,7 +160,7 @@ test("a failure of a route is a 500 problem without its inside", async () => {
   assert.equal(breaches.length, 0);
 });
 
-test("a breach is answered and passed on", async () => {
+test("a failed assertion gives a 500 and is passed to the breach handler", async () => {
   assert.equal((await ask(base, "/metrics")).status, 500);
   assert.deepEqual(
     breaches.map((breach) => breach.message),
@@ -168,7 +168,7 @@ test("a breach is answered and passed on", async () => {
   );
 });
 
-test("what is no HTTP gets a problem and a closed connection", async () => {
+test("input that is not HTTP gets a problem and a closed connection", async () => {
   const got = await sendRaw("garbage\r\n\r\n");
   assert.match(got, /^HTTP\/1\.1 400 Bad Request\r\n/);
   assert.match(got, /Content-Type: application\/problem\+json/);
@@ -184,12 +184,12 @@ test("HTTP/1.0 without a host is served", async () => {
   assert.match(await sendRaw("GET /healthz HTTP/1.0\r\n\r\n"), /^HTTP\/1\.1 200 OK\r\n/);
 });
 
-test("the description is served as it is checked in", async () => {
+test("the served API description equals the checked-in file", async () => {
   const got = await ask(base, OPENAPI_PATH);
   assert.deepEqual(got.json(), JSON.parse(JSON.stringify(openApiDocument())));
 });
 
-test("a type of content without a body is ignored", async () => {
+test("a Content-Type without a body is ignored", async () => {
   const headers = { "content-type": "application/json" };
   assert.equal((await ask(base, "/api/v1/reload", { method: "POST", headers })).status, 200);
   const path = "/api/v1/zones/example.org/records/a.example.org/A";
@@ -213,7 +213,7 @@ test("a body with many errors gets a short refusal", async () => {
   assert.equal((await post(40_000)).status, 413);
 });
 
-test("a condition that a path cannot keep refuses the change", async () => {
+test("a precondition header that a route does not support gives 412", async () => {
   const headers = { "if-none-match": "*" };
   assert.equal((await ask(base, "/api/v1/reload", { method: "POST", headers })).status, 412);
 });

@@ -9,7 +9,7 @@ import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
-test("entries that could not be written follow in order, without a further change", async (t) => {
+test("entries that could not be written are retried in order, without a further change", async (t) => {
   const folder = join(createFolder(t).folder, "state");
   const log = createLog({ thread: "control", destination: { write: () => {} } });
   const queue = createAuditQueue(openAuditFile(folder), log);

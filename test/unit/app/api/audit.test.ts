@@ -43,12 +43,12 @@ test("an entry has time, person, origin, change and result", () => {
   );
 });
 
-test("a dry run changes nothing", () => {
+test("a dry run gets no audit entry", () => {
   const query = { subject: "fra", dryRun: "true" };
   assert.equal(auditEntry({ ...request, query }, jsonReply({}), at), null);
 });
 
-test("the name that a client gives itself stands beside what it has proved", () => {
+test("the name that a client claims is recorded beside its authenticated name", () => {
   assert.equal(who({ user: "b%C3%A4r" }), "bär (token deploy)");
   assert.equal(who({ query: { author: "ci" }, user: "root" }), "ci (token deploy)");
   const caller = { name: "", role: "admin" } as const;
@@ -79,7 +79,7 @@ test("odd characters are escaped, and the rest of the text stays", () => {
   assert.equal(entry.shortened, undefined);
 });
 
-test("the path wins, and keys that the route does not know are left out", () => {
+test("path parameters take precedence, and keys that the route does not know are left out", () => {
   const query = { id: "example.net.", rrsets: "none", dryRun: "true", "api-key": "secret" };
   const params = { id: "example.org." };
   assert.deepEqual(record("powerdns.deleteZone", { params, query }).parameters, params);
@@ -110,7 +110,7 @@ test("previews of revisions are recorded, and reports of load are not", () => {
   assert.equal(auditEntry({ ...request, operation: "reportLoad" }, jsonReply({}), at), null);
 });
 
-test("callers with rights or a weak role are marked", () => {
+test("callers with restricted rights or a weak role are marked as limited", () => {
   const isLimited = (caller: AuditedRequest["caller"]) => record("drain", { caller }).limited;
   assert.equal(isLimited({ name: "token a", role: "verdicts" }), true);
   assert.equal(isLimited({ name: "token a", role: "admin", rights: [] }), true);

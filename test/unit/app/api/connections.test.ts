@@ -32,7 +32,7 @@ test("half-sent requests do not block the health check", async (t) => {
   for (let i = 0; i < 3; i += 1) assert.equal((await ask(url, "/healthz")).status, 200);
 });
 
-test("a request that is being carried out is not cut off for others", async (t) => {
+test("a request in progress is not closed to make room for others", async (t) => {
   const { promise, resolve } = Promise.withResolvers<{ ok: boolean; reasons: string[] }>();
   const slow = view({ reload: () => promise });
   const request = "POST /api/v1/reload HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n";

@@ -23,7 +23,7 @@ function open(t: TestContext) {
   return { folder, lines, make, write };
 }
 
-test("the server's own certificate is made once, and its key is nobody else's", (t) => {
+test("the server's own certificate is created once, and only its owner can read the key", (t) => {
   const { folder, make } = open(t);
   const first = make();
   first.read(undefined);
@@ -35,7 +35,7 @@ test("the server's own certificate is made once, and its key is nobody else's", 
   assert.equal(first.certificate().selfSigned, true);
 });
 
-test("a state folder that cannot be written does not end the API", (t) => {
+test("an unwritable state folder does not stop the API", (t) => {
   const { lines, make, write } = open(t);
   const credentials = make(join(write("file", ""), "below"));
   credentials.read(undefined);
@@ -43,7 +43,7 @@ test("a state folder that cannot be written does not end the API", (t) => {
   assert.match(lines.join(), /could not be saved/);
 });
 
-test("a certificate from files is taken up, and stays while the files are broken", (t) => {
+test("a certificate is loaded from files, and kept while the files are broken", (t) => {
   const { make, write } = open(t);
   const { certificate, key } = makeSelfSigned(["given"]);
   const files = { certificate: write("a.crt", certificate), key: write("a.key", key) };
@@ -61,7 +61,7 @@ test("a certificate from files is taken up, and stays while the files are broken
   assert.notEqual(credentials.certificate().fingerprint, fingerprint);
 });
 
-test("authorities of clients come and go with the configuration", (t) => {
+test("client CAs are added and removed with the configuration", (t) => {
   const { make, write } = open(t);
   const clientCa = write("ca.pem", makeSelfSigned(["ca"]).certificate);
   const credentials = make();
@@ -76,7 +76,7 @@ test("authorities of clients come and go with the configuration", (t) => {
   assert.equal(credentials.tls().requestCert, undefined);
 });
 
-test("a token is known by its hash or from its file, whose last good one counts", (t) => {
+test("a token is recognised by its hash, or by the last valid content of its file", (t) => {
   const { make, write } = open(t);
   const sha256 = createHash("sha256").update("one").digest("hex");
   const file = write("two", "two\n");

@@ -30,7 +30,7 @@ const knock = (changes: Partial<Knock> = {}): Knock => ({
 const outcome = (given: ReturnType<ReturnType<typeof gateAt>>) =>
   "role" in given ? given.role : `${given.why} ${given.reply.status}`;
 
-test("from other machines a role is needed, and it has to be enough", () => {
+test("a remote caller needs a sufficient role", () => {
   const gate = gateAt("0.0.0.0");
   assert.equal(outcome(gate(knock())), "read");
   assert.equal(outcome(gate(knock({ authorization: undefined }))), "credentials 401");
@@ -42,7 +42,7 @@ test("from other machines a role is needed, and it has to be enough", () => {
   assert.equal(outcome(gate(knock({ role: null }))), "read", "a path that does not exist");
 });
 
-test("what the operator has opened needs no credentials, but wrong ones are refused", () => {
+test("a route that the operator has opened needs no credentials, but wrong ones are refused", () => {
   const gate = createGate({
     address: "0.0.0.0",
     socketPath: null,
@@ -57,7 +57,7 @@ test("what the operator has opened needs no credentials, but wrong ones are refu
   assert.equal(outcome(gate(knock({ authorization: "Bearer x", openAs: "health" }))), "token 401");
 });
 
-test("a refusal for want of credentials says how to give them", () => {
+test("a refusal for missing credentials explains how to send them", () => {
   const refused = gateAt("0.0.0.0")(knock({ authorization: "Bearer x" }));
   assert.deepEqual("reply" in refused && refused.reply.headers, {
     "www-authenticate": 'Bearer realm="azimuth", error="invalid_token"',
@@ -69,7 +69,7 @@ test("a refusal for want of credentials says how to give them", () => {
   });
 });
 
-test("after ten wrong tokens short ones have to wait, but only from there", () => {
+test("after ten wrong tokens, short tokens are throttled, but only from that address", () => {
   const gate = gateAt("::");
   const wrong = knock({ authorization: "Bearer x" });
   for (let i = 0; i < 10; i += 1) assert.equal(outcome(gate(wrong)), "token 401");
@@ -82,7 +82,7 @@ test("after ten wrong tokens short ones have to wait, but only from there", () =
   assert.equal(outcome(gate(knock({ peer: "192.0.2.8" }))), "read");
 });
 
-test("too many requests, foreign pages and bodies are refused without a look at the token", () => {
+test("excess requests, cross-origin requests and bodies are refused before the token is checked", () => {
   const gate = gateAt("0.0.0.0", 2);
   const [origin, own] = ["https://evil.example", "https://ns1.example.org:8443"];
   const { headers } = knock();
@@ -95,7 +95,7 @@ test("too many requests, foreign pages and bodies are refused without a look at 
   assert.equal(outcome(gate(knock())), "rate 429");
 });
 
-test("on this machine there is no limit and no password, but a look at the host", () => {
+test("local requests need no password and have no rate limit, but their Host is checked", () => {
   const gate = gateAt("127.0.0.1", 1);
   const local = {
     authorization: undefined,
@@ -129,13 +129,13 @@ test("on a loopback address a token has only its role, and tokens can be require
   assert.equal(outcome(reading({ ...anybody, role: "report" })), "role 403");
 });
 
-test("the role read may report only until somebody has the role report", () => {
+test("the role read may send reports only while no caller has the role report", () => {
   const report = knock({ role: "report" });
   assert.equal(outcome(gateAt("0.0.0.0")(report)), "read");
   assert.equal(outcome(gateAt("0.0.0.0", 1000, { hasReporter: true })(report)), "role 403");
 });
 
-test("the page behind the operator's proxy may change things, with or without its Host", () => {
+test("the console behind the operator's proxy may make changes, with or without its Host", () => {
   const publicOrigin = "https://ops.example.org";
   const post = (address: string, host: string, origin: string) =>
     outcome(
@@ -162,7 +162,7 @@ const gateOfAcme = (address: string) =>
     rules: () => ({ ...DEFAULT_RULES, hasTokens: true }),
   });
 
-test("T2: a caller with rights passes only to routes that ask for them, also on loopback", () => {
+test("T2: a caller with restricted rights reaches only routes that check them, also on loopback", () => {
   for (const address of ["0.0.0.0", "127.0.0.1"]) {
     const gate = gateOfAcme(address);
     const asked = knock({ authorization: "Bearer acme", headers: {} });
@@ -174,7 +174,7 @@ test("T2: a caller with rights passes only to routes that ask for them, also on 
   }
 });
 
-test("X-API-Key is a token, also beside the password of a proxy, and its guesses count", () => {
+test("X-API-Key is accepted as a token, also beside a proxy password, and wrong keys are counted", () => {
   const asked = knock({ authorization: undefined, apiKey: "acme", headers: {}, rights: "own" });
   const local = gateOfAcme("127.0.0.1");
   assert.equal(local(asked), acme);

@@ -10,7 +10,7 @@ import {
 const statusOf = (method: string, headers: Readonly<Record<string, string>>, at = "127.0.0.1") =>
   refuseStranger({ method, headers }, at)?.status ?? null;
 
-test("hosts of this machine are served, others are misdirected", () => {
+test("a local Host is served, and any other is refused as misdirected", () => {
   for (const host of [
     "localhost",
     "LocalHost:8443",
@@ -36,11 +36,11 @@ test("hosts of this machine are served, others are misdirected", () => {
   }
 });
 
-test("a request without a host is not a browser's", () => {
+test("a request without a Host header is allowed, since no browser sends one", () => {
   assert.equal(statusOf("GET", {}), null);
 });
 
-test("strange pages may not change anything", () => {
+test("cross-origin pages may not change anything", () => {
   const host = "127.0.0.1:8443";
   assert.equal(statusOf("POST", { host }), null);
   assert.equal(statusOf("POST", { host, origin: "http://127.0.0.1:8443" }), null);
@@ -58,7 +58,7 @@ test("strange pages may not change anything", () => {
   assert.equal(statusOf("GET", { host, origin: "http://evil.example" }), null);
 });
 
-test("loopback is an address and not a name", () => {
+test("only an address counts as loopback, not a name", () => {
   for (const text of ["127.0.0.1", "127.255.0.9", "::1", "0:0:0:0:0:0:0:1"]) {
     assert.equal(isLoopbackAddress(text), true, text);
   }

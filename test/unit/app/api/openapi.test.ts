@@ -31,7 +31,7 @@ test("every reference leads to a schema", () => {
   for (const name of names) assert.equal(document.components.schemas[name]?.type, "object", name);
 });
 
-test("parameters stand with their place, need and default", () => {
+test("parameters are listed with their location, required flag and default", () => {
   const explain = document.paths["/api/v1/explain"]!["get"]!;
   const byName = new Map(explain.parameters!.map((each) => [each["name"], each]));
   assert.deepEqual([...byName.keys()], ["name", "type", "client", "subnet", "transport", "region"]);

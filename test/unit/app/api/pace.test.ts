@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createPace, plainAddress } from "../../../../src/app/api/pace.ts";
 
-test("a bucket is emptied at once and fills with time", () => {
+test("a token bucket allows a burst and refills over time", () => {
   let now = 0;
   const pace = createPace({ rate: () => 0.5, size: () => 3, now: () => now });
   const client = "192.0.2.1";
@@ -32,7 +32,7 @@ test("a /64 is one client, and IPv4 is the same in both forms", () => {
   assert.equal(plainAddress("::ffff:192.0.2.1"), "192.0.2.1");
 });
 
-test("the oldest of too many is forgotten", () => {
+test("the oldest client is evicted when there are too many", () => {
   const pace = createPace({ rate: () => 1, size: () => 1, now: () => 0 });
   const client = (i: number): string => `10.${i >> 16}.${(i >> 8) & 255}.${i & 255}`;
   for (let i = 0; i <= 10_000; i += 1) pace.take(client(i));

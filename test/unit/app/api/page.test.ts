@@ -35,7 +35,7 @@ test("every file that the page names is served, with its type and policy", async
   }
 });
 
-test("a file is compressed for a browser, and not sent again while it is the same", async (t) => {
+test("a file is compressed for a browser, and not sent again while it is unchanged", async (t) => {
   const app = createApp({ view: view(), log: logOf(), address: null });
   t.after(() => app.close());
   const get = (headers: Record<string, string>) => app.inject({ url: "/page.js", headers });
@@ -49,7 +49,7 @@ test("a file is compressed for a browser, and not sent again while it is the sam
   assert.equal((await get({ "if-none-match": 'W/"other"' })).statusCode, 200);
 });
 
-test("text that somebody typed cannot become a part of the page", () => {
+test("user input cannot be injected into the page as HTML", () => {
   const markup = /innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\(|Function\(/i;
   const sources = globSync(join(import.meta.dirname, "../../../../src/app/console/**/*.{ts,tsx}"));
   assert.ok(sources.length > 10);
@@ -57,7 +57,7 @@ test("text that somebody typed cannot become a part of the page", () => {
   assert.doesNotMatch(html + apiHtml, /<script(?![^>]*src=)|\son\w+=|style=/);
 });
 
-test("nothing comes from another server", () => {
+test("the page loads nothing from another server", () => {
   // Namespaces of XML, examples in empty fields, and the link that the licence of the map asks for.
   const harmless = /https?:\/\/(?:www\.w3\.org|[\w.]*example\.)|href:"https:\/\/db-ip\.com"/g;
   for (const text of [html, css, script, apiHtml, apiScript])

@@ -36,7 +36,7 @@ test("an endless reply lets other work run, and ends with its client", async (t)
   assert.equal(await sent, "ended");
 });
 
-test("a reply that fails on its way is cut off, so that no client takes it as whole", async (t) => {
+test("a reply that fails midway is aborted, so that no client takes it as complete", async (t) => {
   const failing = (function* () {
     yield* Array(4).fill(PIECE);
     throw new Error("the store cannot be read");

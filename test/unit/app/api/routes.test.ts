@@ -39,7 +39,7 @@ test("ids and paths are unique", () => {
   assert.equal(new Set(routes.map((row) => `${row.method} ${row.path}`)).size, routes.length);
 });
 
-test("what a route sends has the shape that it promises", async () => {
+test("the reply of each route matches its schema", async () => {
   const query = {
     getZone: {},
     explain: { name: "www.example.org" },
@@ -100,7 +100,7 @@ test("what a route sends has the shape that it promises", async () => {
   }
 });
 
-test("select gives endpoints, or says why there are none", async () => {
+test("select returns endpoints, or the reason why there are none", async () => {
   const ask = (name: string) => call("select", { query: { name, client: "192.0.2.1" } });
   assert.equal((await ask("www.example.org")).status, 200);
   assert.match((await ask("plain.example")).body, /not steered/);
@@ -117,7 +117,7 @@ test("metrics have the media type that scrapers ask for", async () => {
   assert.match(reply.body, /^up 1$/m);
 });
 
-test("a condition is 200 or 503, as JSON or as text", async () => {
+test("health and readiness give 200 or 503, as JSON or as text", async () => {
   const bad = view({ ready: () => ({ ok: false, reasons: ["no table", "udp-0 lags"] }) });
   assert.equal((await call("getReadiness")).status, 200);
   const refused = await call("getReadiness", {}, bad);
@@ -139,7 +139,7 @@ test("a zone is found in any spelling of its name", async () => {
   assert.equal((await call("getZone", { params: { zone: "a..b" } })).status, 400);
 });
 
-test("transitions have a limit within bounds", async () => {
+test("the limit parameter of transitions must be within bounds", async () => {
   const sent = async (query: object) => call("listTransitions", { query });
   assert.equal((JSON.parse((await sent({ limit: "2" })).body) as unknown[]).length, 2);
   for (const limit of ["0", "4097", "x", "1.5"]) {
@@ -196,14 +196,14 @@ test("a bad query is refused with a reason for each parameter", async () => {
   assert.deepEqual([refused.status, json(refused)["detail"]], [400, "no table is in force"]);
 });
 
-test("a refused reload says why", async () => {
+test("a refused reload returns the reason", async () => {
   const bad = view({ reload: async () => ({ ok: false, reasons: ["azimuth.yaml:1:1 error"] }) });
   const reply = await call("reload", {}, bad);
   assert.equal(reply.status, 422);
   assert.deepEqual(json(reply)["reasons"], ["azimuth.yaml:1:1 error"]);
 });
 
-test("an order to force something arrives whole, with who asks for it", async () => {
+test("a request to force a state is passed on complete, with its author", async () => {
   const asked: ForcedRequest[] = [];
   const spy = view({
     force: (wish) => {
@@ -233,7 +233,7 @@ test("an order to force something arrives whole, with who asks for it", async ()
   assert.equal(await authorOf({}, null), "an unnamed user");
 });
 
-test("what is no order to force something is 400, an unknown name 404, a refusal 422", async () => {
+test("a malformed force request gives 400, an unknown name 404, and a refusal 422", async () => {
   for (const query of [
     {},
     { subject: "a b" },

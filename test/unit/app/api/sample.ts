@@ -282,6 +282,7 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
   };
 }
 
+/** Returns a fake server view with one sample of everything, overridden by `changes`. */
 export function view(changes: Partial<SampleView> = {}): SampleView {
   const all: SampleView = {
     get: <S>({ name }: ServiceKey<S>) => servicesOf(all)[name] as S,

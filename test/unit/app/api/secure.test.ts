@@ -86,7 +86,7 @@ function askTls(port: number): Promise<{ readonly text: string; readonly name: s
 const connectedTo = (socket: ReturnType<typeof connectTls>): string =>
   String(socket.getPeerCertificate().subject.CN);
 
-test("both are served, and a new certificate counts for the next connection", async (t) => {
+test("HTTP and TLS are both served, and a new certificate applies to the next connection", async (t) => {
   const { port, use } = await listen(t);
   assert.deepEqual(await askTls(port), { text: "tls /x 0\n", name: "first" });
   use(optionsFor("second"));
@@ -105,14 +105,14 @@ test("no octet is lost when many come at once", async (t) => {
   assert.match(await exchange(port, "G", "ET /1 HTTP/1.0\r\n\r\n"), /plain \/1 0/);
 });
 
-test("where only TLS is spoken, plain HTTP is told so", async (t) => {
+test("a TLS-only port answers plain HTTP with an explanation", async (t) => {
   const { port } = await listen(t, false);
   const got = await exchange(port, "GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   assert.match(got, /^HTTP\/1\.1 400 Bad Request[\s\S]*problem\+json[\s\S]*speaks HTTPS only/);
   assert.equal((await askTls(port)).text, "tls /x 0\n");
 });
 
-test("silent connections give way to new ones, and do not hold up the end", async (t) => {
+test("idle connections are evicted for new ones, and do not delay shutdown", async (t) => {
   const { port, server } = await listen(t, true, 2);
   const first = connect(port, "127.0.0.1");
   const ended = once(first, "close");
@@ -132,19 +132,19 @@ async function untilClosed(port: number, octets: readonly number[]): Promise<voi
   await once(socket, "close");
 }
 
-test("octets that are no handshake end their connection alone", async (t) => {
+test("an invalid handshake closes only its own connection", async (t) => {
   const { port } = await listen(t);
   // A whole message of type 9, which no handshake begins with.
   await untilClosed(port, [22, 3, 1, 0, 4, 9, 0, 0, 0]);
   assert.equal((await askTls(port)).text, "tls /x 0\n");
 });
 
-test("a handshake that stops half way ends after the limit", async (t) => {
+test("a stalled handshake is closed after the timeout", async (t) => {
   const { port } = await listen(t, true, 8, 200);
   await untilClosed(port, [22, 3, 1, 0, 2, 1, 0]);
 });
 
-test("HTTP/2 is for who speaks nothing else, encrypted or not", async (t) => {
+test("HTTP/2 is used for clients that support nothing else, with or without TLS", async (t) => {
   const { port } = await listen(t);
   const ask = async (url: string): Promise<string> => {
     const session = connectHttp2(url, { rejectUnauthorized: false });

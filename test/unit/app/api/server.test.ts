@@ -31,7 +31,7 @@ test("the same routes are served over HTTP and over the socket", async () => {
   await api.close();
 });
 
-test("the socket is its owner's alone, and gone after the end", async () => {
+test("only its owner can access the socket, and it is removed at shutdown", async () => {
   const socketPath = join(folder, "mode.sock");
   const api = await startApi({ ...base, listen: null, socketPath });
   assert.equal(statSync(socketPath).mode & 0o777, 0o600);
@@ -52,7 +52,7 @@ test("a listener that could not be opened at the start is opened later", async (
   await api.close();
 });
 
-test("the socket asks for no host: no browser can reach it", async () => {
+test("the socket needs no Host check, since no browser can reach it", async () => {
   const socketPath = join(folder, "host.sock");
   const api = await startApi({ ...base, listen: null, socketPath });
   const got = await ask(socketPath, "/healthz", { headers: { host: "anything.example" } });
@@ -60,7 +60,7 @@ test("the socket asks for no host: no browser can reach it", async () => {
   await api.close();
 });
 
-test("an address that others reach is refused", async () => {
+test("a non-loopback address is refused", async () => {
   for (const host of ["0.0.0.0", "::", "192.0.2.1", "localhost"]) {
     const listen = { host, port: 0 };
     await assert.rejects(
@@ -70,7 +70,7 @@ test("an address that others reach is refused", async () => {
   }
 });
 
-test("a taken port is named, and nothing is left open", async () => {
+test("a port in use is reported, and nothing is left open", async () => {
   const first = await startApi({ ...base, listen: loopback, socketPath: null });
   const port = Number(new URL(first.addresses[0]!).port);
   const second = startApi({ ...base, listen: { host: "127.0.0.1", port }, socketPath: null });
@@ -93,7 +93,7 @@ test("a second server does not take the socket of the first", async () => {
   await first.close();
 });
 
-test("a folder that is not there is an error for people", async () => {
+test("a missing folder gives a readable error", async () => {
   const socketPath = join(folder, "nowhere", "x.sock");
   await assert.rejects(
     startApi({ ...base, listen: null, socketPath }),
@@ -101,7 +101,7 @@ test("a folder that is not there is an error for people", async () => {
   );
 });
 
-test("kept connections and unfinished requests do not hold up the end", async () => {
+test("keep-alive connections and unfinished requests do not delay shutdown", async () => {
   const { promise: reloading, resolve: begun } = Promise.withResolvers<void>();
   const slow = view({
     reload: () => {

@@ -21,7 +21,7 @@ function serviceIn(t: TestContext, api: { address: string; port: number } | null
   });
 }
 
-test("it tells where it listens and counts what it refuses", async (t) => {
+test("the service reports its listen addresses and counts refused requests", async (t) => {
   const service = serviceIn(t, { address: "127.0.0.1", port: 0 });
   assert.equal(service.statusPart().api, null);
   service.configured();

@@ -67,7 +67,7 @@ for (const address of ["0.0.0.0", "127.0.0.1"]) {
   });
 }
 
-test("the password of a local proxy hides neither a session nor the way to one", () => {
+test("the password of a local proxy blocks neither a session nor the sign-in", () => {
   const knock = openGate("127.0.0.1");
   assert.equal(knock({}, basic("of the proxy")), ALICE);
   assert.equal(knock({ cookie: "" }, { ...basic("of the proxy"), openAs: "sign-in" }), "anybody");

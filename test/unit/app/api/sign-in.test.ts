@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { signInReply } from "../../../../src/app/api/sign-in.ts";
 
-test("a browser is asked until it has a token with the role, and is told how to get one", () => {
+test("a browser is prompted until it sends a token with the role, and is shown how to get one", () => {
   const nobody = { name: "", role: "operate" } as const;
   const reader = { name: "token grafana", role: "read" } as const;
   assert.match(signInReply(nobody, undefined).headers?.["www-authenticate"] ?? "", /^Basic /);

@@ -18,13 +18,13 @@ test("check prints the findings and what was read", async () => {
   assert.match(out, /\n1 finding, 1 error\.\nRead: zones 3\.\n$/);
 });
 
-test("a warning alone is good", async () => {
+test("check succeeds if there are only warnings", async () => {
   const { code, out } = await run("check", checked(warning));
   assert.equal(code, 0);
   assert.match(out, /1 finding, no error\./);
 });
 
-test("findings as JSON", async () => {
+test("check prints its findings as JSON on request", async () => {
   const { code, out } = await run("check --json", checked(error, warning));
   const report = JSON.parse(out) as Record<string, unknown> & { faults: { code: string }[] };
   assert.equal(code, 1);

@@ -41,7 +41,7 @@ test("a steered answer is explained from question to reply", () => {
   );
 });
 
-test("latencies stand beside the distance if the policy compares them", () => {
+test("latencies are shown beside the distance if the policy compares them", () => {
   const [site] = story.steering!.sites as [NonNullable<typeof story.steering>["sites"][number]];
   const sites = [{ ...site, latencyMs: 12.5, latencyBy: "agents" }, site];
   const text = explainText({ ...story, steering: { ...story.steering!, sites } }, false);
@@ -58,7 +58,7 @@ test("an answer of the zone's own data is marked as such", () => {
   assert.doesNotMatch(text, /CANDIDATE/);
 });
 
-test("hints: the story of each pick by its key", () => {
+test("each address hint is explained under its key", () => {
   const steering = story.steering!;
   const hints = ["ipv4hint", "ipv6hint"].map((key) => ({ key, steering }));
   const text = explainText({ ...story, steering: null, hints }, false);
@@ -81,7 +81,7 @@ test("hints: the story of each pick by its key", () => {
   ]);
 });
 
-test("no zone, no reply", () => {
+test("an explanation without a zone shows that no answer is sent", () => {
   const nothing = { ...story, zone: null, steering: null, replyText: "" };
   const text = explainText(nothing, false);
   assert.match(text, /^zone {6}none on this server$/m);
@@ -97,7 +97,7 @@ test("the all-down rule and an empty pick are reported", () => {
   assert.doesNotMatch(text, /NO CANDIDATE/);
 });
 
-test("no heading stands over nothing: of the past there is no health, and no order of POPs", () => {
+test("empty columns are omitted: a past answer shows no health and no POP order", () => {
   const candidates = story.steering!.candidates.map((one) => ({ ...one, notes: [] }));
   const steering = { ...story.steering!, candidates, sites: [], dropped: [] };
   const text = explainText({ ...story, steering }, false);
@@ -105,7 +105,7 @@ test("no heading stands over nothing: of the past there is no health, and no ord
   assert.doesNotMatch(text, /DISTANCE|HEALTH|\n\n\n/);
 });
 
-test("a reply cannot drive the terminal, and keeps its tabs and lines", () => {
+test("a reply cannot inject terminal escapes, and keeps its tabs and line breaks", () => {
   const text = explainText({ ...story, replyText: 'a\tTXT\t"\u001b[2J"\nb\n' }, false);
   assert.ok(text.endsWith('reply\n  a\tTXT\t"\\x1b[2J"\n  b\n'));
 });

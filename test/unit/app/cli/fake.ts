@@ -86,6 +86,7 @@ export function fakeTerminal(changes: Partial<Terminal> = {}): FakeTerminal {
   };
 }
 
+/** Returns fake command actions with fixed results, overridden by `changes`. */
 export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
   return {
     runInit: async () => 0,

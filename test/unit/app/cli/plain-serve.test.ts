@@ -19,14 +19,14 @@ async function served(...args: string[]): Promise<string | null> {
   return code === 7 ? config : code;
 }
 
-test("a configuration is served that is named, or lies in its place", async () => {
+test("serve uses the named configuration, or else the default path", async () => {
   assert.equal(await served("a.yaml"), "/here/a.yaml");
   assert.equal(await served("--config", "/a.yaml"), "/a.yaml");
   assert.equal(await served("-c", "a.yaml"), "/here/a.yaml");
   assert.equal(await served(), "/etc/azimuth/azimuth.yaml");
 });
 
-test("whatever else is said is left to the parser", async () => {
+test("any other arguments are left to the full parser", async () => {
   const lines = [
     "--help",
     "-h",
@@ -41,7 +41,7 @@ test("whatever else is said is left to the parser", async () => {
   for (const line of lines) assert.equal(await served(...line.split(" ")), null, line);
 });
 
-test("what goes wrong becomes an exit code", async () => {
+test("an error becomes an exit code", async () => {
   const serve = () => Promise.reject(Object.assign(new Error("x"), { code: "EACCES", path: "/a" }));
   assert.equal(await servePlainly({ serve }, ["a"], terminal), 1);
 });

@@ -5,7 +5,7 @@ import type { Condition } from "../../../../src/state/documents/documents.ts";
 import { view } from "../api/sample.ts";
 import { runnerFor } from "./fake.ts";
 
-test("reload is good if the configuration is in force", async (t) => {
+test("reload succeeds if the configuration is applied", async (t) => {
   let reloaded: Condition = { ok: true, reasons: [] };
   const run = await runnerFor(t, view({ reload: async () => reloaded }));
   const good = await run("reload");

@@ -48,7 +48,7 @@ function noting(): { readonly calls: unknown[][]; readonly actions: Partial<AllA
   };
 }
 
-test("the words of a verb reach its action", async () => {
+test("the arguments of a command reach its action", async () => {
   const query: ExplainQuery = {
     name: "www.example.org",
     type: "A",
@@ -102,7 +102,7 @@ test("the words of a verb reach its action", async () => {
   }
 });
 
-test("a usage error is 2 and does nothing", async () => {
+test("a usage error exits with 2 and does nothing", async () => {
   for (const line of [
     "",
     "chekc",
@@ -144,7 +144,7 @@ test("a usage error is 2 and does nothing", async () => {
   }
 });
 
-test("no configuration anywhere is a usage error that names the places", async () => {
+test("a missing configuration is a usage error that lists the searched paths", async () => {
   const exists = () => false;
   for (const line of ["check", "serve", "status", "explain www.example.org --offline"]) {
     const { code, err } = await run(line, {}, { exists });
@@ -153,7 +153,7 @@ test("no configuration anywhere is a usage error that names the places", async (
   }
 });
 
-test("no server is 3, whether its socket is not there or not known", async () => {
+test("an unreachable server gives exit code 3, whether its socket is missing or unknown", async () => {
   const lines = [
     "status",
     "zones",
@@ -186,7 +186,7 @@ test("a configuration that does not exist is reported as missing, not as wrong",
   );
 });
 
-test("help and versions are 0 and go to stdout", async () => {
+test("help and version print to stdout and exit with 0", async () => {
   for (const line of ["--help", "help", "help check", "--version", "-v", "-V", "version"]) {
     const { code, out, err } = await run(line);
     assert.deepEqual([code, err], [0, ""], line);
@@ -212,7 +212,7 @@ test("the help of a verb has its options, examples and exit codes", async () => 
   }
 });
 
-test("a breach is 70 with its stack, an error of the system is 1 with a line", async () => {
+test("a failed assertion exits with 70 and a stack, and a system error with 1 and one line", async () => {
   const breach = await run("check", {
     check: async () => {
       throw new Breach("index past a segment");
@@ -233,18 +233,18 @@ test("a breach is 70 with its stack, an error of the system is 1 with a line", a
   assert.equal(denied.err, "azimuth: /x: permission denied\n");
 });
 
-test("the exit code of a server is that of the program", async () => {
+test("the program exits with the exit code of the server", async () => {
   assert.equal((await run("serve", { serve: async () => 70 })).code, 70);
 });
 
-test("the program as the entry point calls it", async () => {
+test("the program runs a command when it is called as the entry point does", async () => {
   const terminal = fakeTerminal();
   await createProgram(fakeActions(), terminal).parseAsync(["node", "azimuth", "check"]);
   assert.equal(terminal.output.finished, 0);
   assert.equal(terminal.output.out, "Read: zones 3, policies 2.\nNo findings.\n");
 });
 
-test("help takes all words of a command, and refuses what is none", async () => {
+test("help accepts a multi-word command, and refuses an unknown one", async () => {
   const full = await run("help zone check");
   assert.equal(full.code, 0);
   assert.match(full.out, /^Usage: azimuth zone check /);

@@ -11,7 +11,7 @@ const small = {
   bundledPolicies: [],
 };
 
-test("the largest zones come first with their terms, and the others are summed up", () => {
+test("the largest zones are listed first with their cost breakdown, and the others are summed up", () => {
   const large = {
     zone: "large.example.",
     cost: { signatures: 90_000, bytes: 7_000_000, seconds: 3.6 },

@@ -5,7 +5,7 @@ import type { Condition } from "../../../../src/state/documents/documents.ts";
 import { view } from "../api/sample.ts";
 import { runnerFor } from "./fake.ts";
 
-test("status is good if the server is ready", async (t) => {
+test("status succeeds if the server is ready", async (t) => {
   let ready: Condition = { ok: true, reasons: [] };
   const run = await runnerFor(t, view({ ready: () => ready }));
   const good = await run("status");

@@ -9,7 +9,7 @@ const v = view();
 const status = { ...v.status(), live: v.live(), ready: v.ready() };
 const lines = (...list: readonly string[]) => [...list, ""].join("\n");
 
-test("the server as a whole", () => {
+test("status prints a summary of the whole server", () => {
   assert.equal(
     statusText(status, false),
     lines(
@@ -32,12 +32,12 @@ test("the server as a whole", () => {
   );
 });
 
-test("datagrams that found no room in a socket are shown if there are any", () => {
+test("datagrams dropped by a full socket buffer are shown if there are any", () => {
   const text = statusText({ ...status, socketDrops: 12 }, false);
   assert.match(text, /^dropped {4}12 datagrams, because socket buffers were full$/m);
 });
 
-test("what is wrong stands there with its reasons", () => {
+test("problems are shown with their reasons", () => {
   const text = statusText(
     {
       ...status,
@@ -53,7 +53,7 @@ test("what is wrong stands there with its reasons", () => {
   assert.ok(text.endsWith(end));
 });
 
-test("resolvers of forwarded zones, and why one is left alone", () => {
+test("resolvers of forwarded zones are shown, with the reason why one is avoided", () => {
   const counts = { answered: 7, failed: 5 };
   const upstreams = [
     { upstream: "10.0.0.1:53", state: "open", ...counts, error: "it did not answer" },
@@ -64,7 +64,7 @@ test("resolvers of forwarded zones, and why one is left alone", () => {
   assert.match(text, /^resolver 10.0.0.2:53 +closed, answered 7, failed 5$/m);
 });
 
-test("answers at XDP, if they were asked for", () => {
+test("XDP answers are shown if XDP is configured", () => {
   const base = { mode: "native", refusal: null, interfaces: [], answers: 0, passed: {} } as const;
   const passed = { option: 2, name: 0, type: 1 };
   const interfaces = [
@@ -83,7 +83,7 @@ test("answers at XDP, if they were asked for", () => {
   assert.match(none, /^xdp {8}not in use: no rights$/m);
 });
 
-test("transitions in their order", () => {
+test("transitions are printed in order", () => {
   assert.equal(
     transitionsText(v.transitions(2), false),
     lines(
@@ -100,7 +100,7 @@ test("states have colours on a terminal", () => {
   assert.match(transitionsText(v.transitions(1), true), /\u001b\[32mup\u001b\[0m/);
 });
 
-test("zones of which an older version serves are named, and so is what else is not as wanted", () => {
+test("zones served in an older version are listed, as are other deviations", () => {
   const staleZones = ["a.", "b.", "c.", "d.", "e.", "f."];
   const ready = { ok: true, reasons: [], warnings: ["the configuration is refused"] };
   const text = statusText({ ...status, staleZones, ready }, false);

@@ -7,7 +7,7 @@ import { run } from "./fake.ts";
 
 const rows: readonly VerbRow[] = verbs;
 
-test("a verb stands once, an option once per verb", () => {
+test("each command is defined once, and each option once per command", () => {
   assert.equal(new Set(rows.map((row) => row.name)).size, rows.length);
   for (const row of rows) {
     const flags = row.options.flatMap((option) => option.flags.split(" ")[0]!);
@@ -15,7 +15,7 @@ test("a verb stands once, an option once per verb", () => {
   }
 });
 
-test("every verb of two words has its group or verb, and every group verbs", () => {
+test("every two-word command has a parent group or command, and every group has commands", () => {
   const isVerb = (word: string): boolean => rows.some(({ name }) => name === word);
   const firsts = rows
     .flatMap(({ name }) => (name.includes(" ") ? [name.split(" ")[0]!] : []))
@@ -47,7 +47,7 @@ test("texts are sentences, summaries are phrases", () => {
   }
 });
 
-test("every example is understood", async () => {
+test("every example parses", async () => {
   const examples = [...rows.flatMap((row) => row.examples), ...programExamples];
   for (const { line } of examples) {
     const { code, err } = await run(line.replace(/^azimuth /, ""));

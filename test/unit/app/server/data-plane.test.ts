@@ -15,7 +15,7 @@ const there: LoadedNative = { addon: {} as NativeAddon, file: "azimuth.node" };
 const absent = { addon: null, reason: "it is of another layout" } as const;
 const auto = { kernel: "auto", pump: "auto", udp } as const;
 
-test("the configuration chooses, and what is left open is native where it can be", () => {
+test("the configuration selects the data plane, and auto means native where available", () => {
   const chosen = (kernel: "auto" | "native" | "ts", pump: "auto" | "native" | "dgram") =>
     chooseDataPlane({ kernel, pump, udp }, there, {}).dataPlane;
   assert.deepEqual(chosen("auto", "auto"), { kernel: "native", pump: "native" });
@@ -40,7 +40,7 @@ test("D1: without the addon TypeScript serves, and one line says why", () => {
   assert.deepEqual(plain.notes, [{ level: "info", text: "kernel ts, pump dgram" }]);
 });
 
-test("the environment wins; a word that is none is passed over and told", () => {
+test("the environment overrides the configuration, and an invalid value is ignored with a warning", () => {
   const env = { AZIMUTH_KERNEL: "ts", AZIMUTH_PUMP: "dgram" };
   assert.deepEqual(chooseDataPlane(auto, there, env).dataPlane, { kernel: "ts", pump: "dgram" });
   const odd = chooseDataPlane(auto, there, { AZIMUTH_KERNEL: "fast", AZIMUTH_PUMP: "" });
@@ -51,7 +51,7 @@ test("the environment wins; a word that is none is passed over and told", () => 
   });
 });
 
-test("options that node:dgram does not have are told, those left as they are not", () => {
+test("options that node:dgram lacks get a warning, unless they have their defaults", () => {
   const options = { ...udp, pin: true, spinMicros: 50 };
   const { notes } = chooseDataPlane({ ...auto, pump: "dgram", udp: options }, there, {});
   assert.deepEqual(notes.at(-1), {

@@ -18,7 +18,7 @@ function begin(t: TestContext, file: string) {
   return { early, spares };
 }
 
-test("what was guessed is handed out once, and to him only who asks for the same", async (t) => {
+test("a preloaded table is handed out once, and only for the same folder and size", async (t) => {
   const { folder, write } = createFolder(t);
   await saved(folder);
   const file = write("azimuth.yaml", `node: { state: ${folder}, limits: { tableMiB: 16 } }\n`);
@@ -34,7 +34,7 @@ test("what was guessed is handed out once, and to him only who asks for the same
   await reader.terminate();
 });
 
-test("what nobody takes is ended", async (t) => {
+test("unused early threads are stopped", async (t) => {
   const { folder, write } = createFolder(t);
   const { early, spares } = begin(t, write("azimuth.yaml", "node: { state: ./new }\n"));
   const left = spares.start("control");
@@ -47,7 +47,7 @@ test("what nobody takes is ended", async (t) => {
   await gone(reader);
 });
 
-test("the control thread reads the configuration that was guessed, with its faults", async (t) => {
+test("the control thread preloads the guessed configuration, with its faults", async (t) => {
   const { write } = createFolder(t);
   const read = async (text: string) => {
     const file = write("azimuth.yaml", text);
@@ -61,7 +61,7 @@ test("the control thread reads the configuration that was guessed, with its faul
   assert.deepEqual([bad.node, bad.faults.map(({ key }) => key)], [null, ["CONFIG_KEY_UNKNOWN"]]);
 });
 
-test("nothing is read by a control thread that ends", async (t) => {
+test("the early read returns null if the control thread exits", async (t) => {
   const { write } = createFolder(t);
   const file = write("azimuth.yaml", "zones: {}\n");
   const { early, spares } = begin(t, file);

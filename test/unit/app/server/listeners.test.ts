@@ -49,7 +49,7 @@ test("TLS is served as soon as its certificate can be read", async (t) => {
   assert.equal(listeners.streams().tls, null);
 });
 
-test("an address that another program has ends the start", async (t) => {
+test("an address in use by another program aborts the start", async (t) => {
   const other = createServer();
   t.after(() => other.close());
   await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
@@ -58,7 +58,7 @@ test("an address that another program has ends the start", async (t) => {
   await assert.rejects(opening, /another program uses this address/);
 });
 
-test("an address is absent where its whole family is, or that of the loopback interface", () => {
+test("an address counts as absent if its whole family is missing, or missing on loopback", () => {
   const familyOf = (host: string) => (host.includes(":") ? (6 as const) : (4 as const));
   const absent = (address: string, ...hosts: readonly string[]) =>
     isAbsent(

@@ -37,7 +37,7 @@ test("a saved table is read by the thread that is given, and verified by another
   assert.equal(wrong?.key, "TABLE_DIRECTORY");
 });
 
-test("what cannot be read is said", async (t) => {
+test("an unreadable saved table is reported", async (t) => {
   const { folder } = createFolder(t);
   const { file } = await saved(folder);
   writeFileSync(file, "no table");

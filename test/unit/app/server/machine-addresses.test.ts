@@ -7,7 +7,7 @@ import {
   machineAddresses,
 } from "../../../../src/app/server/machine-addresses.ts";
 
-test("of the routes only single local addresses count", () => {
+test("only local host routes count as addresses of the machine", () => {
   const trie = `Main:
   +-- 0.0.0.0/0 3 0 5
      |-- 127.0.0.0
@@ -31,7 +31,7 @@ test("an IPv6 address is unusable while it is tentative, and if it is a duplicat
   ]);
 });
 
-test("this machine has its loopback address, once", () => {
+test("the addresses of this machine include its loopback address once", () => {
   const found = machineAddresses().filter(({ host }) => host === "127.0.0.1");
   assert.deepEqual(found, [{ host: "127.0.0.1", family: 4, isActive: true }]);
 });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { main, start } from "../../../../src/app/server/main.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("a configuration with errors does not start", async (t) => {
+test("the server does not start with a configuration that has errors", async (t) => {
   const { write } = createFolder(t);
   await assert.rejects(start(write("azimuth.yaml", "zones: [\n")), /azimuth\.yaml has errors/);
 });

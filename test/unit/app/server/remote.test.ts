@@ -47,7 +47,7 @@ async function ask(wish: Parameters<typeof openRemote>[0], method: "GET" | "POST
   return askRemote(server, method, path, "bär");
 }
 
-test("with token and certificate a server elsewhere answers as one here", async (t) => {
+test("with token and certificate a remote server answers like a local one", async (t) => {
   const { url, tokenFile, ca, changes } = await start(t);
   const said = await ask({ url, tokenFile, ca });
   assert.equal(said.kind, "document");
@@ -57,7 +57,7 @@ test("with token and certificate a server elsewhere answers as one here", async 
   assert.match(JSON.stringify(without), /needs a token/);
 });
 
-test("its own certificate counts under any name, and no other does", async (t) => {
+test("the server's own certificate is accepted under any name, and no other certificate is", async (t) => {
   const { file, url, tokenFile, ca } = await start(t);
   const other = file("other.pem", makeSelfSigned(["127.0.0.1"]).certificate);
   const said = await ask({ url, tokenFile, ca: other });
@@ -67,7 +67,7 @@ test("its own certificate counts under any name, and no other does", async (t) =
   assert.equal((await ask({ url: elsewhere, tokenFile, ca })).kind, "document");
 });
 
-test("a file that cannot be used is named, and nothing of it is shown", async (t) => {
+test("an unusable file is reported without showing its content", async (t) => {
   const { file, url, tokenFile } = await start(t);
   const broken = file("broken", "two words");
   for (const wish of [

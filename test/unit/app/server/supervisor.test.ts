@@ -5,7 +5,7 @@ import { Rcode } from "../../../../src/dns/protocol/iana.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 import { ask, askUdp } from "../../../support/daemon-client.ts";
 
-test("a thread that ends is started again on its own port; the end is orderly", async (t) => {
+test("a thread that exits is restarted on the same port, and shutdown is orderly", async (t) => {
   const site = createSite(t, {
     node: { workers: 2 },
     zones: { "example.org": { file: "example.org.zone" } },

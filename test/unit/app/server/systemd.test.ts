@@ -12,7 +12,7 @@ import { receiveNotices, skipSystemd } from "../../../support/packages/systemd.t
 
 const { addon, reason } = nativeForTests();
 
-test("the watchdog is fed by answers, and by nothing else", { skip: skipSystemd }, async (t) => {
+test("the watchdog is notified only while the server answers", { skip: skipSystemd }, async (t) => {
   const { path, said } = await receiveNotices(t);
   const server = createSocket("udp4");
   server.bind(0, "127.0.0.1");
@@ -44,7 +44,7 @@ test("the watchdog is fed by answers, and by nothing else", { skip: skipSystemd 
   assert.equal(said()[2], begin);
 });
 
-test("a watchdog that waits for another process is not fed; a failure is reported once", async () => {
+test("a watchdog meant for another process is not notified; a failure is reported once", async () => {
   const errors: string[] = [];
   const env = { PATH: "/nonexistent", NOTIFY_SOCKET: "/nonexistent", WATCHDOG_PID: "1" };
   const manager = connectServiceManager(env, (text) => errors.push(text), null);
@@ -54,7 +54,9 @@ test("a watchdog that waits for another process is not fed; a failure is reporte
   assert.match(errors[0]!, /^systemd cannot be notified: .*ENOENT/);
 });
 
-test("the addon tells where the socket is not", { skip: addon === null && reason }, async () => {
+test("the addon reports a missing notification socket", {
+  skip: addon === null && reason,
+}, async () => {
   const errors: string[] = [];
   const env = { NOTIFY_SOCKET: "/nonexistent/notify", WATCHDOG_PID: "1" };
   const manager = connectServiceManager(env, (text) => errors.push(text), addon);

@@ -5,7 +5,7 @@ import test from "node:test";
 import fc from "fast-check";
 import { addressFromText, addressText, hexDigit } from "../../../../src/base/common/address.ts";
 
-test("RFC 5952 forms", () => {
+test("addresses are printed in the form of RFC 5952", () => {
   const forms: readonly (readonly [string, string])[] = [
     ["2001:db8:0:0:1:0:0:1", "2001:db8::1:0:0:1"],
     ["2001:0DB8::0001", "2001:db8::1"],
@@ -21,7 +21,7 @@ test("RFC 5952 forms", () => {
   for (const [text, out] of forms) assert.equal(addressText(addressFromText(text)!), out, text);
 });
 
-test("what is no address", () => {
+test("invalid addresses are refused", () => {
   const bad = [
     "",
     "1",
@@ -63,7 +63,7 @@ test("any octets print as the runtime prints them, and read back", () => {
   );
 });
 
-test("hexadecimal digits", () => {
+test("hexDigit gives the value of a hexadecimal digit, and -1 for any other octet", () => {
   for (let octet = 0; octet < 256; octet += 1) {
     const value = Number.parseInt(String.fromCharCode(octet), 16);
     assert.equal(hexDigit(octet), Number.isNaN(value) ? -1 : value, String(octet));

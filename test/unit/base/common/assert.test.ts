@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Breach, assert as check, unreachable } from "../../../../src/base/common/assert.ts";
 
-test("what holds passes, what does not is a breach with its reason", () => {
+test("a true assertion passes, and a false one throws a breach with its reason", () => {
   check(true, "never said");
   assert.throws(() => check(false, "the reason"), { name: "Breach", message: "the reason" });
   assert.throws(() => check(false), Breach);

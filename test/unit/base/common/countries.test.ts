@@ -19,13 +19,13 @@ const ISO = `
   TC TD TF TG TH TJ TK TL TM TN TO TR TT TV TW TZ UA UG UM US UY UZ
   VA VC VE VG VI VN VU WF WS YE YT ZA ZM ZW`;
 
-test("every country has a row, and XK", () => {
+test("every country has a row, including XK", () => {
   const codes = ISO.trim().split(/\s+/);
   assert.equal(codes.length, 249);
   assert.deepEqual([...countries.keys()].toSorted(), [...codes, "XK"].toSorted());
 });
 
-test("rows are in range and have a name that is theirs alone", () => {
+test("rows are in range and have unique names", () => {
   for (const [code, row] of countries) {
     assert.ok(continents.has(row.continent), code);
     assert.ok(Math.abs(row.latitude) <= 90 && Math.abs(row.longitude) <= 180, code);
@@ -36,7 +36,7 @@ test("rows are in range and have a name that is theirs alone", () => {
   for (const code of countries.keys()) assert.notEqual(names.of(code), code);
 });
 
-test("points are where the countries are", () => {
+test("the coordinates of countries match their real locations", () => {
   const known: readonly (readonly [string, number, number])[] = [
     ["DE", 51.2, 10.4],
     ["FR", 46.6, 2.5],
@@ -75,7 +75,7 @@ test("a country's point is nearer to its continent than to most others", () => {
   }
 });
 
-test("continents of the disputed", () => {
+test("transcontinental and disputed countries have a fixed continent", () => {
   const found = ["RU", "TR", "CY", "KZ", "MX", "EG", "XK", "GL"].map(continentOf);
   assert.deepEqual(found, ["EU", "AS", "EU", "AS", "NA", "AF", "EU", "NA"]);
   assert.equal(continentOf("ZZ"), null);

@@ -14,7 +14,7 @@ import {
 const rows: [string, FaultRow][] = Object.entries(faults);
 const place = { file: "zone", line: 3, column: 7 };
 
-test("a code begins with what it is about", () => {
+test("a fault code begins with its subject", () => {
   for (const [key] of rows) assert.match(key, /^[A-Z]+(_[A-Z0-9]+)+$/);
 });
 

@@ -24,12 +24,12 @@ test("values are part of the table format and never change", () => {
   assert.equal(mixHash(0), 0);
 });
 
-test("label borders count", () => {
+test("label boundaries affect the hash", () => {
   assert.notEqual(hash("ab.c."), hash("a.bc."));
   assert.notEqual(hash("abc."), hash("ab.c."));
 });
 
-test("the name may lie anywhere, and 127 labels fit", () => {
+test("a name is hashed at any offset, and with up to 127 labels", () => {
   const long = name("a.".repeat(127));
   const moved = new Uint8Array(300);
   moved.set(long, 17);

@@ -5,7 +5,7 @@ import { compareOctets, sameOctets } from "../../../../src/base/common/octets.ts
 
 const octets = (...list: readonly number[]): Uint8Array => Uint8Array.from(list);
 
-test("octets are without sign, and what ends first stands first (RFC 4034 §6.3)", () => {
+test("octets compare as unsigned, and a prefix sorts first (RFC 4034 §6.3)", () => {
   const ascending = [octets(), octets(0), octets(0, 0), octets(0, 255), octets(1), octets(128)];
   for (const [i, a] of ascending.entries()) {
     for (const [k, b] of ascending.entries()) {
@@ -15,12 +15,12 @@ test("octets are without sign, and what ends first stands first (RFC 4034 §6.3)
   }
 });
 
-test("a run inside an array is compared alone", () => {
+test("a range inside an array is compared without its surroundings", () => {
   assert.equal(compareOctets(octets(9, 1, 2, 9), 1, 2, octets(1, 2, 7), 0, 2), 0);
   assert.ok(compareOctets(octets(9, 1, 2, 9), 1, 3, octets(1, 2, 7), 0, 2) > 0);
 });
 
-test("equal octets are the same, whatever array holds them", () => {
+test("equal octets compare equal, whatever array holds them", () => {
   const one = octets(1, 2);
   assert.ok(sameOctets(one, one));
   assert.ok(sameOctets(one, octets(1, 2)));

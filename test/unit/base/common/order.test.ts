@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { createOrder, placeOf } from "../../../../src/base/common/order.ts";
 
-test("the first is who has waited longest, as in a list that is kept by hand", () => {
+test("the longest-waiting entry comes first, as in a plain reference list", () => {
   const steps = fc.array(fc.record({ who: fc.nat(5), leaves: fc.boolean() }));
   fc.assert(
     fc.property(steps, (list) => {
@@ -29,7 +29,7 @@ test("the first is who has waited longest, as in a list that is kept by hand", (
   );
 });
 
-test("an entry that comes late is put in its turn", () => {
+test("a late entry is inserted at its correct position", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(9)), (times) => {
       const order = createOrder<number>();

@@ -27,7 +27,7 @@ const pack = (entries: Iterable<readonly [string, number]>) =>
   );
 const MAP = pack(MODEL);
 
-test("P1: entries come out sorted, and a key that comes again is joined in the order of arrival", () => {
+test("P1: entries come out sorted, and values of a repeated key are joined in order of arrival", () => {
   assert.ok(MAP.length > 2);
   assert.deepEqual([...entriesOf(MAP)], sorted(MODEL));
   const from = sorted(MODEL).filter(([key]) => key >= "k3");
@@ -40,7 +40,7 @@ test("P1: entries come out sorted, and a key that comes again is joined in the o
   assert.deepEqual(pack([]), []);
 });
 
-test("P2: changes give the pages of the changed entries, and differences give the changes", () => {
+test("P2: applying changes gives the pages of the changed entries, and a diff gives the changes", () => {
   // The last keys of pages too, since they decide where pages end.
   const ends = MAP.map(({ keys }) => keys.split("\n").at(-2)!);
   const key = fc.oneof(fc.nat(4000).map(keyOf), fc.constantFrom("a", "z", ...ends));
@@ -65,7 +65,7 @@ test("P2: changes give the pages of the changed entries, and differences give th
   );
 });
 
-test("groups have their first keys and their sizes", () => {
+test("grouping by value gives the first keys and the size of each group", () => {
   const keys = sorted(MODEL).flatMap(([key, value]) => (value === 1 ? key : []));
   const group = groupKeys(MAP, 2, new Set([keys[0]!, "none"])).find(({ value }) => value === 1);
   assert.deepEqual(group, { value: 1, keys: keys.slice(1, 3), count: keys.length - 1 });

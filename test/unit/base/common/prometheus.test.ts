@@ -28,7 +28,7 @@ test("a selector is a metric, with or without labels", () => {
   }
 });
 
-test("the page of nginx-prometheus-exporter", () => {
+test("the output of nginx-prometheus-exporter is parsed", () => {
   const page = `# HELP nginx_connections_active Active client connections
 # TYPE nginx_connections_active gauge
 nginx_connections_active 291
@@ -47,7 +47,7 @@ nginx_up 1
   assert.equal(sum(page, "nginx_connections"), null);
 });
 
-test("the page of HAProxy: series are summed, and chosen by their labels", () => {
+test("HAProxy's series are selected by label and summed", () => {
   const page = `# TYPE haproxy_backend_current_sessions gauge
 haproxy_backend_current_sessions{proxy="www"} 12
 haproxy_backend_current_sessions{proxy="api"} 30
@@ -64,7 +64,7 @@ haproxy_server_check_duration_seconds{proxy="www",server="s2"} NaN
   assert.equal(sum(page, 'haproxy_backend_current_sessions{proxy="x"}'), null);
 });
 
-test("the page of Envoy: empty braces, and a histogram beside", () => {
+test("Envoy's output is parsed, with empty braces and a histogram", () => {
   const page = `# TYPE envoy_server_total_connections gauge
 envoy_server_total_connections{} 18
 # TYPE envoy_cluster_upstream_rq_time histogram
@@ -76,7 +76,7 @@ envoy_cluster_upstream_rq_time_sum{envoy_cluster_name="a b, {c}"} 9.1
   assert.equal(loadIn(page, bucket), 4);
 });
 
-test("OpenMetrics: times in seconds, exemplars, end of the page", () => {
+test("OpenMetrics is parsed, with timestamps in seconds, exemplars and the end marker", () => {
   const page = `# TYPE foo counter
 foo_total{a="1"} 17.0 1520879607.789 # {trace_id="x"} 0.67 1520879606
 foo_total{a="2"} 3 # {trace_id="x"} 0.67
@@ -89,7 +89,7 @@ foo_total{a="2"} 3 # {trace_id="x"} 0.67
   });
 });
 
-test("times of the older format are milliseconds, and the oldest counts", () => {
+test("timestamps of the older format are milliseconds, and the oldest is used", () => {
   assert.deepEqual(sum('a{b="1"} 1 1395066363000\r\na{b="2"}\t2\t1395066362000\r\n', "a"), {
     value: 3,
     series: 2,
@@ -97,7 +97,7 @@ test("times of the older format are milliseconds, and the oldest counts", () => 
   });
 });
 
-test("what is no number is none", () => {
+test("a non-numeric value gives no number", () => {
   for (const text of ["many", "-", "0x", "1,5", "", "NaN", "{a=1} 5", '{a="1 5']) {
     assert.equal(loadIn(`load ${text}\n`, "load"), Number.NaN, text);
   }
@@ -106,7 +106,7 @@ test("what is no number is none", () => {
   assert.equal(loadIn("load .5", "load"), 0.5);
 });
 
-test("a page that is made to take long is no number", () => {
+test("a page with an overlong line or too many series gives NaN", () => {
   const long = "x".repeat(LINE_SIZE_MAX);
   assert.equal(loadIn(`a{b="${long}"} 1\n`, "a"), Number.NaN);
   assert.equal(loadIn("a 1\n".repeat(SERIES_MAX - 1), "a"), SERIES_MAX - 1);

@@ -41,13 +41,13 @@ test("a system error is given in words, without call and code", (t) => {
   );
 });
 
-test("what is not known keeps its own words, and nothing throws", () => {
+test("an unknown error keeps its own message, and nothing throws", () => {
   assert.equal(reasonOf(new Error("odd")), "odd");
   assert.equal(reasonOf("text"), "text");
   assert.equal(reasonOf(null), "null");
 });
 
-test("the words for a transient failure are recognised as its code is", () => {
+test("a transient failure is recognised by its message as well as by its code", () => {
   const transient = ["EMFILE", "ENFILE", "ENOMEM", "EIO"];
   for (const code of [...transient, "ENOENT", "EACCES"]) {
     const detail = `a.zone: ${reasonOf({ code, message: `${code}: open` })}`;

@@ -6,7 +6,7 @@ import { bad, good } from "../../../../src/base/common/result.ts";
 
 const finding = fault("ZONE_DUPLICATE", { file: "", line: 0, column: 0 }, "twice");
 
-test("a value may stand beside warnings, an error leaves none", () => {
+test("a result keeps its value with warnings, but has none with an error", () => {
   assert.deepEqual(good(0), { value: 0, faults: [] });
   assert.deepEqual(good("x", [finding]), { value: "x", faults: [finding] });
   assert.deepEqual(bad([finding]), { value: null, faults: [finding] });

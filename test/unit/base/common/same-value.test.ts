@@ -4,7 +4,7 @@ import test from "node:test";
 import fc from "fast-check";
 import { sameValue } from "../../../../src/base/common/same-value.ts";
 
-test("plain data is equal as its JSON is", () => {
+test("plain data is equal if its JSON is equal", () => {
   const value = fc.jsonValue({ maxDepth: 3 });
   fc.assert(
     fc.property(value, value, (a, b) => {
@@ -22,7 +22,7 @@ test("plain data is equal as its JSON is", () => {
   assert.equal(sameValue({ a: 1 }, { a: 1, b: 2 }), false);
 });
 
-test("a key that is passed over makes no difference, at any depth", () => {
+test("an ignored key makes no difference, at any depth", () => {
   assert.equal(sameValue([{ a: 1, drain: true }], [{ a: 1 }], "drain"), true);
   assert.equal(sameValue([{ a: 1, drain: true }], [{ a: 2 }], "drain"), false);
 });

@@ -4,7 +4,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { sha1 } from "../../../../src/base/common/sha1.ts";
 
-test("every size around the blocks hashes as OpenSSL does", () => {
+test("inputs of every size around the block boundaries hash as in OpenSSL", () => {
   const memory = new Uint8Array(randomBytes(700));
   const out = new Uint8Array(24);
   for (let size = 0; size <= 600; size += 1) {
@@ -15,7 +15,7 @@ test("every size around the blocks hashes as OpenSSL does", () => {
   }
 });
 
-test("input and output may be one memory", () => {
+test("input and output may share one buffer", () => {
   const memory = new Uint8Array(20).fill(7);
   const expected = createHash("sha1").update(memory).digest("hex");
   sha1(memory, 0, 20, memory, 0);

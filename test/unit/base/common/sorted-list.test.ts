@@ -48,7 +48,7 @@ test("without changes the list is the same one, and a missing key removes nothin
   assert.deepEqual(withChanges(rows, { removed: ["bb", "z"], put: [] }, keyOf), rows);
 });
 
-test("a filter follows any versions of a list, and tests no row of the last one again", () => {
+test("a filter gives the right rows for any list version, and does not retest unchanged rows", () => {
   const passes = ({ version }) => version === 1;
   const run = (lists): void => {
     const tested: unknown[] = [];
@@ -66,7 +66,7 @@ test("a filter follows any versions of a list, and tests no row of the last one 
 
 const numbered = (i: number) => ({ key: String(i).padStart(6, "0") });
 
-test("a long list is what an array would be after any changes, and earlier versions stay", () => {
+test("a long list matches an array after any changes, and earlier versions stay unchanged", () => {
   const run = fc.record({ from: fc.nat(3000), count: fc.nat(900), step: fc.constantFrom(1, 7) });
   const rowsOf = ({ from, count, step }) =>
     Array.from({ length: count }, (_, i) => numbered(from + i * step));
@@ -104,12 +104,12 @@ test("a change of a long list copies one page, and shares the others", () => {
   assert.deepEqual(changesOf(before, after, keyOf), changes);
 });
 
-test("the rows after a key, whether the list has it or not", () => {
+test("the rows after a key are found, whether or not the list has the key", () => {
   const after = (key: string): string => [...rowsAfter(ROWS[0]!, key, keyOf)].map(keyOf).join("");
   assert.deepEqual(["", "e", "ee", "h"].map(after), ["abcdefgh", "fgh", "fgh", ""]);
 });
 
-test("kinds are counted as in each list alone, sorted or not", () => {
+test("incremental counts by kind equal a fresh count of each list, sorted or not", () => {
   const describe = ({ version }: { version: number }) => `${version}`;
   const anyOrder = list.chain((rows) => fc.shuffledSubarray(rows));
   fc.assert(

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isStagedId, plainId, stagedId } from "../../../../src/base/common/staged-id.ts";
 
-test("an id of a staged revision leads back to that of the configuration", () => {
+test("an id of a staged revision maps back to the configured id", () => {
   assert.equal(stagedId("www-eu", 12), "www-eu~12");
   assert.equal(plainId("www-eu~12"), "www-eu");
   assert.equal(plainId("www-eu~12/fra1"), "www-eu/fra1");

@@ -5,7 +5,7 @@ import { encodingOf, isBase64, textOf } from "../../../../src/base/common/text.t
 
 const TEXT = "grün: 1\n";
 
-test("UTF-8 and UTF-16, with and without a byte-order mark", () => {
+test("UTF-8 and UTF-16 are decoded, with and without a byte-order mark", () => {
   const little = Buffer.from(TEXT, "utf16le");
   const big = Buffer.from(little).swap16();
   const utf8 = Buffer.from(TEXT);

@@ -10,7 +10,7 @@ import {
 } from "../../../../src/base/common/wrapping.ts";
 import { read, sources } from "../../../tidy/tree.ts";
 
-test("distances are right across each wrap", () => {
+test("distances are correct across each wraparound", () => {
   for (const wrapMs of [2 ** 31, 2 ** 32, 8 * 2 ** 32]) {
     const words = Int32Array.of(wrapMs - 3, wrapMs + 4);
     const [before, after] = [readMs(words, 0), readMs(words, 4)];

@@ -29,7 +29,7 @@ test("generated offsets are those of the rows", () => {
   );
 });
 
-test("the block and each reader fill a cache line: their writers differ", () => {
+test("the block and each reader have their own cache line, since their writers differ", () => {
   for (const s of controlStructs) assert.equal(sizeOf(s), CACHE_LINE_SIZE, s.name);
 });
 

@@ -16,7 +16,7 @@ test("generated numbers follow the order of the rows", () => {
   assert.ok(gen.COUNTER_BLOCK_WORDS >= rows.length);
 });
 
-test("names are those of Prometheus counters, and no two rows are one series", () => {
+test("names follow the Prometheus rules for counters, and no two rows give the same series", () => {
   const series = rows.map(([, row]) => `${row.metric}{${row.labels}}`);
   assert.equal(new Set(series).size, series.length);
   for (const [name, { metric, labels }] of rows) {

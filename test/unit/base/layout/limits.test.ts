@@ -34,7 +34,7 @@ test("names: the longest name has the most labels", () => {
   assert.ok(l.LABELS_MAX <= 127, "depths of apexes fit 128 bits");
 });
 
-test("messages: whatever is asked, the question with OPT fits the smallest answer", () => {
+test("messages: any question with OPT fits the smallest answer", () => {
   assert.ok(l.HEADER_SIZE + QUESTION_MAX + OPT_MAX <= l.UDP_PLAIN_SIZE_MAX);
   assert.ok(l.UDP_PLAIN_SIZE_MAX <= l.UDP_SIZE_MAX && l.UDP_SIZE_MAX < l.TCP_SIZE_MAX);
 });
@@ -57,7 +57,7 @@ test("messages: the largest RRset of each owner fills one TCP message to the las
   assert.ok(l.RRSET_SIZE_MAX <= 0xffff);
 });
 
-test("messages: names of the longest chain stand where a pointer can lead (W3)", () => {
+test("messages: names of the longest chain are within reach of a compression pointer (W3)", () => {
   // A DNAME and its CNAME per step, each with the longest data.
   const step = 2 * (RR_HEAD + l.NAME_SIZE_MAX);
   assert.ok(l.HEADER_SIZE + QUESTION_MAX + l.ALIAS_DEPTH_MAX * step < 0x4000);
@@ -108,7 +108,7 @@ test("maps: the search ends within any bucket", () => {
   assert.equal(l.ECS_V6_BITS_MAX, 128);
 });
 
-test("threads: words with different writers stand on cache lines of their own", () => {
+test("threads: words with different writers are on separate cache lines", () => {
   assert.equal(control.CONTROL_BLOCK_SIZE % l.CACHE_LINE_SIZE, 0);
   assert.equal(control.READER_SIZE % l.CACHE_LINE_SIZE, 0);
   assert.equal((COUNTER_BLOCK_WORDS * 8) % l.CACHE_LINE_SIZE, 0);

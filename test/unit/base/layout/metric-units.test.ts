@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { baseUnitOf, legacyHelp } from "../../../../src/base/layout/metric-units.ts";
 
-test("octets are bytes, microseconds are seconds, and the rest stays", () => {
+test("octets are exported as bytes and microseconds as seconds, and other units are unchanged", () => {
   assert.deepEqual(baseUnitOf("a_octets_total"), { name: "a_bytes_total", divisor: 1 });
   assert.deepEqual(baseUnitOf("a_octets"), { name: "a_bytes", divisor: 1 });
   assert.deepEqual(baseUnitOf("a_microseconds_total"), { name: "a_seconds_total", divisor: 1e6 });

@@ -30,13 +30,13 @@ test("generated offsets are those of the rows", () => {
   assert.equal(planStructs.length, 4);
 });
 
-test("O1: every field is a whole word, so that none is ever half new", () => {
+test("O1: every field is a whole word, so that no read is torn", () => {
   for (const s of planStructs) {
     for (const field of s.fields) assert.deepEqual([field.width, field.count], [4, 1], field.name);
   }
 });
 
-test("what shares the settings word fits its octet", () => {
+test("each value packed into the settings word fits its octet", () => {
   for (const set of [pickers, allDownRules, planStates]) {
     const values: number[] = Object.values(set);
     assert.deepEqual(

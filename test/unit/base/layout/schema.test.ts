@@ -53,7 +53,7 @@ test("S3: a size that is no multiple of 4 is refused", () => {
   }
 });
 
-test("S1: what is accepted is aligned, and as large as its fields", () => {
+test("S1: an accepted layout is aligned, and as large as its fields", () => {
   const field = fc.constantFrom(
     u8("f", ""),
     u16("f", ""),
@@ -83,7 +83,7 @@ test("S1: what is accepted is aligned, and as large as its fields", () => {
   assert.ok(accepted > 20, `${accepted} accepted`);
 });
 
-test("names in the forms of both languages", () => {
+test("field names convert to constant case and snake case", () => {
   assert.equal(constantCase("ownerSize"), "OWNER_SIZE");
   assert.equal(constantCase("v4Buckets"), "V4_BUCKETS");
   assert.equal(constantCase("stickyV6Bits"), "STICKY_V6_BITS");

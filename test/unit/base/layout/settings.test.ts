@@ -14,7 +14,7 @@ test("generated offsets are those of the rows, and the sequence is the first wor
   assert.equal(gen.SETTINGS_SIZE - gen.SETTINGS_ALLOW, LIMIT_ALLOW_MAX * gen.ALLOW_ROW_SIZE);
 });
 
-test("flags are bits", () => {
+test("flags are single bits", () => {
   const bits = Object.values(settingsFlags);
   assert.ok(bits.every((bit) => (bit & (bit - 1)) === 0));
   assert.equal(new Set(bits).size, bits.length);

@@ -50,6 +50,6 @@ test("flags are single bits that fit their fields", () => {
   assert.equal(enums.NODE_FLAG_DNAME, nodeFlags.DNAME);
 });
 
-test("layers fit the leaf word and none reaches its sign", () => {
+test("layers fit the leaf word without using its sign bit", () => {
   for (const layer of Object.values(leafLayers)) assert.ok(layer < 0x80);
 });

@@ -13,7 +13,7 @@ function octetsOf(text: string): { family: number; octets: number[] } {
   return { family, octets: [...out.subarray(4, family === 4 ? 8 : 20)] };
 }
 
-test("the same octets as the strict reader's, for every address", () => {
+test("every address gives the same octets as with the strict parser", () => {
   fc.assert(
     fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), (text) => {
       const wanted = addressFromText(text)!;
@@ -24,7 +24,7 @@ test("the same octets as the strict reader's, for every address", () => {
   );
 });
 
-test("a mapped address stays IPv6, a zone ends the address", () => {
+test("a mapped address stays IPv6, and a zone index is ignored", () => {
   assert.deepEqual(octetsOf("::ffff:192.0.2.1").octets.slice(10), [255, 255, 192, 0, 2, 1]);
   assert.deepEqual(octetsOf("fe80::1%eth0").octets, [0xfe, 0x80, ...new Array(13).fill(0), 1]);
   assert.equal(octetsOf("::").family, 6);

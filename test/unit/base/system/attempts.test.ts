@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { attempts } from "../../../../src/base/system/attempts.ts";
 
-test("attempts end at their number or their time, and there is always one", async () => {
+test("retries stop at the attempt limit or the deadline, but at least one attempt is made", async () => {
   assert.equal((await Array.fromAsync(attempts({ count: 3 }))).length, 3);
   assert.equal((await Array.fromAsync(attempts({ count: 3, ms: 0 }))).length, 1);
 });

@@ -7,7 +7,7 @@ import { Worker } from "node:worker_threads";
 import { monotonicMs } from "../../../../src/base/system/clock.ts";
 import { codeOf, read, sources } from "../../../tidy/tree.ts";
 
-test("all threads go by one clock, whenever they were started", async () => {
+test("all threads share one clock, whenever they were started", async () => {
   const module = new URL("../../../../src/base/system/clock.ts", import.meta.url).href;
   const text = `
     const { parentPort } = require("node:worker_threads");
@@ -21,7 +21,7 @@ test("all threads go by one clock, whenever they were started", async () => {
   await worker.terminate();
 });
 
-test("the clock is that of the native pump: the system's", {
+test("the clock is the system clock that the native pump uses", {
   skip: process.platform !== "linux" && "only Linux has /proc/uptime",
 }, () => {
   const before = monotonicMs();
@@ -30,7 +30,7 @@ test("the clock is that of the native pump: the system's", {
   assert.ok(Math.abs(Number(uptime) * 1000 - before) < 60_000, `${uptime} ${before}`);
 });
 
-test("whoever fills in a slot's time takes it from here", () => {
+test("all code that sets the time of a packet slot imports the shared clock", () => {
   const wrong = sources().filter((path) => {
     const code = codeOf(path);
     return /PACKET_SLOT_NOW_MS\b[^\n]*\] = /.test(code) && !code.includes("io/clock.ts");

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { FILE_SIZE_MAX, openRegular, readRegular } from "../../../../src/base/system/file.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("a regular file is read whole, an empty one and one without a size, too", (t) => {
+test("a regular file is read whole, also an empty one and one without a size", (t) => {
   const { write } = createFolder(t);
   assert.deepEqual(readRegular(write("a", "text")), new TextEncoder().encode("text"));
   assert.deepEqual(readRegular(write("b", "")), new Uint8Array(0));
@@ -15,7 +15,7 @@ test("a regular file is read whole, an empty one and one without a size, too", (
   assert.ok(typeof status !== "string" && status.length > 100);
 });
 
-test("pipes and devices are refused and not waited for; folders and what is not there are named", (t) => {
+test("pipes and devices are refused without blocking; folders and missing files are reported", (t) => {
   const { folder } = createFolder(t);
   const pipe = join(folder, "pipe");
   execFileSync("mkfifo", [pipe]);
@@ -26,14 +26,14 @@ test("pipes and devices are refused and not waited for; folders and what is not 
   assert.throws(() => openRegular(pipe), /not a file/);
 });
 
-test("more octets than allowed are a reason, not a text", (t) => {
+test("a file over the size limit gives an error instead of its text", (t) => {
   const { write } = createFolder(t);
   const file = write("a", "12345");
   assert.equal(readRegular(file, 4), "it has 5 bytes, but the maximum is 4");
   assert.equal((readRegular(file, 5) as Uint8Array).length, 5);
 });
 
-test("of a large file that is no text only the beginning is read", (t) => {
+test("only the beginning of a large binary file is read", (t) => {
   const { write } = createFolder(t);
   const file = write("a", "");
   truncateSync(file, 200 * 1024 * 1024);

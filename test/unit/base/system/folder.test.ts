@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { makeFolder } from "../../../../src/base/system/folder.ts";
 
-test("a folder and those above it; twice is as good as once", (t) => {
+test("a folder is created with its parents, and creating it twice is harmless", (t) => {
   const root = mkdtempSync(join(tmpdir(), "azimuth-folder-"));
   t.after(() => rmSync(root, { recursive: true }));
   makeFolder(join(root, "a/b/c"), 0o700);

@@ -41,7 +41,7 @@ test("work that can wait is done once, when the process is no longer busy", (t) 
   assert.equal(calls, 1);
 });
 
-test("a thread with deadlines collects only when other programs are calm too", async (t) => {
+test("a thread with deadlines collects only when other programs are idle too", async (t) => {
   const old = [{}];
   const garbage = new WeakRef(old[0]);
   await turn();

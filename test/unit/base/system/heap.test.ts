@@ -27,7 +27,7 @@ test("every thread gets a size for its heap", () => {
   assert.deepEqual(unsized, []);
 });
 
-test("threads that read no configuration do not build its schemas", () => {
+test("threads that read no configuration do not build the configuration schemas", () => {
   const hasSchemas = (name: string): boolean =>
     readFileSync(`${COMPILED}/workers/${name}.js`, "utf8").includes("ZodObject");
   assert.deepEqual(["transfer/index", "impact"].filter(hasSchemas), []);

@@ -25,7 +25,7 @@ function niceness() {
   return new Map(tasks as [string, number][]);
 }
 
-test("a thread gives way by itself, and no other with it", {
+test("a thread lowers its own priority, and that of no other thread", {
   skip: process.platform !== "linux" && "only Linux has niceness by thread",
 }, async (t) => {
   const module = new URL("../../../../src/base/system/priority.ts", import.meta.url).href;
@@ -43,7 +43,7 @@ test("a thread gives way by itself, and no other with it", {
   assert.equal(getPriority(process.pid), getPriority());
 });
 
-test("a new thread gives way before it has run any code", {
+test("a new thread has its priority lowered before it runs any code", {
   skip: process.platform !== "linux" && "only Linux has niceness by thread",
 }, async (t) => {
   const program = `require("node:worker_threads").parentPort.on("message", () => {});`;
@@ -55,7 +55,7 @@ test("a new thread gives way before it has run any code", {
   assert.equal(getPriority(process.pid), getPriority());
 });
 
-test("the threads of V8 give way, under each name that Node.js has for them", {
+test("the threads of V8 get a lower priority, under each name that Node.js has for them", {
   skip: process.platform !== "linux" && "only Linux has niceness by thread",
 }, async (t) => {
   const program = `require("node:worker_threads").parentPort.on("message", () => {});`;
@@ -86,7 +86,7 @@ test("with kept priorities no thread is lowered, nor one that such a thread star
   assert.deepEqual(await once(worker, "message"), [[getPriority(), getPriority()]]);
 });
 
-test("the waiting of a thread is found by its number", {
+test("the scheduler wait time of a thread is read by its id", {
   skip: !existsSync("/proc/thread-self/schedstat") && "needs the statistics of Linux's scheduler",
 }, () => {
   assert.equal(ownTask(), process.pid);

@@ -21,7 +21,7 @@ test("a file is written as it was sent, and its digest is compared", async (t) =
   assert.match((await receiveFile(parts(), file, "0".repeat(64)))!, new RegExp(`digest ${sum}$`));
 });
 
-test("R1: a file that is too large, or does not end, is given up", async (t) => {
+test("R1: a file that is too large, or never ends, is aborted", async (t) => {
   const file = `${createFolder(t).folder}/file`;
   const limits = { sizeMax: 6, idleMs: 60_000, wholeMs: 60_000 };
   assert.equal(await receiveFile(parts(), file, sum, limits), null);

@@ -22,7 +22,7 @@ async function withTemporary<T>(folder: string, run: () => T | Promise<T>): Prom
   }
 }
 
-test("a scratch folder is in the first place that can be written, and private", async (t) => {
+test("a scratch folder is private, and created in the first writable location", async (t) => {
   const [temporary, state] = [createFolder(t).folder, createFolder(t).folder];
   const placeOf = async (tmp: string, stateFolder?: string): Promise<string> => {
     const folder = await withTemporary(tmp, () => createScratchFolder(stateFolder));

@@ -13,7 +13,9 @@ import { freePort } from "../../../support/ports.ts";
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-test("transactions, watches, leases and users of a real etcd", { skip: skipEtcd }, async (t) => {
+test("transactions, watches, leases and users work with a real etcd", {
+  skip: skipEtcd,
+}, async (t) => {
   const etcd = await startEtcd(t);
   // The first does not answer.
   const endpoints = [`http://127.0.0.1:${await freePort()}`, etcd.url];

@@ -31,7 +31,7 @@ const untilTrouble = (threads: RaftThreads, name: string, pattern: RegExp) =>
     pattern.test((await threads.ask(name, { kind: "fleet" })).trouble),
   );
 
-test("an etcd is frozen, compacted, and loses its data", {
+test("the cluster survives an etcd that is frozen, compacted, or loses its data", {
   skip: skipTls || skipEtcd,
 }, async (t) => {
   const etcd = await startEtcd(t);
@@ -74,7 +74,7 @@ test("an etcd is frozen, compacted, and loses its data", {
   assert.equal(Buffer.from(found!).toString(), "revision 1");
 });
 
-test("a wrong password is reported in one line, and the right one is read by itself", {
+test("a wrong password is reported in one line, and the corrected one is picked up automatically", {
   skip: skipTls || skipEtcd,
 }, async (t) => {
   const etcd = await startEtcd(t);

@@ -79,7 +79,7 @@ test("a message of another server can be compared without being accepted", async
   assert.deepEqual([announced.length, reported], [2, []]);
 });
 
-test("a server that was only behind is no reason for a warning when it has caught up", async (t) => {
+test("a server that was only behind causes no warning once it has caught up", async (t) => {
   const { folder } = createFolder(t);
   await openStore(folder);
   const { receiver } = start(folder);
@@ -93,7 +93,7 @@ test("a server that was only behind is no reason for a warning when it has caugh
   }
 });
 
-test("R2: nothing older is accepted, also after a restart, until an operator wants it", async (t) => {
+test("R2: no older state is accepted, also after a restart, unless an operator allows it", async (t) => {
   const { folder } = createFolder(t);
   // The folder of the cluster is there as soon as the store is.
   await openStore(folder);
@@ -140,7 +140,7 @@ test("R2: nothing older is accepted, also after a restart, until an operator wan
   assert.deepEqual([second.last(), second.stored.marks().index, resets()], ["d", 0, 2]);
 });
 
-test("a start with damaged or lost files gets everything again, and nothing older", async (t) => {
+test("a start with damaged or lost files fetches everything again, and accepts nothing older", async (t) => {
   const { folder, write } = createFolder(t);
   await openStore(folder);
   const first = start(folder);
@@ -167,7 +167,7 @@ test("a start with damaged or lost files gets everything again, and nothing olde
   assert.deepEqual(last.installed, [3]);
 });
 
-test("Z3: health goes on when nothing can be written", async (t) => {
+test("Z3: health updates continue when nothing can be written", async (t) => {
   const { folder, write } = createFolder(t);
   // A file instead of the folder: each write fails, also for a privileged user.
   const obstacle = write("cluster", "");
@@ -215,7 +215,7 @@ test("alternating refusals are reported once for each kind, and last until a mes
   assert.match(receiver.refused().reason, /^configuration: change 8 is older than change 9/);
 });
 
-test("a revision that could not be taken over is taken when it comes again", async (t) => {
+test("a revision that could not be applied is applied when it arrives again", async (t) => {
   const { folder } = createFolder(t);
   await openStore(folder);
   const { receiver, installed, stored, fail } = start(folder);
@@ -230,7 +230,7 @@ test("a revision that could not be taken over is taken when it comes again", asy
   assert.deepEqual([installed, stored.marks().index, receiver.refused().reason], [[3], 3, ""]);
 });
 
-test("a revision that another server has sent meanwhile is taken when the first one is gone", async (t) => {
+test("a revision sent meanwhile by another server is accepted when the first server is gone", async (t) => {
   const { folder } = createFolder(t);
   await openStore(folder);
   const { receiver, installed, fail } = start(folder);

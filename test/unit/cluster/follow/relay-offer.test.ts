@@ -27,7 +27,7 @@ test("a relay that is behind passes on only the latest revision", () => {
   assert.deepEqual(offered, [90]);
 });
 
-test("it passes on its own if that is the latest, or if the cluster is gone", () => {
+test("a relay offers its own revision if that is the latest, or if the cluster is gone", () => {
   const [current, alone] = [start(), start()];
   assert.deepEqual(current.offered, []);
   current.offer.table(signed);

@@ -180,7 +180,7 @@ test("a server whose certificate is not accepted reports the reason", {
   });
 });
 
-test("a server gets again what its disk has damaged", { skip: skipTls }, async (t) => {
+test("a server fetches damaged files again", { skip: skipTls }, async (t) => {
   const threads = await createRaftThreads(t, 3, 1);
   const edge = threads.names[3]!;
   for (const name of SERVERS) threads.start(name);
@@ -196,7 +196,7 @@ test("a server gets again what its disk has damaged", { skip: skipTls }, async (
   await until("it has it again", isHere);
 });
 
-test("a server whose disk takes nothing stays connected, and its reason is known", {
+test("a server with an unwritable disk stays connected, and reports the reason", {
   skip: skipTls,
 }, async (t) => {
   const threads = await createRaftThreads(t, 3, 1);

@@ -58,7 +58,7 @@ const SIGNED: Signed = {
   ...{ signature: new Uint8Array(0), payload: new Uint8Array(1) },
 };
 
-test("a silent relay is left for the cluster; without both there is a reason", {
+test("a follower switches from a silent relay to the cluster, and reports if both are gone", {
   skip: skipTls,
 }, async (t) => {
   const { open, address, context } = await createPlace(t);
@@ -91,7 +91,7 @@ test("a silent relay is left for the cluster; without both there is a reason", {
   assert.equal(sources.link(), null);
 });
 
-test("a follower returns to a relay when that has something new, and misses nothing before", {
+test("a follower returns to a relay once it has newer state, and misses nothing meanwhile", {
   skip: skipTls,
 }, async (t) => {
   const { open, address, context } = await createPlace(t);
@@ -129,7 +129,7 @@ test("a follower returns to a relay when that has something new, and misses noth
   await until("the cluster has one less", () => ns1.board.count() === 0);
 });
 
-test("a follower that has stalled reads its connection before it calls the server silent", {
+test("a stalled follower reads its connection before it treats the server as silent", {
   skip: skipTls,
 }, async (t) => {
   const { open, address, context } = await createPlace(t);

@@ -19,6 +19,9 @@ import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { createStore, put } from "../../state/store/support.ts";
 
+/**
+ * Builds a server store that sends signed pages, a mock relay, and a function to start a follower.
+ */
 function setUp(t: TestContext) {
   const { write } = createFolder(t);
   const pem = makeSelfSigned(["ns1"]);
@@ -67,7 +70,7 @@ function setUp(t: TestContext) {
 
 const many = (count: number): Write[] => Array.from({ length: count }, (_, i) => put(`k${i}`, "x"));
 
-test("a new follower asks for the store, and then for nothing while it misses no page", async (t) => {
+test("a new follower requests the store once, and nothing more unless it misses a page", async (t) => {
   const { server, edge, relay, start, change } = setUp(t);
   const follower = start();
   await follower.take(change(...many(2500)));
@@ -93,7 +96,7 @@ test("F1: a page that was changed, or signed for another purpose, is refused", a
   assert.deepEqual(refusals, ["the signature of ns1 is wrong", "the signature of ns1 is wrong"]);
 });
 
-test("F2: an old page takes no follower back, also after a restart", async (t) => {
+test("F2: an old page does not roll a follower back, also after a restart", async (t) => {
   const { edge, relay, refusals, start, change, pageAt, feed } = setUp(t);
   change(put("a", "old"));
   const [whole, rest] = [pageAt(0), pageAt(1)];
@@ -114,14 +117,14 @@ test("F2: an old page takes no follower back, also after a restart", async (t) =
   assert.equal(refusals.length, 3);
 });
 
-test("a store of its own is replaced, even if its version is higher", async (t) => {
+test("a follower's own store is replaced, even if its version is higher", async (t) => {
   const { edge, start, change } = setUp(t);
   for (const text of ["1", "2", "3"]) edge.commit([put("own", text)]);
   await start().take(change(put("a", "1")));
   assert.deepEqual(edge.texts(), ["a=1"]);
 });
 
-test("a file that cannot be written is reported, and the server is not left for it", async (t) => {
+test("an unwritable store file is reported, and the follower does not blame its server", async (t) => {
   const { edge, start, change } = setUp(t);
   const follower = start();
   const obstacle = join(edge.folder, "store.db");
@@ -134,7 +137,7 @@ test("a file that cannot be written is reported, and the server is not left for 
   assert.deepEqual(edge.texts(), ["a=1"]);
 });
 
-test("F3: rows that do not come for seconds are withheld", async (t) => {
+test("F3: rows that do not arrive for seconds count as withheld", async (t) => {
   const { start, change } = setUp(t);
   const follower = start();
   await follower.take(change(put("a", "1")));

@@ -5,6 +5,7 @@ import { createLoadBoard, type LoadBoard } from "../../../../src/cluster/load/bo
 
 const NAMES = ["a", "b", "c"];
 
+/** Builds the load boards of several servers on a fake clock, with links that can be cut. */
 function createWorld() {
   let ms = 0;
   const cut = new Set<string>();
@@ -68,7 +69,7 @@ test("E2: a server that was cut off does not impose its estimate when it returns
   assert.equal(run(30), "aaa");
 });
 
-test("a pushed load names the follower of the connection, whatever its note claims", () => {
+test("a pushed load is attributed to the connected follower, whatever its note claims", () => {
   const followers: unknown[] = [];
   const open = (name: string, sendAll: (note: unknown) => void) =>
     createLoadBoard({

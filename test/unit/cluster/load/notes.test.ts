@@ -9,7 +9,7 @@ const counted = (...counts: number[]) => ({
   answers: new Map([["www", Float32Array.from(counts)]]),
 });
 
-test("a note for a thousand followers is as large as for one, and arrives as it was", () => {
+test("a note for a thousand followers is as large as for one, and arrives unchanged", () => {
   const sum = sumAnswers([...Array.from({ length: 1000 }, () => counted(1, 2)), counted(7)]);
   const figures = {
     load: 1,
@@ -26,7 +26,7 @@ test("a note for a thousand followers is as large as for one, and arrives as it 
   });
 });
 
-test("what cannot be a count or a report is left out", () => {
+test("invalid counts and reports are dropped", () => {
   for (const wrong of [-1, Number.NaN, 1e20]) {
     assert.equal(readNote(writeNote(counted(5, wrong), [])).counted!.answers.size, 0);
   }

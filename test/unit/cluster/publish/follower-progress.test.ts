@@ -17,7 +17,7 @@ const at = (name: string, version: number, ...lagging: Lag[]) => ({
 });
 const change = (version: number, scope = "a") => ({ version, scopes: [scope] });
 
-test("P2: a change waits for a follower until that is late, and then names it", () => {
+test("P2: a change waits for a follower until it is late, and then reports it", () => {
   const followers = [at("quick", 9), at("slow", 4)];
   assert.deepEqual(unservedFollowers(NO_FOLLOWERS, change(9)), []);
   assert.deepEqual(unservedFollowers(summarise(followers, [], 4), change(4)), []);
@@ -39,12 +39,12 @@ test("a zone that a follower refuses, or compiles for long, concerns only change
   assert.equal(unservedFollowers(summary, change(10, "c")), null);
 });
 
-test("the summary of thousands is small", () => {
+test("the summary of thousands of followers is small", () => {
   const all = Array.from({ length: 3000 }, (_, i) => at(`e${i}`, i, { scope: `z${i}`, since: i }));
   assert.ok(JSON.stringify(summarise(all, [], 1500)).length < 10_000);
 });
 
-test("P1: a change that waits for nobody and names nobody is served by all, also behind a relay", () => {
+test("P1: a change with no awaited or reported follower is served by all, also behind a relay", () => {
   const version = fc.integer({ min: 1, max: 6 });
   const scope = fc.constantFrom("a", "b");
   const lag = fc.record(

@@ -43,7 +43,7 @@ function createSlow() {
 const store = { has: () => true, piece: async () => ({ size: 1, data: new Uint8Array([7]) }) };
 const hello = { kind: "follow", protocol: 1, name: "edge1", index: 3 } as const;
 
-test("B1, B2: a stalled follower costs no more memory, and later gets the latest state", async () => {
+test("B1, B2: a stalled follower uses no extra memory, and later gets the latest state", async () => {
   const board = createFollowerBoard("ns1", store);
   const [slow, quick] = [createSlow(), createSlow()];
   board.add(slow.socket, hello);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { paced } from "../../../../src/cluster/publish/paced.ts";
 
-test("calls are gathered, and long work is followed by a rest", (t) => {
+test("calls are coalesced, and long work is followed by a pause", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout", "setImmediate"] });
   let now = 0;
   t.mock.method(performance, "now", () => now);

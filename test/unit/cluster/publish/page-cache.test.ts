@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { PageQuestion, Signed } from "../../../../src/cluster/follow/frames.ts";
 import { createPageCache } from "../../../../src/cluster/publish/page-cache.ts";
 
-test("a page is fetched once for all who ask, and again for one who needs a later version", async () => {
+test("a page is fetched once for all callers, and again for a caller that needs a later version", async () => {
   let version = 4;
   const ask = createPageCache(() => {
     version += 1;

@@ -17,7 +17,7 @@ const follower = (name: string, version: number, more = {}): Reporting => ({
   report: readReport({ progress: { version }, ...more }),
 });
 
-test("who is awaited, who is late, and who is named at once", (t) => {
+test("the board distinguishes awaited, late and immediately reported followers", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const onLate = t.mock.fn();
   const board = createProgressBoard(2000, onLate);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createFollowersForEtcd } from "../../../../src/cluster/publish/publishing.ts";
 
-test("changes of the store renew a long list in etcd now and then, and a revision at once", (t) => {
+test("a long follower list in etcd is rewritten rarely for store changes, and at once for a revision", (t) => {
   let [now, revision, version] = [0, 1, 1];
   t.mock.method(performance, "now", () => now);
   const followers = () =>

@@ -38,7 +38,7 @@ function createDesk(write: (name: string, text: string) => string) {
   return { sign, check };
 }
 
-test("a server signs with its certificate: its own one, or that of an authority", {
+test("a server signs with its certificate, whether self-signed or issued by a CA", {
   skip: skipTls,
 }, (t) => {
   const { sign, check } = createDesk(createFolder(t).write);
@@ -68,7 +68,7 @@ test("a server knows why others do not accept its certificate", { skip: skipTls 
   assert.match(troubleOf("edge1", expired, expired.certificate), /cert is valid from .* to /);
 });
 
-test("nobody else can, and nothing can be changed on the way", { skip: skipTls }, (t) => {
+test("a signature by another party, or a tampered message, is refused", { skip: skipTls }, (t) => {
   const { sign, check } = createDesk(createFolder(t).write);
   const { ca, servers } = newAuthority(["ns1", "edge1"]);
   const relay = servers.get("edge1")!;
@@ -86,7 +86,7 @@ test("nobody else can, and nothing can be changed on the way", { skip: skipTls }
   assert.match(check(sign("ns1", old), old.certificate), /not valid at this time/);
 });
 
-test("Y2: a relay whose certificate may sign others makes none for a server", {
+test("Y2: a relay with a CA certificate cannot issue a certificate for a server", {
   skip: skipTls,
 }, (t) => {
   const { folder, write } = createFolder(t);
@@ -129,7 +129,7 @@ test("Y2: a relay whose certificate may sign others makes none for a server", {
   assert.match(check(sign("ns1", forged), relay.certificate), /does not accept/);
 });
 
-test("a renewed certificate counts at once, and a missing one does not stop anything", (t) => {
+test("a renewed certificate is used at once, and a missing one does not stop anything", (t) => {
   const { write } = createFolder(t);
   const [first, second] = [makeSelfSigned(["ns1"]), makeSelfSigned(["ns1"])];
   const files = { certificate: write("cert", first.certificate), key: write("key", first.key) };

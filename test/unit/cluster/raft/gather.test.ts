@@ -46,6 +46,6 @@ test("a writer that has stopped is waited for once, and not after a pause", (t) 
   assert.equal(play("c"), "c");
 });
 
-test("a server that does not lead refuses", async (t) => {
+test("a server that is not the leader refuses batches", async (t) => {
   assert.equal(await create(t, false).gather([Buffer.from("a")]), false);
 });

@@ -208,7 +208,10 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
   },
 };
 
-test("state folders of the past", { skip: skipTls, concurrency: true }, async (t) => {
+test("a cluster handles a server with an outdated or foreign state folder", {
+  skip: skipTls,
+  concurrency: true,
+}, async (t) => {
   await Promise.all(Object.entries(cases).map(([name, run]) => t.test(name, run)));
 });
 
@@ -219,7 +222,7 @@ const history: History = {
   hasState: true,
 };
 
-test("H1: members and revisions show which cluster a server is of", () => {
+test("H1: members and revisions identify the cluster that a server belongs to", () => {
   const state = { index: 7, revisions: history.revisions } as never;
   const differs = (other: Partial<History>) => isForeign({ ...history, ...other }, history, state);
   assert.equal(differs({ ids: ["ns2/b", "ns3/c"] }), false);
@@ -241,7 +244,7 @@ test("H2: a log that lacks a committed entry gets no vote", () => {
   assert.deepEqual([may(4, 8, 8), may(4, 8, 9)], [true, false], "H4");
 });
 
-test("H4: the log goes on with the members of the saved state, and only if its end was lost", () => {
+test("H4: the log continues with the members of the saved state, and only if its end was lost", () => {
   const of = (...voters: string[]) => ({ voters, learners: [] });
   const log = createLog({ index: 5, term: 1, members: of("ns1/a", "ns2/b") }, []);
   const snapshot = { index: 9, term: 2, members: of("ns1/a", "ns2/b", "ns3/c") };

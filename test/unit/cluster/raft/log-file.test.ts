@@ -55,7 +55,7 @@ test("after a restart the log has the latest entry at each index", async (t) => 
   assert.deepEqual(await reopen(folder), ["3/2", "4/2"]);
 });
 
-test("D2: wherever the last record is cut, the ones before it are there", async (t) => {
+test("D2: wherever the last record is truncated, the earlier records are kept", async (t) => {
   const folder = newFolder(t);
   const log = await openLogFile(folder);
   await log.write(put(entry(1)));
@@ -76,7 +76,7 @@ test("D2: wherever the last record is cut, the ones before it are there", async 
   }
 });
 
-test("D2: a wrong octet before the last record is refused, with what to do", async (t) => {
+test("D2: a corrupt octet before the last record is refused, with advice", async (t) => {
   const folder = newFolder(t);
   const log = await openLogFile(folder);
   await log.write(put(entry(1)));

@@ -61,7 +61,7 @@ async function openServer(t: TestContext) {
   return { ask, identityOf, authority };
 }
 
-test("C1: only a server with a certificate of the authority for its name is accepted", {
+test("C1: a peer is accepted only with a certificate for its name from the CA", {
   skip: skipTls,
 }, async (t) => {
   const { ask, identityOf, authority } = await openServer(t);
@@ -75,7 +75,7 @@ test("C1: only a server with a certificate of the authority for its name is acce
   assert.equal(await ask("ns2", { ...ns2, servername: "" }), "refused", "without a server name");
 });
 
-test("a server that has called is called at once, whatever the next try waits for", {
+test("a peer that has connected is called back at once, regardless of the retry delay", {
   skip: skipTls,
 }, async (t) => {
   const { ca, servers } = newAuthority(["ns2"]);
@@ -101,7 +101,7 @@ test("a server that has called is called at once, whatever the next try waits fo
   socket.destroy();
 });
 
-test("a server whose certificate is not in the file of authorities is named", {
+test("a server whose certificate is not in the CA file is reported", {
   skip: skipTls,
 }, async (t) => {
   const { certificate, key } = newAuthority(["ns2"]).servers.get("ns2")!;

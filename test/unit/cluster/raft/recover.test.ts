@@ -14,7 +14,7 @@ import { skipUnlessLong } from "../../../support/long.ts";
 
 const SERVERS = ["ns1", "ns2", "ns3"];
 
-test("a survivor goes on with history and drains; old servers stand down, and join when emptied", {
+test("a survivor keeps history and drains; old servers step down, and rejoin when emptied", {
   skip: skipTls || skipUnlessLong,
 }, async (t) => {
   const threads = await createRaftThreads(t, 3, 1);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createShutOut } from "../../../../src/cluster/raft/shut-out.ts";
 
-test("voters that a recovery has lost or never knew are named until they are added", () => {
+test("voters that a recovery has dropped or never knew are reported until they are added", () => {
   const removal = { address: "192.0.2.1:5301", removed: true, author: "ops", atMs: 1 };
   const servers = [
     { ...removal, name: "lost", isLost: true },

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSubmitter } from "../../../../src/cluster/raft/submit.ts";
 
-test("a change that is not confirmed names the full disk", async () => {
+test("an unconfirmed change reports the full disk as its cause", async () => {
   const leadership = {
     leader: () => "one",
     catchUp: async () => true,

@@ -24,7 +24,7 @@ const facts = {
   variants: 0,
 };
 
-test("an offer that is in use outlives its place in the table, and the table is not held for it", () => {
+test("an offer in use stays available after the table replaces it, without pinning the table", () => {
   const publisher = createPublisher(createMemory(1));
   let ms = 0;
   const kept = createKeptPieces(publisher, () => ms);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openLine } from "../../../../src/cluster/signed/line.ts";
 
-test("questions go both ways, and those to a thread that has died fail when the next one begins", async (t) => {
+test("requests go both ways, and those to a dead thread fail when its successor starts", async (t) => {
   const alive = setInterval(() => {}, 1000);
   t.after(() => clearInterval(alive));
   const one = openLine<number, string>("/folder", (text) => Promise.reject(new Error(text)));

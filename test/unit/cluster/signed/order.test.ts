@@ -44,7 +44,7 @@ for (const [name, fields, isRefused] of cases) {
   });
 }
 
-test("after a start the serial decides, and the steps of a zone that was made anew begin again", () => {
+test("after a start offers are ordered by serial, and a recreated zone restarts its steps", () => {
   const start = { life: "", sequence: 0, revision: 5, version: null };
   assert.equal(isOlder({ ...SAME, serial: 99 }, start, IN_FORCE, 3), true);
   assert.equal(isOlder({ ...SAME, step: 1, version: 21, serial: 1 }, MARK, IN_FORCE, 1), false);

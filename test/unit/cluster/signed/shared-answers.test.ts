@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { shareAnswers } from "../../../../src/cluster/signed/shared-answers.ts";
 
-test("equal questions are asked once, pieces one at a time, and a failure is not kept", async () => {
+test("equal requests are sent once, pieces one at a time, and a failure is not cached", async () => {
   let [asked, open, most] = [0, 0, 0];
   const ask = shareAnswers(async (question) => {
     asked += 1;

@@ -22,7 +22,9 @@ import { useClusterStore } from "../../../support/cluster/store.ts";
 import { until } from "../../../support/daemon.ts";
 import { put } from "../../state/store/support.ts";
 
-test("the store in etcd", { skip: skipTls || skipEtcd }, async (t) => {
+test("the store in etcd survives trimming and a restore", {
+  skip: skipTls || skipEtcd,
+}, async (t) => {
   const etcd = await startEtcd(t);
   const threads = await createRaftThreads(t, 3, 0, etcd.config);
   const { names, folder } = threads;
@@ -35,7 +37,7 @@ test("the store in etcd", { skip: skipTls || skipEtcd }, async (t) => {
   };
   const aside = (name: string): string => join(folder(name), "store.replaced.db");
 
-  await t.test("the first server brings its store along", async () => {
+  await t.test("the first server seeds etcd with its own store", async () => {
     const writer = openStoreWriter(folder("ns1"), false);
     writer.apply([{ base: 0, reads: [], writes: [put("a", "a")] }]);
     writer.close();
@@ -46,21 +48,24 @@ test("the store in etcd", { skip: skipTls || skipEtcd }, async (t) => {
     await threads.stop("ns2");
   });
 
-  await t.test("Z2: old entries go, and servers that lack them get a snapshot", async () => {
-    const client = createEtcdClient(etcd.config);
-    t.after(client.close);
-    const entries = async () => (await client.list("/azimuth/store/live/log/", true)).keys;
-    const [first] = await entries();
-    await until("the first entry is gone", async () => {
-      await store.put("ns1", "b", randomBytes(400_000));
-      return (await entries())[0]!.key !== first!.key;
-    });
-    await store.put("ns1", "b");
-    for (const name of ["ns2", "ns3"]) threads.start(name);
-    await store.allHave(names, ["a", "b"]);
-  });
+  await t.test(
+    "Z2: old entries are trimmed, and servers that lack them get a snapshot",
+    async () => {
+      const client = createEtcdClient(etcd.config);
+      t.after(client.close);
+      const entries = async () => (await client.list("/azimuth/store/live/log/", true)).keys;
+      const [first] = await entries();
+      await until("the first entry is gone", async () => {
+        await store.put("ns1", "b", randomBytes(400_000));
+        return (await entries())[0]!.key !== first!.key;
+      });
+      await store.put("ns1", "b");
+      for (const name of ["ns2", "ns3"]) threads.start(name);
+      await store.allHave(names, ["a", "b"]);
+    },
+  );
 
-  await t.test("U2: what a restored etcd has lost is written back", async () => {
+  await t.test("U2: changes that a restored etcd has lost are written back", async () => {
     etcd.ctl("snapshot", "save", backup);
     await threads.stop("ns3");
     await store.put("ns2", "c");
@@ -71,7 +76,7 @@ test("the store in etcd", { skip: skipTls || skipEtcd }, async (t) => {
     assert.ok(!names.some((name) => existsSync(aside(name))));
   });
 
-  await t.test("U2: if it has got other changes since, the lost ones are set aside", async () => {
+  await t.test("U2: if etcd has had other changes since, the lost ones are set aside", async () => {
     const [both, own] = [zoneScope("both."), zoneScope("own.")];
     const zone = (scope: string, serial: number) => [
       putFile(scope, { digest: "file", serial: 1 }),

@@ -47,7 +47,7 @@ test("N3: a batch that was sent for another term is void", () => {
   assert.deepEqual(read([...batch("a", { term: 0 }), ...batch("b")]).batches, ["b 5"]);
 });
 
-test("a begin counts only if its sender has seen the one before", () => {
+test("a begin entry counts only if its sender has seen the previous one", () => {
   const entries = [begin(0), begin(0)].map(
     (data, i) => ({ kind: "data", index: i + 1, term: 1, data }) as const,
   );
@@ -57,6 +57,6 @@ test("a begin counts only if its sender has seen the one before", () => {
   assert.equal(readEntries(log, first, 2).begin, null);
 });
 
-test("a file that is ahead of the committed entries gets none", () => {
+test("a store file that is ahead of the committed entries gets no batches", () => {
   assert.deepEqual(read([...batch("a"), ...batch("b"), ...batch("c")], -1, 1).batches, []);
 });

@@ -68,7 +68,7 @@ test("servers without a store make it from their log, also without the one that 
   await store.allHave(["ns2", "ns3"], ["a"]);
 });
 
-test("A1, O1: behind a compacted log the store is copied, or waited for", {
+test("A1, O1: a server behind a compacted log copies the store, or waits for it", {
   skip: skipTls,
 }, async (t) => {
   const threads = await createRaftThreads(t, 3);

@@ -7,7 +7,7 @@ import { decode } from "@msgpack/msgpack";
 import { createRequests } from "../../../../src/cluster/store/raft-requests.ts";
 import { CHECK_MS, RESULT_MS } from "../../../../src/cluster/store/waiting.ts";
 
-test("a batch that is agreed on may take long to write, even without a leader", async (t) => {
+test("a committed batch may take long to write, even without a leader", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const clock = t.mock.method(performance, "now", () => 0);
   const ids: string[] = [];

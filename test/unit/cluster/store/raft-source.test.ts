@@ -17,7 +17,7 @@ test("a shared store is copied from the server that is furthest ahead, unless al
   assert.equal(source([file(true, 9), "earlier"]), "wait ");
 });
 
-test("O1: no store is begun while a server is away that may have one", () => {
+test("O1: no new store is created while an absent server may have one", () => {
   assert.equal(source(["away", file(false)]), "wait ns2");
   assert.equal(source(["away", file(false)], true), "begin");
   assert.equal(source(["silent", file(false)], true), "wait ns2");
@@ -25,7 +25,7 @@ test("O1: no store is begun while a server is away that may have one", () => {
   assert.equal(source(["earlier", "earlier"]), "begin");
 });
 
-test("the store with the highest version is begun, of equal ones that of the leader", () => {
+test("the cluster starts from the store with the highest version, and the leader's wins a tie", () => {
   assert.equal(source([file(false, 10, 4)]), "wait ");
   assert.equal(source([file(false)], false, "ns2"), "wait ");
   assert.equal(source([file(false, 10, 2)], false, "ns2"), "begin");

@@ -61,7 +61,7 @@ test("the progress in a store that is not the cluster's is not reported", () => 
   assert.deepEqual(versions, [4, 0]);
 });
 
-test("late-after-its-server: a follower has its time from when its server serves the change", async (t) => {
+test("late-after-its-server: a follower's deadline starts when its server serves the change", async (t) => {
   let now = 0;
   t.mock.method(performance, "now", () => now);
   const { serving, take, atOnce } = create();

@@ -16,7 +16,7 @@ test("callers share the next run, and the failure of the present one", async () 
   assert.equal(runs.length, 2);
 });
 
-test("work that does not end is given up", async () => {
+test("work that does not end times out", async () => {
   assert.equal(await unless(new Promise(() => {}), () => true), null);
   assert.equal(await unless(Promise.resolve(1), () => true), 1);
 });

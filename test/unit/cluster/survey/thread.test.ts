@@ -32,7 +32,7 @@ async function survey(t: TestContext, followers: () => readonly Asked[]): Promis
   return surveys.whole({ kind: "survey", question: { topic: "pops" } });
 }
 
-test("each of 500 followers adds little more than its name to the answer", async (t) => {
+test("each of 500 followers adds little more than its name to the size of the answer", async (t) => {
   const names = Array.from({ length: 500 }, (_, i) => `edge${i}`);
   const octets = await survey(t, () =>
     names.map((name) => answer(name, name === "edge77" ? 1 : 0)),

@@ -299,7 +299,7 @@ const cases: Readonly<Record<string, (world: World) => Promise<void>>> = {
   },
 };
 
-test("servers agree", { concurrency: 2 }, async (t) => {
+test("servers reach consensus", { concurrency: 2 }, async (t) => {
   const runs = Object.entries(stores).map(([name, { skip, open }]) =>
     t.test(`by ${name}`, { skip }, async (t) => {
       const world = await open(t as TestContext);

@@ -17,7 +17,7 @@ test("the last entry is that of the leader, not the last that has arrived", () =
   );
 });
 
-test("a server that is always a little behind reaches a last entry", () => {
+test("a server that is always a little behind still finishes catching up", () => {
   const catchUp = createCatchUp({ term: 2, commit: 0 });
   const lasts = [10, 11, 12, 13].map((index) => {
     catchUp.observe({ kind: "append", term: 2, commit: index + 2 } as never);
@@ -41,7 +41,7 @@ test("a server is behind if another one serves a revision that it lacks", () => 
   assert.deepEqual([3, 4, 5].map(behind), [false, false, true]);
 });
 
-test("a server that cannot save takes drains and a withdrawal, and keeps its share otherwise", async () => {
+test("a server that cannot save applies drains and a withdrawal, and otherwise keeps its share", async () => {
   for (const percent of [null, 0, 30, 100]) {
     const revisions = percent === null ? [] : [{ number: 4, rollout: { percent } }];
     const later = { index: 9, forced: [], revisions };

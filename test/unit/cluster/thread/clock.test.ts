@@ -9,7 +9,7 @@ import {
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import type { RaftReport } from "../../../../src/runtime/threads/messages.ts";
 
-test("the clock of most servers counts, and none while that is open", () => {
+test("the clock of the majority is used, and none while there is no clear majority", () => {
   assert.equal(usualClock([-720_000, 10, 20]), 10);
   assert.equal(usualClock([null, 10, 20]), 10);
   assert.equal(usualClock([-720_000, null, 20]), null);
@@ -17,7 +17,7 @@ test("the clock of most servers counts, and none while that is open", () => {
   assert.equal(usualClock([]), null);
 });
 
-test("C1: only large differences are reported, and their end", (t) => {
+test("C1: only large clock differences are reported, and so is their end", (t) => {
   t.mock.method(Date, "now", () => 1_000_000);
   const reports: RaftReport[] = [];
   let aheadMs = 0;
@@ -39,7 +39,7 @@ test("C1: only large differences are reported, and their end", (t) => {
   );
 });
 
-test("tables that have waited on their way do not give the time", (t) => {
+test("delayed tables are not used to estimate the time", (t) => {
   let now = 0;
   t.mock.method(performance, "now", () => now);
   const time = createTableTime();

@@ -9,7 +9,7 @@ import { until } from "../../../support/daemon.ts";
 
 const log = { error() {}, info() {} };
 
-test("a write waits for room, and the reason is known meanwhile", async (t) => {
+test("a write waits for disk space, and the reason is reported meanwhile", async (t) => {
   const disk = createDisk(log);
   let file = "/dev/full";
   const written = disk.persist(() => writeFile(file, "entry"));
@@ -19,7 +19,7 @@ test("a write waits for room, and the reason is known meanwhile", async (t) => {
   assert.equal(disk.trouble(), "");
 });
 
-test("other errors are passed on, and so is any when the thread stops", async () => {
+test("other errors are passed on, and so is any error when the thread stops", async () => {
   const disk = createDisk(log);
   await assert.rejects(
     disk.persist(() => Promise.reject(new Error("damaged"))),

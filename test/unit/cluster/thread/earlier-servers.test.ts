@@ -33,7 +33,7 @@ function createVoter(t) {
   };
 }
 
-test("a cluster that never ran an earlier release has none, also without the file", async (t) => {
+test("a cluster that never ran an earlier release lists no earlier servers, also without the file", async (t) => {
   const { add, restart, sees } = createVoter(t);
   assert.deepEqual(await sees(STOPPED), [0]);
   add(true);
@@ -51,7 +51,7 @@ test("a voter that joins a mixed cluster counts a stopped server", async (t) => 
   assert.deepEqual(await sees(STOPPED), [1]);
 });
 
-test("the revision of a downgrade is remembered, of another voter and of this one", async (t) => {
+test("the revision at a downgrade is remembered, for another voter and for this one", async (t) => {
   const { add, restart, sees } = createVoter(t);
   add(true);
   assert.deepEqual(await sees(OLD), [1, "b"]);

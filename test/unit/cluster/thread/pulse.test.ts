@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { everySecond } from "../../../../src/cluster/thread/pulse.ts";
 
-test("all that is due every second is done together, until it is ended", (t) => {
+test("all once-a-second tasks run together, until they are stopped", (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const done: string[] = [];
   const endFirst = everySecond(() => done.push("first"));

@@ -20,6 +20,7 @@ const plan: RolloutPlan = {
   limits: { successMinRatio: 1, latencyMaxRatio: 2, servfailMaxRatio: 0, loadMaxRatio: 1 },
 };
 
+/** Builds a rollout service on a fake clock, with a staged revision and helpers to advance it. */
 function world(
   submit: (move: RolloutMove) => Promise<boolean>,
   review = async () => ({ warnings: [], refusals: [] }),
@@ -56,7 +57,7 @@ function world(
   return { state, statuses, told, clock, service, move, load, pass };
 }
 
-test("P1: time counts while the share is served, and not while the machine sleeps", async () => {
+test("P1: stage time counts while the share is served, and not while the machine is suspended", async () => {
   const moves: RolloutMove[] = [];
   const made = world(async (move) => moves.push(move) > 0);
   made.pass(120_000);
@@ -73,7 +74,7 @@ test("P1: time counts while the share is served, and not while the machine sleep
   );
 });
 
-test("the first stage of a rollout does not go on with the time of the one before", () => {
+test("the first stage of a rollout does not inherit the time of the previous rollout", () => {
   const made = world(async () => true);
   made.load(0.05);
   made.pass(50_000);
@@ -113,7 +114,7 @@ test("while no server serves the revision, the document leaves its policies out"
   assert.deepEqual(made.service.document("").policies, ["www"]);
 });
 
-test("it reports when no majority can move the rollout on", () => {
+test("the service reports when there is no majority to advance the rollout", () => {
   const made = world(async () => true);
   made.load(0.05);
   assert.deepEqual(made.service.document("").obstacles, []);

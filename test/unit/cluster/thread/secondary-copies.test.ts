@@ -9,7 +9,7 @@ import { newAuthority, skipTls } from "../../../support/certificates.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
-test("signed: a follower takes a piece of a voter, and none of a relay", {
+test("signed: a follower accepts a piece signed by a voter, but not by a relay", {
   skip: skipTls,
 }, async (t) => {
   const { write } = createFolder(t);

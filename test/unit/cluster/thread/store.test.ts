@@ -81,7 +81,7 @@ test("files of revisions that are no longer kept are removed", async (t) => {
   assert.equal(readdirSync(join(folder, "cluster/files")).length, 2 * REVISIONS_MAX + 1);
 });
 
-test("a damaged list, or a list without its files, names the folder", async (t) => {
+test("the error for a damaged list, or a list without its files, names the folder", async (t) => {
   const { folder } = createFolder(t);
   await change(await openStore(folder), { "azimuth.yaml": "1" });
   const list = join(folder, "cluster/revisions");

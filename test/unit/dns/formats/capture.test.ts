@@ -63,7 +63,7 @@ const clientsOf = (octets: Uint8Array): string[] => {
   return [...capturedClients(octets)].map((one) => addressText(one));
 };
 
-test("clients are the subnets of queries, or where they come from; all else is passed over", () => {
+test("a client is the subnet of a query, or else its source address; other packets are skipped", () => {
   const packets = [
     packet("192.0.2.1", query),
     packet("192.0.2.1", withSubnet),
@@ -87,7 +87,7 @@ test("clients are the subnets of queries, or where they come from; all else is p
   assert.deepEqual(clientsOf(pcap(1, frames.slice(0, 2)).subarray(0, -40)), ["192.0.2.1"]);
 });
 
-test("no file makes it fail or run for ever", () => {
+test("no file makes the capture reader crash or hang", () => {
   const heads = [pcap(1, []), pcapng(1, []), pcap(101, [packet("192.0.2.1", query)])];
   fc.assert(
     fc.property(fc.constantFrom(...heads), fc.uint8Array({ maxLength: 300 }), (head, rest) => {

@@ -36,7 +36,7 @@ const SOA = "SOA ns.b.test. h.b.test. 1 7200 1800 1209600 60";
 const HEAD = `a.test. 60 IN ${SOA}\na.test. 60 IN NS ns.b.test.\n`;
 
 for (const [name, sample] of Object.entries(EXPORTS)) {
-  test(`${sample.format}: records and notes, in any encoding`, async () => {
+  test(`${sample.format}: records and notes are converted from any encoding`, async () => {
     const { text } = sample;
     const result = await imported(text);
     assert.deepEqual(
@@ -70,7 +70,7 @@ test("Latin-1 keeps its octets where a server would serve them", async () => {
   assert.throws(() => fileFields(Buffer.of(0, 0, 0, 2)), /not text/);
 });
 
-test("the SOA names the zone, or else $ORIGIN", async () => {
+test("the zone name comes from the SOA, or else from $ORIGIN", async () => {
   const cases = {
     [`$ORIGIN .\na.test IN ${SOA}\n$ORIGIN x.a.test.`]: "a.test.",
     [`$ORIGIN test.\na 1h IN ${SOA}`]: "a.test.",
@@ -118,7 +118,7 @@ test("own name servers replace the provider's, and the numbers of the SOA stay",
   assert.match(notes.join("\n"), /Replaced.*NS ns1\.dnsimple\.com\.\nReplaced.*SOA ns1\.dnsimple/);
 });
 
-test("the output of dig has its SOA twice, and may have TSIG; Windows has ages", async () => {
+test("dig's repeated SOA and TSIG, and the record ages of Windows, are accepted", async () => {
   const start = `; <<>> DiG 9 <<>> a.test AXFR\n${HEAD}w [AGE:36] 60 A 192.0.2.1\n`;
   const tsig = "key.\t\t0\tANY\tTSIG\thmac-sha256. 1 300 32 AAAA 1 NOERROR 0 ";
   const whole = await imported(`${start}a.test. 60 IN ${SOA}\n${tsig}\n`);
@@ -138,7 +138,7 @@ test("a pair of aliases for A and AAAA is one ALIAS", async () => {
   assert.deepEqual((await imported(route53List(...pair))).records, ["w 60 ALIAS lb.b.test."]);
 });
 
-test("aliases of Route 53 answer as they did, or are named", async () => {
+test("aliases of Route 53 give the same answers, or are reported", async () => {
   const { records, notes } = await imported(
     route53List(
       route53Set("both.", "A", "192.0.2.1"),
@@ -186,12 +186,12 @@ test("a zone of tinydns below this one is only delegated", async () => {
   assert.match(notes.join(), /zone below.*w\.k\.a\.test\. A/);
 });
 
-test("text-stays-text: a value cannot bring a line or a comment", async () => {
+test("text-stays-text: a value cannot inject a line or a comment", async () => {
   const { records } = await imported(route53List(route53Set("t;.", "TXT", 'a;b\nx "c\n"')));
   assert.deepEqual(records, ['t\\; 60 TXT "a;b\\010x" "c\\010"']);
 });
 
-test("an unknown or cut export is refused in one line", async () => {
+test("an unknown or truncated export is refused in one line", async () => {
   const { route53, google, octodns, tinydns, cli53 } = EXPORTS;
   const cases: [string, RegExp][] = [
     [route53.text.slice(0, -40), /JSON that is truncated/],
@@ -244,7 +244,7 @@ test("GoDaddy: names get their final dot only in the older files, which have non
   assert.equal((await imported(file("."))).records[0], "@ 60 MX 5 mx.b.test.a.test.");
 });
 
-test("tinydns: lines of the patch for SRV", async () => {
+test("tinydns: lines of the SRV patch are imported", async () => {
   const text =
     "S_s._tcp.a.test::b.test:80:50:10:60\nS_t._tcp.a.test:192.0.2.1:x:81\n.a.test::ns.b.test\n";
   const { records, notes } = await imported(text);

@@ -50,7 +50,7 @@ test("the forms of a zone file stay valid", () => {
   assert.equal(served(Type.PTR, "b\\195\\188ro.example"), "b\\195\\188ro.example.");
 });
 
-test("D1: what was probably meant differently has a doubt", () => {
+test("D1: data that was probably meant differently gets a warning", () => {
   const cases = [
     [Type.CAA, "0 issue ca.example; validationmethods=dns-01", /a ; outside of quotes/],
     [Type.TXT, '"v=DMARC1"; p=reject', /a ; outside of quotes/],

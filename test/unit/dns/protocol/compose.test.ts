@@ -69,7 +69,7 @@ test("names are compressed, in RDATA of RFC 1035 types only, and case is kept", 
   assert.deepEqual(back.answers[1]!.owner, nameFromText("Mail.example."));
 });
 
-test("nothing points beyond 14 bits", () => {
+test("no compression pointer exceeds 14 bits", () => {
   const many = Array.from({ length: 1200 }, (_, i) =>
     record(`x${i}.example.`, "CNAME", `x${i + 1}.example.`),
   );
@@ -79,7 +79,7 @@ test("nothing points beyond 14 bits", () => {
   assert.deepEqual(readMessage(octets), m);
 });
 
-test("a breach: a query for what is no name", () => {
+test("composing a query for an invalid name throws a breach", () => {
   assert.throws(() => composeQuery({ name: "a..b", type: "A" }), /not a name/);
   assert.throws(() => composeQuery({ name: "a.", type: "FOO" }), /not a type/);
 });

@@ -24,7 +24,7 @@ function read(field: Field, text: string): string {
   return Buffer.from(sink.octets.subarray(0, sink.at)).toString("hex");
 }
 
-test("agrees with the runtime on Base64 and hexadecimal", () => {
+test("Base64 and hexadecimal agree with the runtime", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 100 }), (octets) => {
       const buffer = Buffer.from(octets);
@@ -40,7 +40,7 @@ test("groups may break anywhere between tokens", () => {
   assert.equal(read(hex, "a bc d"), "abcd");
 });
 
-test("what is refused", () => {
+test("invalid encoded data is refused", () => {
   for (const text of ["A", "AA", "AAA", "AA=", "AAAA=", "AA==A", "A*AA"]) {
     assert.match(read(base64, text), /Base64/, text);
   }

@@ -21,7 +21,7 @@ test("times agree with the runtime's calendar over all 32 bits", () => {
   );
 });
 
-test("times that are none", () => {
+test("invalid times are refused", () => {
   const bad = ["20030229000000", "20030101240000", "20031301000000", "19690101000000", "2003", ""];
   bad.push("4294967296", "2003010100000x");
   for (const text of bad) if (text !== "2003") assert.equal(timeSecs(text), -1, text);
@@ -44,7 +44,7 @@ test("any set of types makes a bitmap that names the same types", () => {
   );
 });
 
-test("RFC 4034 §4.1.2: bitmaps that are malformed", () => {
+test("RFC 4034 §4.1.2: malformed bitmaps are refused", () => {
   const size = (...octets: number[]): number =>
     typeBitmap.size(Uint8Array.from(octets), 0, octets.length, 0);
   assert.equal(size(0, 1, 0x40), 3);

@@ -39,7 +39,7 @@ test("RFC 1876: lengths are rounded down to one digit", () => {
   assert.match(rdataToText(Type.LOC, got.rdata), / 100\.00m 10000\.00m 10\.00m$/);
 });
 
-test("RFC 1876: what is refused", () => {
+test("RFC 1876: invalid LOC text is refused", () => {
   const bad = ["1 N 1 E", "1 N 1 N 0", "1 60 N 1 E 0", "1 0 60 N 1 E 0", "1.5 N 1 E 0", "N 1 E 0"];
   bad.push(
     "1 N 181 E 0",

@@ -14,7 +14,7 @@ function wire(type: number, text: string): string {
   return "error" in got ? got.error : Buffer.from(got.rdata).toString("hex");
 }
 
-test("sizes, bitmaps and prefixes lie where the RFCs have them", () => {
+test("sizes, bitmaps and prefixes are encoded as the RFCs specify", () => {
   assert.equal(wire(Type.HIP, "2 2001 AQI= rvs."), "02020002200101020372767300");
   assert.equal(wire(Type.WKS, "192.0.2.1 tcp smtp"), "c00002010600000040");
   assert.equal(wire(Type.NXT, ". A MX NXT"), "0040010002");
@@ -24,7 +24,7 @@ test("sizes, bitmaps and prefixes lie where the RFCs have them", () => {
   assert.equal(wire(Type.ATMA, "39.246f"), "0039246f");
 });
 
-test("octets that no text gives are printed in the form of RFC 3597", () => {
+test("octets without a text form are printed in the form of RFC 3597", () => {
   const octets = (hex: string) => Uint8Array.from(Buffer.from(hex, "hex"));
   for (const [type, hex] of [
     [Type.WKS, "c0000201060000004000"],

@@ -30,7 +30,7 @@ export function read(field: Field, text: string): string {
 
 const ttl = (text: string): number => tokenTtl(tokensFromText(text)!, 0);
 
-test("TTLs in seconds and units", () => {
+test("TTLs are read in seconds or with units", () => {
   assert.equal(ttl("0"), 0);
   assert.equal(ttl("4294967295"), 0xffff_ffff);
   assert.equal(ttl("1h30m"), 5400);
@@ -40,7 +40,7 @@ test("TTLs in seconds and units", () => {
   }
 });
 
-test("integers keep to their width", () => {
+test("integers must fit their width", () => {
   assert.equal(read(u8, "255"), "ff");
   assert.equal(read(u16, "256"), "0100");
   assert.equal(read(u32, "4294967295"), "ffffffff");
@@ -50,7 +50,7 @@ test("integers keep to their width", () => {
   assert.equal(tokenNumber(tokensFromText("12")!, 0, 11), -1);
 });
 
-test("strings: escapes, bounds, lists", () => {
+test("strings are read with escapes, within their length limits, and as lists", () => {
   assert.equal(read(string, "a\\.b\\001"), "04612e6201");
   assert.equal(read(strings, 'a "" b'), "0161000162");
   assert.match(read(strings, ""), /missing/);

@@ -18,7 +18,7 @@ test("a hash is written at the given offset, and read back (RFC 5155 appendix A)
   assert.deepEqual(out, Uint8Array.of(0, ...label, 0));
 });
 
-test("other labels spell no hash", () => {
+test("other labels are not read as a hash", () => {
   assert.equal(hashOfLabel(Uint8Array.of(31, ...Buffer.from(HASH.slice(1))), 0), null);
   assert.equal(hashOfLabel(Uint8Array.of(32, ...Buffer.from(HASH.replace("0", "w"))), 0), null);
   assert.equal(hashOfLabel(Uint8Array.of(32, ...Buffer.from(HASH.toUpperCase())), 0), null);

@@ -15,14 +15,14 @@ import {
   typeText,
 } from "../../../../src/dns/protocol/iana.ts";
 
-test("types by mnemonic and number, in any case", () => {
+test("types are found by mnemonic and number, in any case", () => {
   assert.equal(typeNumber("aaaa"), 28);
   assert.equal(typeText(28), "AAAA");
   assert.equal(Type["NSAP-PTR"], 23);
   for (const row of RR_TYPES) assert.equal(typeNumber(typeText(row.number)), row.number);
 });
 
-test("RFC 3597 §5: TYPEnnn and CLASSnnn", () => {
+test("RFC 3597 §5: TYPEnnn and CLASSnnn are understood", () => {
   assert.equal(typeNumber("TYPE731"), 731);
   assert.equal(typeNumber("type28"), 28);
   assert.equal(typeText(731), "TYPE731");
@@ -32,7 +32,7 @@ test("RFC 3597 §5: TYPEnnn and CLASSnnn", () => {
   }
 });
 
-test("no number and no mnemonic stands twice", () => {
+test("no number and no mnemonic occurs twice", () => {
   assert.equal(new Set(RR_TYPES.map((row) => row.number)).size, RR_TYPES.length);
   assert.equal(new Set(RR_TYPES.map((row) => row.mnemonic)).size, RR_TYPES.length);
 });
@@ -43,7 +43,7 @@ test("meta types are those marked so in the rows, and the reserved range", () =>
   assert.ok(isMetaType(200));
 });
 
-test("other texts", () => {
+test("rcodes, opcodes, EDNS options and extended errors have text forms", () => {
   assert.equal(rcodeText(Rcode.NXDOMAIN), "NXDOMAIN");
   assert.equal(rcodeText(3000), "RCODE3000");
   assert.equal(opcodeText(4), "NOTIFY");

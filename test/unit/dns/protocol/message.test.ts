@@ -31,7 +31,7 @@ function errorOf(octets: Uint8Array): string {
 const hex = (text: string): Uint8Array =>
   new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
-test("a response with pointers: owner, and names inside RDATA", () => {
+test("compression pointers are followed in owners and in names inside RDATA", () => {
   const m = message(
     hex(
       "1234 8580 0001 0002 0000 0000" +
@@ -49,7 +49,7 @@ test("a response with pointers: owner, and names inside RDATA", () => {
   assert.deepEqual({ rdata: m.answers[1]!.rdata }, srv);
 });
 
-test("what is no message", () => {
+test("malformed messages are refused", () => {
   const head = "0000 0000 0001 0000 0000 0000";
   assert.match(errorOf(hex("0000")), /header/);
   assert.match(errorOf(hex(head)), /name is cut short/);
@@ -77,7 +77,7 @@ test("what is no message", () => {
   assert.match(errorOf(hex(`${head} ${label.repeat(4)} 00 0001 0001`)), /longer than 255/);
 });
 
-test("M3: RDATA that does not fit its type is as it came, the names in it whole", () => {
+test("M3: RDATA that does not fit its type is kept as received, with its names decompressed", () => {
   const read = (type: string, size: string, rdata: string): string => {
     const head = "0000 8000 0001 0001 0000 0000 01 61 00 0001 0001";
     const got = message(hex(`${head} c00c ${type} 0001 00000000 ${size} ${rdata}`));
@@ -89,7 +89,7 @@ test("M3: RDATA that does not fit its type is as it came, the names in it whole"
   assert.equal(read("0041", "0008", "0001 c00c 00040000"), "000101610000040000");
 });
 
-test("EDNS: extended rcode, DO, options; OPT is taken out of the additional section", () => {
+test("EDNS: extended rcode, DO and options are read, and OPT leaves the additional section", () => {
   const m = message(
     hex("0000 8001 0000 0000 0000 0001 00 0029 04d0 01008000 000b 0003 0000 000f 0003 0012 61"),
   );
@@ -107,7 +107,7 @@ test("EDNS: extended rcode, DO, options; OPT is taken out of the additional sect
   });
 });
 
-test("RFC 7871 §6: client subnets that are malformed", () => {
+test("RFC 7871 §6: malformed client subnets are refused", () => {
   const read = (text: string): unknown => readClientSubnet(hex(text));
   assert.deepEqual(read("0001 18 10 c00002"), {
     family: 1,
@@ -124,7 +124,7 @@ test("RFC 7871 §6: client subnets that are malformed", () => {
   assert.equal(ecs?.source, 23);
 });
 
-test("any octets: a message or an error, never a throw; and what was read composes", () => {
+test("any octets give a message or an error without a throw, and a parsed message can be composed", () => {
   const seed = composeQuery({ name: "www.example.org.", type: "MX", ecs: "2001:db8::/56" });
   const mutated = fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { maxLength: 6 }).map((edits) => {
     const octets = Uint8Array.from([...seed, ...seed]);

@@ -34,7 +34,7 @@ function errorOf(text: string): number {
   return writeName(octets, 0, octets.length, ROOT_NAME, new Uint8Array(300), 0);
 }
 
-test("text to wire", () => {
+test("names convert from text to wire form", () => {
   assert.equal(hex(name("Ab.c.")), "0241620163" + "00");
   assert.equal(hex(name(".")), "00");
   assert.equal(hex(nameFromText("a", name("b."))), "0161016200");
@@ -56,7 +56,7 @@ test("checking a text as a name agrees with writing it", () => {
   );
 });
 
-test("what is no name", () => {
+test("invalid names are refused", () => {
   assert.equal(errorOf(""), NameError.EMPTY);
   assert.equal(errorOf("a..b"), NameError.EMPTY_LABEL);
   assert.equal(errorOf(".a"), NameError.EMPTY_LABEL);
@@ -85,7 +85,7 @@ test("any name reads back from its text", () => {
   );
 });
 
-test("no text makes it throw or overrun", () => {
+test("no text makes the name parser throw or overrun", () => {
   const char = fc.constantFrom("a", ".", "\\", "1", "@", "é");
   fc.assert(
     fc.property(fc.array(char, { maxLength: 400 }), (chars) => {
@@ -102,7 +102,7 @@ test("nameSize refuses pointers, long labels, long names and cut names", () => {
   assert.equal(nameToText(Uint8Array.of(5, 97)), "a.");
 });
 
-test("kinship", () => {
+test("subdomain checks ignore case and respect label boundaries", () => {
   assert.ok(isSubdomain(name("a.Example.org."), name("eXample.org.")));
   assert.ok(isSubdomain(name("example.org."), name("example.org.")));
   assert.ok(isSubdomain(name("example.org."), ROOT_NAME));
@@ -120,7 +120,7 @@ test("kinship", () => {
   assert.deepEqual(lowerName(name("AZ[\\193.")), name("az[\\193."));
 });
 
-test("RFC 4034 §6.1: canonical order", () => {
+test("RFC 4034 §6.1: names sort in canonical order", () => {
   const ordered = [
     "example.",
     "a.example.",

@@ -11,7 +11,7 @@ const errorOf = (type: number, text: string): string => {
   return "error" in read ? read.error : "";
 };
 
-test("each example is right, and is shown to people who left out its first or last part", () => {
+test("each example is valid, and is shown when the first or last field is missing", () => {
   for (const [type, [, example]] of rdataForms) {
     assert.equal(errorOf(type, example), "", example);
     const tokens = example.split(" ");

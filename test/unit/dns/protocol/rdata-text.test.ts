@@ -29,7 +29,7 @@ test("an error is reported with its token", () => {
   assert.equal(tokensFromText("a\nb"), null, "two lines are two entries");
 });
 
-test("several records are all right, or none is given", () => {
+test("several records are returned only if all are valid", () => {
   assert.equal(rdatasFromText(Type.TXT, ["a", "b"])?.length, 2);
   assert.equal(rdatasFromText(Type.MX, ["10 a.", "b"]), null);
 });

@@ -215,14 +215,14 @@ test("every row has a case", () => {
   for (const row of RDATA_ROWS) assert.ok(covered.has(row.type), typeText(row.type));
 });
 
-test("what a case reads is also read in the form of RFC 3597", () => {
+test("every case is also read in the form of RFC 3597", () => {
   for (const [type, text] of CASES) {
     const rdata = bytes(type, text);
     assert.deepEqual(bytes(type, genericText(rdata)), rdata, type);
   }
 });
 
-test("wire forms of RFC examples", () => {
+test("the RFC examples have the expected wire forms", () => {
   assert.equal(wire("A", "192.0.2.1"), "c0000201");
   assert.equal(wire("MX", "10 mail"), `000a${nameHex("mail.example.com.")}`);
   // RFC 4034 §4.3
@@ -247,7 +247,7 @@ test("wire forms of RFC examples", () => {
   assert.equal(wire("URI", '10 1 "a"'), "000a000161");
 });
 
-test("RFC 3597 §5: opaque types, and known ones whose octets must fit", () => {
+test("RFC 3597 §5: unknown types are opaque, and the octets of known types must be valid", () => {
   assert.equal(wire("TYPE731", "\\# 6 abcd ( ef 01 23 45 )"), "abcdef012345");
   assert.equal(wire("TYPE62347", "\\# 0"), "");
   assert.equal(wire("A", "\\# 4 0A000001"), "0a000001");
@@ -301,7 +301,7 @@ test("errors name the token", () => {
     assert.match(wire(type, text), pattern, `${type} ${text}`);
 });
 
-test("names: places, compression of RFC 1035 types only, canonical case, target", () => {
+test("names in RDATA have known offsets, case and target, and only RFC 1035 types compress them", () => {
   const soa = bytes("SOA", "Ns. Host. 1 2 3 4 5");
   assert.deepEqual(rdataNames(6, soa), [
     { at: 0, size: 4, compressible: true },
@@ -340,7 +340,7 @@ test("no octets make the printer throw, and what it prints reads back", () => {
   );
 });
 
-test("one changed octet of valid RDATA still prints what reads back", () => {
+test("valid RDATA with one changed octet still prints as text that reads back", () => {
   fc.assert(
     fc.property(fc.constantFrom(...CASES), fc.nat(), fc.nat(255), ([type, text], at, octet) => {
       const rdata = bytes(type, text);

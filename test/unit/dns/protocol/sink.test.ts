@@ -14,7 +14,7 @@ import {
   reserve,
 } from "../../../../src/dns/protocol/sink.ts";
 
-test("what is put is got", () => {
+test("values written to the sink are read back", () => {
   const sink = createSink(new Uint8Array(1));
   put8(sink, 0x1ff);
   put16(sink, 0xfedc);

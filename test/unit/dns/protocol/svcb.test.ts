@@ -80,7 +80,7 @@ const VECTORS: readonly (readonly [string, string, string, string])[] = [
   ["key without a value", "1 . key9999", "000100270f0000", "1 . key9999"],
 ];
 
-test("RFC 9460 appendix D.1, D.2", () => {
+test("RFC 9460 appendix D.1, D.2: the test vectors are read and printed", () => {
   for (const [figure, text, hex, printed] of VECTORS) {
     assert.equal(wire(text), hex, `figure ${figure}`);
     const rdata = new Uint8Array(Buffer.from(hex, "hex"));
@@ -89,7 +89,7 @@ test("RFC 9460 appendix D.1, D.2", () => {
   }
 });
 
-test("RFC 9460 appendix D.3: what must be refused", () => {
+test("RFC 9460 appendix D.3: the failure cases are refused", () => {
   const bad: readonly (readonly [string, RegExp])[] = [
     ["key123=abc key123=def", /key123 appears twice/],
     ["mandatory", /bad value of mandatory/],
@@ -115,7 +115,7 @@ test("RFC 9460 appendix D.3: what must be refused", () => {
     assert.match(wire(`1 foo.example.com. ${params}`), pattern, params);
 });
 
-test("V2: what other servers load is read, though clients may not use it", () => {
+test("V2: records that other servers load are accepted, though clients may not use them", () => {
   assert.equal(wire("1 . key65535=a"), "000100ffff000161");
   assert.equal(wire("1 . no-default-alpn"), "00010000020000");
 });
@@ -128,14 +128,14 @@ test("V1: on the wire, keys ascend", () => {
   assert.match(rdataToText(SVCB, unsorted), /^\\# /);
 });
 
-test("keys by name and number", () => {
+test("keys are read by name and by number", () => {
   assert.equal(keyNumber("ALPN"), 1);
   assert.equal(keyNumber("key1"), 1);
   assert.equal(keyText(8), "ohttp");
   assert.equal(keyText(4711), "key4711");
 });
 
-test("V4: auto is text alone: it prints as it was written, and is no wire form", () => {
+test("V4: auto exists only as text: it prints as written, and is not a valid wire form", () => {
   const text = '1 . alpn="h2" ipv4hint=auto ipv6hint=auto';
   const hex = wire(text);
   assert.equal(hex, "000100" + "0001000302" + "6832" + "00040000" + "00060000");

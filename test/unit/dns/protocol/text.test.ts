@@ -5,7 +5,7 @@ import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { isMessage, readMessage } from "../../../../src/dns/protocol/message.ts";
 import { messageToText, optionToText } from "../../../../src/dns/protocol/text.ts";
 
-test("a message as people know it", () => {
+test("a message is printed in the usual text form", () => {
   const edns = { dnssecOk: true };
   const query = composeQuery({
     name: "www.example.org.",
@@ -32,7 +32,7 @@ www.example.org. 60 IN A 192.0.2.1
   );
 });
 
-test("options", () => {
+test("EDNS options are printed as text, and a malformed one as hexadecimal", () => {
   assert.equal(
     optionToText({ code: 15, data: Uint8Array.of(0, 18, 97, 98) }),
     "EDE 18 (Prohibited): ab",

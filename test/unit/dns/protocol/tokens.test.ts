@@ -64,7 +64,7 @@ function entriesOf(text: Uint8Array, cuts: readonly number[]): string[] {
 
 const entries = (text: string): string[] => entriesOf(new TextEncoder().encode(text), []);
 
-test("RFC 1035 §5.1: blanks, comments, parentheses, quotes, escapes", () => {
+test("RFC 1035 §5.1: blanks, comments, parentheses, quotes and escapes are tokenised", () => {
   assert.deepEqual(entries("a b\n c ; d\n\n"), ["1: a b", "2:_ c", "3:"]);
   assert.deepEqual(entries('a (b ; x ( " \n c\n)d) e'), ["UNBALANCED_CLOSE 3:3"]);
   assert.deepEqual(entries('a (b ; x ( " \n c\n)d e'), ["1: a b c d e"]);
@@ -76,7 +76,7 @@ test("RFC 1035 §5.1: blanks, comments, parentheses, quotes, escapes", () => {
   assert.deepEqual(entries('""'), ['1: ""']);
 });
 
-test("a broken entry costs its line, and is reported with its place", () => {
+test("a broken entry loses only its line, and is reported with its position", () => {
   assert.deepEqual(entries('a "b\nc\n'), ["UNCLOSED_QUOTE 1:3", "2: c"]);
   assert.deepEqual(entries("a ) b\nc"), ["UNBALANCED_CLOSE 1:3", "2: c"]);
   assert.deepEqual(entries("a\nb (\n(c\n"), ["1: a", "UNCLOSED_PAREN 2:3"]);
@@ -86,7 +86,7 @@ test("a broken entry costs its line, and is reported with its place", () => {
   assert.deepEqual(entries("a\\\nb\\"), ["1: a\\", "2: b\\"]);
 });
 
-test("a named number of tokens", () => {
+test("the number of tokens in an entry is limited", () => {
   assert.deepEqual(entries(`${"a ".repeat(TOKENS_MAX + 1)}\nb`), ["TOO_MANY_TOKENS 1:1", "2: b"]);
   assert.equal(entries("a ".repeat(TOKENS_MAX))[0]!.length, 2 + 2 * TOKENS_MAX);
 });
@@ -133,7 +133,7 @@ test("a tokeniser can be used again, also after an error", () => {
   }
 });
 
-test("tokens of one text", () => {
+test("tokensFromText accepts one entry, and refuses two entries or an open quote", () => {
   assert.equal(tokensFromText("a (b\n c)")!.count, 3);
   assert.equal(tokensFromText("")!.count, 0);
   assert.equal(tokensFromText("a\nb"), null);

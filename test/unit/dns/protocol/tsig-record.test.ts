@@ -26,7 +26,7 @@ test("any octets are read without an exception", () => {
   );
 });
 
-test("what is written is found again, and what is cut or turned is never read beyond", () => {
+test("a written record is found again, and a truncated or corrupted one is never overread", () => {
   const record = fc.record({
     timeSecs: fc.maxSafeNat().map((time) => time % 2 ** 48),
     fudgeSecs: fc.nat(65_535),

@@ -17,7 +17,7 @@ const key = (algorithm: TsigKey["algorithm"], secret: Uint8Array): TsigKey => ({
   ...{ name: nameFromText("k.")!, algorithm, secret },
 });
 
-test("what is signed is good, and with any other octet it is not", () => {
+test("a signed message verifies, and fails if any octet is changed", () => {
   fc.assert(
     fc.property(
       fc.constantFrom(...tsigAlgorithms),
@@ -42,7 +42,7 @@ test("what is signed is good, and with any other octet it is not", () => {
   );
 });
 
-test("a Buffer is read like any octets, and stays as it is", () => {
+test("a Buffer is read like any octets, and is not modified", () => {
   const mine = key("hmac-sha256", new Uint8Array(32));
   const query = composeQuery({ name: "example.", type: "AXFR", id: 9 });
   const octets = Buffer.from(signRequest(query, mine, 1000, tsigCrypto).octets);

@@ -7,7 +7,7 @@ import { scanZone } from "../../../../src/dns/zone/scan.ts";
 
 const octets = (text: string) => new TextEncoder().encode(text);
 
-test("directives are counted where they stand at the beginning of a line, and nowhere else", () => {
+test("directives are counted only at the beginning of a line", () => {
   const text = `$TTL 300
 $GENERATE 0-9 a$ A 192.0.2.1
 $generate 0-10/5 b$ A 192.0.2.1
@@ -24,7 +24,7 @@ a TXT "$GENERATE 0-65535" ; $INCLUDE big
   });
 });
 
-test("a zone that outgrows its size is read no further, and $GENERATE is not begun in vain", () => {
+test("reading stops when a zone exceeds its size, and a $GENERATE that cannot fit is not begun", () => {
   const apex = nameFromText("a.example.")!;
   const scan = (text: string) =>
     scanZone(octets(`$TTL 300\n${text}`), { apex, file: "f", sizeMax: 4096 });

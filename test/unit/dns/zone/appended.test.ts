@@ -33,7 +33,7 @@ function read(text: string) {
 const SECOND = appended(`${VERSIONS[0]}www 60 TXT "a;1"\n`, 1);
 const THIRD = appended(SECOND, 2);
 
-test("A1: a file that ends anywhere in a difference has the version before it", () => {
+test("A1: a file truncated anywhere in a difference gives the previous version", () => {
   for (let size = SECOND.length; size <= THIRD.length; size += 1) {
     const { lines, faults } = read(THIRD.slice(0, size));
     assert.deepEqual([lines, faults], [linesOf(VERSIONS[size < THIRD.length ? 1 : 2]!), []]);

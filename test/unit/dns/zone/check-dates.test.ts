@@ -23,7 +23,7 @@ function check(now: string, ...signatures: readonly string[]): string[] {
   return found.map(({ key, place, detail }) => `${place.line} ${key} ${detail}`);
 }
 
-test("RFC 4034 §3.1.5: a signature holds from its beginning to its end, both included", () => {
+test("RFC 4034 §3.1.5: a signature is valid from inception to expiration, both included", () => {
   const one = "@ SOA 20261231000000 20261201000000";
   assert.deepEqual(check("2026-12-01T00:00:00Z", one), []);
   assert.deepEqual(check("2026-12-31T00:00:00Z", one), []);
@@ -35,7 +35,7 @@ test("RFC 4034 §3.1.5: a signature holds from its beginning to its end, both in
   ]);
 });
 
-test("one that holds is enough for its RRset, and for no other", () => {
+test("one valid signature is enough for its RRset, and for no other", () => {
   const rows = [
     "@ SOA 20260101000000 20250101000000",
     "@ SOA 20261231000000 20260101000000",
@@ -47,6 +47,6 @@ test("one that holds is enough for its RRset, and for no other", () => {
   ]);
 });
 
-test("times go round: what ends in 2106 and later is not over", () => {
+test("times wrap around: a signature that expires in 2106 or later has not expired", () => {
   assert.deepEqual(check("2105-01-01T00:00:00Z", "@ SOA 100 4200000000"), []);
 });

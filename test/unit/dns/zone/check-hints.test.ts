@@ -4,13 +4,13 @@ import test from "node:test";
 import { HINTS_MAX } from "../../../../src/base/layout/limits.ts";
 import { checkTexts } from "./zones.ts";
 
-test("auto hints in order: of the owner, of a target, static and steered, mandatory where static", () => {
+test("valid auto hints have no finding: for owner or target, static or steered, mandatory if static", () => {
   const lines =
     "a A 192.0.2.1\na HTTPS 1 . ipv4hint=auto mandatory=ipv4hint\nb SVCB 1 W ipv6hint=auto\n";
   assert.deepEqual(checkTexts(lines, "w.example.org. A,AAAA p"), []);
 });
 
-test("ZONE_HINT_NONE: a target that has no such address in this zone", () => {
+test("ZONE_HINT_NONE: a target without such an address in this zone is reported", () => {
   const lines = [
     "a HTTPS 1 . ipv4hint=auto",
     "b HTTPS 1 x.example.net. ipv6hint=auto",
@@ -35,14 +35,14 @@ test("ZONE_HINT_NONE: a target that has no such address in this zone", () => {
   );
 });
 
-test("ZONE_HINT_STATIC: a written hint beside steering; of the other family it is no matter", () => {
+test("ZONE_HINT_STATIC: a literal hint beside steering is reported, unless the family differs", () => {
   const lines = "w HTTPS 1 . ipv4hint=192.0.2.1 ipv6hint=2001:db8::1\n";
   assert.deepEqual(checkTexts(lines, "w.example.org. A p"), [
     "zone:5:1 ~ZONE_HINT_STATIC w.example.org. HTTPS has ipv4hint, but w.example.org. A is steered by p",
   ]);
 });
 
-test("ZONE_HINT_MANDATORY: what may be left out cannot be mandatory", () => {
+test("ZONE_HINT_MANDATORY: a hint that may be omitted cannot be mandatory", () => {
   const lines =
     "w HTTPS 1 . mandatory=ipv4hint ipv4hint=auto\nx HTTPS 1 . mandatory=ipv6hint ipv6hint=auto\n";
   assert.deepEqual(checkTexts(lines, "w.example.org. A p"), [
@@ -51,7 +51,7 @@ test("ZONE_HINT_MANDATORY: what may be left out cannot be mandatory", () => {
   ]);
 });
 
-test("ZONE_HINT_SIGNED: no auto hint beside signatures, of the RRset or of the zone", () => {
+test("ZONE_HINT_SIGNED: an auto hint is refused in a pre-signed RRset or zone", () => {
   const rrsig = (owner: string, type: string) =>
     `${owner} RRSIG ${type} 5 3 60 20300101000000 20200101000000 1 @ AA==\n`;
   const service = "a A 192.0.2.1\na HTTPS 1 . ipv4hint=auto\n";
@@ -68,7 +68,7 @@ test("ZONE_HINT_SIGNED: no auto hint beside signatures, of the RRset or of the z
   assert.deepEqual(keys(checkTexts(alias + rrsig("a", "HTTPS"))), told);
 });
 
-test("ZONE_HINTS_MANY: more than are filled in", () => {
+test("ZONE_HINTS_MANY: more auto hints than the maximum are refused", () => {
   const lines = (count: number) =>
     Array.from({ length: count }, (_, i) => `a SVCB ${i + 1} . ipv4hint=auto\n`).join("");
   assert.deepEqual(checkTexts(`a A 192.0.2.1\n${lines(HINTS_MAX)}`), []);
@@ -77,7 +77,7 @@ test("ZONE_HINTS_MANY: more than are filled in", () => {
   ]);
 });
 
-test("AliasMode has no hints: only its own finding", () => {
+test("an AliasMode record with hints gets only the AliasMode finding", () => {
   assert.deepEqual(checkTexts("a HTTPS 0 b ipv4hint=auto\n"), [
     "zone:5:1 ~ZONE_ALIAS_PARAMS a.example.org. HTTPS has parameters, although its priority is 0",
   ]);

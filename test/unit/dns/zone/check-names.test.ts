@@ -12,7 +12,7 @@ function dots(lines: string, ...steered: readonly string[]): string[] {
     .map((text) => text.replace(/^zone:(\d+):1 ~ZONE_DOT_MISSING /, "$1 "));
 }
 
-test("ZONE_DOT_MISSING: each type that points at a name, of this zone or of another", () => {
+test("ZONE_DOT_MISSING: reported for each type with a target name, in this zone or another", () => {
   const lines = [
     "@ MX 10 mail.example.org",
     "@ NS ns2.Example.org",
@@ -38,7 +38,7 @@ test("ZONE_DOT_MISSING: each type that points at a name, of this zone or of anot
   assert.equal(checkTexts("@ NS ns2.example.org\n").length, 1, "and not one for glue beside it");
 });
 
-test("ZONE_DOT_MISSING: owners and names of the SOA that end in the zone's name twice", () => {
+test("ZONE_DOT_MISSING: reported for owners and SOA names that end in the zone's name twice", () => {
   assert.deepEqual(dots("www.example.org A 192.0.2.1\nwww.example.org TXT x\n"), [
     "5 www.example.org.example.org. A contains the zone name twice: is its final dot missing?",
   ]);
@@ -48,7 +48,7 @@ test("ZONE_DOT_MISSING: owners and names of the SOA that end in the zone's name 
   ]);
 });
 
-test("names that may be meant get no warning about dots", () => {
+test("names that may be intentional get no warning about dots", () => {
   assert.deepEqual(dots("@ MX 1 mail\na CNAME b\n"), [], "a single label");
   assert.deepEqual(dots("a CNAME w.eu\nw.eu A 192.0.2.1\nb MX 1 W.EU\n"), [], "it exists");
   assert.deepEqual(dots("a CNAME x.d\nd NS ns1\nb CNAME x.e\ne DNAME f\n"), [], "cut and DNAME");
@@ -63,7 +63,7 @@ test("names that may be meant get no warning about dots", () => {
   assert.deepEqual(faultTexts(checkZone(value)), []);
 });
 
-test("ZONE_NAME_LETTERS: names that no client asks for", () => {
+test("ZONE_NAME_LETTERS: names with characters that no client sends are reported", () => {
   const lines = [
     "büro A 192.0.2.1",
     "www\u00a0 A 192.0.2.1",
@@ -79,13 +79,13 @@ test("ZONE_NAME_LETTERS: names that no client asks for", () => {
   ]);
 });
 
-test("ZONE_NAME_REMARK: a record that was to be left out", () => {
+test("ZONE_NAME_REMARK: a record commented out with # gets a warning", () => {
   assert.deepEqual(checkTexts("#www A 192.0.2.1\nw#w A 192.0.2.1\n"), [
     'zone:5:1 ~ZONE_NAME_REMARK #www.example.org. A is served as a record: a comment begins with ";", not with "#"',
   ]);
 });
 
-test("ZONE_SOA_MAILBOX: an address of mail is no name", () => {
+test("ZONE_SOA_MAILBOX: an email address in place of the mailbox name is reported", () => {
   const found = (mailbox: string) => {
     const soa = `$TTL 9\n@ SOA ns.example.net. ${mailbox} 1 2 3 4 5\n@ NS ns.example.net.\n`;
     return faultTexts(checkZone(scan(soa).value));

@@ -34,7 +34,7 @@ test("name servers of the zone have addresses: glue, static, steered or by wildc
   assert.deepEqual(check("d NS x\n", [{ owner, types: [28], policy: "p" }]), []);
 });
 
-test("below a cut only glue is found", () => {
+test("below a zone cut only glue is served", () => {
   const lines = "d NS ns.d\nns.d A 192.0.2.1\nd DS 1 8 2 aa\nd NSEC e NS\n";
   const unsigned =
     "zone:8:1 ~ZONE_UNSIGNED d.example.org. NSEC is present, but the SOA of example.org. is not signed";
@@ -47,7 +47,7 @@ test("below a cut only glue is found", () => {
   ]);
 });
 
-test("RFC 6672 §2.4: data below a DNAME", () => {
+test("RFC 6672 §2.4: data below a DNAME is reported", () => {
   assert.deepEqual(check("d DNAME e.\nd TXT x\na.b.d TXT x\nad TXT x\n"), [
     "zone:7:1 ~ZONE_BELOW_DNAME a.b.d.example.org. TXT is below the DNAME d.example.org.",
   ]);

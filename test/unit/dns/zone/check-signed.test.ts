@@ -37,14 +37,14 @@ const without = (text: string, line: RegExp): string =>
     .filter((one) => !line.test(one))
     .join("\n");
 
-test("whole zones have no finding: NSEC, NSEC3, opt-out, and one without signatures", () => {
+test("complete zones have no finding: NSEC, NSEC3, opt-out, and unsigned", () => {
   for (const chain of [{}, { nsec3: true }, { nsec3: true, optOut: true }]) {
     assert.deepEqual(check(signed(chain)), [], JSON.stringify(chain));
   }
   assert.deepEqual(check(PLAIN), []);
 });
 
-test("RFC 9276 §3.1: iterations and salt are remarked on, too many refused", () => {
+test("RFC 9276 §3.1: iterations and salt get a warning, and too many iterations are refused", () => {
   assert.deepEqual(check(signed({ nsec3: true, salt: "abcd", iterations: 5 })), [
     "ZONE_NSEC3_PARAMETERS example.org. NSEC3PARAM asks for 5 iterations and 2 bytes of salt",
   ]);
@@ -56,7 +56,7 @@ test("RFC 9276 §3.1: iterations and salt are remarked on, too many refused", ()
   ]);
 });
 
-test("a steered owner has no signer for its answers", () => {
+test("a steered owner in a pre-signed zone is reported, since its answers cannot be signed", () => {
   assert.deepEqual(check(signed(), ["www.example.org."]), [
     "ZONE_STEERED_SIGNED www.example.org. of policy p would be answered without a signature",
   ]);
@@ -71,21 +71,21 @@ test("every authoritative RRset is signed; glue and the NS of a cut are not", ()
   ]);
 });
 
-test("a signature of nothing is left out", () => {
+test("an RRSIG that covers a missing type is reported as stray", () => {
   const line = signed().match(/^ns1\S* 300 RRSIG A .*$/m)![0];
   assert.deepEqual(check(`${signed()}${line.replace("RRSIG A", "RRSIG AAAA")}\n`), [
     "ZONE_RRSIG_STRAY ns1.example.org. RRSIG covers AAAA, which does not exist",
   ]);
 });
 
-test("NSEC: a name without one, and a gap in the chain", () => {
+test("NSEC: a name without a record, and a gap in the chain, are reported", () => {
   assert.deepEqual(check(without(signed(), /^ns1\S* 120 (NSEC|RRSIG NSEC) /)), [
     "ZONE_DENIAL_BROKEN ns1.example.org. has no NSEC",
     "ZONE_DENIAL_BROKEN a.b.example.org. NSEC does not point to the next name",
   ]);
 });
 
-test("NSEC3: a gap in the chain, and none for the apex", () => {
+test("NSEC3: a gap in the chain, and an apex without a record, are reported", () => {
   const text = signed({ nsec3: true });
   const apexHash = text.match(/^(\S+)\.example\.org\. 120 NSEC3 .* NS SOA /m)![1]!;
   const found = check(without(text, new RegExp(`^${apexHash}`)));
@@ -94,7 +94,7 @@ test("NSEC3: a gap in the chain, and none for the apex", () => {
   assert.equal(found.length, 2);
 });
 
-test("NSEC3 of another chain, or of none", () => {
+test("NSEC3 records of another chain, or of no chain, are reported", () => {
   const text = signed({ nsec3: true });
   const other = text.match(/^\S+ 120 NSEC3 .*$/m)![0].replace("1 0 0 -", "1 0 0 ff");
   assert.match(
@@ -109,7 +109,7 @@ test("NSEC3 of another chain, or of none", () => {
   assert.ok(bare.slice(1).every((one) => one.startsWith("ZONE_NSEC3_STRAY ")));
 });
 
-test("RFC 9077 §3: NSEC lives no longer than negative answers", () => {
+test("RFC 9077 §3: the TTL of NSEC must not exceed the negative TTL", () => {
   const text = signed().replace(/^(ns1\S*) 120 NSEC /m, "$1 300 NSEC ");
   assert.deepEqual(check(text), [
     "ZONE_DENIAL_TTL ns1.example.org. NSEC has the TTL 300, but negative answers have 120",

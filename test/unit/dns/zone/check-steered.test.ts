@@ -7,7 +7,7 @@ import { checkTexts } from "./zones.ts";
 const check = (lines: string, ...steered: string[]): string[] =>
   checkTexts(lines, ...steered).map((text) => text.replace("zone:0:0 ", ""));
 
-test("steering in order: alone, beside other types, at a wildcard, at a name with nothing else", () => {
+test("steering is valid alone, beside other types, at a wildcard, and at an otherwise empty name", () => {
   assert.deepEqual(
     check(
       "www TXT x\nb A 192.0.2.1\n",
@@ -19,7 +19,7 @@ test("steering in order: alone, beside other types, at a wildcard, at a name wit
   );
 });
 
-test("one owner and type has one source", () => {
+test("an owner and type may have only one source of data", () => {
   assert.deepEqual(check("www A 192.0.2.1\n", "www.example.org. A,AAAA p"), [
     "ZONE_STEERED_STATIC www.example.org. A of policy p is also in the zone file at zone:5",
   ]);
@@ -41,7 +41,7 @@ test("RFC 2181 §10.1 holds for steered types too", () => {
   assert.match(check("", "example.org. CNAME p")[0]!, /with the NS/);
 });
 
-test("only in the zone, not at or below a cut, not below a DNAME, only types that can be", () => {
+test("steering needs a steerable type and a name in the zone, outside cuts and not below a DNAME", () => {
   const lines = "d NS ns1\ne DNAME x.\n";
   assert.deepEqual(check(lines, "www.example.com. A p"), [
     "ZONE_STEERED_OUTSIDE www.example.com. of policy p is outside example.org.",

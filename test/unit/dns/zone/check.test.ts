@@ -11,7 +11,7 @@ function check(lines: string): string[] {
   return faultTexts(checkZone(value));
 }
 
-test("a zone that is in order", () => {
+test("a valid zone has no findings", () => {
   assert.deepEqual(check("www CNAME a\na A 192.0.2.1\n"), []);
 });
 
@@ -26,7 +26,7 @@ test("a REFLECT record without effect is a warning, and other data of its type i
   assert.match(check(`${signature}a REFLECT client\n`).join(), /REFLECT is in a signed zone/);
 });
 
-test("RFC 1034 §4.2.1: SOA and NS at the apex", () => {
+test("RFC 1034 §4.2.1: the apex needs SOA and NS records", () => {
   assert.deepEqual(faultTexts(checkZone(scan("").value)), [
     "zone:0:0 ZONE_NO_SOA example.org. has no SOA",
     "zone:0:0 ~ZONE_NO_NS example.org. has no NS",
@@ -39,7 +39,7 @@ test("RFC 1034 §4.2.1: SOA and NS at the apex", () => {
   ]);
 });
 
-test("RFC 2181 §10.1: a CNAME stands alone, but for DNSSEC", () => {
+test("RFC 2181 §10.1: a CNAME allows no other data, except DNSSEC records", () => {
   assert.deepEqual(check("a CNAME b\na A 192.0.2.1\n"), [
     "zone:5:1 ZONE_CNAME_NOT_ALONE a.example.org. has a CNAME here and A at line 6",
   ]);
@@ -60,13 +60,13 @@ test("RFC 2181 §10.1: a CNAME stands alone, but for DNSSEC", () => {
   );
 });
 
-test("RFC 6672 §2.4: one DNAME", () => {
+test("RFC 6672 §2.4: a name may have only one DNAME", () => {
   assert.deepEqual(check("a DNAME b.\na DNAME c.\n"), [
     "zone:6:1 ZONE_DNAME_MANY a.example.org. DNAME is the second record of this type",
   ]);
 });
 
-test("RFC 2181 §5, §8: duplicates and TTLs", () => {
+test("RFC 2181 §5, §8: duplicate records and irregular TTLs are reported", () => {
   assert.deepEqual(check("a A 192.0.2.1\na A 192.0.2.1\n"), [
     "zone:6:1 ~ZONE_DUPLICATE a.example.org. A appears more than once",
   ]);
@@ -84,7 +84,7 @@ test("RFC 2181 §5, §8: duplicates and TTLs", () => {
   assert.deepEqual(check("a 2147483647 A 192.0.2.1\n"), []);
 });
 
-test("an RRset fits a message", () => {
+test("an RRset must fit a message", () => {
   const txt = (count: number): string =>
     Array.from({ length: count }, (_, i) => `a TXT ${String(i).padStart(200, "0")}\n`).join("");
   // 12 octets and 201 of RDATA each: 306 of them take 65,178 octets; the owner's 15 leave 65,431.
@@ -96,7 +96,7 @@ test("an RRset fits a message", () => {
   ]);
 });
 
-test("RFC 4592 §4.2, RFC 9460 §2.4.2", () => {
+test("RFC 4592 §4.2, RFC 9460 §2.4.2: wildcard NS and inconsistent SVCB parameters get warnings", () => {
   assert.deepEqual(check("* NS ns.example.net.\n"), [
     "zone:5:1 ~ZONE_WILDCARD_NS *.example.org. NS is a wildcard",
   ]);
@@ -122,7 +122,7 @@ test("warnings do not use up the room for errors, nor refuse a zone", () => {
   assert.match(behind.find((line) => !line.includes(" ~"))!, /ZONE_HINT_MANDATORY/);
 });
 
-test("a named number of findings", () => {
+test("the number of findings is limited", () => {
   const found = check(
     Array.from({ length: 1200 }, (_, i) => `a${i} CNAME b\na${i} TXT x\n`).join(""),
   );

@@ -78,7 +78,7 @@ function agrees(text: Uint8Array, count: number): boolean {
   return true;
 }
 
-test("K1: random zones of every kind, in any number of chunks", () => {
+test("K1: random zones of every kind give the same records in any number of chunks", () => {
   let chunked = 0;
   fc.assert(
     fc.property(
@@ -118,14 +118,14 @@ test("K2: any octets are read alike or left to the serial scan", () => {
 const hosts = (count: number, line: (i: number) => string): string[] =>
   Array.from({ length: count }, (_, i) => line(i));
 
-test("what a chunk inherits is guessed from lines that begin with a dollar sign", () => {
+test("the state that a chunk inherits is guessed from lines that begin with a dollar sign", () => {
   const named = ["$ORIGIN a.example.org.", ...hosts(30, (i) => `h${i} A 192.0.2.1`)];
   const relative = ["$ORIGIN b", ...hosts(30, (i) => `h${i} A 192.0.2.2`), "$TTL 7"];
   const rest = hosts(30, (i) => `h${i} A 192.0.2.3\n  TXT "of the same owner"`);
   assert.ok(agrees(octetsOf([...HEAD, ...named, ...relative, ...rest]), 5));
 });
 
-test("without a default the TTL stands at every record, as in zones written by servers", () => {
+test("a zone without a default TTL is read in chunks if every record has its own TTL", () => {
   const head = ["@ 60 SOA ns hostmaster 1 7200 1800 259200 120", "@ 60 NS ns.example.net."];
   assert.ok(agrees(octetsOf([...head, ...hosts(40, (i) => `h${i} ${i} A 192.0.2.1`)]), 3));
   // A record that takes the TTL of the one before: the serial scan knows it, a chunk does not.
@@ -133,7 +133,7 @@ test("without a default the TTL stands at every record, as in zones written by s
   assert.ok(inChunks(octetsOf([...head, ...late]), 3) === null);
 });
 
-test("a quote or parenthesis over a cut is left to the serial scan, or not cut at all", () => {
+test("a quote or parenthesis across a chunk boundary is left to the serial scan, or not split", () => {
   const inside = hosts(40, (i) => `h${i} A 192.0.2.1`);
   const spanning = [...HEAD, "open TXT (", ...inside.map((line) => line.split(" ")[0]!), ")"];
   assert.ok(inChunks(octetsOf(spanning), 3) === null);

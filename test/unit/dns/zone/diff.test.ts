@@ -13,7 +13,7 @@ import { HEAD, scan } from "./zones.ts";
 const text = ({ owner, type, ttl, rdatas }: RRset): string =>
   `${nameToText(owner)} ${ttl} ${typeText(type)} ${rdatas.map((r) => rdataToText(type, r)).join(" | ")}`;
 
-test("changed, new and gone RRsets, in canonical order", () => {
+test("changed, added and removed RRsets are listed in canonical order", () => {
   const before = scan(`${HEAD}z A 192.0.2.1\nz TXT a\nb A 192.0.2.1\nc A 192.0.2.1\n`).value;
   const after = scan(
     `${HEAD}c 5 A 192.0.2.1\nz A 192.0.2.2\nz A 192.0.2.1\nz TXT a\na.z A 192.0.2.9\n`,
@@ -31,13 +31,13 @@ test("changed, new and gone RRsets, in canonical order", () => {
   ]);
 });
 
-test("D2: the order of the text does not matter, nor do copies", () => {
+test("D2: the order of records does not matter, nor do duplicates", () => {
   const a = scan(`${HEAD}a A 192.0.2.1\na A 192.0.2.2\n`).value;
   const b = scan(`${HEAD}a A 192.0.2.2\na A 192.0.2.1\na A 192.0.2.2\n`).value;
   assert.deepEqual(diffZones(a, b), { removed: [], added: [] });
 });
 
-test("D1: a difference applied gives the other zone", () => {
+test("D1: applying a difference gives the other zone", () => {
   const line = fc
     .tuple(
       fc.constantFrom("a", "b", "c.b", "*", "@"),

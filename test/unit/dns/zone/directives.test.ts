@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { encode, faultTexts, recordTexts, scan } from "./zones.ts";
 
-test("directives in any case; quotes and escapes in file names", () => {
+test("directives are read in any case, and file names may have quotes and escapes", () => {
   const asked: string[] = [];
   const open = (path: string): Uint8Array => {
     asked.push(path);
@@ -15,7 +15,7 @@ test("directives in any case; quotes and escapes in file names", () => {
   assert.deepEqual(recordTexts(value), ["x.a.example.org. 5 A 1.2.3.4"]);
 });
 
-test("wrong arguments", () => {
+test("a directive with wrong arguments is refused", () => {
   const { faults } = scan(
     "$TTL\n$TTL 1 2\n$ORIGIN\n$INCLUDE\n$INCLUDE a b c\n$\n$INCLUDE \\25\n$INCLUDE a b..c\n",
     {

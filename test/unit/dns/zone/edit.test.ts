@@ -119,7 +119,7 @@ test("a serial at the top and a record far below are two small spans", () => {
   assert.deepEqual(texts(edit.added), ["example.org.", "host77.example.org."]);
 });
 
-test("what is not plain is left to the whole scan", () => {
+test("an edit that is not simple falls back to a full scan", () => {
   assert.ok(replaced("host9 A 192.0.2.9", "host9 AAAA 2001:db8::9") !== null);
   for (const line of [
     "host9 CNAME host8",
@@ -137,7 +137,7 @@ test("what is not plain is left to the whole scan", () => {
   }
 });
 
-test("a directive whose effect goes beyond its span reaches to the end, or null", () => {
+test("a directive that affects later lines extends the edit to the end, or forces a full scan", () => {
   const edit = replaced("host90 A 192.0.2.90", "$TTL 60\nhost90 A 192.0.2.90");
   const rest = edit === null ? [] : edit.added.filter((one) => one.ttl === 60);
   assert.equal(rest.length, edit === null ? 0 : 11);
@@ -158,7 +158,7 @@ test("equal texts are no edit", () => {
   assert.deepEqual(edit?.checkpoints, checkpointsOf(before, 200));
 });
 
-test("servers inside the zone are named, if each has an address", () => {
+test("in-zone name servers are listed only if each has an address", () => {
   const servers = (text: string): string[] | null => {
     const { value } = scanZone(octetsOf(text.split("|")), { apex, file: "z" });
     return addressedServers(value, indexZone(value))?.map((one) => nameToText(one)) ?? null;

@@ -6,14 +6,14 @@ import { encode } from "./zones.ts";
 
 const TEXT = '$TTL 60\r\n@ TXT "ü"\r\n';
 
-test("ASCII and UTF-8 are handed back as they are, whatever they hold", () => {
+test("ASCII and UTF-8 are returned unchanged, whatever they contain", () => {
   for (const text of [TEXT, "\ufeff$TTL 60\n", "", "\n", "a", ";BIND"]) {
     const octets = encode(text);
     assert.equal(masterText(octets), octets, text);
   }
 });
 
-test("UTF-16 is read, in both orders, with a mark or without", () => {
+test("UTF-16 is read in both byte orders, with or without a byte-order mark", () => {
   const little = Buffer.from(TEXT, "utf16le");
   const big = Buffer.from(little).swap16();
   for (const octets of [little, big]) assert.deepEqual(masterText(octets), encode(TEXT));
@@ -32,7 +32,7 @@ test("a carriage return alone ends a line, if no line ends otherwise", () => {
   assert.equal(masterText(mixed), mixed);
 });
 
-test("what was never written to the disk is named, with its place", () => {
+test("a run of zero bytes from an incomplete write is reported with its position", () => {
   const text = encode("a A 192.0.2.1\n".repeat(100));
   const cut = (size: number, from: number): Uint8Array => {
     const octets = new Uint8Array(size);
@@ -46,7 +46,7 @@ test("what was never written to the disk is named, with its place", () => {
   assert.equal(masterText(whole), whole, "strings may have some");
 });
 
-test("what another program can turn into text is named, with the program", () => {
+test("a binary format is reported with the program that converts it to text", () => {
   const raw = Uint8Array.of(0, 0, 0, 2, 0, 0, 0, 1, 0x6b, 0x25);
   assert.match(masterText(raw) as string, /BIND's raw format: `named-compilezone -f raw/);
   assert.match(masterText(Uint8Array.of(0, 0, 0, 3, 0)) as string, /map format/);

@@ -23,7 +23,7 @@ test("errors and warnings are limited separately, and the last of each notes tha
   assert.equal(list.faults.at(-1)!.key, "ZONE_FAULTS_MANY");
 });
 
-test("what is taken away leaves room for another", () => {
+test("removing a finding makes room for another", () => {
   const list = createFaultList();
   assert.equal(takeLast(list), undefined);
   addToList(list, "ZONE_DUPLICATE", PLACE, "a");

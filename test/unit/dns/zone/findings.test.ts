@@ -13,7 +13,7 @@ import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import { createSteeredTypes } from "../../../../src/dns/zone/steered.ts";
 import { faultTexts, scan } from "./zones.ts";
 
-test("findings stand at the record's place, or at the zone as a whole", () => {
+test("a finding is located at its record, or at the zone as a whole", () => {
   const { value } = scan("\na 5 A 192.0.2.1\n");
   const index = indexZone(value);
   const c = { zone: value, index, apex: -1, steered: createSteeredTypes([]), ...createFaultList() };
@@ -25,7 +25,7 @@ test("findings stand at the record's place, or at the zone as a whole", () => {
   ]);
 });
 
-test("what may stand beside a CNAME", () => {
+test("only certain types are allowed beside a CNAME", () => {
   const beside = RR_TYPES.filter((row) => standsBesideCname(row.number)).map((row) => row.mnemonic);
   assert.deepEqual(beside, ["CNAME", "SIG", "KEY", "NXT", "RRSIG", "NSEC"]);
 });

@@ -8,7 +8,7 @@ import { zoneText } from "../../../support/daemon.ts";
 const WIDE = Array.from({ length: 306 }, (_, i) => `a TXT ${String(i).padStart(200, "0")}`);
 const TYPES = Array.from({ length: 300 }, (_, i) => `a TYPE${1000 + i} \\# 1 00`);
 
-test("of an RRset that is too large what fits is served, and the rest is named", (t) => {
+test("an oversized RRset is served as far as it fits, and the rest is reported", (t) => {
   const { write } = createFolder(t);
   const compile = (lines: readonly string[], strict = false) => {
     const file = write("zone", zoneText(1, ...lines));
@@ -36,7 +36,7 @@ test("of an RRset that is too large what fits is served, and the rest is named",
   assert.equal(compile(more, true).built, false);
 });
 
-test("of a name with too many types the lowest are served, steered ones always", (t) => {
+test("a name with too many types serves the lowest ones, and always the steered ones", (t) => {
   const { write } = createFolder(t);
   const file = write("zone", zoneText(1, ...TYPES));
   const place = { file: "", line: 0, column: 0 };

@@ -5,7 +5,7 @@ import test from "node:test";
 import { expandTemplate, parseRange } from "../../../../src/dns/zone/generate.ts";
 import { faultTexts, recordLines, recordTexts, scan } from "./zones.ts";
 
-test("ranges", () => {
+test("ranges are parsed with an optional step, and invalid ones are refused", () => {
   assert.deepEqual(parseRange("1-5"), { first: 1, last: 5, step: 1 });
   assert.deepEqual(parseRange("0-10/5"), { first: 0, last: 10, step: 5 });
   for (const text of ["5-1", "1", "1-", "-1-2", "1-2/0", "1-9999999999", "1-2/x"]) {
@@ -13,7 +13,7 @@ test("ranges", () => {
   }
 });
 
-test("BIND's modifiers: offset, width, base, nibbles", () => {
+test("BIND's modifiers for offset, width, base and nibbles are supported", () => {
   const cases: readonly (readonly [string, number, string | null])[] = [
     ["a$", 7, "a7"],
     ["a\\$", 7, "a\\$"],
@@ -38,7 +38,7 @@ test("BIND's modifiers: offset, width, base, nibbles", () => {
     assert.equal(expandTemplate(template, value), text, template);
 });
 
-test("the examples of BIND's manual", () => {
+test("the examples of BIND's manual generate the expected records", () => {
   const { value, faults } = scan(`$TTL 60
 $ORIGIN 0.0.192
 $GENERATE 1-2 @ NS SERVER$.EXAMPLE.ORG.
@@ -93,7 +93,7 @@ test("steps outside of the zone are left out, each with a warning", () => {
   ]);
 });
 
-test("a generated zone keeps to the limit of records", () => {
+test("a generated zone respects the record limit", () => {
   const { value, faults } = scan("$TTL 1\n$GENERATE 0-65535 a$ A 192.0.2.1\n", {
     recordsMax: 100,
   });

@@ -12,7 +12,7 @@ function told(lines: string, encoding: "latin1" | "utf8"): string[] {
   return faultTexts(scanZone(text, { apex: APEX, file: "zone" }).faults);
 }
 
-test("ZONE_TEXT_LETTERS: text in another encoding than UTF-8, once for each record", () => {
+test("ZONE_TEXT_LETTERS: text that is not UTF-8 is reported once for each record", () => {
   const detail = "the text is not valid UTF-8: save the file as UTF-8, or write bytes as \\DDD";
   assert.deepEqual(told('a TXT "x" "grün" "grün" ; grün', "latin1"), [
     `zone:5:11 ~ZONE_TEXT_LETTERS ${detail}`,
@@ -21,7 +21,7 @@ test("ZONE_TEXT_LETTERS: text in another encoding than UTF-8, once for each reco
   assert.deepEqual(told('a TXT "gr\\252n" ; grün', "latin1"), [], "it is meant, and a comment");
 });
 
-test("ZONE_TEXT_QUOTES: curly quotes instead of straight ones", () => {
+test("ZONE_TEXT_QUOTES: curly quotes instead of straight ones are reported", () => {
   const detail = 'the curly quotes become a part of the text: write " instead';
   assert.deepEqual(told("a TXT “v=spf1 -all”", "utf8"), [`zone:5:7 ~ZONE_TEXT_QUOTES ${detail}`]);
   assert.deepEqual(told("a CAA 0 issue “ca.example”", "utf8"), [
@@ -30,7 +30,7 @@ test("ZONE_TEXT_QUOTES: curly quotes instead of straight ones", () => {
   assert.deepEqual(told('a TXT "“Hello”, they said"', "utf8"), []);
 });
 
-test("letters are octets outside of ASCII, from a token on", () => {
+test("hasLetters finds non-ASCII octets from a given token onwards", () => {
   const list = createTokenList(Buffer.from("ü a"));
   list.start.set([0, 3]);
   list.end.set([2, 4]);

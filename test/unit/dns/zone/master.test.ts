@@ -23,7 +23,7 @@ function textOf(rrsets: Iterable<RRset>): string {
   return [...masterFile(soa, rrsets)].join("");
 }
 
-test("P2, P3: one record a line, the SOA first and once", () => {
+test("P2, P3: each record is written on one line, with the SOA first and only once", () => {
   const a: RRset = {
     owner: name("www.example.org."),
     type: Type.A,
@@ -60,7 +60,7 @@ test("P1: any octets in names and RDATA read back to the same records", () => {
   );
 });
 
-test("a large zone comes in pieces", () => {
+test("a large zone is written in pieces", () => {
   const rdatas = [Uint8Array.of(192, 0, 2, 1)];
   const rrsets = Array.from({ length: 5000 }, (_, i) => {
     return { owner: name(`h${i}.example.org.`), type: Type.A, ttl: 60, rdatas };
@@ -75,7 +75,7 @@ function lower(octet: number): number {
   return octet >= 65 && octet <= 90 ? octet + 32 : octet;
 }
 
-test("a difference: only the records that differ, in order, what goes first", () => {
+test("a difference lists only the records that differ, in order, with removals first", () => {
   const a = (owner: string, ttl: number, ...ends: readonly number[]): RRset => ({
     owner: name(owner),
     type: Type.A,

@@ -16,7 +16,7 @@ function classNumber(word: string): number {
 
 const code = (text: string): number => mnemonicCode(encode(`.${text}.`), 1, 1 + text.length);
 
-test("every type, in both cases, and the classes", () => {
+test("every type and class is recognised, in upper and lower case", () => {
   for (const row of RR_TYPES) {
     assert.equal(code(row.mnemonic), row.number);
     assert.equal(code(row.mnemonic.toLowerCase()), row.number);
@@ -27,7 +27,7 @@ test("every type, in both cases, and the classes", () => {
   assert.equal(code("tYPE65535"), 65535);
 });
 
-test("agrees with the tables for any word", () => {
+test("the mnemonic lookup agrees with the tables for any word", () => {
   const part = fc.constantFrom(
     "A",
     "AAA",

@@ -24,7 +24,7 @@ import { APEX, scan } from "./zones.ts";
 
 const name = (text: string): Uint8Array => nameFromText(text)!;
 
-test("I1, I2: owners by appearance, records by type and canonical RDATA", () => {
+test("I1, I2: owners are ordered by appearance, and records by type and canonical RDATA", () => {
   const { value } = scan(`$TTL 5
 b TXT z
 a A 1.2.3.4
@@ -52,7 +52,7 @@ b TXT y
   assert.equal(findRRset(value, index, -1, Type.MX), -1);
 });
 
-test("I3: of copies, that of the lowest TTL stays, and case in names does not matter", () => {
+test("I3: the duplicate with the lowest TTL is kept, and case in names does not matter", () => {
   const { value } = scan("a 9 NS X.\na 3 NS x.\na 5 NS x.\na 9 TXT X\na 9 TXT x\n");
   const index = indexZone(value);
   assert.deepEqual([...index.duplicates], [0, 2]);
@@ -73,13 +73,13 @@ test("RFC 2181 §5.2, §8: the TTL of an RRset is the lowest, and above 2^31-1 i
   });
 });
 
-test("an empty zone", () => {
+test("an empty zone can be indexed", () => {
   const index = indexZone(scan("").value);
   assert.equal(index.ownerCount, 0);
   assert.equal(index.find(APEX, 0, APEX.length), -1);
 });
 
-test("agrees with a Map over any records, few or many per owner", () => {
+test("the index agrees with a Map for any records, few or many per owner", () => {
   const row = fc.record({
     owner: fc.constantFrom("a", "b", "c.d", "d", "*"),
     type: fc.constantFrom(1, 2, 16, 65280),

@@ -68,7 +68,7 @@ test("R1: records of many types, and of the largest size, are collected as they 
   assertAsScanned([...SAMPLES, ...large.map(recordOf), ...SAMPLES]);
 });
 
-test("R1: so are any octets that are valid for their type", () => {
+test("R1: any octets that are valid for their type are collected as they are scanned", () => {
   const octet = fc.oneof(fc.nat(255), fc.nat(4));
   const record = fc
     .tuple(fc.constantFrom(...SAMPLES), fc.array(fc.tuple(fc.nat(), octet), { maxLength: 3 }))

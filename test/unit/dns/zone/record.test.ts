@@ -17,7 +17,7 @@ test("owners may look like types, classes and TTLs", () => {
   ]);
 });
 
-test("V4: equal neighbours share the octets of their owner", () => {
+test("V4: consecutive records with the same owner share its octets", () => {
   const { value } = scan("$TTL 60\na A 1.2.3.4\n TXT x\nA A 1.2.3.5\nb A 1.2.3.4\n");
   const at = (record: number): number => value.records[record * RECORD_WORDS + RECORD_OWNER]!;
   assert.equal(at(0), at(1));
@@ -31,7 +31,7 @@ test("V1, V2: owners are lower case, RDATA keeps its case", () => {
   ]);
 });
 
-test("TTL or class twice, a missing type, and an owner refused together with its followers", () => {
+test("a repeated TTL or class, a missing type and an invalid owner each give one error", () => {
   const { faults } = scan(
     "a 5 5 A 1.2.3.4\nb IN IN A 1.2.3.4\nc 5 IN\n@.. A 1.2.3.4\n A 1.2.3.4\n",
   );
@@ -73,7 +73,7 @@ c A \\# 5 c0000201
   ]);
 });
 
-test("a name that only looks as if it were inside", () => {
+test("a name that only looks like a subdomain is reported as outside the zone", () => {
   const { faults } = scan(
     "$TTL 1\n$ORIGIN org.\nanexample A 1.2.3.4\nexample A 1.2.3.4\nx\\.example.org. A 1.2.3.4\n",
   );

@@ -27,7 +27,7 @@ test("the accessors read what the scanner wrote", () => {
   assert.equal(recordFile(value, 0), "zone");
 });
 
-test("a zone from RRsets", () => {
+test("a zone can be built from RRsets", () => {
   const owner = nameFromText("A.Example.Org.")!;
   const rdatas = [Uint8Array.of(192, 0, 2, 1), Uint8Array.of(192, 0, 2, 2)];
   const zone = zoneOfRRsets(APEX, [{ owner, type: 1, ttl: 60, rdatas }], "transfer");

@@ -12,7 +12,7 @@ function clean(text: string): string[] {
   return recordTexts(value);
 }
 
-test("RFC 1035 §5.3: the example of the RFC, in our zone", () => {
+test("RFC 1035 §5.3: the example of the RFC is scanned correctly", () => {
   const text = `@   IN  SOA     VENERA      Action\\.domains (
                                  20     ; SERIAL
                                  7200   ; REFRESH
@@ -43,7 +43,7 @@ VENERA  A       10.1.0.52
   assert.deepEqual(recordLines(value), [1, 8, 9, 11, 13, 14]);
 });
 
-test("TTL and class in either order, in any case, with units", () => {
+test("TTL and class are read in either order, in any case, and with units", () => {
   assert.deepEqual(
     clean(
       "$TTL 60\na 1h IN A 1.2.3.4\nb in 60 a 1.2.3.4\nc CLASS1 A 1.2.3.4\n 5 TYPE1 \\# 4 01020304\n",
@@ -57,7 +57,7 @@ test("TTL and class in either order, in any case, with units", () => {
   );
 });
 
-test("RFC 2308 §4: the TTL that is not written", () => {
+test("RFC 2308 §4: an omitted TTL gets the default", () => {
   const soa = (ttl: string): string => `@ ${ttl} SOA a b 1 2 3 4 77\n`;
   // $TTL wins over the last written one.
   assert.deepEqual(clean("$TTL 9\na 5 A 1.2.3.4\nb A 1.2.3.4\n$TTL 1m\nc A 1.2.3.4"), [
@@ -80,7 +80,7 @@ test("RFC 2308 §4: the TTL that is not written", () => {
   ]);
 });
 
-test("origins, relative and absolute names, wildcards, CRLF, a byte order mark, no last newline", () => {
+test("origins, relative names, wildcards, CRLF, a byte-order mark and no final newline are handled", () => {
   assert.deepEqual(
     clean(
       "\ufeff$TTL 1\r\n$ORIGIN Sub\r\n@ NS x\r\n\t\tNS y.\r\n* A 1.2.3.4\r\n$ORIGIN .\r\nz.example.org A 1.2.3.4",
@@ -139,14 +139,14 @@ n (
   ]);
 });
 
-test("an entry of too many parts", () => {
+test("an entry with too many tokens is refused", () => {
   const { faults } = scan(`a 5 TXT ${"x ".repeat(70_000)}\nb 5 A 1.2.3.4\n`);
   assert.deepEqual(faultTexts(faults), [
     "zone:1:1 ZONE_TOKENS the entry that begins here is too long",
   ]);
 });
 
-test("a text without line ends is not held as a whole", () => {
+test("a text without line ends is not buffered whole", () => {
   const scanner = createScanner({ apex: APEX, file: "zone" });
   const piece = encode("x".repeat(2 ** 20));
   scanner.push(encode("a 5 A 1.2.3.4\n"));
@@ -159,7 +159,7 @@ test("a text without line ends is not held as a whole", () => {
   );
 });
 
-test("Z3: a named number of faults and of records", () => {
+test("Z3: the numbers of faults and of records are limited", () => {
   const { faults: many, value: broken } = scan(`${"x\n".repeat(1500)}a 5 A 1.2.3.4\n`);
   assert.equal(many.length, 1000);
   assert.equal(many.at(-1)!.key, "ZONE_FAULTS_MANY");
@@ -172,7 +172,7 @@ test("Z3: a named number of faults and of records", () => {
   );
 });
 
-test("Z1: pieces of any size give the same, the buffer may be reused", () => {
+test("Z1: pieces of any size give the same result, and the buffer may be reused", () => {
   const text = encode(
     '\ufeff$TTL 60\r\na TXT ( "x y" ; c\n z\\059 )\n\tA 1.2.3.4\nb.. A\nc MX 10 d',
   );
@@ -193,7 +193,7 @@ test("Z1: pieces of any size give the same, the buffer may be reused", () => {
   }
 });
 
-test("the middle of a file can be scanned with the state that stood before it", () => {
+test("a scan can start in the middle of a file, given the state at that point", () => {
   const head = "$TTL 60\n$ORIGIN sub\na 7 A 1.2.3.4\n";
   const tail = " A 1.2.3.5\nb A 1.2.3.6\nc FOO\n";
   const first = createScanner({ apex: APEX, file: "zone" });
@@ -246,14 +246,14 @@ test("Z4: $INCLUDE keeps origin and owner of its file", () => {
   ]);
 });
 
-test("files one after another are not deep", () => {
+test("consecutive includes do not count towards the nesting depth", () => {
   const open = (): Uint8Array => encode("x 5 A 1.2.3.4\n");
   const { value, faults } = scan("$INCLUDE x\n".repeat(20), { open });
   assert.deepEqual(faults, []);
   assert.equal(value.recordCount, 20);
 });
 
-test("$INCLUDE has a depth, and none at all without someone to ask", () => {
+test("$INCLUDE has a depth limit, and is refused without a file reader", () => {
   const open = (): Uint8Array | Fault => encode("$INCLUDE self\n");
   assert.deepEqual(faultTexts(scan("$INCLUDE self\n", { open }).faults), [
     "self:1:10 ZONE_INCLUDE $INCLUDE is nested more than 10 files deep",

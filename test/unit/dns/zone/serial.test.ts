@@ -6,7 +6,7 @@ import { SERIAL_STEP_MAX, serialAdd, serialNewer } from "../../../../src/dns/zon
 
 const serial = fc.integer({ min: 0, max: 0xffff_ffff });
 
-test("RFC 1982 §5.2: examples of 32 bits", () => {
+test("RFC 1982 §5.2: the examples hold for 32-bit serials", () => {
   assert.ok(serialNewer(1, 0));
   assert.ok(serialNewer(0, 0xffff_ffff));
   assert.ok(serialNewer(0x7fff_ffff, 0));
@@ -24,7 +24,7 @@ test("of two different serials exactly one is newer, unless they are half the ci
   );
 });
 
-test("adding makes newer", () => {
+test("adding to a serial gives a newer serial", () => {
   fc.assert(
     fc.property(serial, fc.integer({ min: 1, max: SERIAL_STEP_MAX }), (a, step) => {
       assert.ok(serialNewer(serialAdd(a, step), a));

@@ -24,7 +24,7 @@ function read(text: string) {
   return { zone: value, index: indexZone(value) };
 }
 
-test("the form: none, NSEC, NSEC3 by its NSEC3PARAM, and that goes first", () => {
+test("the denial form is none, NSEC or NSEC3, and an NSEC3PARAM takes precedence", () => {
   const form = (text: string) => {
     const { zone, index } = read(text);
     return denialForm(zone, index);
@@ -40,7 +40,7 @@ test("the form: none, NSEC, NSEC3 by its NSEC3PARAM, and that goes first", () =>
   assert.equal(form(both.replace(/NSEC3PARAM 1 0/, "NSEC3PARAM 2 0"))?.kind, "nsec");
 });
 
-test("signatures are found by what they cover", () => {
+test("signatures are found by the type that they cover", () => {
   const { zone, index } = read(signUnsoundly("example.org.", PLAIN));
   for (const type of [Type.NS, Type.SOA, Type.NSEC, Type.DNSKEY]) {
     const owner = index.find(apex, 0, apex.length);
@@ -55,7 +55,7 @@ test("signatures are found by what they cover", () => {
   );
 });
 
-test("without the chain its owners are no names any more", () => {
+test("removing the chain also removes the names that only it owned", () => {
   const { zone } = read(signUnsoundly("example.org.", PLAIN, { nsec3: true }));
   const rest = withoutNsec3(zone);
   const names = Array.from({ length: rest.index.ownerCount }, (_, owner) =>
@@ -64,7 +64,7 @@ test("without the chain its owners are no names any more", () => {
   assert.deepEqual(names.sort(), ["example.org.", "ns1.example.org."]);
 });
 
-test("the owner of a hash and back; RFC 5155 appendix A", () => {
+test("a hash converts to its owner name and back (RFC 5155 appendix A)", () => {
   const salt = Buffer.from("aabbccdd", "hex");
   const label = hashText(nameFromText("example.")!, salt, 12);
   assert.equal(label, "0p9mhaveqvm6t7vbl5lop2u3t2rp3tom");

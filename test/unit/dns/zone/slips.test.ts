@@ -8,7 +8,7 @@ import { encode, faultTexts, HEAD, scan } from "./zones.ts";
 /** The findings about one line behind HEAD. */
 const told = (line: string) => faultTexts(scan(`${HEAD}${line}\n`).faults);
 
-test("comments of other languages are named", () => {
+test("comment syntax of other languages is reported as the cause of an error", () => {
   const cause = (sign: string) => `; a comment begins with ";", not with "${sign}"`;
   assert.deepEqual(told("# zone of example"), [
     `zone:5:3 ZONE_TYPE zone is not a type${cause("#")}`,
@@ -19,7 +19,7 @@ test("comments of other languages are named", () => {
   ]);
 });
 
-test("a no-break space is named where a space was meant", () => {
+test("a no-break space in place of a space is reported as the cause of an error", () => {
   const cause = "; the line has a no-break space (U+00A0): type an ordinary space";
   assert.deepEqual(told("@ MX\u00a010 mail"), [
     `zone:5:3 ZONE_TYPE MX\u00a010 is not a type${cause}`,
@@ -28,7 +28,7 @@ test("a no-break space is named where a space was meant", () => {
   assert.equal(told('a A "\u00a0"')[0]?.includes("no-break"), false, "in quotes it is meant");
 });
 
-test("other errors have no such cause, nor have warnings", () => {
+test("other errors, and warnings, get no hint about a typing mistake", () => {
   const t = createTokeniser();
   assert.equal(causeOf(t.list), "");
   nextEntry(t, encode("a B c\n"), 6, true);

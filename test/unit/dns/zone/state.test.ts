@@ -5,7 +5,7 @@ import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import { contextOf, createState, setOrigin } from "../../../../src/dns/zone/state.ts";
 import { APEX } from "./zones.ts";
 
-test("a context goes in and comes out", () => {
+test("a scanner context can be set and read back", () => {
   const context = {
     origin: nameFromText("Sub.example.org.")!,
     ttlDefault: 0,
@@ -18,7 +18,7 @@ test("a context goes in and comes out", () => {
   assert.deepEqual(fresh, { origin: APEX, ttlDefault: null, ttlLast: null, owner: null, class: 1 });
 });
 
-test("whether the origin is inside is kept with it", () => {
+test("the state records whether the origin is inside the zone", () => {
   const s = createState({ apex: APEX, file: "z" }, APEX);
   assert.ok(s.originInside);
   setOrigin(s, nameFromText("org.")!);

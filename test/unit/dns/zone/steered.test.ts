@@ -6,7 +6,7 @@ import { createSteeredTypes } from "../../../../src/dns/zone/steered.ts";
 
 const name = (text: string): Uint8Array => nameFromText(text)!;
 
-test("types and policies by owner, over several rows", () => {
+test("steered types and policies are collected by owner, across several rows", () => {
   const steered = createSteeredTypes([
     { owner: name("WWW.x."), types: [1, 28], policy: "p" },
     { owner: name("www.x."), types: [1], policy: "q" },

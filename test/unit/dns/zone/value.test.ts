@@ -11,7 +11,7 @@ import {
   RECORD_WORDS,
 } from "../../../../src/dns/zone/value.ts";
 
-test("the words of a record are distinct and fill it", () => {
+test("the fields of a record have distinct offsets and fill the record", () => {
   const words = [RECORD_OWNER, RECORD_SIZE_TYPE, RECORD_TTL, RECORD_RDATA, RECORD_FILE_RDATA_SIZE];
   words.push(RECORD_LINE);
   assert.deepEqual(

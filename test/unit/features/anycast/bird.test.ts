@@ -39,7 +39,7 @@ async function listen(t: TestContext, replies: Readonly<Record<string, string>>)
   return { path, orders };
 }
 
-test("BIRD's protocols are enabled by name, and what it refuses is an error", async (t) => {
+test("BIRD's protocols are enabled by name, and a refusal by BIRD is an error", async (t) => {
   const line = (name: string, state: string) =>
     `1002-${name} Static master4 ${state} 11:00\n0000 \n`;
   const route = "1007-Table master4:\n 198.51.100.0/24 blackhole [a 11:00] * (200)\n0000 \n";

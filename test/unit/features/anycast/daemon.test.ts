@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { holdingOf } from "../../../../src/features/anycast/daemon.ts";
 
-test("a daemon holds all prefixes, some or none", () => {
+test("a daemon is classified as holding all, some or none of the prefixes", () => {
   const found = [
     [true, true],
     [false, true],

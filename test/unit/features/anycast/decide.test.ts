@@ -39,7 +39,7 @@ function play(
 
 const times = (count: number, finding: Finding): readonly Finding[] => Array(count).fill(finding);
 
-test("a route goes after downMs without answers, and returns after upMs with them", () => {
+test("a route is withdrawn after downMs without answers, and announced after upMs with them", () => {
   const up = newSite(true, 0);
   assert.deepEqual(play(up, times(20, SOUND)).changes, []);
   assert.deepEqual(play(up, [...times(5, DEAD), ...times(20, SOUND)]).changes, [
@@ -78,18 +78,18 @@ test("a server that answers is withdrawn only while enough others are announced"
   assert.deepEqual(play(drained.site, [SOUND], { forced: null, others: 1 }).changes, ["0 true"]);
 });
 
-test("a server that never worked does not come in for others", () => {
+test("a server that never worked is not announced, even if no other site is", () => {
   assert.deepEqual(play(newSite(false, 0), times(20, FAULTY), { others: 0 }).changes, []);
 });
 
-test("forced states go before tests, except that nobody is sent to a dead server", () => {
+test("forced states override self-tests, but a dead server is never announced", () => {
   const up = newSite(true, 0);
   assert.deepEqual(play(up, [SOUND], { forced: "down", others: 0 }).changes, ["0 false"]);
   assert.deepEqual(play(up, times(9, FAULTY), { forced: "up", others: 5 }).changes, []);
   assert.deepEqual(play(up, times(9, DEAD), { forced: "up", others: 5 }).changes, ["3 false"]);
 });
 
-test("each site has turns of its own, whatever the order of the names", () => {
+test("each site has its own time slots, whatever the order of the names", () => {
   const names = ["b", "c", "a"];
   const owners = Array.from({ length: 48 }, (_, i) =>
     names.filter((name) => isOwnTurn(i % 2 === 0 ? names : names.toReversed(), name, i * 500)),
@@ -98,7 +98,7 @@ test("each site has turns of its own, whatever the order of the names", () => {
   for (const name of names) assert.equal(owners.filter(([one]) => one === name).length, 8);
 });
 
-test("however many sites are drained at once, as many as wanted stay announced", () => {
+test("however many sites are drained at once, the configured minimum stays announced", () => {
   const prng = createPrng(17);
   const below = (end: number): number => nextRandom(prng) % end;
   const names = ["a", "b", "c", "d", "e"];

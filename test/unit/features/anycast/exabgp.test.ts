@@ -44,7 +44,7 @@ test("a session over IPv4 needs nextHopV6, and gets its IPv4 prefix without it",
   assert.equal(orders.at(-1), "announce route 2001:db8:53::/48 next-hop 2001:db8::53");
 });
 
-test("the state is what ExaBGP lists, and a refusal or its end is an error", async () => {
+test("the state comes from ExaBGP's route list, and a refusal or its exit is an error", async () => {
   const { ask, input } = pipe(["192.0.2.1"], {
     "show adj-rib out extensive":
       "neighbor 192.0.2.1 local-ip 192.0.2.53 local-as 64512 peer-as 64500 router-id 192.0.2.53 " +

@@ -9,7 +9,7 @@ const PREFIXES = [
   { family: 6, text: "2001:db8:53::/48" },
 ] as const;
 
-test("GoBGP has a route only if it is its own, and not one of another site", async () => {
+test("a GoBGP route counts only if it is local, not learned from another site", async () => {
   const own = '{"198.51.100.0/24":[{"best":true}]}';
   assert.equal(hasOwnPath(own, "198.51.100.0/24"), true);
   assert.equal(hasOwnPath("{}", "198.51.100.0/24"), false);

@@ -36,7 +36,7 @@ test("a route that the daemon has dropped is set again, logged and reported", as
   assert.deepEqual(await round(true), [ANNOUNCED]);
 });
 
-test("one route of several is neither announced nor withdrawn", async () => {
+test("a partly announced set of prefixes counts as neither announced nor withdrawn", async () => {
   const { daemon, keeper, round } = await keep("some");
   assert.notEqual(keeper.takeReports()[0]?.trouble, "");
   await round(false);
@@ -45,7 +45,7 @@ test("one route of several is neither announced nor withdrawn", async () => {
   assert.equal(daemon.holding, "none");
 });
 
-test("an order that leaves the daemon without a route is trouble", async () => {
+test("a command that leaves the daemon without a route is reported as a trouble", async () => {
   const { daemon, keeper, lines, round } = await keep("none");
   daemon.best = "some";
   const [report] = await round(true);

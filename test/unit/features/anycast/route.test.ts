@@ -7,7 +7,7 @@ import { openRoute } from "../../../../src/features/anycast/route.ts";
 import { loadConfigText } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("a command is told what to do with the prefixes, and its last words are the reason", async (t) => {
+test("a command gets the action and the prefixes, and its last output is the failure reason", async (t) => {
   const { folder } = createFolder(t);
   const script = join(folder, "route.sh");
   const text =

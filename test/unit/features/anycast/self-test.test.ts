@@ -12,7 +12,7 @@ import { parseListen } from "../../../../src/state/config/listen.ts";
 const listen = (...texts: readonly string[]) =>
   texts.flatMap((text) => parseListen(text) as Exclude<ReturnType<typeof parseListen>, string>);
 
-test("the anycast addresses are asked that this machine has, and the others are missed", async () => {
+test("anycast addresses on this machine are tested, and the others are reported as missing", async () => {
   const prefixes = ["198.51.100.0/24", "2001:db8:53::/48"];
   const own = { host: "198.51.100.53", port: 53 };
   const of = (texts: readonly string[], listed: readonly string[]) =>
@@ -40,7 +40,7 @@ test("an address that only a local route provides is an address of this machine"
   });
 });
 
-test("silence to all is death, and anything else that is wrong is a fault", () => {
+test("no reply on any address means dead, and any other failure means faulty", () => {
   const none = "no answer";
   assert.equal(findingOf([null, null], [null]).kind, "sound");
   assert.equal(findingOf([none, none], [null]).kind, "dead");
@@ -62,7 +62,7 @@ async function responder(t: TestContext, flags: number, rcode: number): Promise<
   return socket.address().port;
 }
 
-test("only an authoritative answer with a record is right", async (t) => {
+test("only an authoritative answer with a record passes the self-test", async (t) => {
   const ask = (port: number) =>
     createSelfTest(1)({ present: [{ host: "127.0.0.1", port }], missing: [] }, "example.org.");
   const refused = await ask(await responder(t, 0x80, 5));

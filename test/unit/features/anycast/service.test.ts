@@ -46,7 +46,7 @@ test("reports become a state, transitions and metrics, until they end", () => {
   ]);
 });
 
-test("the server says whether an operator has drained it", () => {
+test("the server reports whether an operator has drained it", () => {
   const { core, service } = open();
   const about = { source: "verb", author: "", reason: "", since: null, until: null } as const;
   core.forced = [{ ...SERVER, state: "draining", ...about }];

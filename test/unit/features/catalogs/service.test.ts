@@ -7,7 +7,7 @@ import { createSite, startTestDaemon, until, zoneText } from "../../../support/d
 
 const CATALOG = "/api/v1/zones/catalog.example";
 
-test("it follows the API and the files, refuses changes, and goes with its row", async (t) => {
+test("a catalog follows the API and the files, refuses edits, and is removed with its configuration", async (t) => {
   const zones = { "example.org": { file: "zone" } };
   const site = createSite(t, { zones, catalogs: { "catalog.example": {} } });
   site.write("zone", zoneText(1));
@@ -36,7 +36,7 @@ test("it follows the API and the files, refuses changes, and goes with its row",
     409,
   );
 
-  await t.test("after the loss of the store it waits for a reload", async () => {
+  await t.test("after the loss of the store the catalog waits for a reload", async () => {
     await stop();
     for (const file of globSync(site.path("state/store.db*"))) rmSync(file);
     ({ api, stop } = await startTestDaemon(site));

@@ -34,7 +34,7 @@ test("followers come in pages, those in trouble first, with counts of all", () =
   assert.deepEqual(pages, ["refuser,gone", "odd,late", "a,b"]);
 });
 
-test("without a query all keep their order; a search also finds by the server that is followed", () => {
+test("without a query followers keep their order; a search also matches the followed server", () => {
   const all = fleetPage(cluster, { find: "", cursor: "" });
   assert.deepEqual(
     [namesOf(all), all.members[0].progress],

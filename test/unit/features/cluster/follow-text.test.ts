@@ -54,7 +54,7 @@ test("a follower shows its source, and how old its health is", () => {
   assert.match(lost, /cannot reach any server.*\nIt has no health data yet\.\nIt has refused 3/);
 });
 
-test("a revision that is served but for one zone is shown as served in part", () => {
+test("a revision that is served except for one zone is shown as partly served", () => {
   const report = { digest: { revision: 12 }, warnings: [] };
   const partial = { ...subscriber("edge", 0, ["a key is missing"]), refused: 12, report };
   const member = { ...partial, name: "ns1", address: "", role: "leader", revisionSince: null };

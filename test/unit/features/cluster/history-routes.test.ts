@@ -33,7 +33,7 @@ test("a rollback that is refused withdraws nothing", async () => {
   assert.deepEqual(await rollBack("9", body), [404]);
 });
 
-test("force overrides what breaks, and equal files make no revision", async () => {
+test("force overrides a refusal of breaking changes, and identical files make no revision", async () => {
   const forced = await rollBack("1", { withdraws: 3, force: true }, { broken: ["www"] });
   assert.deepEqual(forced, [200, "move 3", "change 1"]);
   assert.deepEqual(await rollBack("2", { withdraws: 3 }), [200, "move 3"]);

@@ -24,7 +24,7 @@ test("a changed line is shown with its context", () => {
   assert.deepEqual(signs("", "a\n"), ["+a"]);
 });
 
-test("a difference makes one text of the other, with the fewest lines", () => {
+test("a diff turns one text into the other, with the fewest lines", () => {
   const text = fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(text, text, (a, b) => {
@@ -52,7 +52,7 @@ test("each line has its numbers in both texts, also after lines that are left ou
   assert.deepEqual([gaps, lines.at(-1)?.before], [["line 3", "line 10", "line 23"], 29]);
 });
 
-test("with too many differences, all between the equal ends is shown as replaced", () => {
+test("with too many differences, everything between the common ends is shown as replaced", () => {
   const count = 50_000;
   const text = (mark: string) =>
     `first\n${Array.from({ length: count }, (_, i) => `${mark}${i}\n`).join("same\n")}last\n`;

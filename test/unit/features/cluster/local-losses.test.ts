@@ -38,7 +38,7 @@ const changed = (from: string | RegExp, to: string): Files => ({
 const BOTH = "api.example.org., www.example.org.";
 const noAddress = (family: number) => `www.example.org.: all clients get no IPv${family} address`;
 
-test("a family that is lost is found, for the clients and names that lose it", async () => {
+test("a lost address family is detected, with the affected clients and names", async () => {
   assert.deepEqual(await losses(changed("192.0.2.1", "192.0.2.9")), []);
   assert.deepEqual(await losses(changed(/, v6: "[^"]*"/g, "")), [
     `${BOTH}: all clients get no IPv6 address`,
@@ -53,7 +53,7 @@ test("a family that is lost is found, for the clients and names that lose it", a
   assert.equal(await losses(changed("www: geo", "www: none")), "the new revision has errors");
 });
 
-test("the present health counts", async () => {
+test("losses are computed with the current health of the endpoints", async () => {
   const about = { since: null, rttMs: null, reason: "", certificateExpiresAt: null };
   const down: EndpointStatus = {
     endpoint: "us/iad1",

@@ -61,7 +61,7 @@ test("apply --markdown changes nothing, and reports a refusal too", async () => 
   assert.equal((await run("apply --socket s --markdown --json", actions)).code, 2);
 });
 
-test("apply --markdown has the reason if it cannot ask the server", async () => {
+test("apply --markdown prints the reason if it cannot reach the server", async () => {
   const { actions } = clusterOf(["a\n"], "b\n");
   const openRemote = async () => "ci.token: no such file";
 

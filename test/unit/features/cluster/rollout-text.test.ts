@@ -52,7 +52,7 @@ test("it shows which policies differ, and that other changes wait", () => {
   assert.match(second()!, /^It changes no steering, and only steering is rolled out in stages/);
 });
 
-test("the next stage is named as what it is", () => {
+test("the text states what the next stage is and when it begins", () => {
   const second = (next: RolloutDocument["next"]): string | undefined =>
     rolloutText({ ...rollout, next }, false).split("\n")[1];
   assert.equal(

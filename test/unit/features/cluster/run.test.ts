@@ -41,7 +41,7 @@ test("apply counts the changes of a geofeed, and diff shows them", async () => {
   assert.match((await run("diff 1 2 --socket s", actions)).out, /^\+44\.0\.129\.0/m);
 });
 
-test("a script that cannot be asked needs --yes, and --dry-run changes nothing", async () => {
+test("a non-interactive apply needs --yes, and --dry-run changes nothing", async () => {
   const cluster = clusterOf(["a"], "b");
   const { code, err } = await run("apply --socket s", cluster.actions);
   assert.deepEqual(
@@ -52,7 +52,7 @@ test("a script that cannot be asked needs --yes, and --dry-run changes nothing",
   assert.equal(cluster.texts.length, 1);
 });
 
-test("a change that somebody else has made meanwhile is refused, with how to see it", async () => {
+test("apply is refused after a concurrent change, and explains how to view that change", async () => {
   const cluster = clusterOf(["a"], "b");
   const ask = async () => {
     cluster.texts.push("c");
@@ -118,7 +118,7 @@ test("apply asks again if the review has changed while the question was open", a
   assert.deepEqual(await apply("y", "y"), [0, 2, 0]);
 });
 
-test("rollback, diff, history and fleet", async () => {
+test("rollback, diff, history and fleet print their results", async () => {
   const cluster = clusterOf(["a", "b"], "a");
   const back = await run("rollback 1 --yes --socket s", cluster.actions);
   assert.match(back.out, /-b\n\+a\nRevision 3 is agreed on/);
@@ -151,7 +151,7 @@ test("fleet add and fleet remove report when they are done", async () => {
   assert.equal((await run("fleet add a/b --socket s", actions)).code, 2);
 });
 
-test("the same verbs ask a server on another machine over its API", async (t) => {
+test("the same commands work with a remote server over its API", async (t) => {
   const cluster = clusterOf(["a"], "b\n");
   const ask = async (question: ClusterQuestion): Promise<ClusterReply> => {
     cluster.asked.push(question);
@@ -253,7 +253,7 @@ test("apply waits for followers, and fails if one refuses a part, also when it i
   assert.equal((await run("fleet --socket s", actions)).code, 1);
 });
 
-test("apply waits for a follower that turns to another server meanwhile", async () => {
+test("apply waits for a follower that switches to another server meanwhile", async () => {
   const cluster = clusterOf(["a"], "b");
   const since = "2026-12-20T10:00:00.000Z";
   const edge = {

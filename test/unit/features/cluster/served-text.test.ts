@@ -13,7 +13,7 @@ function clusterOf(...members: readonly Partial<ClusterMember>[]): ClusterDocume
   return { name: "ns1", revision: 3, members: rows } as unknown as ClusterDocument;
 }
 
-test("servers that differ are named with the part", () => {
+test("servers that differ are listed with the part that differs", () => {
   const fleet = clusterOf({ differs: [] }, { differs: ["maps"] }, { differs: ["zones", "maps"] });
   const [zones, maps, ...rest] = differenceLines(fleet);
   assert.match(zones!, /^ns3 differs from the others: other zone data/);

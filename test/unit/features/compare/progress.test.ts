@@ -11,7 +11,7 @@ test("the estimate advises a higher rate only for a long run", () => {
   );
 });
 
-test("the time that is left follows from the progress", () => {
+test("the remaining time is estimated from the progress", () => {
   assert.equal(describeProgress(0, 1000), "0 %");
   assert.equal(describeProgress(0.25, 60_000), "25 %, about 3 min left");
 });

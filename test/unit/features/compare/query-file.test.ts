@@ -29,7 +29,7 @@ const QUERIES = [
 ];
 const CAPTURED = ["a.example. 1 2 198.51.100.0/24 192.0.2.7/32", "b.example. 28 1 192.0.2.7/32"];
 
-test("a list in any encoding, case and line end", (t) => {
+test("a query list is read in any encoding, case and line ending", (t) => {
   const text =
     'Queries of May\n\n; comment\nb.example AAAA\n"A.example.","a"\na.example\tA\nexample ANY';
   const forms = [
@@ -44,7 +44,7 @@ test("a list in any encoding, case and line end", (t) => {
     assert.match(String(read(t, other)), /is not a packet capture, a dnstap file, or a list/);
 });
 
-test("a capture that is longer than the buffer, and cut, without transfers and updates", (t) => {
+test("a truncated capture larger than the buffer is read, skipping transfers and updates", (t) => {
   const packetOf = (query: Uint8Array) => {
     const ip = Buffer.alloc(28);
     ip.set([0x45, 0, 0, 0, 0, 0, 0, 0, 0, 17, 0, 0, 192, 0, 2, 7]);
@@ -60,7 +60,7 @@ test("a capture that is longer than the buffer, and cut, without transfers and u
   assert.match(String(read(t, head)), /has no DNS query/);
 });
 
-test("dnstap, whose answers repeat the queries", (t) => {
+test("dnstap is read, and its responses do not count the queries twice", (t) => {
   const sample = {
     transport: 0,
     family: 4,

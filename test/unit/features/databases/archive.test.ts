@@ -19,7 +19,7 @@ async function refusal(octets: Uint8Array, sizeMax?: number): Promise<string> {
   return typeof found === "string" ? found : "accepted";
 }
 
-test("the database is found in what vendors offer", async () => {
+test("the database is found in the archives that vendors offer", async () => {
   for (const offered of [DATABASE, gzipSync(DATABASE), archive, gzipSync(archive)]) {
     const found = await databaseIn(offered);
     assert.ok(typeof found !== "string" && DATABASE.equals(found));
@@ -37,7 +37,7 @@ test("a member with a negative size is refused", async () => {
   assert.match(await refusal(offered), /^the archive is damaged or incomplete/);
 });
 
-test("a folder that claims a size is passed over", async () => {
+test("a folder entry that claims a size is skipped", async () => {
   const offered = tarArchive(
     { name: "a/", type: "5", size: "1000" },
     { name: "a/b", content: DATABASE },

@@ -6,7 +6,7 @@ import { condense } from "../../../../src/features/databases/condense.ts";
 import { walkMmdb } from "../../../../src/steering/mmdb/mmdb.ts";
 import { writeMmdb } from "../../../support/steering/mmdb-writer.ts";
 
-test("cities become countries and large states, which another reader finds too", () => {
+test("cities are condensed to countries and large states, in a file that another reader accepts", () => {
   const networks = [
     ["20.0.0.0/16", "US", "California"],
     ["20.0.1.0/24", "US", "Texas"],

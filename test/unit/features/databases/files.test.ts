@@ -14,7 +14,7 @@ import {
 import { buildTime } from "../../../../src/steering/mmdb/build-time.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("the previous version is kept, and two rollbacks are none", (t) => {
+test("the previous version is kept, and a second rollback undoes the first", (t) => {
   const file = createFolder(t).write("db", "one");
   assert.equal(restorePrevious(file), false);
   keepPrevious(file);
@@ -24,7 +24,7 @@ test("the previous version is kept, and two rollbacks are none", (t) => {
   assert.deepEqual([restorePrevious(file), used()], [true, "two"]);
 });
 
-test("processes write new versions apart, and what a killed one has left goes", (t) => {
+test("each process writes new versions to its own file, and leftovers of a killed one are removed", (t) => {
   const { write } = createFolder(t);
   const file = write("db", "one");
   // No process has a number above the limit of the system, 2^22.
@@ -45,7 +45,7 @@ test("B2: a note is read as it was written, or not at all", (t) => {
   }
 });
 
-test("the age is that of the data", (t) => {
+test("the age of a database is the age of its data", (t) => {
   const { folder, write } = createFolder(t);
   assert.equal(buildTime(`${folder}/country.mmdb`), 1_700_000_000_000);
   assert.ok(buildTime(defaultCountryFile())! > Date.parse("2024-01-01"));

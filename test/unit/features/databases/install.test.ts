@@ -78,7 +78,7 @@ test("a new version is compared and used, an equal one is not sent again", async
   assert.ok(inUse().equals(SECOND));
   assert.equal((await updateDatabase(database, { config })).result, "current");
 
-  await t.test("one verb brings the version before back, and it stays", async () => {
+  await t.test("one command restores the previous version, which then stays in use", async () => {
     assert.equal(rollbackDatabase(database).result, "restored");
     assert.ok(inUse().equals(FIRST));
     assert.equal((await updateDatabase(database, { config })).result, "current");
@@ -122,7 +122,7 @@ test("a new version is compared and used, an equal one is not sent again", async
   });
 });
 
-test("checksum, account and secret of a vendor", async (t) => {
+test("a download uses the vendor's checksum, account and secret", async (t) => {
   const vendor = await startVendor(t);
   const { config, write, ...rest } = site(t, vendor.url);
   const database = {
@@ -147,7 +147,7 @@ test("checksum, account and secret of a vendor", async (t) => {
   assert.match((await updateDatabase(database, { config })).detail, /^secretFile: .*token/);
 });
 
-test("a version that is brought is checked like a download", async (t) => {
+test("an uploaded version is checked like a download", async (t) => {
   const { config, database, inUse, write } = site(t, "http://127.0.0.1:9");
   assert.equal((await putDatabase(database, gzipSync(WRONG), { config })).result, "refused");
   write("azimuth.yaml", "zones: [");
@@ -157,7 +157,7 @@ test("a version that is brought is checked like a download", async (t) => {
   assert.ok(inUse().equals(SECOND));
 });
 
-test("a strategy that fails does not keep a database old", async (t) => {
+test("a failing strategy does not block a database update", async (t) => {
   const { config, database, write, inUse } = site(t, "");
   const withNode = TRIAL_CONFIG.replace("state: state }", "state: state, strategies: own }");
   write("azimuth.yaml", withNode.replace("{ pool: web }", "{ pool: web, strategy: west }"));

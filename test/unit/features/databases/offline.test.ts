@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { changeDatabase, listDatabases } from "../../../../src/features/databases/offline.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("the verbs know what the configuration keeps fresh", async (t) => {
+test("the commands know which databases the configuration keeps updated", async (t) => {
   const { write } = createFolder(t);
   const rows = "country: { file: country.mmdb }, city: { file: city.mmdb }";
   const config = write("azimuth.yaml", `zones: {}\nnode: { databases: { ${rows} } }\n`);
@@ -29,7 +29,7 @@ test("the verbs know what the configuration keeps fresh", async (t) => {
   assert.ok("error" in (await listDatabases(write("broken.yaml", "zones: ["))));
 });
 
-test("neither a geofeed nor the built-in database before its first download is missing", async (t) => {
+test("neither a geofeed nor the built-in database is reported as missing before its first download", async (t) => {
   const { write } = createFolder(t);
   write("cloud.csv", "44.0.0.0/24,DE\n");
   const rows = "builtin: {}, cloud: { file: cloud.csv }, gone: { file: gone.csv }";

@@ -78,7 +78,7 @@ test("a file of any size and type arrives as it was sent", async () => {
   ]);
 });
 
-test("what is not used is an error, except in a dry run", async () => {
+test("a version that is not put into use gives an error, except in a dry run", async () => {
   const go = async (said: DatabaseReply, query = "") => {
     reply = said;
     const { status, headers, body } = await put(`sha256=${sha256}${query}`, "x");

@@ -32,7 +32,7 @@ test("the list has age, last poll and last version of each database", async () =
   assert.match((await run("database list", {}, here)).out, /has no node\.databases/);
 });
 
-test("another version: the request, and the printed outcome", async () => {
+test("a command for another version sends the request and prints the outcome", async () => {
   const requests: DatabaseRequest[] = [];
   const go = (line: string, result: "updated" | "refused") =>
     run(

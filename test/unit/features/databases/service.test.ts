@@ -8,7 +8,7 @@ import { createFolder } from "../../../support/control.ts";
 
 const HOUR = 3_600_000;
 
-test("D2, D3: when the next look is due", () => {
+test("D2, D3: the next poll follows the interval with jitter, and backs off after failures", () => {
   const at = (failures: number, part = 0, lookedAt = HOUR) =>
     (nextPollAt({ everyMs: 24 * HOUR }, { failures, lookedAt }, part) - lookedAt) / HOUR;
   assert.equal(at(0, 0, 0), 0);
@@ -19,7 +19,7 @@ test("D2, D3: when the next look is due", () => {
   );
 });
 
-test("status and metrics say what became of the last look", (t) => {
+test("status and metrics show the result of the last poll", (t) => {
   const { folder, write } = createFolder(t);
   const file = `${folder}/country.mmdb`;
   const other = write("other.mmdb", "none");

@@ -32,7 +32,7 @@ test("same-entry: the folder may differ, but not the URL or the name of the file
   assert.doesNotMatch(rowKey(entry).key, /secret/);
 });
 
-test("the side that has changed wins whatever the clocks say, and of two the later one", () => {
+test("the changed side wins regardless of clocks, and the later one wins if both changed", () => {
   assert.equal(nextStep(SENT, first, own("c", 5, first)), "publish");
   const ahead = { ...first, note: noteAt(99) };
   assert.equal(nextStep(SENT, second, own("a", 99, ahead)), "take");
@@ -40,18 +40,18 @@ test("the side that has changed wins whatever the clocks say, and of two the lat
   assert.equal(nextStep(SENT, second, own("c", 25, first)), "publish");
 });
 
-test("newcomer-adopts, own-file-stays", () => {
+test("newcomer-adopts, own-file-stays: a new server takes the shared version, unless it has its own file", () => {
   assert.equal(nextStep(DOWNLOADED, second, own("c", 25, null)), "take");
   assert.equal(nextStep(SENT, second, own("c", 25, null)), "keep");
   assert.equal(nextStep(SENT, second, own("a", 25, null)), "take");
 });
 
-test("unattended-row-ends", () => {
+test("unattended-row-ends: a download overrules a shared version that no voter polls any more", () => {
   assert.equal(nextStep(DOWNLOADED, second, own("c", 400, null)), "publish");
   assert.equal(nextStep(SENT, second, own("c", 400, null)), "keep");
 });
 
-test("a row is read as it was written, and anything else is none", () => {
+test("a row is read as it was written, and an invalid one is ignored", () => {
   assert.deepEqual(decodeVersion(encodeVersion(second)), second);
   for (const text of ["", "null", '{"digest":"a","size":1,"past":[]}'])
     assert.equal(decodeVersion(Buffer.from(text)), null);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createGoneFinder, GONE_MS } from "../../../../src/features/discovery/gone.ts";
 
-test("only states of endpoints from outside end, and only after an unbroken absence", () => {
+test("only forced states of discovered endpoints end, and only after a continuous absence", () => {
   const find = createGoneFinder();
   const ids = ["www/eu:a", "www/eu:b", "www/written", "new/us:a"];
   const at = (now: number, ...present: string[]) => {

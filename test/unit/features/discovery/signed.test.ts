@@ -18,7 +18,7 @@ test("every zone that gets the addresses of a kept pool is named, and no other",
   assert.deepEqual(zonesWithOtherPools(state, desiredState(folder, text)), []);
 });
 
-test("a long job of a signed zone holds up the new endpoints of its own pool alone", async (t) => {
+test("a long job of a signed zone delays only the new endpoints of its own pool", async (t) => {
   const { folder } = createFolder(t);
   const { loop, touch, drain } = createChangeWorld(t, folder);
   const { core, serving, feed } = loop;

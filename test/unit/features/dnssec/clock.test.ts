@@ -24,7 +24,7 @@ function createMachine(hasCluster = false) {
   return { machine, clock };
 }
 
-test("after a jump the time goes on as before, until the clock is back", () => {
+test("a clock jump is ignored until the clock is back", () => {
   for (const jump of [30 * DAY, -2 * HOUR]) {
     const { machine, clock } = createMachine();
     machine.wall += jump;
@@ -50,7 +50,7 @@ test("a small step, sleep, and a confirmed jump are followed", () => {
   assert.ok(isFollowed());
 });
 
-test("a restart keeps a doubt, and a server that was off for days follows the clock", () => {
+test("a doubt about the clock survives a restart, but a server that was off for days follows the clock", () => {
   const { machine, clock } = createMachine();
   const trusted = clock.toSave();
   machine.wall += 9 * DAY;
@@ -62,7 +62,7 @@ test("a restart keeps a doubt, and a server that was off for days follows the cl
   assert.equal(machine.start(doubted).nowSecs(), machine.wall);
 });
 
-test("a machine that boots in the past goes on from its last run, until its clock is set", () => {
+test("a machine that boots with a past date continues from its last run, until its clock is set", () => {
   const { machine, clock } = createMachine();
   const saved = clock.toSave();
   Object.assign(machine, { wall: 20, uptime: 20, boot: "second" });

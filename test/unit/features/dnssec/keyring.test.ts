@@ -145,7 +145,7 @@ test("a key needs a majority, and reaches a signer that was away", async (t) => 
   assert.deepEqual(world.files("c/dnssec"), []);
 });
 
-test("another secret is refused until it names the one that it replaces", async (t) => {
+test("a new secret is refused until the one that it replaces is given", async (t) => {
   const world = createWorld(t, ["a", "b"]);
   const ring = world.open("a", SECRET);
   await ring.add(APEX, [first]);

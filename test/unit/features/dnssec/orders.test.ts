@@ -94,7 +94,7 @@ test("a server without keys serves a zone unsigned only as its signer does, and 
   assert.equal(kindWith({ state: STATE }), "receive");
 });
 
-test("signatures are prolonged if they would run out by a doubted clock that may be right", () => {
+test("signatures are extended if they would expire by a doubted clock that may be right", () => {
   const { world, orders } = createWorld();
   world.state = STATE;
   const validityDays = [0, 4, 12, 400].map((days) => {
@@ -112,7 +112,7 @@ test("a zone whose signing is off needs no signer, until it is turned on again",
   assert.deepEqual(kinds(), ["receive", "sign", "sign"]);
 });
 
-test("late keys are awaited until they come, an obstacle is known, or patience ends", () => {
+test("late keys are awaited until they arrive, an obstacle is known, or the wait times out", () => {
   const endings = [
     { state: STATE },
     { obstacle: faultOf("DNSSEC_KEY_UNSAVED") },
@@ -131,7 +131,7 @@ test("late keys are awaited until they come, an obstacle is known, or patience e
   }
 });
 
-test("a zone that got no keys prolongs no later wait, and one of the API holds up no reload", () => {
+test("a zone that got no keys extends no later wait, and a zone of the API delays no reload", () => {
   const { world, orders } = createWorld();
   orders.decide(ZONE);
   world.ms = KEYS_PATIENCE_MS;

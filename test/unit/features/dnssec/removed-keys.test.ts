@@ -54,7 +54,7 @@ test("keys stay if the zone is back, its row has changed, or the clock has jumpe
   }
 });
 
-test("a lost row does not cost a key that was never retired", async (t) => {
+test("a lost row does not delete a key that was never retired", async (t) => {
   const { states, folder, write, retiresAfter } = await createSigner(t);
   const file = "dnssec/gone.test/0123456789abcdef.pem";
   mkdirSync(join(folder, "dnssec/gone.test"), { recursive: true });

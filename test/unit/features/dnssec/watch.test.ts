@@ -8,6 +8,7 @@ import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import { DAY, faultOf, NOW, PLAIN_ZONE, STATE, ZONE } from "./sample.ts";
 
+/** Builds a DNSSEC watch over a signed zone whose facts and clock the test can change. */
 function createWorld(apexes = [ZONE.apex], validityDays = 14) {
   const validitySecs = validityDays * DAY;
   const schedule = { ...STATE.schedule, validitySecs, renewSecs: (validitySecs * 2) / 7 };
@@ -69,7 +70,7 @@ test("a warning says what to do and by when, and ends with its cause", () => {
   assert.deepEqual([zoneWarnings(watch.troubled), watch.zones.size, watch.failures()], [[], 0, 1]);
 });
 
-test("many zones cost nothing at a tick, and add no series", () => {
+test("many zones add no work per tick, and no metric series", () => {
   const apexes = Array.from({ length: 300 }, (_, i) => `z${i}.test.`);
   const { world, watch } = createWorld(apexes);
   world.now += DAY;
@@ -86,7 +87,7 @@ test("many zones cost nothing at a tick, and add no series", () => {
   assert.equal(text.match(/zone="/g)?.length, 1);
 });
 
-test("a zone that needs its DS before the first look is announced, unless that was so before the start", () => {
+test("a zone already awaiting its DS at the first check is announced, unless it was before the start", () => {
   const turnsWith = (since: number) => {
     const { watch, world, transitions } = createWorld();
     world.known = { ...world.known!, state: { ...STATE, phase: "steady", since } };

@@ -26,7 +26,7 @@ after(() => server.close());
 
 const run = (line: string) => runLine(line, { controlSocket: async () => server.socketPath });
 
-test("the words of an order arrive, with the user that gave it", async () => {
+test("the arguments of a command reach the server, with the user's name", async () => {
   const done = await run("drain pop:fra --for 2h --reason disk&1=é --force");
   assert.deepEqual([done.code, done.err], [0, ""]);
   assert.deepEqual(asked, {
@@ -76,7 +76,7 @@ test("the exit code is 0 only if the requested state applies", async () => {
   assert.deepEqual(unknown, { code: 1, out: "", err: said });
 });
 
-test("endpoints of a POP, of a pool, or one", async () => {
+test("endpoints lists only the given POP or pool, and suggests a fix for an unknown name", async () => {
   const rows = async (line: string) => (await run(line)).out.match(/^(fra|iad)-1 /gm);
   assert.deepEqual(await rows("endpoints fra"), ["fra-1 "]);
   assert.deepEqual(await rows("endpoints pool:web"), ["fra-1 ", "iad-1 "]);
@@ -88,12 +88,12 @@ test("endpoints of a POP, of a pool, or one", async () => {
 
 const forcedVerbs = commands.verbs.filter(({ name }) => name !== "endpoints");
 
-test("there is a verb for each thing that the API can do", () => {
+test("there is a command for each action of the API", () => {
   const names: readonly string[] = forcedVerbs.map(({ name }) => name.replace("force ", ""));
   assert.deepEqual(names, forcedActions);
 });
 
-test("what begins takes a time and a reason, what ends takes neither", async () => {
+test("commands that begin a state take a time and a reason, and those that end one take neither", async () => {
   for (const { name } of forcedVerbs) {
     const ends = ["undrain", "resume", "force auto"].includes(name);
     const { code } = await runLine(`${name} fra --for 2h --reason x`);

@@ -19,7 +19,7 @@ const full = endpoint("www/fra2", { value: 1.2345, capacity: 1, reason: "status 
 const free = endpoint("www/fra3", { value: 0, capacity: null, reason: "" });
 const unknown = endpoint("www/iad1", { value: null, capacity: null, reason: "status 404" });
 
-test("the load of each endpoint that is asked for it", () => {
+test("the load is shown for each endpoint whose load is polled", () => {
   const text = `
 ENDPOINT     LOAD  CAPACITY   USED  LAST REPORT
 www/fra1      812      1000   81 %  accepted
@@ -31,7 +31,7 @@ www/iad1  unknown         -      -  status 404
   assert.equal(loadLines([endpoint("www/x", null), endpoint("www/old", undefined)], false), "");
 });
 
-test("a summary has the unknown loads alone, and not all of many", () => {
+test("a summary lists only unknown loads, and at most 20 of them", () => {
   assert.equal(unknownLoadLines([known, free], false), "");
   const lines = unknownLoadLines([known, ...Array(25).fill(unknown)], false)
     .trimEnd()

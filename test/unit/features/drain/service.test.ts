@@ -63,7 +63,7 @@ const wish = (
 
 const ids = (core: ReturnType<typeof createCore>) => core.forced.map(({ id }) => id);
 
-test("an order is on the disk when it is confirmed, and in force in the next process", (t) => {
+test("a forced state is on disk when it is confirmed, and applies after a restart", (t) => {
   const { folder } = createFolder(t);
   const { service, core } = open(t, folder);
   const reply = service.order(wish("drain", "fra", { forMs: HOUR_MS, reason: "r" }));
@@ -105,7 +105,7 @@ test("a state ends at its time, whether the server runs or not", (t) => {
   assert.deepEqual(second.reasons, ["it expired before the server started"]);
 });
 
-test("two hours stay two hours when the clock is set, forward or back", (t) => {
+test("a state keeps its duration when the clock is set forward or back", (t) => {
   const { folder } = createFolder(t);
   const { service, core } = open(t, folder);
   service.order(wish("drain", "fra", { forMs: 2 * HOUR_MS }));
@@ -129,7 +129,7 @@ const popsOf = ({ policies, planned }: ReturnType<typeof createCore>): readonly 
   return row.entries.map(({ group }) => planned.groups[group]!.pop!.id);
 };
 
-test("with a rate clients leave by the clock of the server, also after a restart", (t) => {
+test("a drain with a rate follows the server's clock, also after a restart", (t) => {
   const { folder } = createFolder(t);
   const text = CONFIG.replace("    probes: [web]\n", "");
   const popsAfter = ({ core, service }: ReturnType<typeof open>, ms: number) => {
@@ -149,14 +149,14 @@ test("with a rate clients leave by the clock of the server, also after a restart
   assert.deepEqual(popsAfter(second, HOUR_MS / 8), ["iad"]);
 });
 
-test("D1: an order is in force before it waits for the disk", (t) => {
+test("D1: a forced state applies before it is written to disk", (t) => {
   const { service, savedBefore } = open(t, createFolder(t).folder);
   service.order(wish("drain", "fra"));
   service.order(wish("undrain", "fra"));
   assert.deepEqual(savedBefore.slice(-2), [0, 1]);
 });
 
-test("D1: a disk that refuses keeps no order from being in force, and is asked again", (t) => {
+test("D1: a failed write does not block a forced state, and is retried", (t) => {
   const { folder } = createFolder(t);
   const state = join(folder, "state");
   writeFileSync(state, "a file where the folder should be");
@@ -171,7 +171,7 @@ test("D1: a disk that refuses keeps no order from being in force, and is asked a
   assert.equal(readForced(state).states.length, 1);
 });
 
-test("D2: the last living endpoint stays, unless it is meant", (t) => {
+test("D2: taking out the last healthy endpoint is refused without force", (t) => {
   const { folder } = createFolder(t);
   const { service, core } = open(t, folder);
   const refused = service.order(wish("down", "pool:web"));
@@ -190,7 +190,7 @@ test("D2: the last living endpoint stays, unless it is meant", (t) => {
   assert.deepEqual(ids(core), ["web"]);
 });
 
-test("D2: the last endpoint that still serves stays, too, though it is drained", (t) => {
+test("D2: the last endpoint that still serves is protected too, even if it is drained", (t) => {
   const { service, core } = open(t, createFolder(t).folder);
   service.order(wish("drain", "fra"));
   service.order(wish("down", "iad", { force: true }));
@@ -203,7 +203,7 @@ test("D2: the last endpoint that still serves stays, too, though it is drained",
   assert.equal(core.forced.find(({ id }) => id === "fra")!.state, "draining");
 });
 
-test("what else decides for the endpoints is said", (t) => {
+test("a warning names other forced states that override the requested one", (t) => {
   const { service } = open(t, createFolder(t).folder);
   service.order(wish("up", "web/fra1"));
   const resultOf = (order: ForcedRequest) => {
@@ -241,7 +241,7 @@ test("the end and the reason of a state that another one replaces are named", (t
   assert.deepEqual(warnings(wish("up", "fra")), []);
 });
 
-test("what is out of service by its schedule is listed with the time of its return", (t) => {
+test("endpoints that a schedule takes out of service are listed with their return time", (t) => {
   const { folder } = createFolder(t);
   const text = CONFIG.replace("fra1: {", "fra1: { active: { from: 2100-01-01 },")
     .replace("iad1: {", "iad1: { active: { until: 2000-01-01 },")
@@ -257,7 +257,7 @@ test("what is out of service by its schedule is listed with the time of its retu
   ]);
 });
 
-test("before there are plans, nobody can say what moves", (t) => {
+test("before there are plans, no traffic moves are predicted", (t) => {
   const { service, core } = open(t, createFolder(t).folder);
   const policies = core.policies;
   core.policies = new Map();
@@ -270,7 +270,7 @@ test("before there are plans, nobody can say what moves", (t) => {
   assert.deepEqual([known.result.warnings, known.result.moves.length], [[], 1]);
 });
 
-test("a damaged file is reported, and what is gone from the configuration is shown so", (t) => {
+test("a damaged file is reported, and a subject that is no longer configured is marked", (t) => {
   const { folder, write } = createFolder(t);
   const rows = [{ subject: "pop:old", state: "down" }, { subject: "" }];
   write("forced.json", JSON.stringify({ version: 1, forced: rows }));
@@ -288,7 +288,7 @@ test("a damaged file is reported, and what is gone from the configuration is sho
   assert.deepEqual([readForced(folder).problem, readForced(folder).states.length], [null, 1]);
 });
 
-test("everything that commands have forced ends at once; the configuration stays", (t) => {
+test("all states forced by commands can be ended at once, and configured ones stay", (t) => {
   const { folder } = createFolder(t);
   const { core, service } = open(t, folder);
   service.order(wish("drain", "fra"));
@@ -326,7 +326,7 @@ test("the server itself is drained if it has anycast prefixes, over a restart to
   assert.deepEqual(ids(next.core), []);
 });
 
-test("the drain of an address names the other family that stays in service at its POP", (t) => {
+test("the drain of an address reports that the other family stays in service at its POP", (t) => {
   const text = CONFIG.replace("      iad1:", '      fra6: { pop: fra, v6: "2001:db8::1" }\n$&');
   const { service } = open(t, createFolder(t).folder, text);
   const drain = (subject: string, dryRun = true): string => {

@@ -27,7 +27,7 @@ const endpoint = (id: string, pop: string, fields: Partial<EndpointStatus> = {})
   ...fields,
 });
 
-test("hundreds of endpoints are a line for each place, and one for each trouble", () => {
+test("hundreds of endpoints are summarised in one line per location and one per trouble", () => {
   const forced = { ...drained, until: null, endpoints: 12 };
   const address = {
     address: "192.0.2.9:80",
@@ -125,7 +125,7 @@ test("trouble comes first, and a POP that is dead as a whole is one line", () =>
   assert.match(one, /^pop:fra {2}draining \(kernel update, by ops\), 1 endpoint$/m);
 });
 
-test("policies that move alike are one line, and the region of all other clients comes first", () => {
+test("policies with the same moves share one line, and the default region comes first", () => {
   const pools = { fromPools: ["edge"], toPools: ["edge"] };
   const far = { from: ["fra"], to: ["sin"], regions: ["AS", "AS/JP"], ...pools };
   const near = { from: ["fra"], to: ["iad"], regions: ["AF", "default"], ...pools };
@@ -166,7 +166,7 @@ test("policies that move alike are one line, and the region of all other clients
   assert.match(text, /^www +fra \(edge\) +fra \(spare\) +unknown location$/m);
 });
 
-test("the result of an order, with what moves", () => {
+test("the result of a command is printed with the traffic that moves", () => {
   const pools = { fromPools: ["edge"], toPools: ["edge"] };
   const move = { policy: "www", from: ["fra"], to: ["ams", "iad"], ...pools };
   const regions = ["EU", "EU/AT", "EU/BE", "EU/CH", "EU/CZ", "EU/DE", "EU/DK", "EU/ES"];
@@ -244,7 +244,7 @@ test("where another state decides, the probes are not mentioned", () => {
   assert.equal(print("all", "a"), lines("All states forced by commands have ended.", "a."));
 });
 
-test("states of a server with the time that is left", () => {
+test("the forced states of a server are shown with their remaining time", () => {
   assert.equal(
     forcedLines([drained, { ...drained, subject: "pop:old", configured: false }], NOW, false),
     lines(
@@ -262,7 +262,7 @@ test("states of a server with the time that is left", () => {
   }
 });
 
-test("who, why and until when; text from outside does not reach the terminal as it is", () => {
+test("author, reason and end time are shown, and untrusted text is escaped", () => {
   const day = 86_400_000;
   const text = "kernel update, until 2026-11-22 12:00 UTC, by ops";
   assert.equal(whyText(drained, NOW - day), text);
@@ -277,7 +277,7 @@ test("who, why and until when; text from outside does not reach the terminal as 
   }
 });
 
-test("endpoints, one line per address", () => {
+test("endpoints are printed with one line per address", () => {
   assert.equal(
     endpointsText(view().endpoints(), false),
     lines(

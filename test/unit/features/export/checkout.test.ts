@@ -137,7 +137,7 @@ test("a download replaces the link to a geofeed that release 0.4.0 has made", (t
   assert.equal(readFileSync(feed, "utf8"), "untouched");
 });
 
-test("an export keeps the section node of a file that names the server's state folder", (t) => {
+test("an export keeps the node section of a file that names the server's state folder", (t) => {
   const { folder, write } = createFolder(t);
   const node = `${NODE}  state: ${join(folder, "state")}\n`;
   const text = `${node}  requireForce: true\nzones: {}\n`;
@@ -170,7 +170,7 @@ test("secrets stay out of a checkout, also in comments, and a whole export warns
   assert.match(String(exportFiles(config, folder, true).warnings), /has TSIG secrets/);
 });
 
-test("an export on a server has section node, secrets and links, as in release 0.4.0", (t) => {
+test("an export on a server has the node section, secrets and links, as in release 0.4.0", (t) => {
   const { folder, write } = createFolder(t);
   const text = `${NODE}${INLINE_KEY}zones: {}\n`;
   write("k", "a private key");
@@ -181,7 +181,7 @@ test("an export on a server has section node, secrets and links, as in release 0
   assert.deepEqual(report.links, [join(folder, "out/k")]);
 });
 
-test("a checkout stays one, also when a single server exports into it", (t) => {
+test("a checkout remains a checkout, also when a single server exports into it", (t) => {
   const { folder, write } = createFolder(t);
   const config = write("ns1.yaml", `node: { name: ns1 }\n${INLINE_KEY}zones: {}\n`);
   const checkout = write("out/azimuth.yaml", withCheckoutLine("zones: {}\n"));

@@ -6,7 +6,7 @@ import type { Terminal } from "../../../../src/runtime/terminal/terminal.ts";
 import { createSite, zoneText } from "../../../support/daemon.ts";
 import { runVerb, runVerbAt } from "../../../support/verbs.ts";
 
-test("an import fails if check refuses its result, which is printed all the same", async (t) => {
+test("an import fails if check refuses its result, which is still printed", async (t) => {
   const site = createSite(t, {});
   const run = (more: string) => {
     const zone = `zone: name: a.example zonefile: ${site.path("a.zone")}`;
@@ -29,7 +29,7 @@ test("an import fails if check refuses its result, which is printed all the same
   assert.doesNotMatch(badKey.err, /not\+base64/);
 });
 
-test("an empty file is no import that --strict accepts", async (t) => {
+test("--strict refuses the import of an empty file", async (t) => {
   const site = createSite(t, {});
   site.write("named.conf", "");
   const { code, err } = await runVerb(site, "import", "bind", "named.conf", "--strict");

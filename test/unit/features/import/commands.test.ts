@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { run } from "../../app/cli/fake.ts";
 
-test("import prints the configuration apart from what it lacks", async () => {
+test("import prints the configuration separately from the notes on what it left out", async () => {
   const usual = await run("import bind named.conf");
   const note =
     "To check: clients or other servers may notice\n/etc/here/named.conf:3: view is not mapped\n\n";

@@ -38,7 +38,7 @@ test("a key of HMAC-MD5 is kept, also under its name in messages", () => {
   assert.equal(parse(draftYaml(draft, "/x")).keys.dhcp.algorithm, "hmac-md5");
 });
 
-test("a server is written once for an address, a port and a key", () => {
+test("a server is written once for each combination of address, port and key", () => {
   const draft = createDraft();
   const server = { host: "192.0.2.1", port: 53, key: null };
   assert.equal(remoteId(draft, at, server), "server-1");
@@ -49,7 +49,7 @@ test("a server is written once for an address, a port and a key", () => {
   assert.equal(draft.notes.length, 2);
 });
 
-test("access rows that mean nothing are left out", () => {
+test("access rows without effect are left out", () => {
   const draft = createDraft();
   const row = (prefix: string | null) => accessRow(draft, at, { prefix, key: null });
   assert.equal(row(null), "any");
@@ -61,14 +61,14 @@ test("access rows that mean nothing are left out", () => {
   assert.equal(draft.notes.length, 4);
 });
 
-test("a pattern of files is looked up, a plain one is taken as it is", () => {
+test("a file pattern is expanded, and a plain path is taken as it is", () => {
   assert.deepEqual(includedFiles("none.conf", "/c"), ["/c/none.conf"]);
   const here = import.meta.dirname;
   assert.ok(includedFiles("dra*.test.ts", here).includes(import.meta.filename));
   assert.deepEqual(includedFiles("none-*", here), []);
 });
 
-test("a made-up id is never that of a key with a name", () => {
+test("a generated id never collides with that of a named key", () => {
   const draft = createDraft();
   for (const name of ["key-2", "*.odd", "key-3", "_odd"]) {
     addKey(draft, at, { name, algorithm: "hmac-sha256", secret: "c2VjcmV0" });

@@ -49,7 +49,7 @@ zone:
   provide-xfr: 192.0.2.5 NOKEY unknown
 `;
 
-test("NSD: tls-auth in both directions", (t) => {
+test("NSD: tls-auth is imported for both directions", (t) => {
   const { node, zones, listRemotes, told } = convert(t, "nsd", NSD);
   const { primaries, allowTransfer } = zones["a.example"];
   assert.deepEqual(listRemotes(primaries), [PEER]);
@@ -79,7 +79,7 @@ zone "a.example" {
 zone "c.example" { type secondary; primaries { 192.0.2.9; }; allow-update-forwarding { any; }; };
 `;
 
-test("BIND: tls of servers and listeners, and allow-update-forwarding", (t) => {
+test("BIND: tls of servers and listeners, and allow-update-forwarding, are imported", (t) => {
   const { node, zones, listRemotes, told } = convert(t, "bind", BIND);
   const { primaries, notify, allowTransfer, allowUpdateForwarding } = zones["a.example"];
   assert.deepEqual([listRemotes(primaries), listRemotes(notify)], [[PEER], [PEER]]);
@@ -149,7 +149,7 @@ zone:
     zonemd-generate: zonemd-sha384
 `;
 
-test("Knot: tls and cert-hostname", (t) => {
+test("Knot: tls and cert-hostname are imported", (t) => {
   const { node, zones, listRemotes } = convert(t, "knot", KNOT);
   const { notify, allowTransfer, allowNotify } = zones["a.example"];
   assert.deepEqual(listRemotes(notify), [PEER]);
@@ -168,7 +168,7 @@ test("Knot: updates are forwarded to ddns-master, unless a limit would be lost",
   assert.match(told, /b\.example: updates are refused/);
 });
 
-test("Knot: ZONEMD of zones and of the members of a catalog", (t) => {
+test("Knot: ZONEMD settings are imported for zones and for the members of a catalog", (t) => {
   const { zones, told } = convert(t, "knot", KNOT);
   const modes = ["a", "b", "d"].map((name) => zones[`${name}.example`].zonemd);
   assert.deepEqual(modes, ["verify", "both", "generate"]);

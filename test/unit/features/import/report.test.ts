@@ -20,7 +20,7 @@ function importer(t: TestContext, from: string, text: string, files: Record<stri
 const zone = (name: string, file: string, more = "") =>
   `zone "${name}" { type primary; file "${file}"; allow-transfer { none; }; ${more} };`;
 
-test("settings that change no answer stand apart, and do not fail --strict", async (t) => {
+test("settings that change no answer are listed separately, and do not fail --strict", async (t) => {
   const run = importer(
     t,
     "nsd",
@@ -78,7 +78,7 @@ test("never-wider: each view is a configuration, and one with a condition listen
   );
 });
 
-test("forwarded zones are for those whom all lists allow", async (t) => {
+test("a forwarded zone is open only to clients that all lists allow", async (t) => {
   const zones = `zone f.example { type forward; forwarders port 5353 { 192.0.2.1; 2001:db8::1 port 53; }; };
     zone s.example { type static-stub; server-addresses { 192.0.2.2; }; };`;
   const run = (options: string) =>
@@ -126,7 +126,7 @@ test("zones that nsd-control has added are imported", async (t) => {
   assert.match((await importer(t, "nsd", text)()).err, /^To check.*\n.*added is not found/);
 });
 
-test("a BIND that also resolves is to check", async (t) => {
+test("a BIND that is also a resolver is flagged for review", async (t) => {
   const codeOf = async (options: string) =>
     (await importer(t, "bind", `options { ${options} }; ${zone("a.example", "a")}`)("--strict"))
       .code;
@@ -162,7 +162,7 @@ test("never-wider: a server for some clients gets allowQuery, or is converted li
 const knot = (sections: string, items: string) =>
   `server:\n  listen: 127.0.0.1\n${sections}\nzone:\n  - domain: a.example\n    file: FOLDER/a\n    ${items}\n`;
 
-test("answers that Knot makes or fetches count as lost", async (t) => {
+test("answers that Knot synthesises or proxies count as lost", async (t) => {
   const errOf = async (sections: string, items = "") =>
     (await importer(t, "knot", knot(sections, items))()).err;
   const proxy =
@@ -174,7 +174,7 @@ test("answers that Knot makes or fetches count as lost", async (t) => {
   assert.match(await errOf("", "reverse-generate: b.example"), lost);
 });
 
-test("updates that only a journal may have are to check", async (t) => {
+test("updates that may exist only in a journal are flagged for review", async (t) => {
   const secret = "MTIzNDU2Nzg5MDEyMzQ1Njc4OTA=";
   const bind = `key k { algorithm hmac-sha256; secret "${secret}"; }; ${zone("a.example", "a", "allow-update { key k; };")}`;
   assert.match((await importer(t, "bind", bind, { "a.jnl": "" })()).err, /rndc sync/);

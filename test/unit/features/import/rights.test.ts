@@ -14,7 +14,7 @@ test("names become relative, unless they would then be read as absolute", () => 
   assert.deepEqual(patternsOf("org", "subOrEqual", "."), ["**.org"]);
 });
 
-test("a name above the zone matches all of it or nothing, and one beside it nothing", () => {
+test("a name above the zone matches all of it or nothing, and an unrelated name matches nothing", () => {
   assert.deepEqual(patternsOf("org", "sub", "example.org"), ["**"]);
   assert.deepEqual(patternsOf("org", "equal", "example.org"), []);
   assert.deepEqual(patternsOf("example.net", "subOrEqual", "example.org"), []);

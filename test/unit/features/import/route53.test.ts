@@ -107,7 +107,7 @@ test("failover: the secondary is a standby, also behind an alias", async (t) => 
   );
 });
 
-test("weights, sets of addresses and multivalue", async (t) => {
+test("weights, sets of addresses and multivalue answers are converted", async (t) => {
   const { made, tested } = await convert(t, [
     ...[80, 20, 0].map((Weight, i) => routed("one", `w${i}`, i, { Weight, ...WEB })),
     ...[3, 1, 0].map((Weight, i) => routed("sets", `s${i}`, [10 + i, 20 + i], { Weight, ...WEB })),
@@ -189,7 +189,7 @@ test("a failed target keeps its clients unless its health is evaluated", async (
   );
 });
 
-test("health checks: calculated, disabled, and those that only AWS can judge", async (t) => {
+test("calculated and disabled health checks are converted, and AWS-only ones are reported", async (t) => {
   const ids = ["either", "off", "out", "alarm", "missing"];
   const { made, err } = await convert(t, [
     ...ids.map((id, i) => routed("www", id, i + 1, { Weight: 1, HealthCheckId: id })),
@@ -214,7 +214,7 @@ test("health checks: calculated, disabled, and those that only AWS can judge", a
   }
 });
 
-test("traffic policies, circles and private zones are lost, and say so", async (t) => {
+test("traffic policies, cycles and private zones are reported as lost", async (t) => {
   const soa = "ns-1536.awsdns-00.co.uk. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400";
   const { code, err } = await convert(
     t,
@@ -228,7 +228,7 @@ test("traffic policies, circles and private zones are lost, and say so", async (
   assert.match(err, /1 not exact, 1 lost\. Names in them: 0 approximated, 2 lost/);
 });
 
-test("a cut or unknown file is named in one line, and nothing is written", async (t) => {
+test("a truncated or unknown file is reported in one line, and nothing is written", async (t) => {
   for (const text of [
     '{"HealthChecks": [',
     '{"HealthChecks": [], "NextToken": "x"}',
@@ -327,7 +327,7 @@ test("a rule for a state that the bundled map lacks is shown, and is not exact",
   assert.match(err, /Zones: 0 exact, 1 not exact, 0 lost. Names in them: 1 approximated/);
 });
 
-test("aliases and policies at a delegation, and unreadable data, cost only themselves", async (t) => {
+test("aliases and policies at a delegation, and unreadable data, do not affect other records", async (t) => {
   const delegate = (name: string) => plain(name, "NS", "ns.example.net.");
   const hidden = [
     ...[delegate("sub."), alias("sub.", "lb.example.net.", false)],

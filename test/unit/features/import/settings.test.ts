@@ -14,7 +14,7 @@ test("a hidden name stays hidden, also in the NSID", (t) => {
   assert.deepEqual(binary.told, ["server: nsid is not mapped: it is not text"]);
 });
 
-test("a value that Azimuth does not take gets a note, without the secret", (t) => {
+test("a value that Azimuth does not accept gets a note, without the secret", (t) => {
   const text = 'options { max-udp-size 100; tcp-clients many; cookie-secret "0123456789abcdef"; };';
   const { settings, told } = convert(t, "bind", text);
   assert.deepEqual(settings, { udpPayloadSizeMax: 512 });
@@ -25,7 +25,7 @@ test("a value that Azimuth does not take gets a note, without the secret", (t) =
   ]);
 });
 
-test("lists are cut to the length that Azimuth takes", (t) => {
+test("lists are truncated to the length that Azimuth accepts", (t) => {
   const lines = Array.from({ length: 65 }, (_, i) => `request-xfr: 192.0.2.${i + 1} NOKEY`);
   const { zones, told } = convert(t, "nsd", `zone: name: a.example ${lines.join(" ")}`);
   assert.equal(zones["a.example"].primaries.length, 64);
@@ -42,7 +42,7 @@ test("a zone of type native is a primary, and one that BIND signs gets a warning
   assert.deepEqual(signed("none"), []);
 });
 
-test("clear of Knot drops the sections before it, also from an included file", (t) => {
+test("Knot's clear drops the sections before it, also from an included file", (t) => {
   const left = (pattern: string) => {
     const included = createFolder(t).write("more.conf", `clear: ${pattern}\n`);
     const before = "server:\n  version: x\nzone:\n  - domain: a.example\n";

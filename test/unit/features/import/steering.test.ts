@@ -33,7 +33,7 @@ function written(name: Pick<SteeredName, "route"> & Partial<SteeredName>) {
   return { ...parse(draftYaml(draft, "f")), steer, notes: draft.notes };
 }
 
-test("rows that equal the place around them are dropped, and defaults are not written", () => {
+test("rows that equal their enclosing location are dropped, and defaults are not written", () => {
   const route = rows({
     default: [set(1)],
     EU: [set(2)],
@@ -69,7 +69,7 @@ test("a standby comes after its set and before the next tier, and clients return
   assert.deepEqual(probes, { web: { kind: "http", retries: 0 } });
 });
 
-test("sets that share the clients keep their own way to choose", () => {
+test("sets that share the clients keep their own picker", () => {
   const branches = [set(1, 2), set(3)].map((one, i) => ({ weight: i + 1, tiers: [one] }));
   const { policies } = written({ route: routeOf([{ branches, choice: "random" }]) });
   assert.deepEqual(
@@ -86,7 +86,7 @@ test("clients that a database lacks get the default row, also if each continent 
   assert.equal(policies.www.match[maps.world.default], "www");
 });
 
-test("what cannot be written exactly is noted for the name", () => {
+test("steering that cannot be converted exactly gets a note for its name", () => {
   const route = rows({ default: [set(1, 2, 3, 4, 5, 6, 7, 8, 9)], "net/host": [set(1)] });
   const { notes, policies } = written({
     route,

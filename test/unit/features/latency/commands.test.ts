@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { view } from "../../app/api/sample.ts";
 import { runnerFor } from "../../app/cli/fake.ts";
 
-test("relearn sends its choice, and prints what was forgotten and who has not confirmed", async (t) => {
+test("relearn sends its selection, and prints what was forgotten and which servers have not confirmed", async (t) => {
   const result = { map: "world", region: "EU/DE", pop: "ams", source: "agents", ms: 12 };
   const pending = [{ name: "ns3", reason: "it cannot be reached" }];
   const requests: object[] = [];

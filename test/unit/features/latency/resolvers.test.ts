@@ -7,7 +7,7 @@ import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 
-test("what browsers show becomes the list of the map, which is compiled again", (t) => {
+test("resolver locations learned from browsers become the map's list, and the map is recompiled", (t) => {
   const { folder } = trialFolder(t);
   const loop = compileAll(`${folder}/azimuth.yaml`).compiled!;
   const [map] = loop.core.desired.maps;

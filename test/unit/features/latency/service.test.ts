@@ -32,7 +32,7 @@ test("measurements count for the region of their network, and are there after a 
   assert.deepEqual(open().latencies(), [{ ...row, networks: 0 }]);
 });
 
-test("a report with a latency that light cannot reach is refused whole", (t) => {
+test("a report with a latency faster than light is refused whole", (t) => {
   const site = createSite(t, {
     pops: { fra: { latitude: 50, longitude: 8 }, syd: { latitude: -34, longitude: 151 } },
     pools: { web: { endpoints: { fra1: { pop: "fra", v4: "192.0.2.1" } } } },
@@ -56,7 +56,7 @@ test("a report with a latency that light cannot reach is refused whole", (t) => 
   assert.equal(service.measured("203.0.113.1", [{ pop: "syd", ms: 1 }]), "taken", "place unknown");
 });
 
-test("what an agent knows of clients counts for its own POP, once, and not if it is old", (t) => {
+test("an agent's client latencies count once, for its own POP, and not if they are old", (t) => {
   const { folder } = trialFolder(t);
   const loop = compileAll(`${folder}/azimuth.yaml`).compiled!;
   const [{ pop, id }] = loop.core.desired.pools[0]!.endpoints as [{ pop: string; id: string }];
@@ -102,7 +102,7 @@ test("what an agent knows of clients counts for its own POP, once, and not if it
   }
 });
 
-test("a server that knows its place measures with its probes", (t) => {
+test("a server with a known location measures latency with its probes", (t) => {
   const { folder } = trialFolder(t);
   const loop = compileAll(`${folder}/azimuth.yaml`).compiled!;
   const { core } = loop;

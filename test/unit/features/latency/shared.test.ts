@@ -7,7 +7,7 @@ import { createLeaseWorld } from "../../../support/cluster/lease-store.ts";
 const matrix = (ms: number) => new Map([["world", new Map([["NA/US/CA/San Jose sjc", ms]])]]);
 const agents = (ms: number) => ({ agents: matrix(ms), browsers: new Map() });
 
-test("all go by the figures of the leader, which writes only what has changed", async (t) => {
+test("all servers use the leader's figures, and the leader writes only changes", async (t) => {
   t.mock.timers.enable({ apis: ["Date"] });
   const world = createLeaseWorld((unixMs) => t.mock.timers.setTime(unixMs));
   const leader = createSharedLatencies(world.host, () => {});

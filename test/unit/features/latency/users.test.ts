@@ -6,7 +6,7 @@ import { createUserLocator } from "../../../../src/features/latency/users.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 
-test("a user has a region in each map, and shares a number with neighbours alone", (t) => {
+test("a user has a region in each map, and shares a network id only with users of the same network", (t) => {
   const { publisher } = compileAll(`${trialFolder(t).folder}/azimuth.yaml`).compiled!;
   const userAt = createUserLocator(publisher);
   const user = userAt("44.0.1.1");
@@ -21,7 +21,7 @@ test("a user has a region in each map, and shares a number with neighbours alone
   assert.equal(userAt("2001:db8:1::1").network, userAt("2001:db8:2::1").network);
 });
 
-test("the hidden map of ALIAS records locates nobody", (t) => {
+test("the hidden map of ALIAS records is not used to locate users", (t) => {
   const { image } = compileAll(`${trialFolder(t).folder}/azimuth.yaml`).compiled!.publisher;
   const maps = [...image.maps, { ...image.maps[0]!, id: HIDDEN_ID }];
   const { regions } = createUserLocator({ image: { ...image, maps } })("44.0.1.1");

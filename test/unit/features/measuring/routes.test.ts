@@ -11,7 +11,7 @@ async function report(client: string, latencies: unknown, name?: string): Promis
   return (await row.handle(view(), request)).status;
 }
 
-test("a report needs an address, and figures that a network can have", async () => {
+test("a report needs an address and plausible figures", async () => {
   const fra = { pop: "fra", ms: 12.5 };
   assert.equal(await report("2001:db8::1", [fra, { pop: "gone", ms: 1 }]), 200);
   assert.equal(await report("192.0.2.1", [{ ...fra, pop: "gone" }]), 404);

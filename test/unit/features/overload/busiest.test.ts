@@ -62,7 +62,7 @@ function assertNear(rows: Rows, wanted: Record<string, number>, part: number): v
   }
 }
 
-test("five queries a second are counted exactly, also before anybody asks, and leave after a minute", () => {
+test("five queries a second are counted exactly, also before the first request, and expire in a minute", () => {
   const { ask, pass, list, busiest } = start();
   pass(100, (tick) => {
     ask(0, "WWW.a.example.", 1);

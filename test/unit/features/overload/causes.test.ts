@@ -54,7 +54,7 @@ test("the number of names is bounded, and small ones are never named", () => {
   assert.deepEqual(networks, [{ name: "other", queriesPerSecond: 100_000 }]);
 });
 
-test("a sample belongs to the closest zone; any other octets to none", () => {
+test("a sample is attributed to the closest zone, and other octets to none", () => {
   const zone =
     "@ 300 SOA ns.example.net. hostmaster 1 7200 1800 259200 120\n@ NS ns.example.net.\n";
   const { memory } = createWorld({ zones: { "example.org.": zone, "sub.example.org.": zone } });

@@ -30,7 +30,7 @@ test("a network becomes regular after four periods in a row, however much it ask
   assert.deepEqual(pass(regulars, 1, [2]), [1, 2]);
 });
 
-test("R1: a network is forgotten after silence, but not while nobody asks", () => {
+test("R1: a silent network is forgotten, but not while the server gets no queries at all", () => {
   const regulars = createRegulars();
   pass(regulars, 4, [1, 2]);
   assert.deepEqual(pass(regulars, 100, []), [1, 2]);
@@ -38,13 +38,13 @@ test("R1: a network is forgotten after silence, but not while nobody asks", () =
   assert.deepEqual(pass(regulars, 1, [2]), [2]);
 });
 
-test("R2: random names teach nothing, and do not age the list", () => {
+test("R2: queries for random names add no networks, and do not age the list", () => {
   const regulars = createRegulars();
   pass(regulars, 4, [1]);
   assert.deepEqual(pass(regulars, 100, [2, 3], false), [1]);
 });
 
-test("R3: a full list gives up only networks that were silent for longer than active", () => {
+test("R3: a full list evicts only networks that were silent for longer than they were active", () => {
   const regulars = createRegulars();
   pass(regulars, 4, [1, 2, 3]);
   pass(regulars, 10, [1, 2]);

@@ -45,7 +45,7 @@ function start(stateFolder: string, pump = "native", node: object = nodeWith({})
   };
 }
 
-test("an overload neither teaches nor empties the list, which survives a restart", async (t) => {
+test("an overload neither adds to nor empties the list, which survives a restart", async (t) => {
   const { folder } = createFolder(t);
   const { service, lines, status, metrics, pass } = start(folder);
   pass(4, "192.0.2.1");

@@ -5,7 +5,7 @@ import { CALM_MS, watchOverload } from "../../../../src/features/overload/watch.
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { putQueries } from "../../../support/kernel/samples.ts";
 
-test("an overload lasts from a drop until it is calm, and has the queries of its threads", () => {
+test("an overload lasts from a dropped packet until drops stop, and counts its threads' queries", () => {
   const memory = createMemory(1);
   // Counted by the program before an upgrade.
   putQueries(memory, 0, "192.0.2.1", { dropped: 5 });

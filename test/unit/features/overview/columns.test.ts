@@ -15,7 +15,7 @@ function run(history: History, fromSecs: number, toSecs: number, stepSecs = 10):
   return history;
 }
 
-test("the largest POPs and the wanted one have a series, and the others their sum", () => {
+test("the largest POPs and the requested one have their own series, and the others are summed", () => {
   const history = run(createHistory(), 0, 20);
   const largest = columnsOf(history, { span: "hour", pops: 1 }, 20_000);
   assert.deepEqual(
@@ -30,7 +30,7 @@ test("the largest POPs and the wanted one have a series, and the others their su
   );
 });
 
-test("a time without a server is a gap; one of an older version has totals alone", () => {
+test("downtime is a gap, and history from an older version has totals only", () => {
   const first = run(createHistory(), 0, 20);
   const after = (saved: ReturnType<History["breakdowns"]> | null) =>
     columnsOf(

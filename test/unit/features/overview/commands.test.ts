@@ -17,7 +17,7 @@ async function served(t: TestContext, given = view()) {
   return { close, controlSocket: async () => server.socketPath };
 }
 
-test("without a terminal it is printed once", async (t) => {
+test("without a terminal the overview is printed once", async (t) => {
   const { controlSocket } = await served(t);
   const { code, out, err } = await run("top", { controlSocket });
   assert.deepEqual([code, err], [0, ""]);
@@ -28,19 +28,19 @@ test("without a terminal it is printed once", async (t) => {
   assert.match(out, /\nbusiest: www\.example\.org\. 9\/s\n/);
 });
 
-test("a server that cannot name the busiest is shown without them", async (t) => {
+test("a server that cannot list the busiest names is shown without them", async (t) => {
   const { controlSocket } = await served(t, view({ busiest: undefined }));
   const { code, out, err } = await run("top", { controlSocket });
   assert.deepEqual([code, err, out.includes("busiest")], [0, "", false]);
 });
 
-test("a server that is not there at first is an error", async () => {
+test("a server that is unreachable at the start is an error", async () => {
   const { code, err } = await run("top", { controlSocket: async () => "/nowhere/control.sock" });
   assert.equal(code, 3);
   assert.match(err, /no server answers/);
 });
 
-test("on a terminal it goes on until somebody quits, also without the server", async (t) => {
+test("on a terminal the overview runs until the user quits, also if the server goes away", async (t) => {
   const { close, controlSocket } = await served(t);
   const drawn: string[] = [];
   let isClosed = false;

@@ -25,7 +25,7 @@ const recent: Recent = {
   }),
 };
 
-test("what was written is read again", async (t) => {
+test("a saved overview file is read back unchanged", async (t) => {
   const folder = folderOf(t);
   assert.deepEqual(readRecent(folder), { recent: null, problem: null, isDamaged: false });
   const long = { ...recent.transitions[1]!, reason: "x".repeat(5000) };

@@ -5,7 +5,7 @@ import { createOverview } from "../../../../src/features/overview/overview.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
-test("POPs with health, load and traffic", (t) => {
+test("the overview lists POPs with health, load and traffic", (t) => {
   const core = createCore();
   const text = CONFIG.replace("    probes: [web]\n", "").replace(
     "v4: 192",

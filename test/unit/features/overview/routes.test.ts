@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createApp } from "../../../../src/app/api/app.ts";
 import { logOf, view } from "../../app/api/sample.ts";
 
-test("POPs, destinations and rates", async (t) => {
+test("the API returns POPs, destinations and rates", async (t) => {
   const app = createApp({ view: view(), log: logOf(), address: "127.0.0.1" });
   t.after(() => app.close());
   const ask = async (path: string) => {

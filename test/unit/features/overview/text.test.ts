@@ -14,7 +14,7 @@ const top: Top = {
 };
 const many = Array.from({ length: 50 }, (_, i) => ({ ...pop!, pop: `p${i}`, answersPerSecond: i }));
 
-test("POPs in trouble come first, and the last change", () => {
+test("POPs in trouble come first, and the last change is shown", () => {
   const text = topText(top, 24, false);
   assert.match(
     text,
@@ -24,7 +24,7 @@ test("POPs in trouble come first, and the last change", () => {
   assert.match(text, /LAST CHANGES[^\n]*\n2026-11-22T10:00:03Z +endpoint fra-1 +up/);
 });
 
-test("it fits into any number of lines, and names what is left out", () => {
+test("the overview fits any number of lines, and notes what is left out", () => {
   for (const rows of [4, 5, 8, 24, 60]) {
     const lines = topText({ ...top, pops: many }, rows, false)
       .trimEnd()
@@ -35,7 +35,7 @@ test("it fits into any number of lines, and names what is left out", () => {
   assert.match(topText({ ...top, pops: [] }, 24, false), /There are no POPs/);
 });
 
-test("what is wrong stands below the first line, and control characters are shown", () => {
+test("problems are shown below the first line, and control characters are made visible", () => {
   const ready = { ok: false, reasons: ["no \u001b[2Jtable"] };
   const text = topText({ ...top, status: { ...top.status, ready } }, 24, false);
   assert.match(text, /^ns1 {2}not ready .*\nno \\x1b\[2Jtable\n/);

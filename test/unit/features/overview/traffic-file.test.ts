@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { readTraffic, writeTraffic } from "../../../../src/features/overview/traffic-file.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("what was written is read again, and a column of another length is damage", async (t) => {
+test("saved traffic is read back, and a column of the wrong length counts as damage", async (t) => {
   const { folder } = createFolder(t);
   const none = { times: [], columns: {} };
   const spans = {

@@ -20,7 +20,7 @@ test("a body over the limit is read to its end and refused", async () => {
   assert.ok(isRead);
 });
 
-test("large bodies share a limit, which keeps no small one out and is freed by a failure", async () => {
+test("large bodies share a limit, which blocks no small body and is released on failure", async () => {
   const cut = Promise.withResolvers<void>();
   const stalled = [1, 2, 3, 4].map(() =>
     withBody(
@@ -39,7 +39,7 @@ test("large bodies share a limit, which keeps no small one out and is freed by a
   assert.equal(await withBody(upload(1), sizeOf), MIB.length);
 });
 
-test("a body that stalls is given up", async (t) => {
+test("a stalled body times out", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const reading = withBody(
     upload(0, () => new Promise(() => {})),

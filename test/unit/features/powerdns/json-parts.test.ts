@@ -51,14 +51,14 @@ test("J1: a damaged document is read or refused as by JSON.parse", () => {
   assert.ok(valid > 100 && valid < 300);
 });
 
-test("each element of a long list is a step of its own", () => {
+test("each element of a long list is parsed in a separate step", () => {
   const rrsets = Array.from({ length: 3000 }, (_, i) => ({ name: `host-${i}.example.org.` }));
   const { value, pauses } = parse(JSON.stringify({ rrsets }));
   assert.deepEqual(value, { rrsets });
   assert.ok(pauses >= rrsets.length);
 });
 
-test("a part that would take long is refused, but not a long string", () => {
+test("a part that would be slow to parse is refused, but a long string is not", () => {
   const many = `[${"{},".repeat(100_000)}{}]`;
   assert.throws(() => parse(`{"rrsets":[${many}]}`), { status: 413 });
   assert.throws(() => parse(`{"a":{"b":${many}}}`), { status: 413 });

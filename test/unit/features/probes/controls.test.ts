@@ -92,7 +92,7 @@ test("C1, C2: no endpoint is down, not even once, while half of the control targ
   assert.deepEqual(back.stats?.cutFamilies, []);
 });
 
-test("C1: it is also said while the next round begins before the last one has ended", async () => {
+test("C1: a cut-off address family is also reported while rounds overlap", async () => {
   const w = createWorld([control(1)]);
   const many = Array.from({ length: 20 }, (_, i) =>
     target(1000 + i, { intervalMs: 1000, timeoutMs: 500, retries: 0 }, endpoint.address),
@@ -120,7 +120,7 @@ test("an endpoint that fails alone is down, also while one of three control targ
   ]);
 });
 
-test("the address families are judged apart", async () => {
+test("the address families are judged separately", async () => {
   const w = createWorld([control(1), control(1, 6)]);
   w.prober.setTargets([endpoint]);
   w.dead.add("2001:db8::1");
@@ -143,7 +143,7 @@ test("C3: control targets are asked once a second at most, however many endpoint
   assert.ok(Math.min(...gaps) >= 1000, gaps.join());
 });
 
-test("without control targets nobody is asked", async () => {
+test("without control targets no control probes are sent", async () => {
   const w = createWorld([]);
   w.prober.setTargets([endpoint]);
   w.dead.add(endpoint.address);

@@ -7,7 +7,7 @@ import { createFolder } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 10, 22, 12);
 
-test("endpoints that are out are read again, in the times of another clock", (t) => {
+test("out-of-service endpoints are read back, with their times converted to another clock", (t) => {
   const { folder } = createFolder(t);
   const delays = new Map<string, EndpointDelays>([
     ["web/fra1", { v4: { phase: "waiting", since: 5000, returnedAt: null } }],

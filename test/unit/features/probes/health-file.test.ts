@@ -6,7 +6,7 @@ import { createFolder } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 11, 20, 12);
 
-test("targets are read again, in the times of another clock", (t) => {
+test("targets are read back, with their times converted to another clock", (t) => {
   const { folder } = createFolder(t);
   const places = { EU: { status: "down", servers: ["ns1", "ns2"] } } as const;
   const rows = [

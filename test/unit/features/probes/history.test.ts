@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createHistory } from "../../../../src/features/probes/history.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 
-test("the states of an endpoint, over a restart", () => {
+test("the state history of an endpoint is kept across a restart", () => {
   const ring = createTransitionRing();
   for (const [atMs, kind, subject, from, to] of [
     [1000, "endpoint", "www/a", "unknown", "up"],

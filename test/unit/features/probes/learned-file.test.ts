@@ -23,7 +23,7 @@ const learned: Learned = {
   probes: { location: "EU", ms: { fra: 3 } },
 };
 
-test("it is read as it was written; a damaged file gives a reason and no numbers", async (t) => {
+test("the file is read back as written; a damaged file gives a reason and no numbers", async (t) => {
   const { folder, write } = createFolder(t);
   assert.equal(readLearned(folder).value, null);
   await writeLearned(folder, learned, 1234);
@@ -35,7 +35,7 @@ test("it is read as it was written; a damaged file gives a reason and no numbers
   assert.match(readLearned(folder).problem!, /^learned\.balance\.rows\.0\.asked is not valid/);
 });
 
-test("on a full disk it is overwritten in place, as long as it fits", async (t) => {
+test("on a full disk the file is overwritten in place, as long as it fits", async (t) => {
   const { folder } = createFolder(t);
   const onFullDisk = (draining: readonly string[]) => {
     // A link into nowhere fails as a full disk does: the new file cannot be made.

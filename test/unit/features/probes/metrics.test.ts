@@ -8,7 +8,7 @@ import { targetList } from "../../../../src/steering/health/agree.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
-test("one series for each status, a forced state without its text, the worst probe", (t) => {
+test("metrics have a series per status, forced states without their text, and the worst probe", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const text = CONFIG.replace(
@@ -50,7 +50,7 @@ test("one series for each status, a forced state without its text, the worst pro
   ]);
 });
 
-test("known loads with their capacity, and the cause of unknown ones", (t) => {
+test("metrics give known loads with their capacity, and the cause of unknown ones", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const text = CONFIG.replace("pools:", "loads: { agent: { load: cpu } }\npools:")

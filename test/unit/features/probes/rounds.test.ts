@@ -128,7 +128,7 @@ test("gaps lie between their bounds and differ", () => {
   assert.ok(new Set(gaps).size > 50);
 });
 
-test("all attempts failed: one failed outcome", async () => {
+test("a round whose attempts all fail gives one failed outcome", async () => {
   const w = world(async () => FAIL);
   w.prober.setTargets(targets(1, { retries: 2 }));
   await w.advance(1600);
@@ -138,7 +138,7 @@ test("all attempts failed: one failed outcome", async () => {
   );
 });
 
-test("a prober that cannot ask says so, and judges nobody", async () => {
+test("a prober that cannot send reports it, and marks no target as down", async () => {
   const w = world(async () => ({ ...FAIL, abstained: true }));
   w.prober.setTargets(targets(5));
   await w.advance(10_000);
@@ -148,7 +148,7 @@ test("a prober that cannot ask says so, and judges nobody", async () => {
   assert.equal(w.stats()!.failures, 0);
 });
 
-test("R4: a round does not fail over the connection of an earlier one", async () => {
+test("R4: a round does not fail because of the connection of an earlier round", async () => {
   const answers = [{ ...FAIL, reused: true }, PASS, { ...FAIL, reused: true }, FAIL];
   const w = world(async () => answers.shift() ?? PASS);
   const [one] = targets(1, { retries: 0, intervalMs: 1000 });
@@ -160,7 +160,7 @@ test("R4: a round does not fail over the connection of an earlier one", async ()
   );
 });
 
-test("a machine that loses its uplink calls nobody down, and says for which family", async () => {
+test("a machine that loses its uplink marks no target as down, and reports the family", async () => {
   let hasUplink = true;
   const w = world(async ({ family }) => {
     const isCut = family === 6 && !hasUplink;
@@ -183,7 +183,7 @@ test("a machine that loses its uplink calls nobody down, and says for which fami
   assert.ok(w.outcomes().every(({ passed, abstained }) => passed || abstained));
 });
 
-test("one target that nothing leads to fails, while others are reached", async () => {
+test("a single unroutable target fails while others are reachable", async () => {
   const w = world(async ({ port }) => (port === 1000 ? { ...FAIL, noWayOut: true } : PASS));
   w.prober.setTargets(targets(3, { retries: 0 }));
   await w.advance(10_000);
@@ -196,7 +196,7 @@ test("one target that nothing leads to fails, while others are reached", async (
   assert.deepEqual(w.stats()!.cutFamilies, []);
 });
 
-test("rounds in flight are bounded; what cannot start in time is late", async () => {
+test("rounds in flight are bounded, and a round that cannot start in time counts as late", async () => {
   let inFlight = 0;
   let most = 0;
   const slow = async (_: ProbeTarget, tookMs: (ms: number) => Promise<void>) => {
@@ -227,7 +227,7 @@ test("the budget bounds the rounds of any second", async () => {
   assert.ok(w.runs.length > 450);
 });
 
-test("a target that left gives no outcome, one that came is asked soon", async () => {
+test("a removed target gives no outcome, and an added one is probed soon", async () => {
   const w = world(async (_, tookMs) => tookMs(100).then(() => PASS));
   const [a, b] = targets(2);
   w.prober.setTargets([a!]);
@@ -273,7 +273,7 @@ test("R5: requests for load give readings, and are no probes", async () => {
   assert.equal(probes, w.runs.filter(({ port }) => port === 1002).length);
 });
 
-test("R8: a probe that lacks a file holds the status, and is reported until it is sent", async () => {
+test("R8: a probe that lacks a file keeps the status, and is reported until it can be sent", async () => {
   let result: ProbeResult = { ...FAIL, abstained: true, blocked: true, reason: "no file" };
   const w = world(async () => result);
   w.prober.setTargets([target(1), target(2)]);

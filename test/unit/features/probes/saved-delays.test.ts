@@ -27,7 +27,7 @@ function open(stateFolder: string) {
 
 const saved = (folder: string) => [...readDelays(folder, 0, 0).delays.keys()];
 
-test("what turns is written at once, then at most once a second, and at the end", (t) => {
+test("changed delays are saved at once, then at most once a second, and at shutdown", (t) => {
   const { folder } = createFolder(t);
   const { clock, feed, kept } = open(folder);
   kept.tick();
@@ -43,7 +43,7 @@ test("what turns is written at once, then at most once a second, and at the end"
   assert.deepEqual(saved(folder), []);
 });
 
-test("the next server goes on from it", (t) => {
+test("the next server continues from the saved delays", (t) => {
   const { folder } = createFolder(t);
   const first = open(folder);
   first.feed({ kind: "delays", now: 0, delays: OUT });
@@ -51,7 +51,7 @@ test("the next server goes on from it", (t) => {
   assert.deepEqual([...open(folder).core.delays], [...OUT]);
 });
 
-test("a disk that refuses is asked again", (t) => {
+test("a failed write is retried", (t) => {
   const { folder } = createFolder(t);
   const state = join(folder, "state");
   writeFileSync(state, "a file where the folder should be");

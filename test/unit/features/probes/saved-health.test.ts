@@ -9,7 +9,7 @@ import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 
-test("what changes is written once a second, also after the disk has refused", (t) => {
+test("health changes are saved once a second, also after a failed write", (t) => {
   const { folder } = createFolder(t);
   const state = join(folder, "state");
   writeFileSync(state, "a file where the folder should be");
@@ -51,7 +51,7 @@ test("what changes is written once a second, also after the disk has refused", (
   assert.deepEqual(open().earlier, readHealth(state, 0, clock.now).targets);
 });
 
-test("a damaged file, or one from the future, is met by one start only", (t) => {
+test("a damaged or future-dated file affects only one start", (t) => {
   const { folder, write } = createFolder(t);
   const now = () => 0;
   const log = createLog({ thread: "test", level: "silent" });

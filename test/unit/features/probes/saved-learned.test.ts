@@ -9,7 +9,7 @@ import type { Log } from "../../../../src/runtime/telemetry/log.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
-test("it is saved without a stop; a failure to save is logged once and tried again", async (t) => {
+test("learned data is saved while the server runs; a failed save is logged once and retried", async (t) => {
   const { folder } = createFolder(t);
   const stateFolder = join(folder, "state");
   const core = createCore();

@@ -6,7 +6,7 @@ import { stretchesOf } from "../../../../src/features/probes/strip.ts";
 const window = { fromMs: 1000, toMs: 2000, sinceMs: 0 };
 const turn = (atMs: number, from: string, to: string) => ({ atMs, from, to });
 
-test("the states of an endpoint, from the present one backwards", () => {
+test("the states of an endpoint are listed from the present one backwards", () => {
   const turns = [turn(500, "unknown", "up"), turn(1200, "up", "down"), turn(1500, "down", "up")];
   assert.deepEqual(stretchesOf("up", turns, window), [
     { status: "up", from: 0, to: 0.2 },
@@ -15,11 +15,11 @@ test("the states of an endpoint, from the present one backwards", () => {
   ]);
 });
 
-test("without a change it was always as it is", () => {
+test("without a transition the present state covers the whole period", () => {
   assert.deepEqual(stretchesOf("down", [], window), [{ status: "down", from: 0, to: 1 }]);
 });
 
-test("while the server was stopped, nothing is known", () => {
+test("the state is unknown while the server was stopped", () => {
   const turns = [turn(1100, "up", "down"), turn(1700, "unknown", "up")];
   const stops = [turn(1400, "running", "stopped"), turn(1600, "stopped", "running")];
   assert.deepEqual(stretchesOf("up", turns, window, stops), [
@@ -36,7 +36,7 @@ test("while the server was stopped, nothing is known", () => {
   );
 });
 
-test("nothing is said of times before the history begins", () => {
+test("no state is given for times before the history begins", () => {
   const turns = [turn(1600, "up", "down")];
   assert.deepEqual(stretchesOf("down", turns, { ...window, sinceMs: 1400 }), [
     { status: "up", from: 0.4, to: 0.6 },

@@ -46,7 +46,7 @@ function world(t: Parameters<typeof createFolder>[0]) {
   };
 }
 
-test("a certificate that ends soon is told of once for its name, and once when it is renewed", (t) => {
+test("an expiring certificate is reported once per name, and once when it is renewed", (t) => {
   const w = world(t);
   w.show(60, 15);
   assert.deepEqual(w.report(), []);
@@ -63,7 +63,7 @@ test("a certificate that ends soon is told of once for its name, and once when i
   assert.deepEqual(w.report(), [`${name} expired → certificate valid`]);
 });
 
-test("soon is a quarter of the life of a certificate, and two weeks at most", () => {
+test("the expiry warning begins at a quarter of a certificate's lifetime, two weeks at most", () => {
   const state = (lifeDays: number, leftDays: number) => {
     const dates: CertificateDates = { fromSecs: 0, toSecs: lifeDays * DAY_SECS };
     return stateOf(dates, (lifeDays - leftDays) * DAY_SECS);
@@ -75,7 +75,7 @@ test("soon is a quarter of the life of a certificate, and two weeks at most", ()
   assert.equal(state(6, 0), "certificate expired");
 });
 
-test("a family that the prober abstains for is told of, and is a metric", (t) => {
+test("a family that the prober does not judge is reported, and has a metric", (t) => {
   const w = world(t);
   const text = () => exposition(w.watch.families());
   assert.match(text(), /^azimuth_prober_abstains\{family="ipv6"\} 0$/m);
@@ -86,7 +86,7 @@ test("a family that the prober abstains for is told of, and is a metric", (t) =>
   assert.deepEqual(w.report(), ["ipv6: abstains → judges"]);
 });
 
-test("control targets that fail are named, as long as they are why nothing is judged", (t) => {
+test("failing control targets are reported as long as they suspend the judging of endpoints", (t) => {
   const w = world(t);
   const control = (n: number, passed: boolean) => {
     return { address: `192.0.2.${n}:443`, family: 4, passed, reason: "" } as const;

@@ -45,7 +45,7 @@ async function read(file: string): Promise<readonly string[]> {
 const refuses = (file: string, reason: RegExp) =>
   assert.rejects(read(file), (error) => error instanceof BadArchive && reason.test(error.message));
 
-test("what is written is read again, compressed or not, and only by its owner", async (t) => {
+test("an archive is read back, compressed or not, and is readable only by its owner", async (t) => {
   for (const isCompressed of [false, true]) {
     const file = await sample(t, isCompressed);
     assert.deepEqual(await read(file), ["state/a=first", "state/empty=", "state/b/c=second"]);
@@ -53,7 +53,7 @@ test("what is written is read again, compressed or not, and only by its owner", 
   }
 });
 
-test("an archive that is cut or changed is refused", async (t) => {
+test("a truncated or modified archive is refused", async (t) => {
   const { folder, write } = createFolder(t);
   const whole = readFileSync(await sample(t));
   const end = whole.lastIndexOf("}");
@@ -70,7 +70,7 @@ test("an archive that is cut or changed is refused", async (t) => {
   await refuses(join(folder, "none"), /cannot be read/);
 });
 
-test("paths that lead elsewhere, and links, are refused", async (t) => {
+test("paths that escape the folder, and links, are refused", async (t) => {
   const { write } = createFolder(t);
   const headers: readonly Parameters<tar.Pack["entry"]>[0][] = [
     ...["/state/a", "state/../a", "../a", "state//a", "other/a"].map((name) => ({ name })),

@@ -12,6 +12,9 @@ import { createSite } from "../../../support/daemon.ts";
 
 const FILES = ["route.sh", "lists/a.json", "tls/token", "kube/ca.pem", "agent.token"];
 
+/**
+ * Backs up a site whose configuration refers to many files, and provides a function to restore it.
+ */
 async function backUp(
   t: TestContext,
   prepare: (path: (name: string) => string) => void = () => {},
@@ -61,7 +64,7 @@ clusters: [{ name: a, cluster: { server: "https://kube.invalid", certificate-aut
   return { made, program, fresh, restore };
 }
 
-test("programs and the files of sources come back, and the last line names the rest", async (t) => {
+test("programs and the files of sources are restored, and the last line lists the rest", async (t) => {
   const { made, program, fresh, restore } = await backUp(t);
   assert.match(
     backupText(made),
@@ -78,7 +81,7 @@ test("programs and the files of sources come back, and the last line names the r
   assert.equal(statSync(program).mode & 0o777, 0o755);
 });
 
-test("a closed folder stays closed, and belongs to the service's group of the new machine", {
+test("a private folder stays private, and belongs to the service's group on the new machine", {
   skip: process.getuid?.() !== 0 && "needs root",
 }, async (t) => {
   const { fresh, restore } = await backUp(t, (path) => {

@@ -100,7 +100,7 @@ test("keys are restored for their owner alone, and those made since the backup s
   assert.equal(statSync(join(fresh, file)).mode & 0o777, 0o600);
 });
 
-test("T1, T2: files are replaced only with leave and without a server, and are kept", async (t) => {
+test("T1, T2: files are replaced only with permission and no running server, and the old ones are kept", async (t) => {
   const { site, outside, restore } = await setUp(t);
   for (const name of ["z/hosts", "state/forced.json", "state/audit.jsonl"]) site.write(name, "now");
   assert.match(await restore(site.configFile), /would replace .*z\/hosts.*--force/);
@@ -120,7 +120,7 @@ test("T1, T2: files are replaced only with leave and without a server, and are k
     assert.equal(textOf(state, replaced, name), "now");
 });
 
-test("what root restores belongs to the owner of the state folder", {
+test("files restored by root belong to the owner of the state folder", {
   skip: process.getuid?.() !== 0 && "needs root",
 }, async (t) => {
   const { site, restore } = await setUp(t);

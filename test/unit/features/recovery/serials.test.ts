@@ -8,7 +8,7 @@ import { NO_FILE } from "../../../../src/state/store/zone-rows.ts";
 import { createSite, zoneText } from "../../../support/daemon.ts";
 import { freePort } from "../../../support/ports.ts";
 
-test("a serial rises above a later one that is known, or by a step; what is not known is named", async (t) => {
+test("a serial is raised above a known later one, or by a step; unknown serials are reported", async (t) => {
   const names = ["same", "behind", "wraps", "journal"];
   const site = createSite(t, {
     zones: Object.fromEntries(names.map((one) => [one, { file: one }])),
@@ -40,7 +40,7 @@ test("a serial rises above a later one that is known, or by a step; what is not 
   assert.deepEqual((await plan(100)).raises, ["api.103", "behind.110", "same.110", "wraps.84"]);
 });
 
-test("a catalog rises to the present time, since secondaries may not give its serial", async (t) => {
+test("a catalog's serial is raised to the present time, since secondaries may not reveal it", async (t) => {
   const site = createSite(t, { zones: {}, catalogs: { "catalog.example": {} } });
   const now = Math.floor(Date.now() / 1000);
   site.write("state/restored", "");

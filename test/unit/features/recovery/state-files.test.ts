@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { isCopied, isReplaced } from "../../../../src/features/recovery/state-files.ts";
 
-test("a backup takes the files that the manual says", () => {
+test("a backup contains the files that the manual lists", () => {
   const page = readFileSync(
     new URL("../../../../docs/reference/operation-state.md", import.meta.url),
     "utf8",

@@ -44,7 +44,7 @@ test("a client is sent to its own endpoint, by name if there is one", async () =
   assert.equal(location, "https://fra1.example.net/");
 });
 
-test("no request leads elsewhere", async () => {
+test("no request can redirect to another destination", async () => {
   const name = "www.example.org";
   assert.deepEqual((await redirect({ name: "empty.example.org" }, null))[0], 404);
   for (const path of ["@evil.example", ".evil.example/", "/a b", "/a\r\nb: c"]) {

@@ -29,7 +29,7 @@ test("C1: a decision is kept for its TTL, and no longer than table and plans", (
   assert.equal(select("plain", "192.0.2.1", ""), null);
 });
 
-test("C2: who was asked for longest ago is forgotten first", () => {
+test("C2: the least recently used decision is evicted first", () => {
   const decided: string[] = [];
   const select = rememberSelections({
     select(name, client) {

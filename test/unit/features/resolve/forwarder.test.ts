@@ -83,7 +83,7 @@ function create(upstreams: readonly ServerAddress[], allow: readonly AccessRule[
 
 const server = (t: TestContext, last: number) => startUpstream(t, addressAnswer(last));
 
-test("F1: only clients of the list, and only names whose nearest zone is forwarded", async (t) => {
+test("F1: only listed clients are served, and only for names whose nearest zone is forwarded", async (t) => {
   const upstream = await server(t, 1);
   const { ask, last } = create([upstream]);
   assert.equal((await ask("a.corp.example.", [192, 0, 2, 1])).rcode, 5);
@@ -103,7 +103,7 @@ test("F3: clients that wait for one zone do not fail a zone with other resolvers
   assert.equal((await Promise.all(crowd)).filter((one) => one === 1).length, 800);
 });
 
-test("DS of an own zone is data of the forwarded zone above it", async (t) => {
+test("a DS query for a local zone goes to the forwarded parent zone", async (t) => {
   const { ask } = create([await server(t, 1)]);
   const client = [127, 0, 0, 1];
   assert.equal((await ask("own.corp.example.", client, "DS")).rcode, 0);
@@ -146,7 +146,7 @@ test("a late answer of an upstream that was replaced is not kept", async (t) => 
   assert.equal(await last("a.corp.example."), 2);
 });
 
-test("an upstream that is gone, fails, or answers for another question gives way to the next", async (t) => {
+test("the next upstream is tried if one is unreachable, fails, or answers another question", async (t) => {
   const gone = { host: "127.0.0.1", port: await freePort() };
   const failing = await startUpstream(t, () => ({ rcode: 2 }));
   const lying = await startUpstream(t, (query, count) => {

@@ -21,7 +21,7 @@ const QUERY = {
   ...{ dnssecOk: false, cd: false },
 };
 
-test("a resolver that fails is left alone after five queries, and reported", async (t) => {
+test("a failing resolver is avoided after five queries, and reported", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const gone = { host: "127.0.0.1", port: await freePort() };
   const good = await startUpstream(t, addressAnswer(1));

@@ -30,7 +30,7 @@ function createMany() {
   return { world, owners };
 }
 
-test("the parts of the list are the whole list, over all zones", async () => {
+test("the parts of the list add up to the whole list, across all zones", async () => {
   const merged = createMany().world.merged();
   for (const [changed, count] of [
     ["false", 105],
@@ -55,7 +55,7 @@ test("the parts of the list are the whole list, over all zones", async () => {
   }
 });
 
-test("names of the API follow an edit of the files, each by itself", () => {
+test("an edit of the files is merged with the names of the API, name by name", () => {
   const { world, owners } = createMany();
   const all = [...labels("a", 60), ...labels("f", 40), "www"].sort();
   assert.deepEqual(
@@ -76,7 +76,7 @@ test("names of the API follow an edit of the files, each by itself", () => {
   assert.equal(world.edit({ zones: { "example.org": null } }).suspended.size, 59);
 });
 
-test("a loss counts all names", () => {
+test("the refusal of a loss counts all affected names", () => {
   const refused = createMany().world.prepare([changeOf("pools  edge", { set: { drain: true } })]);
   assert.ok("refusal" in refused);
   assert.match(

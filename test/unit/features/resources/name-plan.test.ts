@@ -38,7 +38,7 @@ test("cities are found by their usual names, and airports by their codes", () =>
   for (const text of ["", ",", "|", "東京", "Paris,DE"]) assert.deepEqual(titlesOf(text), [], text);
 });
 
-test("the title of each namesake finds it alone", () => {
+test("cities with the same name each have a title that finds only that city", () => {
   for (const name of ["San Jose", "Ashburn", "Hanover", "Springfield", "Valencia", "Columbus"]) {
     const titles = titlesOf(name);
     assert.ok(titles.length > 1, name);
@@ -66,7 +66,7 @@ test("any name gives valid ids", () => {
   }
 });
 
-test("a map that locates clients is used, and one that does not is passed over", () => {
+test("a map that locates clients is used, and one that does not is skipped", () => {
   const sections = withValues(NO_SECTIONS, [
     { kind: "maps", id: "a", value: { default: "EU" } },
     { kind: "maps", id: "b", value: { country: "default" } },

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { patchOf } from "../../../../src/features/resources/run.ts";
 
-test("fields have the values of YAML, and dots lead into mappings", () => {
+test("field values are parsed as YAML, and dots select nested keys", () => {
   const patch = patchOf(["weight=5", "v6=2001:db8::", "v4=", "match.EU/DE=[a, b]", "match.NA=c"]);
   const match = { "EU/DE": ["a", "b"], NA: "c" };
   assert.deepEqual(JSON.parse(JSON.stringify(patch)), {

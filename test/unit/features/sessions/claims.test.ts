@@ -10,7 +10,7 @@ const read = (groupsClaim: string, token: object, userInfo = {}, issuer = CONFIG
 
 const BOSS = "boss@example.org";
 
-test("an address that is not verified is neither a name nor a group, but ends sessions", () => {
+test("an unverified email address gives no name or group, but can be used to end sessions", () => {
   const claims = { email: BOSS, preferred_username: "Eve" };
   const person = read("email", claims);
   assert.deepEqual([person.name, person.groups, person.aliases], ["Eve", null, ["eve", "7", BOSS]]);
@@ -20,14 +20,14 @@ test("an address that is not verified is neither a name nor a group, but ends se
   assert.deepEqual([name, groups], [BOSS, [BOSS]]);
 });
 
-test("claims of an odd form give no group, and no name that could forge a line", () => {
+test("malformed claims give no group, and no name that could forge a line", () => {
   const claims = { preferred_username: "eve\nadmin", groups: [1, { ops: 1 }, "shop"] };
   const person = { subject: "7", name: "7", aliases: ["7"], groups: ["shop"] };
   assert.deepEqual(read("groups", claims), person);
   assert.equal(read("constructor.name", claims).groups, null);
 });
 
-test("Google vouches only for Gmail and Workspace addresses", () => {
+test("Google is trusted only for Gmail and Workspace addresses", () => {
   const atGoogle = (claims: object) =>
     read("email", { email_verified: true, ...claims }, {}, "https://accounts.google.com");
 
@@ -74,7 +74,7 @@ test("dots lead into nested claims, and may be part of a name", () => {
   );
 });
 
-test("a refusal names an overage and a nested claim", () => {
+test("a refusal mentions a group overage and a nested claim", () => {
   const explain = (groupsClaim: string, token: object) => explainNoRole(read(groupsClaim, token));
 
   assert.match(explain("groups", { _claim_names: { groups: "src1" } }), /too many groups/);

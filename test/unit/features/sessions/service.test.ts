@@ -53,7 +53,7 @@ function openServers() {
   };
 }
 
-test("each order ends the user's earlier sessions on other servers, also after a copy", async () => {
+test("each revocation ends the user's earlier sessions on other servers, also after a store copy", async () => {
   const { voter, follower, signIn, listNames } = openServers();
   signIn("bob");
   signIn("Alice");
@@ -68,7 +68,7 @@ test("each order ends the user's earlier sessions on other servers, also after a
   }
 });
 
-test("sessions end if an order cannot be read", () => {
+test("sessions end if a revocation cannot be read", () => {
   const { store, follower, signIn, listNames } = openServers();
   signIn("bob");
   store.reader.get = () => assert.fail("the disk is broken");
@@ -76,7 +76,7 @@ test("sessions end if an order cannot be read", () => {
   assert.deepEqual(listNames(), []);
 });
 
-test("address, user name and subject each end the sessions, which are counted once", async () => {
+test("sessions can be ended by address, user name or subject, and are counted once", async () => {
   const { voter, follower, signIn, listNames, answerSurveys } = openServers();
   const claims = { sub: "Id-7", email: "Alice@example.org", preferred_username: "alice" };
   const alice = readPerson(CONFIG, { ...claims, email_verified: false, groups: ["ops"] });
@@ -109,7 +109,7 @@ test("the reply says if none was ended, and which servers are not counted", () =
   assert.deepEqual(ofEarlier, ["Ended 1 session of al on this server.", third]);
 });
 
-test("an order by subject is repeated by name for servers that were not counted", async () => {
+test("a revocation by subject is repeated by name for servers that were not counted", async () => {
   const { voter, store, coverage, answerSurveys } = openServers();
   const { person } = describeSignIn("alice", "ops");
   voter.start({ ...person, aliases: ["alice", "4711"] }, "192.0.2.1");

@@ -24,7 +24,7 @@ test("a session expires, and a longer limit does not extend it", () => {
   assert.deepEqual([table.list(), table.find(secret)], [[], null]);
 });
 
-test("sessions end for good with their group, their provider or the sign-in itself", () => {
+test("sessions end permanently when their group, their provider or sign-in itself is removed", () => {
   const changes = [{ groups: [] }, { issuer: "x" }, { clientId: "x" }, { groupsClaim: "x" }];
   for (const next of [null, ...changes.map((change) => ({ ...CONFIG, ...change }))]) {
     const { table, start } = openTable();
@@ -35,7 +35,7 @@ test("sessions end for good with their group, their provider or the sign-in itse
   }
 });
 
-test("the oldest session makes room, and one person cannot push out the others", () => {
+test("the oldest session is evicted, and one person cannot evict the sessions of others", () => {
   const { table, start } = openTable();
   const ofBob = start("bob");
   const ofAlice = Array.from({ length: SESSIONS_MAX.ofServer }, () => start("alice"));

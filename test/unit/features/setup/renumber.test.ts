@@ -43,7 +43,7 @@ test("a public address of NAT is advertised, and not bound", async () => {
   assert.deepEqual((await move({ api: "*:8443" }, "203.0.113.1")).apiAccess.names, ["203.0.113.1"]);
 });
 
-test("what is ambiguous or would have no effect is refused", async () => {
+test("an ambiguous or ineffective renumbering is refused", async () => {
   const node = { listen: ["203.0.113.1:53", "203.0.113.2:53"] };
   await assert.rejects(move(node, "127.0.0.9"), /with --from/);
   await assert.rejects(move(node, "127.0.0.9", "203.0.113.3"), /omit --from/);
@@ -67,7 +67,7 @@ test("undoing a mistyped move removes its wildcard, unless the operator may have
   assert.deepEqual(await move(mistyped, "127.0.0.8", "203.0.113.1"), own);
 });
 
-test("a mistyped address leaves the certificate of the API", async (t) => {
+test("the API certificate is kept when the move is to a mistyped address", async (t) => {
   const { write } = createFolder(t);
   const node = await move({ api: "*:8443", state: "." }, "203.0.113.1");
   const text = stringify({ node, zones: {} });

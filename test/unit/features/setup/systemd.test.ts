@@ -10,7 +10,7 @@ import { planUnits } from "../../../../src/features/setup/systemd.ts";
 const ROOT = join(import.meta.dirname, "../../../..");
 const skip = spawnSync("systemd-analyze", ["--version"]).status !== 0 && "needs systemd-analyze";
 
-test("systemd accepts the units, also for a path with a blank", { skip }, (t) => {
+test("systemd accepts the units, also for a path with a space", { skip }, (t) => {
   const folder = mkdtempSync("/var/tmp/azimuth 100% ");
   t.after(() => rmSync(folder, { recursive: true }));
   for (const path of ["bin", "deploy"])

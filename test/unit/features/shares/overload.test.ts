@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createOverloadWatch } from "../../../../src/features/shares/overload.ts";
 
-test("dropped queries are an overload, until none was dropped for ten minutes", () => {
+test("dropped queries count as an overload until none is dropped for ten minutes", () => {
   const look = createOverloadWatch();
   const seen = [
     // What was dropped before the first look says nothing.
@@ -19,7 +19,7 @@ test("dropped queries are an overload, until none was dropped for ten minutes", 
   assert.deepEqual(seen, [null, null, null, null, 40_000, 40_000, 40_000, null]);
 });
 
-test("the drops after single pauses are no overload", () => {
+test("drops after isolated pauses do not count as an overload", () => {
   const look = createOverloadWatch();
   look(0, 0);
   for (const at of [100_000, 200_000, 300_000]) {

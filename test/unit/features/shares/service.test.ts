@@ -10,7 +10,7 @@ import { SHARE_STEP_MS } from "../../../../src/steering/planning/shares.ts";
 import { wantedStrategies } from "../../../../src/steering/planning/strategies.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
-test("queries that are dropped are an overload for the core; nobody has asked for steered names", (t) => {
+test("dropped queries are reported to the core as an overload, even without steered queries", (t) => {
   const compiled = compileAll(`${trialFolder(t).folder}/azimuth.yaml`).compiled!;
   const readers = [{ name: "udp-0", reader: 0 }];
   const counter = createAnswerCounter({ readers, xdpReader: null }, compiled);
@@ -52,7 +52,7 @@ function prepare(t: TestContext) {
   return { core: compiled.core, counter, steps, answer };
 }
 
-test("at rest no policy is looked at, however many there are", (t) => {
+test("an idle step examines no policy, however many there are", (t) => {
   const { core, steps, answer } = prepare(t);
   let looks = 0;
   const counted = <T extends object>(target: T): T =>
@@ -74,7 +74,7 @@ test("at rest no policy is looked at, however many there are", (t) => {
   assert.ok(looks > 0);
 });
 
-test("answers fade during a rest as they do step by step", (t) => {
+test("answer counts decay over an idle period as they do step by step", (t) => {
   const { counter, steps, answer } = prepare(t);
   const given = () => counter.metrics()[0]!.samples.map(({ value }) => value as number);
   answer(0, 1000);

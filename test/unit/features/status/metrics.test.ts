@@ -8,7 +8,7 @@ import { createTallies } from "../../../../src/runtime/dataplane/tallies.ts";
 import { createSite, startTestDaemon, zoneText } from "../../../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../../../support/daemon-client.ts";
 
-test("a scrape of a running server: data, answers and how long they took, by thread", async (t) => {
+test("a scrape of a running server shows its data, answers and answer times by thread", async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "example.org.zone" } } });
   site.write("example.org.zone", zoneText(4, "a A 192.0.2.1"));
   const server = await startTestDaemon(site);
@@ -27,7 +27,7 @@ test("a scrape of a running server: data, answers and how long they took, by thr
   assert.match(text, /^azimuth_answer_duration_seconds_count\{worker="udp-0"\} 1$/m);
 });
 
-test("steered answers by the region of the client", async (t) => {
+test("steered answers are counted by the region of the client", async (t) => {
   const networks = {
     lab: { prefixes: ["192.0.2.0/24"], location: "EU/DE" },
     office: { prefixes: ["203.0.113.0/24"], location: "EU/FR" },
@@ -59,7 +59,7 @@ test("steered answers by the region of the client", async (t) => {
   ]);
 });
 
-test("as many series of answers are shown as release 0.4.0 could count, and the busiest", () => {
+test("answer series are limited to as many as release 0.4.0 could count, and the busiest are kept", () => {
   const tallies = createTallies(createMemory(16).shared);
   const byPop = new Map(Array.from({ length: 512 }, (_, i) => [`pop${i}`, 2]));
   tallies.past.set("quiet", new Map([["pop0", 1]]));

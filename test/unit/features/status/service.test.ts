@@ -21,7 +21,7 @@ test("a fault is one line with its place", () => {
   );
 });
 
-test("the documents of a running server", async (t) => {
+test("a running server provides its status documents", async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "example.org.zone" } } });
   site.write("example.org.zone", zoneText(4, "a A 192.0.2.1"));
   const server = await startTestDaemon(site);
@@ -55,7 +55,7 @@ test("the documents of a running server", async (t) => {
   assert.equal(metrics.get("azimuth_table_stale_since_seconds"), 0);
 });
 
-test("a zone without data is a warning, and its error stands before its warnings", async (t) => {
+test("a zone without data is a warning, and its error is listed before its warnings", async (t) => {
   const zones = { "example.org": { file: "a.zone" }, "example.net": { file: "b.zone" } };
   const site = createSite(t, { zones });
   site.write("a.zone", zoneText(1, "a A 192.0.2.1"));

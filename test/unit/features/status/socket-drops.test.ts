@@ -10,7 +10,7 @@ const HEAD = "   sl  local_address rem_address   st tx_queue rx_queue … inode 
 const row = (local: string, drops: number) =>
   `  655: ${local} 00000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 6326843 2 0000 ${drops}`;
 
-test("sockets of one address are added up, and those of others are left", () => {
+test("drops are summed over the sockets of one address, and other sockets are ignored", () => {
   const isLittle = endianness() === "LE";
   const v4 = isLittle ? "0100007F:0035" : "7F000001:0035";
   const v6 = isLittle

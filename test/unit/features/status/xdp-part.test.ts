@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RecentXdp } from "../../../../src/features/status/xdp-part.ts";
 
-test("a recent part near zero is explained, whatever was before", () => {
+test("a recent share of XDP answers near zero is explained, regardless of earlier counts", () => {
   const counts = { answers: 1e9, passed: { type: 5000, route: 0 }, socketQueries: 5000 };
   const recent = new RecentXdp(() => structuredClone(counts));
   recent.tick(0);

@@ -11,7 +11,7 @@ import { counterBlock, createMemory } from "../../../../src/runtime/dataplane/me
 import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/runtime/dataplane/xdp/program.ts";
 import { counterFamilies } from "../../../../src/runtime/telemetry/metrics.ts";
 
-test("what was asked for and is not there is a warning", () => {
+test("XDP that is configured but not in use is a warning", () => {
   const mode = "native" as const;
   const interfaces = [
     { name: "eth0", refusal: null },
@@ -26,7 +26,7 @@ test("what was asked for and is not there is a warning", () => {
   ]);
 });
 
-test("the status has what its reader counted, each reason by its name", () => {
+test("the status shows the counters of the XDP reader, with each reason by name", () => {
   const memory = createMemory(16);
   const words = counterBlock(memory.shared, 3);
   words[COUNTER_XDP_ANSWERS] = 7;

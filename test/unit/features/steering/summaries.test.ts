@@ -7,7 +7,7 @@ import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { drive } from "../../../support/control.ts";
 import { stateOf } from "../../../support/steering/discovery.ts";
 
-test("summaries of policies and pools", () => {
+test("policies and pools are summarized", () => {
   const core = createCore();
   const endpoint = (pop: string, n: number) => ({ pop, v4: `192.0.2.${n}`, capacity: 100 });
   const steer = Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`n${i}`, "www"]));

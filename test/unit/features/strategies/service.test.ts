@@ -69,7 +69,7 @@ function start(t: TestContext) {
 
 const prefers = (pop: string, more = "") => `{ score: ({ pop }) => +(pop === "${pop}"), ${more} }`;
 
-test("a new version that fails is put aside, and a removed strategy leaves no scores", async (t) => {
+test("a failing new version of a strategy is set aside, and a removed strategy leaves no scores", async (t) => {
   const { core, notes, strategies, write, remove, round, rounds, pops, failed } = start(t);
   write("own.mjs", prefers("iad"));
   await rounds("it decides", () => pops("nearest") === "iad,iad");

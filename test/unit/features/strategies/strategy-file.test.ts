@@ -10,7 +10,7 @@ import {
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
-test("G3, G4: a file that never answers is ended, tried again later, and reported once", async (t) => {
+test("G3, G4: a strategy that never answers is terminated, retried later, and reported once", async (t) => {
   const reports: (Failure | null)[] = [];
   let now = 0;
   const host = {

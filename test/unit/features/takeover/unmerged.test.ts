@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { openUnmerged } from "../../../../src/features/takeover/unmerged.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("a file that the operator has removed comes back only with another text", (t) => {
+test("a file that the operator has removed is written again only if its text differs", (t) => {
   const { folder } = createFolder(t);
   const unmerged = openUnmerged(folder, { warn() {} });
   unmerged.write("a", [], ["one\n"]);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createAgenda } from "../../../../src/features/transfers/agenda.ts";
 
-test("an item is due once, at the last time that it was given", () => {
+test("an item is due once, at the time that was set last", () => {
   const agenda = createAgenda<string>(500, 10_000);
   for (const item of ["moved", "dropped", "late"]) agenda.set(item, 11_000);
   agenda.set("past", 0);

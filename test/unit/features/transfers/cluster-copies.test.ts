@@ -57,7 +57,7 @@ test("one-file: pieces of two versions are not mixed", async (t) => {
   assert.ok(!existsSync(pair.copy.file));
 });
 
-test("same-expiry: a voter whose clock is ahead does not prolong a zone, and gives no expired one", async (t) => {
+test("same-expiry: a voter with a fast clock does not extend a zone's life or hand out an expired zone", async (t) => {
   const { timers, context, fetch } = createPair(t, zoneText(5));
   const { askCopy } = context;
   const { now } = Date;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { commitTogether } from "../../../../src/features/transfers/commit-groups.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("text-first: a file that cannot be forced to disk replaces nothing, and spoils no other", async (t) => {
+test("text-first: a file that cannot be synced replaces nothing, and does not affect other files", async (t) => {
   const { folder, write } = createFolder(t);
   // The system refuses to force a device like this one to disk.
   const [good, bad] = [openSync(write("good", "new"), "r+"), openSync("/dev/null", "r+")];

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { createPlaces } from "../../../../src/features/transfers/places.ts";
 
-test("P1, P2: a peer waits for its own jobs only, also when all places are in use", async () => {
+test("P1, P2: a peer waits only for its own jobs, even when all slots are in use", async () => {
   const places = createPlaces(2, 3);
   const entered: string[] = [];
   const enter = (job: string, isUrgent = false) =>

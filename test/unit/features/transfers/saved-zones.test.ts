@@ -14,7 +14,7 @@ const timers = (serial: number, at: number) => ({
   expiresAt: at + 9,
 });
 
-test("K1, K2: what the disk refuses is one warning, and is written later, text first", (t) => {
+test("K1, K2: failed writes give one warning and are retried later, the zone text first", (t) => {
   const file = createFolder(t).write("a.zone", "old");
   const zone = { apex: "a.", file };
   const said: string[] = [];
@@ -33,7 +33,7 @@ test("K1, K2: what the disk refuses is one warning, and is written later, text f
   assert.deepEqual([kept.unsavedText("a."), said], [null, ["warning", "saved a."]]);
 });
 
-test("K3: differences go to the file as it was left, up to half its size", (t) => {
+test("K3: differences are appended only to an unchanged file, up to half its size", (t) => {
   const file = createFolder(t).write("a.zone", "\n".repeat(APPENDABLE_SIZE_MIN));
   const zone = { apex: "a.", file };
   const open = () => createSavedZones({} as never, () => {});

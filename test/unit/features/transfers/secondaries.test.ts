@@ -73,7 +73,7 @@ async function giveZone({ id, socket }: Asked, ...more: readonly string[]): Prom
   await closed;
 }
 
-test("S3, S4: one that waits for its turn gets it, though the configuration came in between", async (t) => {
+test("S3, S4: a queued zone still gets its turn after a reconfiguration", async (t) => {
   const { port, asked } = await startSilentPrimary(t);
   const thread = await startTransferThread(t);
   const zones = Array.from({ length: 9 }, (_, i) => `z${i}.example.`);
@@ -85,7 +85,7 @@ test("S3, S4: one that waits for its turn gets it, though the configuration came
   await until("its turn comes", () => asked.some((one) => one.zone === waiting));
 });
 
-test("S4: what comes for a zone that is wanted no more is kept nowhere", async (t) => {
+test("S4: data received for a removed zone is discarded", async (t) => {
   const { port, asked } = await startSilentPrimary(t);
   const thread = await startTransferThread(t);
   const answer = async (one: Asked): Promise<void> => {
@@ -166,7 +166,7 @@ test("a record outside of the zone does not keep the rest from being served", as
   assert.deepEqual(keys, [["ZONE_OUTSIDE"], ["ZONE_OUTSIDE", "ZONE_STRICT"]]);
 });
 
-test("S5: if the control thread is gone, or dies meanwhile, the thread sees for itself", async (t) => {
+test("S5: the transfer thread checks a zone itself if the control thread is gone or dies meanwhile", async (t) => {
   const { port, asked } = await startSilentPrimary(t);
   let seen = 0;
   const thread = await startTransferThread(t, () => {
@@ -184,7 +184,7 @@ test("S5: if the control thread is gone, or dies meanwhile, the thread sees for 
   assert.equal(await createQuestions(() => null).asked.check("example.org.", file), null);
 });
 
-test("S6: a clock that was ahead and is put right delays neither refresh nor expiry", async (t) => {
+test("S6: correcting a clock that was ahead delays neither refresh nor expiry", async (t) => {
   const { folder, write } = createFolder(t);
   const file = write("received.zone", "");
   const hour = 3_600_000;
@@ -225,7 +225,7 @@ function hasSerial(thread: TransferThread, apex: string, serial: number): Promis
   return until(`${apex} has ${serial}`, () => last()?.serial === serial);
 }
 
-test("S1, S3: several primaries, a silent one among them, and a disk that takes nothing", async (t) => {
+test("S1, S3: a secondary copes with several primaries, a silent one, and failing disk writes", async (t) => {
   const silent = await startSimplePrimary(t, { manner: () => "silent" });
   const first = await startSimplePrimary(t);
   const second = await startSimplePrimary(t, {}, "127.0.0.2");
@@ -277,7 +277,7 @@ test("T5: a transfer that ends with a reused connection is repeated, and is no f
   assert.equal(text.match(/^www\./gm)?.length, 1);
 });
 
-test("S5: of many zones that are saved together, one with an error keeps no file", async (t) => {
+test("S5: when many zones are saved together, a zone with an error gets no file", async (t) => {
   const wrong = "z7.example.";
   const lines = (apex: string) => [`${apex === wrong ? "" : "www."}@ 60 CNAME other.invalid.`];
   const primary = await startSimplePrimary(t, { lines });

@@ -9,7 +9,7 @@ import {
 
 const sent = { client: "secondary", atMs: 1, result: "axfr", serial: 1 } as const;
 
-test("a client has one entry, and strangers do not push it out", () => {
+test("a client has one entry, and unknown clients do not evict it", () => {
   const log = createSentLog();
   log.note("a.", sent);
   log.note("a.", { ...sent, serial: 2 });

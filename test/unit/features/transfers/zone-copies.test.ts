@@ -9,7 +9,7 @@ import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { until } from "../../../support/daemon.ts";
 import { apexText, builtZone, name } from "../../../support/table/tables.ts";
 
-test("transfers of one version share a copy, which goes soon after the last of them", async () => {
+test("transfers of one version share a copy, which is freed soon after the last one ends", async () => {
   const memory = createMemory(16);
   const publisher = createPublisher(memory);
   const copies = createCopies(memory.table, 10);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { DiskError, draftOnDisk } from "../../../../src/features/transfers/zone-draft.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("of drafts that are committed together, one that fails or is cancelled spoils no other", async (t) => {
+test("a failed or cancelled draft does not affect the others in the same commit", async (t) => {
   const { folder, write } = createFolder(t);
   const [good, cancelled] = [write("good", "old"), write("cancelled", "old")];
   mkdirSync(join(folder, "blocked/inner"), { recursive: true });
@@ -26,7 +26,7 @@ test("of drafts that are committed together, one that fails or is cancelled spoi
   assert.ok(readdirSync(folder).every((name) => !name.endsWith(".new")));
 });
 
-test("a commit that may wait goes with the next one that may not, or alone after a while", async (t) => {
+test("a deferrable commit joins the next urgent one, or runs alone after a while", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const folder = join(createFolder(t).folder, "received");
   const listCommitted = () => readdirSync(folder).filter((name) => !name.endsWith(".new"));

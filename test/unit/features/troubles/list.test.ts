@@ -35,7 +35,7 @@ function listOf(symptoms: readonly Symptom[], nowMs = 10_000_000) {
   }
 }
 
-test("the worst come first, and many of a kind are one", () => {
+test("the worst troubles come first, and many of one kind are grouped into one", () => {
   const stale = Array.from({ length: 3000 }, (_, i) => of("zone-stale", `z${i}.`));
   const lost = of("pop-degraded", "fra", { figures: { count: 48, total: 49 }, isCritical: true });
   const list = listOf([of("drained", "pop:lhr"), ...stale, lost, of("not-ready")]);
@@ -56,12 +56,12 @@ test("the worst come first, and many of a kind are one", () => {
   assert.deepEqual([list[2].since, list[2].examples.length], ["1970-01-01T00:00:00.001Z", 5]);
 });
 
-test("a difference that lasts a moment is no trouble", () => {
+test("a brief difference is not reported as a trouble", () => {
   assert.deepEqual(listOf([of("server-differs", "ns2")], 9000), []);
   assert.equal(listOf([of("server-differs", "ns2")], 10_000).length, 1);
 });
 
-test("every kind has whole titles, and one for many if it can have many", () => {
+test("every kind of trouble has complete titles, and a plural one where it needs it", () => {
   const figures = { count: 1, total: 2, all: 3 };
   for (const [kind, { of: about = "server", many }] of troubleKinds) {
     if (!["server", "cluster", "rollout"].includes(about)) assert.ok(many, kind);
@@ -77,7 +77,7 @@ test("a POP is full until it has been overloaded for long enough, and at once af
   assert.deepEqual([kindsAt(10_000), kindsAt(60_000)], [["pop-full"], ["pop-overloaded"]]);
 });
 
-test("the command says how many it does not name", () => {
+test("the command prints the number of troubles that it omits", () => {
   const troubles = listOf(Array.from({ length: 8 }, (_, i) => of("pop-down", `p${i}`)));
   assert.match(troublesText({ troubles }, false), /\n {2}p4\n {2}and 3 more\n/);
 });

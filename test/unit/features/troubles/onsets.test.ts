@@ -29,7 +29,7 @@ function open(saved: Record<string, Onset> = {}) {
   return { onsets, look };
 }
 
-test("O1: a symptom that returns has a new onset; its service may know better", () => {
+test("O1: a recurring symptom gets a new onset, unless its service supplies one", () => {
   const { look, onsets } = open();
   const gru = of("pop-down", "gru");
   look(100);
@@ -59,7 +59,7 @@ test("O2: saved onsets count only until the server knows its state", () => {
   assert.deepEqual(look(161, of("source-failing", "t")), ["161"]);
 });
 
-test("two services with one kind give one symptom", () => {
+test("symptoms of the same kind from two services are merged into one", () => {
   const { look, onsets } = open();
   look(100, of("disk", "", { details: ["a"] }), of("disk", "", { details: ["b", "a"] }));
   assert.deepEqual(onsets.book().get("disk")!.get("")!.symptom.details, ["a", "b"]);

@@ -53,7 +53,7 @@ test("upgrade names its own program, waits for the outcome and prints it", async
   assert.equal((await run("upgrade --wait 0")).code, 2);
 });
 
-test("a released server that knows no upgrade is distinguished from one that refuses", async (t) => {
+test("a released server without upgrade support is distinguished from one that refuses", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-old-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const old = createServer((_, reply) => {
@@ -68,7 +68,7 @@ test("a released server that knows no upgrade is distinguished from one that ref
   assert.match(err, /older version, which cannot hand over\. Restart it/);
 });
 
-test("upgrade waits until the new server knows what it treats differently", async () => {
+test("upgrade waits until the new server has found its changes of behaviour", async () => {
   const done: UpgradeStatus = { ...running, state: "done", to: "0.5.0" };
   const names = Array.from({ length: 30 }, (_, i) => `n${i}.test`);
   const lists = { endpoints: ["cdn/one"], endpointCount: 1, names, nameCount: 2000 };

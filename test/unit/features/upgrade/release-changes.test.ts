@@ -196,7 +196,7 @@ for (const [words, concerned, ...others] of SERVER_CASES) {
   });
 }
 
-test("an upgrade names a change once: also one that the upgrade to 0.5.0 has left out", () => {
+test("an upgrade reports each change once, including one that the upgrade to 0.5.0 omitted", () => {
   const isNamed = (words: string, from: string, earlierFrom?: string) =>
     listChanges({ from, earlierFrom }).some(({ change }) => change.includes(words));
 

@@ -8,7 +8,7 @@ import { view } from "../../app/api/sample.ts";
 const [begin, status] = routes;
 const request = { params: {}, accept: "", caller: "", role: "admin" } as const;
 
-test("a program is named over the control socket alone, and there is one upgrade at a time", async () => {
+test("a program can be specified only over the control socket, and one upgrade runs at a time", async () => {
   let wish: UpgradeRequest | null = null;
   const v = view({
     beginUpgrade: (given) => {

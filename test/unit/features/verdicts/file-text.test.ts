@@ -23,7 +23,7 @@ test("all formats give the same verdicts", () => {
   for (const text of ["", "# none\n", "{}", "---\n"]) assert.deepEqual(read(text), []);
 });
 
-test("one wrong entry refuses the file, and is named", () => {
+test("a file with one invalid entry is refused, and the entry is named", () => {
   for (const [text, why] of [
     ["a => UP\n192.0.2.1 => DO", /192.0.2.1 must be up or down, not "DO"/],
     ["a => UP\n\n192.0.2.1 =>", /^line 3 /],

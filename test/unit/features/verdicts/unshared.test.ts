@@ -21,7 +21,7 @@ function open() {
   return { clock, stored, present, send, states };
 }
 
-test("U1: a heartbeat that stops ends only beside others that go on", () => {
+test("U1: a verdict whose heartbeat stops expires only while other heartbeats continue", () => {
   const { clock, present, send, states } = open();
   send("p a", "up");
   clock.now = 5000;

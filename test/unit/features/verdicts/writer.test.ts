@@ -62,7 +62,7 @@ test("W3: a waiting renewal undoes no change on another server", async (t) => {
   assert.deepEqual([one.leases.get("a")?.value.state, one.leases.get("b")], ["up", undefined]);
 });
 
-test("a sender learns that its renewals cannot be written", async (t) => {
+test("a sender is notified when its renewals cannot be written", async (t) => {
   const { world, start } = open(t);
   const { send, pass } = start();
   await send("a", "up");

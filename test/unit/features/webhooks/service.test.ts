@@ -7,7 +7,7 @@ import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { startReceiver } from "../../../support/receiver.ts";
 
-test("one that fails holds nobody up, and gets the same request until its file has a secret", async (t) => {
+test("a failing webhook blocks no other, and its request is retried until its secret file is valid", async (t) => {
   const { write } = createFolder(t);
   const secretFile = write("secret", "not base64");
   const lines: object[] = [];
@@ -52,7 +52,7 @@ test("one that fails holds nobody up, and gets the same request until its file h
   assert.deepEqual(webhooks.metrics(), []);
 });
 
-test("a failure is forgotten with the address that had it", async (t) => {
+test("a webhook's failure is cleared when its address is no longer configured", async (t) => {
   const webhooks = createWebhooks("ns1", { warn() {}, error() {} }, () => 3_600_000);
   t.after(() => webhooks.close());
   const { url } = await startReceiver(t, (response) => void response.writeHead(404).end());

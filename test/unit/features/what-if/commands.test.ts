@@ -51,7 +51,7 @@ test("what-if prints shares, moves and full POPs, and can refuse a large change"
   assert.equal((await run(`${words} 101`, { whatIf }, here)).code, 2);
 });
 
-test("a change for resolvers that are placed by the site has a sentence", async () => {
+test("a change for resolvers that are located by the site is described in a sentence", async () => {
   const site = [null, "fra"] as const;
   const cases = report.cases.map((one) => ({ ...one, site }));
   const whatIf = async () => ({ ...report, cases });
@@ -62,7 +62,7 @@ test("a change for resolvers that are placed by the site has a sentence", async 
   );
 });
 
-test("names whose clients stay are a line each, behind the others", async () => {
+test("names whose clients do not move get one line each, after the others", async () => {
   const [moved] = report.cases;
   const pops = [{ pop: "fra", before: 1, after: 1, filled: null }];
   const none = { moved: 0, scopeBits: [16, 16], pops, moves: [], moreMoves: 0 } as const;
@@ -80,7 +80,7 @@ test("names whose clients stay are a line each, behind the others", async () => 
   assert.match(await print([full, full]), /FULL\nfra .* 50\.0 %\n\nfull\.example\. .*\n$/);
 });
 
-test("test names the file beside the configuration, and ends with 1 if an expectation fails", async () => {
+test("test names the file beside the configuration, and exits with 1 if an expectation fails", async () => {
   const results = [
     { what: "a from fra", why: null },
     { what: "b from fra", why: "the answer has lhr" },
@@ -100,7 +100,7 @@ test("test names the file beside the configuration, and ends with 1 if an expect
   assert.equal((await run("test azimuth.yaml", { test: refused }, here)).code, 1);
 });
 
-test("the verbs that try a configuration have their help, and never ask a server", async () => {
+test("the commands that try a configuration have help texts, and never contact a server", async () => {
   for (const { name, options } of commands.verbs) {
     const { code, out } = await run(`${name} --help`);
     assert.equal(code, 0);

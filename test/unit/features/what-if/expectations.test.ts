@@ -101,7 +101,7 @@ test("the loss of each POP is tried, with the load of the others", async (t) => 
   assert.deepEqual(await run(t, "survive: endpoint\n"), [null, null, null]);
 });
 
-test("a file that is wrong is refused with the place", async (t) => {
+test("an invalid file is refused with the position of the error", async (t) => {
   assert.match(
     `${await run(t, "expect:\n  - { name: www.example.org, client: EU }\n")}`,
     /tests.yaml has errors\n2: expect\[0\]\.from is missing$/,

@@ -7,14 +7,14 @@ import { run } from "../../app/cli/fake.ts";
 
 const [zones, ...rows] = commands.verbs.filter(({ name }) => !name.startsWith("record "));
 
-test("every verb is of the group, and whatever can be asked of a zone has one", () => {
+test("every verb belongs to the zone group, and every zone action has a verb", () => {
   for (const { name } of rows) assert.equal(name.split(" ")[0], "zone");
   for (const action of zoneActions) {
     assert.equal(rows.filter(({ name }) => name === `zone ${action}`).length, 1, action);
   }
 });
 
-test("the help of the group has a line for each, that of a verb its exit codes", async () => {
+test("the group's help has a line for each verb, and a verb's help lists its exit codes", async () => {
   const { code, out } = await run("zone --help");
   assert.equal(code, 0);
   for (const { name, summary } of rows) {
@@ -25,7 +25,7 @@ test("the help of the group has a line for each, that of a verb its exit codes",
   assert.match(diff.out, /^ {2}2 {3}The file has errors, .*; or the command line is not valid/m);
 });
 
-test("status takes what zones takes", () => {
+test("zone status takes the same arguments and options as zones", () => {
   const status = rows.find(({ name }) => name === "zone status")!;
   assert.equal(status.options, zones!.options);
   assert.equal(status.arguments[0]!.required, zones!.arguments[0]!.required);

@@ -29,7 +29,7 @@ test("NOTIFY targets are those of the settings, and name servers that were found
   );
 });
 
-test("without an answer of the transfer thread the settings are given", () => {
+test("the configured settings are returned if the transfer thread does not answer", () => {
   const { notify, hasResults } = documentOf(zone, [], null);
   assert.deepEqual([notify.length, hasResults], [1, false]);
 });

@@ -16,7 +16,7 @@ function made(request: Parameters<typeof newRecords>[1], rules = {}) {
 const soa = (serial: number): string =>
   `@ 60 SOA ns.example.org. h ${serial} 7200 1800 1209600 60\n`;
 
-test("only what is missing comes from the template", () => {
+test("only missing records come from the template", () => {
   assert.equal(
     made({ text: "@ 60 NS own.example.org.\n" }),
     "a.example. 3600 IN SOA own.example.org. hostmaster.a.example. 1 10800 3600 1209600 300\n" +
@@ -51,7 +51,7 @@ test("the serial is newer than that of an earlier zone, also where serials wrap"
   assert.deepEqual(cases.map(serialOf), [1, 9, 9, 2026010101, 1]);
 });
 
-test("a warning is reported, and refuses only a strict zone", () => {
+test("a warning is reported, and only a strict zone is refused for it", () => {
   const text = "a 60 A 192.0.2.1\na 70 A 192.0.2.2\n";
   const result = newRecords("a.example.", { text }, { template, strict: false, lastSerial: null });
   assert.match("warnings" in result ? result.warnings.join() : "", /^line \d: .*TTL/);

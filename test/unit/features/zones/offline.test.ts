@@ -10,7 +10,7 @@ const lone = { apex: "Example.org", config: null, strict: false };
 const keysOf = ({ faults }: { readonly faults?: readonly { readonly key: string }[] }) =>
   (faults ?? []).map(({ key }) => key);
 
-test("check: what was read, or every fault; includes count from their file", (t) => {
+test("check: prints a summary or every fault, and resolves includes relative to their file", (t) => {
   const { folder, write } = createFolder(t);
   write("hosts", "a A 192.0.2.1\nb TXT x\n");
   const file = write("zone", zoneText(9, "$INCLUDE hosts"));
@@ -27,7 +27,7 @@ test("check: what was read, or every fault; includes count from their file", (t)
   ]);
 });
 
-test("check: a warning refuses only a strict zone", (t) => {
+test("check: only a strict zone is refused for a warning", (t) => {
   const { write } = createFolder(t);
   const file = write("zone", zoneText(9, "a 60 A 192.0.2.1", "a 61 A 192.0.2.2"));
   const lenient = checkZoneFile({ ...lone, file });
@@ -48,7 +48,7 @@ test("check: a configuration that cannot be read is named", (t) => {
   assert.deepEqual(keysOf(refused), ["CONFIG_YAML"]);
 });
 
-test("diff: lines, or the faults that forbid the file", (t) => {
+test("diff: prints the changed lines, or the faults that make the file invalid", (t) => {
   const { write } = createFolder(t);
   const served = zoneText(1, "a A 192.0.2.1", "; a comment");
   const steered = [{ owner: "www.example.org.", types: ["A"], policy: "nearest" }];

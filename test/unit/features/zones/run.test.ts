@@ -22,7 +22,7 @@ after(() => server.close());
 const run = (line: string, actions: Partial<AllActions> = {}) =>
   runLine(line, { controlSocket: async () => server.socketPath, ...actions });
 
-test("check: findings, then what was read; a warning alone is good", async () => {
+test("check: prints findings, then a summary, and succeeds if there are only warnings", async () => {
   const good = await run("zone check example.org z");
   const read = "example.org serial 7, records 12, owners 5, not signed.\n";
   assert.deepEqual(good, { code: 0, out: `${read}No findings.\n`, err: "" });
@@ -50,7 +50,7 @@ test("check: findings, then what was read; a warning alone is good", async () =>
   assert.match(unread.err, /ZONE_RDATA[\s\S]*\nazimuth: c\.yaml has errors\n$/);
 });
 
-test("diff: lines, colours, JSON, and the exit codes of diff(1)", async () => {
+test("diff: prints lines, colours or JSON, and exits like diff(1)", async () => {
   const requests: unknown[] = [];
   const lines = [
     { sign: "-", text: "a. 1 IN A 192.0.2.1" },
@@ -99,7 +99,7 @@ test("diff: lines, colours, JSON, and the exit codes of diff(1)", async () => {
   assert.equal((await runLine("zone diff example.org z --socket /nowhere/s")).code, 3);
 });
 
-test("dump and the orders to the server", async () => {
+test("dump prints the zone, and reload, refresh, retransfer and notify report their results", async () => {
   const dump = await run("zone dump example.org");
   assert.deepEqual(dump, { code: 0, out: "example.org. 60 IN A 192.0.2.1\n", err: "" });
   for (const [verb, said] of [
@@ -116,7 +116,7 @@ test("dump and the orders to the server", async () => {
   assert.equal((await run("zone reload example.com")).code, 1);
 });
 
-test("zone status is bad if a zone does not serve the content of its file", async (t) => {
+test("zone status fails if a zone does not serve the content of its file", async (t) => {
   const v = view();
   const run = await runnerFor(t, v);
   const { zones } = v;
@@ -129,7 +129,7 @@ test("zone status is bad if a zone does not serve the content of its file", asyn
   assert.equal((await run("zone status")).code, 0);
 });
 
-test("zones, all or one", async (t) => {
+test("zones shows all zones or a single one", async (t) => {
   const run = await runnerFor(t, view());
   assert.match((await run("zones")).out, /^example\.org\. /m);
   assert.deepEqual(JSON.parse((await run("zones --json")).out), [zone]);

@@ -47,13 +47,13 @@ function createServers(zoneCount: number) {
   return { ...servers, comparison, surveySizes, woken, runFor };
 }
 
-test("equal serials cost no survey", async () => {
+test("equal serials trigger no survey", async () => {
   const { surveySizes, runFor } = createServers(10);
   await runFor(60);
   assert.deepEqual(surveySizes, []);
 });
 
-test("a server that stays behind among 100,000 zones is named and woken, by small surveys", async () => {
+test("small surveys find and wake a server that lags in one of 100,000 zones", async () => {
   const { ns1, ns2, ns3, comparison, surveySizes, woken, runFor } = createServers(100_000);
   for (const server of [ns1, ns3]) server.set({ apex: "z77.", serial: 2 });
   await runFor(600);

@@ -60,7 +60,7 @@ test("an old serial does not hide a new one", async () => {
   assert.deepEqual(second.woken, [["a.", null]]);
 });
 
-test("paced: a flood makes one survey for each pause", async () => {
+test("paced: a flood of NOTIFYs causes one survey per pause", async () => {
   const { first, questions, runFor } = createServers();
   await runFor(10_000, () => first.notifies.passOn([["a.", null]]));
   assert.equal(questions.length, 10);

@@ -6,7 +6,7 @@ import { zone } from "../../app/api/sample.ts";
 
 const NOW = Date.parse("2026-11-22T13:30:00.000Z");
 
-test("a zone of a file, with its age, its steering and its faults", () => {
+test("a file zone is shown with its age, its steering and its faults", () => {
   const steered = [{ owner: "www.example.org.", types: ["A", "AAAA"], policy: "nearest" }];
   const text = zoneText({ ...zone, steered, faults: ["z:1:1 warning X"] }, NOW, false);
   assert.deepEqual(text.split("\n"), [
@@ -26,7 +26,7 @@ test("a zone of a file, with its age, its steering and its faults", () => {
   ]);
 });
 
-test("a secondary: its primary, when, and until when it lasts", () => {
+test("a secondary zone is shown with its primary, its refresh times and its expiry", () => {
   const secondary = {
     primary: "hidden",
     busy: "nothing",
@@ -49,7 +49,7 @@ test("a secondary: its primary, when, and until when it lasts", () => {
   }
 });
 
-test("of many steered names some are shown, and the rest is counted", () => {
+test("only some of many steered names are shown, and the rest are counted", () => {
   const many = Array.from({ length: 11 }, (_, i) => ({
     owner: `n${i}.`,
     types: ["A"],
@@ -60,7 +60,7 @@ test("of many steered names some are shown, and the rest is counted", () => {
 
 const lines = (...list: readonly string[]) => [...list, ""].join("\n");
 
-test("zones, with the faults of each below the table", () => {
+test("zones are listed in a table, with the faults of each below it", () => {
   const stale = {
     ...zone,
     zone: "b.",
@@ -95,7 +95,7 @@ test("a zone with many findings does not hide those of others", () => {
   );
 });
 
-test("members with their catalog, and what is wrong with a catalog", () => {
+test("member zones are shown with their catalog, and a catalog with its problems", () => {
   const catalog = {
     members: 3,
     withoutPrimaries: 1,

@@ -9,7 +9,7 @@ import { zoneText } from "../../../support/daemon.ts";
 import { workerEntry } from "../../../support/program.ts";
 import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
 
-test("errors-go-alone: of many zones the plain ones are packed, and each gets one result", async (t) => {
+test("errors-go-alone: among many zones the plain ones are packed, and each zone gets one result", async (t) => {
   const { write } = createFolder(t);
   const { buildAll } = openCompilers(t, workerEntry("compiler"));
   const plain = { file: write("plain", zoneText(1)), steered: [], transfer: NO_TRANSFER };

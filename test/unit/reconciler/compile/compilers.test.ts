@@ -14,7 +14,7 @@ import { workerEntry } from "../../../support/program.ts";
 
 const REAL = workerEntry("compiler");
 
-test("zones and maps come back from the pool, of a map only its last job", async (t) => {
+test("the pool returns compiled zones and maps, and only the latest job of a map counts", async (t) => {
   const { zones, maps, pops } = desiredState(createFolder(t).folder);
   const { compilers, build } = openCompilers(t, REAL);
   const zone = zones.find((one) => one.apex === "plain.example.")!;
@@ -25,7 +25,7 @@ test("zones and maps come back from the pool, of a map only its last job", async
   assert.equal(bad.faults[0]!.key, "FILE_UNREADABLE");
 });
 
-test("two-threads: a large zone is compiled by two threads to what one would make of it", async (t) => {
+test("two-threads: two threads compile a large zone to the same result as one", async (t) => {
   const { folder, write } = createFolder(t);
   const [zone] = desiredState(folder).zones;
   const comment = `; ${"x".repeat(120)}`;
@@ -62,7 +62,7 @@ export function helper() { for (;;); }
 export function map() { throw new Error("no map today"); }
 `;
 
-test("small-at-once: a little work is done without a thread, and what may take long is not", async (t) => {
+test("small-at-once: small jobs run without a thread, and jobs that may take long do not", async (t) => {
   const { folder, write } = createFolder(t);
   const entry = pathToFileURL(write("fake.mjs", FAKE));
   const [zone] = desiredState(folder).zones;
@@ -86,7 +86,7 @@ test("small-at-once: a little work is done without a thread, and what may take l
   assert.equal(later.recordCount, 7, "a thread that is up does it");
 });
 
-test("a compiler that dies is a fault of its job, and the next job is done", async (t) => {
+test("a crashed compiler fails its job, and the next job succeeds", async (t) => {
   const { folder, write } = createFolder(t);
   const entry = write("dies.mjs", FAKE);
   const { compilers, build } = openCompilers(t, pathToFileURL(entry));
@@ -101,7 +101,7 @@ test("a compiler that dies is a fault of its job, and the next job is done", asy
   assert.match(failed.faults[0]!.detail, /no map today/);
 });
 
-test("a compiler of another version of the program compiles nothing, and says so", async (t) => {
+test("a compiler of another program version compiles nothing, and reports why", async (t) => {
   const other = new Piscina({
     filename: REAL.href,
     workerData: { fingerprint: 1, control: null },
@@ -128,7 +128,7 @@ function fakeZones(t: TestContext, texts: readonly string[], jobMs?: number) {
   return { zones, ...openCompilers(t, pathToFileURL(write("fake.mjs", FAKE)), jobMs) };
 }
 
-test("deadlines, lost-thread: a zone that never ends or dies costs itself alone", async (t) => {
+test("deadlines, lost-thread: a zone whose build hangs or crashes affects no other zone", async (t) => {
   const { zones, buildAll } = fakeZones(t, ["a", "hang", "b", "die", "c"], 300);
   const results = await buildAll(zones);
   assert.deepEqual(

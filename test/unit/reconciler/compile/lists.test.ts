@@ -49,7 +49,7 @@ test("a list that is deleted, emptied or of another kind does not replace the la
   assert.equal(compile().isPlaced, false);
 });
 
-test("the first version of a list is used as far as it goes", (t) => {
+test("the valid lines of a list's first version are used despite invalid ones", (t) => {
   const { folder, write } = createFolder(t);
   const { maps, pops } = desiredState(folder, LISTED);
   write("resolvers.csv", `${GOOD}8.8.8.8,Sydney\n8.8.4.4,Perth\n`);
@@ -58,7 +58,7 @@ test("the first version of a list is used as far as it goes", (t) => {
   assert.deepEqual(new Set(faults.map(({ key }) => key)), new Set(["MAP_RESOLVERS"]));
 });
 
-test("latencies are kept as well", (t) => {
+test("the last good latencies are kept when their list is emptied", (t) => {
   const { folder, write } = createFolder(t);
   const { maps, pops } = desiredState(
     folder,

@@ -35,7 +35,7 @@ test("a database that is missing or broken gives faults and no segment", (t) => 
   assert.equal(missing.files[0]!.stamp, "");
 });
 
-test("a list of resolvers moves their networks; lines that say nothing are a warning", (t) => {
+test("a list of resolvers relocates their networks, and unusable lines are a warning", (t) => {
   const { folder, write } = createFolder(t);
   const text = CONFIG.replace("world: {", "world: { resolvers: resolvers.csv,");
   const { maps, pops } = desiredState(folder, text);
@@ -47,7 +47,7 @@ test("a list of resolvers moves their networks; lines that say nothing are a war
   assert.equal(files.at(-1)!.file, join(folder, "resolvers.csv"));
 });
 
-test("users of resolvers cannot be placed without a database: a warning", (t) => {
+test("placing the users of resolvers without a database gives a warning", (t) => {
   const { folder, write } = createFolder(t);
   const text = CONFIG.replace("country: country.mmdb, granularity: country", "resolvers: seen.csv");
   write("seen.csv", "44.1.2.3,44.1.2.4\n");
@@ -61,7 +61,7 @@ test("users of resolvers cannot be placed without a database: a warning", (t) =>
   assert.deepEqual(compileMap({ map: maps[0]!, pops }).faults, []);
 });
 
-test("measured latencies come along by region; a bad list costs nothing but them", (t) => {
+test("measured latencies are compiled by region, and a bad list loses only the latencies", (t) => {
   const { folder, write } = createFolder(t);
   const text = CONFIG.replace("world: {", "world: { latency: rum.csv,");
   const { maps, pops } = desiredState(folder, text);

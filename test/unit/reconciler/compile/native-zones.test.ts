@@ -30,7 +30,7 @@ test("a file is compiled like its text, and comes with its stamp", { skip }, (t)
   }
 });
 
-test("a zone that is declined leaves the writer as it was", { skip }, (t) => {
+test("a declined zone leaves the writer unchanged", { skip }, (t) => {
   const { write } = createFolder(t);
   const native = createNativeZones(addon!);
   const w = createWriter();

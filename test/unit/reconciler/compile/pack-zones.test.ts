@@ -57,7 +57,7 @@ test("P1: a packed zone has the segments and the warnings of the zone compiled a
   assert.deepEqual([counts[1], counts[3], more.has(2)], [[true, 0], [false, 1], true]);
 });
 
-test("P3: a zone with ALIAS records comes beside the pack", (t) => {
+test("P3: a zone with ALIAS records is returned separately from the pack", (t) => {
   const file = createFolder(t).write("zone", zoneText(1, "@ ALIAS x.example."));
   const { at, more, stamps } = packZones({ apexes: ["a.test."], files: [file] });
   assert.equal(at[0], at[1]);

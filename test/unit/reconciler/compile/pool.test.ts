@@ -14,7 +14,7 @@ import {
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
-test("a pool that was begun is taken once", async (t) => {
+test("a pool that was started early is handed out only once", async (t) => {
   const { write } = createFolder(t);
   const entry = pathToFileURL(write("double.mjs", "export const double = (n) => n * 2;"));
   beginPool(entry);
@@ -26,7 +26,7 @@ test("a pool that was begun is taken once", async (t) => {
   await pool.destroy();
 });
 
-test("a thread that dies before it has work ends nothing else", async (t) => {
+test("a thread that dies before it has work affects nothing else", async (t) => {
   const { write } = createFolder(t);
   const pool = createPool(pathToFileURL(write("idle.mjs", "export default () => 1;")));
   // As the pool reports it: without a listener the report itself is thrown.
@@ -38,7 +38,7 @@ const WAIT = `const pause = new Int32Array(new SharedArrayBuffer(4));
 export const wait = (ms) => void Atomics.wait(pause, 0, 0, ms);
 export const nothing = () => {};`;
 
-test("one-thread: one thread does all until the pool may grow", async (t) => {
+test("one-thread: one thread runs all jobs until the pool may grow", async (t) => {
   const pool = createPool(pathToFileURL(createFolder(t).write("wait.mjs", WAIT)));
   t.after(() => pool.destroy());
   wakePool(pool);
@@ -49,7 +49,7 @@ test("one-thread: one thread does all until the pool may grow", async (t) => {
   await Promise.all(jobs);
 });
 
-test("idle-ends: no thread stays without work, and the next job finds one", async (t) => {
+test("idle-ends: idle threads exit, and the next job still gets a thread", async (t) => {
   const entry = pathToFileURL(createFolder(t).write("wait.mjs", WAIT));
   // Its first thread can end only if piscina follows a change of `minThreads`.
   const pool = createPool(entry, { idleMs: 10, minThreads: 1 });

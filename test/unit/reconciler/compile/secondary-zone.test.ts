@@ -33,7 +33,7 @@ const [plain, steered, digested] = loadConfigText("azimuth.yaml", Buffer.from(CO
   defaultCountryFile: "",
 }).value!.state.zones;
 
-test("same-result: a secondary that has no file yet", (t) => {
+test("same-result: a secondary without a file gets the same result as from a full compilation", (t) => {
   const { folder, write } = createFolder(t);
   const zone = { ...plain!, file: join(folder, "zone") };
   const { apex, built, faults, files } = compileZone({ ...zone, known: null });
@@ -44,7 +44,9 @@ test("same-result: a secondary that has no file yet", (t) => {
   assert.equal(compileUnreceived(zone), null);
 });
 
-test("same-result: received texts, of which only usual ones get a result", { skip }, (t) => {
+test("same-result: an ordinary received text gets the result of a full compilation, others get none", {
+  skip,
+}, (t) => {
   const { write } = createFolder(t);
   const check = (zone: Wanted, file: string, tableSize = TABLE_SIZE) =>
     compileReceived({ ...zone, file }, tableSize);
@@ -76,7 +78,7 @@ test("only a usual text of a zone without further checks is sure to pass", { ski
   assert.ok(!hasNoFinding({ ...zone, transfer: digested!.transfer }, usual, TABLE_SIZE));
 });
 
-test("a secondary warns of an ALIAS that leaves its name without addresses, and serves on", () => {
+test("a secondary warns of an ALIAS that leaves its name without addresses, and keeps serving", () => {
   const listFindings = (...lines: string[]) => {
     const job = { ...steered!, octets: Buffer.from(zoneText(1, ...lines)), known: null };
     const { built, faults } = compileZone({ ...job, isSecondary: true, strict: true });
@@ -91,7 +93,7 @@ test("a secondary warns of an ALIAS that leaves its name without addresses, and 
   assert.deepEqual(listFindings("a TYPE65401 \\# 2 c00c"), []);
 });
 
-test("steering covers the records of a primary, but no delegation and no record of a file", () => {
+test("steering overrides records from a primary, but not delegations or records from a file", () => {
   const compile = (isSecondary: boolean, ...lines: string[]) => {
     const octets = Buffer.from(zoneText(1, ...lines));
     return compileZone({ ...steered!, octets, known: null, isSecondary });

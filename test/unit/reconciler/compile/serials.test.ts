@@ -7,7 +7,7 @@ import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
 
-test("records that change under an equal or older serial are a warning; else nothing is", (t) => {
+test("a warning is given only if records change under an equal or older serial", (t) => {
   const { folder, write } = createFolder(t);
   const file = join(folder, "example.org.zone");
   const compile = (serial: number, ...lines: string[]) => {

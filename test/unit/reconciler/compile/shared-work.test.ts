@@ -40,7 +40,7 @@ function multiply({ factor }: { factor: number }, part: number): Product {
   return { product: factor * part, by: 0 };
 }
 
-test("W1: all parts are done once, in order, by both; W2: work after work", async () => {
+test("W1: leader and helper do each part once, in order; W2: jobs can follow each other", async () => {
   const { leader, helper } = createWorkLinks();
   const ended = startMate(helper);
   const by = new Set<number>();
@@ -57,7 +57,7 @@ test("W1: all parts are done once, in order, by both; W2: work after work", asyn
   leader.port.close();
 });
 
-test("W3: what throws in the helper throws in the leader", async () => {
+test("W3: an exception in the helper is rethrown in the leader", async () => {
   const { leader, helper } = createWorkLinks();
   const ended = startMate(helper);
   const wait = (): Product => {

@@ -40,7 +40,7 @@ test("a small zone and an edit are quick; a first signing and a renewal of a lar
   assert.equal(runSignJob(edit).value!.signing!.made, 4);
 });
 
-test("a private key that is not that of the DNSKEY signs nothing that is published", () => {
+test("signatures from a private key that does not match the DNSKEY are never published", () => {
   const job = { ...signedTable().inputOf({ spec, source: sourceWith("") }), privateKeys };
   const wrong = new Map([[key.id, generateKey(13, FLAGS_KSK).pkcs8]]);
   assert.deepEqual(keysOf(runSignJob({ ...job, privateKeys: wrong })), ["DNSSEC_NOT_VERIFIED"]);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { MANY_FILES, stampOf, stampsOf } from "../../../../src/reconciler/compile/stamps.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("the stamps of many files are those of each", (t) => {
+test("stamps read in bulk equal the stamps read one by one", (t) => {
   const { folder, write } = createFolder(t);
   const old = write("old", "");
   utimesSync(old, new Date(-1500), new Date(-1500));

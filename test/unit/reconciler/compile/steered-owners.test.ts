@@ -39,7 +39,7 @@ const ROWS = Array.from({ length: 1400 }, (_, i) => {
 const compile = (steered: SteeredNames) =>
   compileZone({ apex: APEX, file: "org", octets: new Uint8Array(octets), steered, known: null });
 
-test("packed names give the table of their rows; those of the API that do not fit are left out", () => {
+test("packed names give the same table as their rows, and API names that do not fit are omitted", () => {
   const rows = [
     ...ROWS.slice(0, 40),
     { owner: `z\\.\\032.${APEX}`, types: ["CNAME"], policy: "p" },
@@ -60,7 +60,7 @@ test("packed names give the table of their rows; those of the API that do not fi
   );
 });
 
-test("an edit of a few names gives what the whole compilation gives, or nothing", () => {
+test("an edit of a few names gives the result of a full compilation, or is declined", () => {
   const owners = [
     "a",
     "b.a",

@@ -46,7 +46,7 @@ async function edit(server: RecordServer, serial: number, ...lines: string[]): P
   return server.served();
 }
 
-test("a new TTL in the file brings no old data back", async (t) => {
+test("a new TTL in the file does not restore old data", async (t) => {
   const file = (ttl: number) => [a("www", 1, ttl), a("old", 9, ttl), `x ${ttl} TXT one`];
   const server = await startServer(t, createSharedStore(t), { lines: file(333) });
   await server.put(a("www", 2, 333));
@@ -77,7 +77,7 @@ test("unseen-stays: a rollback of exports takes back only what the files have ch
   assert.deepEqual(server.logged, []);
 });
 
-test("a zone of the API returns whole from a file that has changed it", async (t) => {
+test("an API zone is fully restored after a file that changed it is withdrawn", async (t) => {
   const shared = createSharedStore(t);
   const zone = { file: "", isFromStore: true } as const;
   shared.write(writesOfNewZone(APEX, setsOf(apexText(4e9), a("www", 1))));
@@ -136,7 +136,7 @@ test("merged-serial: the result of version 0.3.0 has another serial, and is rais
   assert.deepEqual(server.served(), [a("www", 1, 60)]);
 });
 
-test("seen-is-no-edit: later changes outlast the way back past an export and forward again", async (t) => {
+test("seen-is-no-edit: later changes survive a rollback past an export and a roll forward", async (t) => {
   const first = [a("back", 1), a("www", 1)];
   const server = await startServer(t, createSharedStore(t), { lines: first });
   await server.update(...["before", "between", "kept", "moved"].map((name) => a(name, 2)));
@@ -158,7 +158,7 @@ test("seen-is-no-edit: later changes outlast the way back past an export and for
   assert.deepEqual(server.logged, []);
 });
 
-test("seen-is-no-edit: also for a zone of the API", async (t) => {
+test("seen-is-no-edit: changes to an API zone also survive a rollback and a roll forward", async (t) => {
   const shared = createSharedStore(t);
   const zone = { file: "", isFromStore: true } as const;
   const lines = ["before", "between", "www"].map((name) => a(name, 1));
@@ -173,7 +173,7 @@ test("seen-is-no-edit: also for a zone of the API", async (t) => {
   assert.deepEqual(server.served(), [a("www", 1)]);
 });
 
-test("a file means the same when it comes again, also without an export", async (t) => {
+test("a file has the same effect when it is applied again, even without an export", async (t) => {
   const server = await startServer(t, createSharedStore(t));
   await server.update(a("gone", 1), a("moved", 1));
   const both = server.served();
@@ -230,7 +230,7 @@ test("a TTL that has lost a conflict on the way forward does not return", async 
   assert.deepEqual(await edit(server, 1), [a("www", 2, 333)]);
 });
 
-test("a large export is rolled back, and not in the control thread", async (t) => {
+test("a large export is rolled back outside the control thread", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { tableMiB: 64 });
   const lines = bulk(100);
@@ -323,7 +323,7 @@ test("changes win against a rollout also with the old value or beside a CNAME, u
   assert.deepEqual(await edit(server, 2, ...staged), [a("back", 1), a("twice", 3), a("www", 2)]);
 });
 
-test("a deletion outlasts a rollback to before the record, and the return of its export", async (t) => {
+test("a deletion survives a rollback to before the record existed, and the return of its export", async (t) => {
   const server = await startServer(t, createSharedStore(t), { lines: [] });
   await edit(server, 2, a("app", 1));
   await server.put(a("app", 2));

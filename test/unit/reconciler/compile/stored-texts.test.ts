@@ -63,7 +63,7 @@ test("only zones with rows are listed, and only small, plain ones have a text", 
   );
 });
 
-test("zones of the store are packed with the octets and the basis of a compilation alone", (t) => {
+test("stored zones are packed with the same octets and basis as when compiled alone", (t) => {
   const job = createZones(t);
   const packed = packZones(job);
   assert.deepEqual(packed, packZones(job, null));
@@ -78,7 +78,7 @@ test("zones of the store are packed with the octets and the basis of a compilati
   assert.deepEqual(left, ["cut-row.", "removed.", "absent."]);
 });
 
-test("no zone is packed beside a store that cannot be read", (t) => {
+test("no zone is packed while the store is unreadable", (t) => {
   const { folder, write } = createFolder(t);
   const job = { apexes: ["a."], files: [write("zone", zoneText(1))] };
   writeFileSync(join(folder, STORE_FILE), "no database".repeat(100));

@@ -15,7 +15,7 @@ import { builtZone, name } from "../../../support/table/tables.ts";
 const hosts = Array.from({ length: 600 }, (_, i) => `h${i} 60 A 192.0.2.${i % 250}`).join("\n");
 const text = `$TTL 60\n@ SOA ns hostmaster 1 2 3 4 5\n@ NS h1\n${hosts}\n`;
 
-test("the parts make the zone; everything large is shared", () => {
+test("a zone built in parts equals one built whole, and its large arrays are in shared memory", () => {
   const options = { apex: name("example.org."), file: "z", headSize: 60 };
   const octets = new TextEncoder().encode(text);
   const chunks = cutZone(octets, options, 4)!;

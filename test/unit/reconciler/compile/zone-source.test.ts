@@ -59,7 +59,7 @@ function inOnePart({ shards: { parts, at, digests }, ...rest }) {
   return { ...rest, at, digests, octets: Buffer.concat(parts) };
 }
 
-test("edit after edit gives what the whole compilation gives", () => {
+test("a series of edits gives the same result as a full compilation", () => {
   write(lines());
   const { image, sources } = served();
   let text = lines();
@@ -101,7 +101,7 @@ test("edit after edit gives what the whole compilation gives", () => {
   assert.ok(plain >= rounds(2, 5), `${plain} edits were plain`);
 });
 
-test("Z1: a source is of no use for another table, other steering or another file", () => {
+test("Z1: a source is not reused for another table, other steering or another file", () => {
   write(lines());
   const { image, sources } = served();
   const force = inForce(image);
@@ -147,7 +147,7 @@ test("Z2: a text with a finding, a small one and one in several files have no so
   assert.deepEqual([whole().faults, whole().source], [[], null]);
 });
 
-test("an edit with a fault, and a file that is gone, are left to the whole compilation", () => {
+test("a faulty edit and a missing file fall back to a full compilation", () => {
   write(lines());
   const { image, sources } = served();
   const force = inForce(image);

@@ -11,7 +11,7 @@ import { zoneText } from "../../../support/daemon.ts";
 
 const job = (file: string): ZoneJob => ({ apex: "example.org.", file, steered: [], known: null });
 
-test("a zone with includes: segments, and the files that it was made of", (t) => {
+test("a zone with includes gives its segments and the list of its files", (t) => {
   const { folder, write } = createFolder(t);
   write("parts/b.inc", "b A 192.0.2.2\n");
   const file = write("example.org.zone", zoneText(5, "a A 192.0.2.1", "$INCLUDE parts/b.inc"));
@@ -26,7 +26,7 @@ test("a zone with includes: segments, and the files that it was made of", (t) =>
   assert.ok(result.files.every((one) => one.stamp === stampOf(one.file) && one.stamp !== ""));
 });
 
-test("what cannot fit into the table is refused before it is read, with the files to put right", (t) => {
+test("a zone too large for the table is refused before it is read, naming the files to fix", (t) => {
   const { folder, write } = createFolder(t);
   const big = write(
     "big",
@@ -72,7 +72,7 @@ test("a zone without NS is built with a warning, and refused if it is strict", (
   assert.deepEqual(keys(true), [false, "ZONE_NO_NS", "ZONE_STRICT"]);
 });
 
-test("what is wrong gives faults with places, and no segments", (t) => {
+test("an invalid zone gives faults with positions, and no segments", (t) => {
   const { write } = createFolder(t);
   const broken = compileZone(job(write("x.zone", zoneText(1, "a A 192.0.2.300"))));
   assert.equal(broken.built, null);
@@ -89,7 +89,7 @@ test("what is wrong gives faults with places, and no segments", (t) => {
   assert.equal(includes.faults[0]!.key, "FILE_UNREADABLE");
 });
 
-test("UTF-16 is read, also of an include; another form is one error", (t) => {
+test("UTF-16 is read, also in an include, and another encoding gives one error", (t) => {
   const { write } = createFolder(t);
   write("b.inc", Buffer.from("\ufeffb A 192.0.2.2\r\n", "utf16le"));
   const text = zoneText(5, "a A 192.0.2.1", "$INCLUDE b.inc");
@@ -100,7 +100,7 @@ test("UTF-16 is read, also of an include; another form is one error", (t) => {
   assert.deepEqual([faults.map((one) => one.key), built], [["ZONE_FORMAT"], null]);
 });
 
-test("an include that is not there: the fault says from where its path counts", (t) => {
+test("the fault for a missing include states what its path is relative to", (t) => {
   const { folder, write } = createFolder(t);
   const { faults } = compileZone(job(write("d/x.zone", zoneText(1, "$INCLUDE d/b.inc"))));
   assert.equal(
@@ -109,7 +109,7 @@ test("an include that is not there: the fault says from where its path counts", 
   );
 });
 
-test("a strict zone with a warning is refused, and says so beside it", (t) => {
+test("a strict zone with a warning is refused, and the refusal is reported with the warning", (t) => {
   const { write } = createFolder(t);
   const mixed = write("m.zone", zoneText(1, "a 60 A 192.0.2.1", "a 300 A 192.0.2.2"));
   const lenient = compileZone(job(mixed));
@@ -158,7 +158,7 @@ function largeText(records = 14_000, ...more: string[]): string {
   return zoneText(1, ...hosts, ...more);
 }
 
-test("a large zone in parts is the zone in one go", (t) => {
+test("a large zone compiled in parts equals the zone compiled in one pass", (t) => {
   const { write } = createFolder(t);
   const file = write("large.zone", largeText(70_000, "w CNAME host-number-1.sub1"));
   assert.ok(statSync(file).size > HELPER_SIZE_MIN);
@@ -185,7 +185,7 @@ test("a large zone in parts is the zone in one go", (t) => {
   assert.equal(again.built!.shards.at.at(-1), 0);
 });
 
-test("what is wrong in the middle of a large zone is told as in a small one", (t) => {
+test("an error in the middle of a large zone is reported as in a small one", (t) => {
   const { write } = createFolder(t);
   for (const wrong of [
     "x A 192.0.2.300",

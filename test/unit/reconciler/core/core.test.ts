@@ -47,7 +47,7 @@ test("whole-changes: a configuration is published whole, when everything is comp
   );
 });
 
-test("a map is compiled again when the country of a POP that it names is another", (t) => {
+test("a map is recompiled when the country of a POP that it names changes", (t) => {
   const { folder } = createFolder(t);
   const at = (country: string) =>
     desiredState(
@@ -65,7 +65,7 @@ test("a map is compiled again when the country of a POP that it names is another
   assert.equal(office()!.location, "EU/DE");
 });
 
-test("a removal that was refused is asked for again, unless the zone is back", (t) => {
+test("a refused removal is retried, unless the zone is back", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)));
@@ -79,7 +79,7 @@ test("a removal that was refused is asked for again, unless the zone is back", (
   assert.deepEqual(removals(desiredState(folder), 3), [[]]);
 });
 
-test("refusal-visible: what was refused stays visible and is not tried again and again", (t) => {
+test("refusal-visible: a refused publication stays visible and is not retried endlessly", (t) => {
   const { folder, write } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)), { refuse: () => true });
@@ -107,7 +107,7 @@ test("a broken database at the first start leaves the rules of the map in force"
   assert.deepEqual(core.maps.get("world")!.faults, []);
 });
 
-test("unsteered-goes-on: a map that never was good holds back what is steered, and nothing else", (t) => {
+test("unsteered-goes-on: a map that never compiled blocks only steered zones", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const effects = drive(core, configured(desiredState(folder)), { mapsFail: true });
@@ -121,7 +121,7 @@ test("unsteered-goes-on: a map that never was good holds back what is steered, a
   assert.deepEqual(publications([...step(core, { kind: "tick", now: 1 })]), []);
 });
 
-test("outcomes become plans with the next tick, and notes give the reason", (t) => {
+test("probe results become plans with the next tick, and notes give the reason", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)));
@@ -234,7 +234,7 @@ test("plans-keep-numbers: plans in force keep their endpoint numbers until the n
   assert.deepEqual(core.policies.get("nearest")!.rows, before);
 });
 
-test("an edited probe keeps what is believed until its first outcome", (t) => {
+test("an edited probe keeps its health status until its first result", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const edit = (ms: number) => CONFIG.replace("timeoutMs: 500", `timeoutMs: ${ms}`);
@@ -311,7 +311,7 @@ test("outcomes-first: meanwhile zones are published, unless they name a policy t
   assert.equal(core.steeringDirty, true);
 });
 
-test("one-publication: results of one turn are one publication, and a stream of them one in 50 ms", (t) => {
+test("one-publication: results of one turn are published together, and a stream once per 50 ms", (t) => {
   const { folder } = createFolder(t);
   const names = Array.from({ length: 200 }, (_, i) => `z${i}.example`);
   const rows = names.map((name) => `  ${name}: { file: plain.example.zone }`).join("\n");
@@ -352,7 +352,7 @@ test("one-publication: results of one turn are one publication, and a stream of 
   assert.equal(core.revision, revision + 3);
 });
 
-test("the serial shown is the one that is served; a touch leaves the revision", (t) => {
+test("the serial shown is the one served, and touching a file does not change the revision", (t) => {
   const { folder, write } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)));
@@ -378,7 +378,7 @@ test("removed zones are noted", (t) => {
   assert.deepEqual([note.from, note.to], ["2 zones", "1 removed"]);
 });
 
-test("probe-what-serves: what serves is probed and judged while other steering waits or is refused", (t) => {
+test("probe-what-serves: active steering is still probed while new steering waits or is refused", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const withPool = (text: string) => CONFIG.replace(/pools:\n {2}web:/, `pools:\n  ${text}:`);

@@ -22,7 +22,7 @@ import { zoneText } from "../../../support/daemon.ts";
 const configured = (state: ReturnType<typeof desiredState>) =>
   ({ kind: "configured", now: 0, state, tableInForce: false }) as const;
 
-test("unsteered-goes-on: steering that is refused, or has too many plans, leaves unsteered zones their answers", (t) => {
+test("unsteered-goes-on: unsteered zones still answer if steering is refused or has too many plans", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const refuse = (one: { steering: unknown }) => one.steering !== null;
@@ -168,14 +168,14 @@ test("whole-changes: a zone whose file is compiled delays neither new endpoints 
   assert.deepEqual(release(), [{ serials: [2], others: [], hasSteering: false }]);
 });
 
-test("whole-changes: nor does a zone that an earlier change has added", (t) => {
+test("whole-changes: a zone added by an earlier change delays neither new endpoints nor other zones", (t) => {
   const { text, configure } = startHeld(t, "new.example.");
   const added = `${text}  new.example: { file: third.zone }\n`;
   configure(added);
   assert.deepEqual(configure(moved(added)), [{ ...STEERING_ALONE[0], others: ["new.example."] }]);
 });
 
-test("whole-changes: a reload that waits for one of its zones stays whole, and other zones pass it", (t) => {
+test("whole-changes: a reload that waits for one of its zones stays atomic, and blocks no other zones", (t) => {
   const { text, configure, edit, release } = startHeld(t, "new.example.");
   const next = moved(text)
     .replace("plain.example: { file: plain.example.zone }", "new.example: { file: third.zone }")

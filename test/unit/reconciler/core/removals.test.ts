@@ -13,12 +13,12 @@ const state = (...apexes: readonly string[]): { zones: readonly Zone[] } => ({
 });
 const many = (count: number) => state(...Array.from({ length: count }, (_, i) => `z${i}`));
 
-test("what is gone, whatever came", () => {
+test("removed zones are found, regardless of added ones", () => {
   assert.deepEqual(removedZones(state("a", "b", "c"), state("c", "d")), ["a.", "b."]);
   assert.deepEqual(removedZones(state(), many(3)), []);
 });
 
-test("most of the zones, or all, do not go unasked; fewer do", () => {
+test("removing most or all zones needs confirmation, and removing fewer does not", () => {
   const refused = (before: number, after: number): boolean =>
     refuseRemoval(many(before), many(after), "x.yaml") !== null;
   const table: readonly (readonly [number, number, boolean])[] = [

@@ -42,7 +42,7 @@ function createWorld() {
   return { core, running, keyless, set, states };
 }
 
-test("own-work-only: the jobs, keys and faults of one zone leave another one served", () => {
+test("own-work-only: the jobs, keys and faults of one zone do not affect the served state of another", () => {
   const { core, running, keyless, set, states } = createWorld();
   assert.deepEqual(states(), ["served", "served", "served"]);
   set("b.", { compiling: true });
@@ -59,7 +59,7 @@ test("own-work-only: the jobs, keys and faults of one zone leave another one ser
   assert.deepEqual(states(), ["served", "served", "failed TABLE_FULL"]);
 });
 
-test("served-is-true: a zone is pending for a second job, for keys and for its publication", () => {
+test("served-is-true: a zone is pending while it waits for a second job, for keys or for publication", () => {
   const { core, running, keyless, set, states } = createWorld();
   running.add("a.");
   assert.equal(states()[0], "awaits job");
@@ -74,13 +74,13 @@ test("served-is-true: a zone is pending for a second job, for keys and for its p
   assert.equal(states()[0], "awaits publication");
 });
 
-test("pending-ends: a zone that lacks something from other servers has failed, and says what", () => {
+test("pending-ends: a zone that lacks data from other servers fails, and names the missing data", () => {
   const { set, states } = createWorld();
   set("a.", { phase: "failed", faults: [faultOf("DNSSEC_TIMES"), faultOf("DNSSEC_KEY_AWAITED")] });
   assert.equal(states()[0], "failed DNSSEC_KEY_AWAITED keys");
 });
 
-test("an earlier refusal is no verdict on steering whose zones are still compiled", () => {
+test("an earlier refusal does not apply to steering whose zones are still being compiled", () => {
   const { core, set, states } = createWorld();
   Object.assign(core, { steeringDirty: true, refusal: [faultOf("TABLE_REFERENCE")] });
   set("a.", { waiting: { policies: ["web"] }, isWithSteering: true });
@@ -90,7 +90,7 @@ test("an earlier refusal is no verdict on steering whose zones are still compile
   assert.deepEqual(states(), Array(3).fill("failed TABLE_REFERENCE"));
 });
 
-test("an earlier refusal is no verdict on steering that waits for another server's signatures", () => {
+test("an earlier refusal does not apply to steering that waits for another server's signatures", () => {
   const { core, states } = createWorld();
   const desired = desiredState("/", configText());
   core.maps.set("world", { built: {}, faults: [], compiling: false });

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { coversServed } from "../../../../src/reconciler/core/signed-zones.ts";
 
-test("covers-served: beside saved steering that is not known, a zone is renewed if it loses no answers", () => {
+test("covers-served: with unknown saved steering, a zone is renewed if it loses no answers", () => {
   const core = createCore();
   const zone = { apex: "example.org." };
   core.signedVersions.set(zone.apex, { web: ["a"] });

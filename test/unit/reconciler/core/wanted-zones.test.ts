@@ -17,7 +17,7 @@ import { zoneText } from "../../../support/daemon.ts";
 const configured = (state: ReturnType<typeof desiredState>, now = 0, more = {}) =>
   ({ kind: "configured", now, state, tableInForce: false, ...more }) as const;
 
-test("a changed zone is published alone; the same configuration asks for nothing", (t) => {
+test("a changed zone is published alone, and an unchanged configuration causes no work", (t) => {
   const { folder, write } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)));
@@ -68,7 +68,7 @@ test("placeholders: a zone without data has a placeholder, until it is good", (t
   assert.equal(core.zones.get("plain.example.")!.held, false);
 });
 
-test("placeholders: a zone that is added and faulty is published as a placeholder by itself", (t) => {
+test("placeholders: a new faulty zone is published alone as a placeholder", (t) => {
   const { folder, write } = createFolder(t);
   const less = CONFIG.replace(/ {2}plain\.example: .*\n/, "");
   const core = createCore();
@@ -79,7 +79,7 @@ test("placeholders: a zone that is added and faulty is published as a placeholde
   assert.deepEqual([only!.put, only!.hold], [[], ["plain.example."]]);
 });
 
-test("placeholders: what is published while a new zone loads brings its placeholder along", (t) => {
+test("placeholders: a publication made while a new zone loads includes its placeholder", (t) => {
   const { folder, write } = createFolder(t);
   const less = CONFIG.replace(/ {2}plain\.example: .*\n/, "");
   const core = createCore();
@@ -151,7 +151,7 @@ test("expired-has-no-data: an expired secondary that gets a file is served, and 
   assert.deepEqual([phase, inForce], ["loaded", true]);
 });
 
-test("expired-has-no-data: a zone that expires is a placeholder, whatever is compiled, until it is good again", (t) => {
+test("expired-has-no-data: an expired zone stays a placeholder until it is valid again", (t) => {
   const { folder, write } = createFolder(t);
   const core = createCore();
   drive(core, configured(withSecondary(desiredState(folder))));

@@ -26,7 +26,7 @@ function coreWithZones(folder: string) {
   return core;
 }
 
-test("exact-lists: a zone is found by what is true of it, and by nothing else", (t) => {
+test("exact-lists: a zone appears in exactly the lists that match its state", (t) => {
   const { folder } = createFolder(t);
   const record = coreWithZones(folder).zones.get("z0.example.")!;
   const table = createZoneTable();
@@ -41,7 +41,7 @@ test("exact-lists: a zone is found by what is true of it, and by nothing else", 
   assert.deepEqual(sizes(), [0, 0, 0, 0]);
 });
 
-test("exact-lists: after any changes the table gives what a map of records would", () => {
+test("exact-lists: after any changes the table agrees with a plain map of records", () => {
   const record = fc.record({
     phase: fc.constantFrom("loading", "loaded", "stale", "failed", "expired"),
     serial: fc.constantFrom(0, 7, 2 ** 32 - 1),
@@ -88,7 +88,7 @@ test("exact-lists: after any changes the table gives what a map of records would
   fc.assert(property, { seed: 1, numRuns: 50 });
 });
 
-test("a tick, and a zone that is compiled and published, look at no other zone", (t) => {
+test("a tick, and compiling and publishing one zone, read no other zone", (t) => {
   const { folder } = createFolder(t);
   const core = coreWithZones(folder);
   const apex = "z7.example.";

@@ -64,7 +64,7 @@ function openStore(t: TestContext) {
 
 const start = (secs = NOW) => createProducer(() => secs * 1000);
 
-test("it lists the selected zones with their groups, under the SHA-1 of their names", (t) => {
+test("a catalog lists the selected zones with their groups, under the SHA-1 of their names", (t) => {
   const { settle, members, listed } = openStore(t);
   const producer = start();
   const others = [zone("c.", { catalog: {} }), zone("f.", {}, { forward: {} }), zone("x.lan.")];
@@ -76,7 +76,7 @@ test("it lists the selected zones with their groups, under the SHA-1 of their na
   assert.deepEqual(listed(), ["b.", "x.lan."]);
 });
 
-test("P1: one more zone costs the same beside many, and a catalog is complete only with all", (t) => {
+test("P1: adding a zone costs the same in a large catalog, which is complete only with all zones", (t) => {
   const costs = [1, 600].map((length) => {
     const { settle, listed, reader } = openStore(t);
     const producer = start();

@@ -96,7 +96,7 @@ function createBench(t: TestContext, given: DesiredState = state) {
 
 const V2 = 'version TXT "2"';
 
-test("members of the catalog in the table, until it says otherwise and not when it is broken", (t) => {
+test("members follow the catalog in the table, and a broken catalog changes nothing", (t) => {
   const bench = createBench(t);
   assert.equal(bench.catalogs.extend(state), state);
   const members = ["a.zones PTR z.example.", "b.zones PTR own.example."];
@@ -125,7 +125,7 @@ test("members of the catalog in the table, until it says otherwise and not when 
   assert.deepEqual(bench.zones(), ["catalog.example.", "own.example."]);
 });
 
-test("G1: over a restart a broken catalog has its members, and a clash its owner", (t) => {
+test("G1: a broken catalog keeps its members across a restart, and a clashing zone its owner", (t) => {
   const bench = createBench(t, stateOf(one, catalogRow("a-new.example.", common)));
   bench.put("catalog.example.", V2, "a.zones PTR z.example.");
   bench.put("a-new.example.", V2, "b.zones PTR z.example.");
@@ -140,7 +140,7 @@ test("G1: over a restart a broken catalog has its members, and a clash its owner
   assert.equal(owner(), "a-new.example.", "what cannot be read says nothing");
 });
 
-test("§4.4.2: settings by group, others if the configuration or the group is another one", (t) => {
+test("§4.4.2: members get the settings of their group, and follow changes of group or configuration", (t) => {
   const silver = { group: "silver", template: template(["s"], ["ns"]) };
   const row = { members: template(["p"]), groups: [silver] };
   const bench = createBench(t, stateOf(catalogRow("catalog.example.", row)));
@@ -164,7 +164,7 @@ test("§4.4.2: settings by group, others if the configuration or the group is an
   assert.ok(existsSync(file), "its data stays whatever its settings");
 });
 
-test("§5.3: what was kept of a member goes with it, and not what is the operator's by then", (t) => {
+test("§5.3: a removed member's saved data is deleted, unless the operator now owns the zone", (t) => {
   const bench = createBench(t);
   const lines = ["a.zones PTR y.example.", "b.zones PTR z.example."];
   bench.put("catalog.example.", V2, ...lines);
@@ -179,7 +179,7 @@ test("§5.3: what was kept of a member goes with it, and not what is the operato
   assert.deepEqual(bench.zones(), ["own.example.", "y.example."]);
 });
 
-test("§5.6: one that begins anew is away until the table has nothing of it, over a crash too", (t) => {
+test("§5.6: a reset member stays removed until the table has dropped it, even across a crash", (t) => {
   const bench = createBench(t);
   bench.put("catalog.example.", V2, "a.zones PTR z.example.");
   bench.publish({ put: [builtZone("z.example.", apexText())] });
@@ -199,7 +199,7 @@ test("§5.6: one that begins anew is away until the table has nothing of it, ove
   assert.deepEqual([existsSync(file), bench.zones().length], [true, 3], "once is enough");
 });
 
-test("of a configuration that is only looked at, what it would serve", (t) => {
+test("the members of another configuration can be previewed without changing the served ones", (t) => {
   const bench = createBench(t);
   bench.put("catalog.example.", V2, "a.zones PTR y.example.", "b.zones PTR z.example.");
   const zones = (...rows: Zone[]) =>
@@ -210,7 +210,7 @@ test("of a configuration that is only looked at, what it would serve", (t) => {
   assert.equal(bench.zones().length, 4);
 });
 
-test("G4: a table that was saved before what is remembered takes nothing away", (t) => {
+test("G4: a saved table older than the saved member list removes no members", (t) => {
   const bench = createBench(t);
   bench.put("catalog.example.", V2);
   const old = builtZone("catalog.example.", `${apexText(1)}${V2}\n`);
@@ -223,7 +223,7 @@ test("G4: a table that was saved before what is remembered takes nothing away", 
   assert.deepEqual(bench.zones(), ["catalog.example.", "own.example.", "y.example."]);
 });
 
-test("members that nobody is known to have are not served, and told of", (t) => {
+test("members without primaries are not served, and are reported", (t) => {
   const groups = [{ group: "g", template: template(["p"]) }];
   const row = catalogRow("catalog.example.", { members: template([]), groups });
   const bench = createBench(t, stateOf(row));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createComposer } from "../../../../src/reconciler/desired/compose.ts";
 
-test("steps have their order whenever they are added, and each reads every change", () => {
+test("steps run in a fixed order whenever they are added, and each sees every change", () => {
   const composer = createComposer();
   const readers: string[] = [];
   for (const name of ["lookups", "zones of the API", "rollout"] as const)

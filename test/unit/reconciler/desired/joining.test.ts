@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { createJoining } from "../../../../src/reconciler/desired/joining.ts";
 import { createStore, put } from "../../state/store/support.ts";
 
-test("a revision waits for the merge of an own store, but not for one that stands still", (t) => {
+test("a revision waits for the merge of the server's own store, unless the merge has stalled", (t) => {
   const { folder, commit, writer } = createStore(t);
   const replaced = join(folder, "store.replaced.db");
   let now = 0;

@@ -43,7 +43,7 @@ test("one-way-in: services get each changed row once, and null after a copy", (t
   assert.deepEqual(versions, [2, 1]);
 });
 
-test("a change that another one has overtaken is prepared again", async (t) => {
+test("a change that is overtaken by another is prepared again", async (t) => {
   const { file, store } = open(t);
   let tries = 0;
   const done = await store.commit(() => {
@@ -70,7 +70,7 @@ test("a lag is reported to the cluster only if it lasts", async () => {
   assert.deepEqual(sent, ["1 0", "3 1"]);
 });
 
-test("a repeated change writes nothing, and names who does not serve the first one", async (t) => {
+test("a repeated change writes nothing, and names the servers that do not serve the first one", async (t) => {
   const late = [{ name: "ns2", reason: "it is still being compiled", isAbsent: false }];
   const { file, store } = open(t, late);
   file.commit([put("a", "1")]);

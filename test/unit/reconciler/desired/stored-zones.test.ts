@@ -64,7 +64,7 @@ test("work-per-row: a changed row changes one zone, and the others stay the same
   assert.deepEqual(start().extend(files), after);
 });
 
-test("files-own-settings: the files win while they name a zone", (t) => {
+test("files-own-settings: settings from the files win as long as the files name the zone", (t) => {
   const { start, put } = createBench(t);
   put("b.", PRIMARY);
   const zones = start();
@@ -77,7 +77,7 @@ test("files-own-settings: the files win while they name a zone", (t) => {
   assert.deepEqual(zones.extend(NOTHING_DESIRED).zones, []);
 });
 
-test("other defaults and remotes reach the zones, and a lost remote is a warning", (t) => {
+test("changed defaults and remotes apply to stored zones, and a missing remote is a warning", (t) => {
   const { start, put } = createBench(t);
   put("a.", { settings: { allowTransfer: ["ns2"] }, attributes: {} });
   const zones = start();
@@ -89,7 +89,7 @@ test("other defaults and remotes reach the zones, and a lost remote is a warning
   assert.match(zones.warnings().join(), /: 1, such as a\. \(there is no remote "ns2"\)/);
 });
 
-test("unreadable-keeps-zones: while the store cannot be read, the zones of the table stay, closed", (t) => {
+test("unreadable-keeps-zones: while the store is unreadable, the table's zones stay, with access closed", (t) => {
   const { start, put, trouble } = createBench(t);
   put("a.", PRIMARY);
   trouble.isUnreadable = true;
@@ -121,7 +121,7 @@ test("a private zone keeps the clients of the table while the store cannot be re
   assert.deepEqual(lists, ["10.0.0.0/8", "10.0.0.0/8", undefined]);
 });
 
-test("fresh-copy: the copy of an earlier secondary is given up, also after a time without the server", (t) => {
+test("fresh-copy: the copy of a former secondary is discarded, even if the server was down meanwhile", (t) => {
   const { start, put } = createBench(t);
   const secondary = (copy: string) => ({
     settings: { primaries: ["192.0.2.1"] },

@@ -13,7 +13,7 @@ import type { Steering } from "../../../../src/steering/resource/types.ts";
 import { until } from "../../../support/daemon.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 
-test("whoever comes up is told all, whoever is left hears what changes", async (t) => {
+test("a new transfer thread gets the full state, and a running one gets the changes", async (t) => {
   let keys = 0;
   const reports: TransferReport[] = [];
   const basis = { file: "00", version: 0, resets: 0, counter: null, serial: 1 };
@@ -76,7 +76,7 @@ test("whoever comes up is told all, whoever is left hears what changes", async (
   ]);
 });
 
-test("a transfer thread is asked for when there is something to do, and finds its orders", async (t) => {
+test("a transfer thread is requested when there is work, and receives the pending orders", async (t) => {
   let asked = 0;
   const transfer = { allowTransfer: [], allowUpdate: [], notify: [], primaries: [] };
   const zone = { apex: "a.", file: "a", steered: false, flattened: [] };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { type FaultKey, fault } from "../../../../src/base/common/faults.ts";
 import { mayBeOfRows, refusedText } from "../../../../src/reconciler/desired/unserved-text.ts";
 
-test("the warning of a refused configuration says what is served instead", () => {
+test("the warning about a refused configuration states what is served instead", () => {
   assert.match(refusedText(true), /the last good one is used/);
   assert.match(refusedText(false), /only the saved table is served/);
 });

@@ -8,7 +8,7 @@ import { createWants, wantedOf } from "../../../../src/reconciler/desired/wanted
 import { changeState } from "../../../../src/steering/resource/changes.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 
-test("a steered name is flattened to all that its policy may choose, where the zone says so", (t) => {
+test("a steered name is flattened to all endpoints of its policy, if the zone enables this", (t) => {
   const { folder } = createFolder(t);
   const text = CONFIG.replaceAll(/(\w+1): \{/g, "$1: { records: { TXT: [all, $1] },").replace(
     "www: nearest",
@@ -34,7 +34,7 @@ test("a steered name is flattened to all that its policy may choose, where the z
   ]);
 });
 
-test("the endpoints of policies that a policy names are among those, with the shortest TTL", (t) => {
+test("flattening includes the endpoints of nested policies, with the shortest TTL", (t) => {
   const text = CONFIG.replace("policies:", "policies:\n  www: { pool: policy:nearest }")
     .replace("www: nearest }", "www: www }, transferSteered: flatten")
     .replace("order: nearest", "ttlSecs: 20");
@@ -45,7 +45,7 @@ test("the endpoints of policies that a policy names are among those, with the sh
   assert.deepEqual([ttl, rdatas.length], [20, 2]);
 });
 
-test("after an edit only the zones that it concerns are made anew", (t) => {
+test("an edit rebuilds only the affected zones", (t) => {
   const text = CONFIG.replace("www: nearest }", "www: nearest }, transferSteered: flatten");
   const state = desiredState(createFolder(t).folder, text);
   const wants = createWants();

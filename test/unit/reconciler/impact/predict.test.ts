@@ -84,7 +84,7 @@ const ways = ({ moves }: Impact, of = "www") =>
       return `${regions.map(({ region }) => region).join()} ${a}>${b} ${queriesPerSecond && Math.round(queriesPerSecond)}`;
     });
 
-test("a drain: moves by traffic, and the overflow that the plans then really have", (t) => {
+test("a drain is predicted with its moves by traffic, and the overflow that the plans then have", (t) => {
   const { core, force, statesOf } = created(t, { text: ONE_POLICY });
   const impact = force("lhr");
   assert.deepEqual(impact.moved, { regions: 3, queriesPerSecond: 25 });
@@ -106,7 +106,7 @@ test("a drain: moves by traffic, and the overflow that the plans then really hav
   assert.match(sides(force("lhr", "auto").pops)[0], /^lhr: 0 0 > 20 0\.4$/);
 });
 
-test("one endpoint moves clients inside its POP; the last one leaves them nothing", (t) => {
+test("losing one endpoint moves clients within its POP, and losing the last leaves them no answer", (t) => {
   const text = ONE_POLICY.replaceAll("capacity: 50", "capacity: 80");
   const { force } = created(t, { text });
   const inside = force("web/fra1");
@@ -129,7 +129,7 @@ test("without traffic and reports the largest region is first, and figures are u
   assert.deepEqual(parts, ["lhr 0.25", "fra 0.167", "iad 0.0833"]);
 });
 
-test("changes of resources: a capacity, a new POP, another policy for a name", (t) => {
+test("the impact of a changed capacity, a new POP and another policy for a name is predicted", (t) => {
   const { change } = created(t, { text: ONE_POLICY });
   assert.deepEqual(change(ONE_POLICY).pops, []);
   const smaller = change(ONE_POLICY.replace("capacity: 100", "capacity: 40"));

@@ -7,7 +7,7 @@ import { adviceOn, createAdviser } from "../../../../src/reconciler/jobs/advice.
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
-test("a server says once what cannot fail over, and again only what is new", async (t) => {
+test("a server logs advice about missing failover once, and later only new advice", async (t) => {
   const { folder } = createFolder(t);
   const here = "  here: { endpoints: { fra2: { pop: fra, v4: 192.0.2.2 } } }\nmaps:";
   const first = CONFIG.replace("maps:", here).replace("pool: web", "pool: here");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createAlarms } from "../../../../src/reconciler/jobs/alarms.ts";
 
-test("an alarm rings once at its time, and all ring when the clock is set", () => {
+test("an alarm fires once at its time, and all alarms fire when the clock is set", () => {
   const clock = { wall: 1e6, steady: 0 };
   const pass = (ms: number) =>
     Object.assign(clock, { wall: clock.wall + ms, steady: clock.steady + ms });

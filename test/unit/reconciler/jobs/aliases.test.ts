@@ -80,7 +80,7 @@ test("local targets are followed as a resolver would", (t) => {
   );
 });
 
-test("the hidden POP is no second one to fail over to", (t) => {
+test("the hidden POP does not count as a second POP for failover", (t) => {
   const { compiled } = compile(t, ["host A 192.0.2.1", "@ ALIAS host"]);
   const { desired, maps } = compiled!.core;
   const pools = desired.pools.map((pool) => {

@@ -5,7 +5,7 @@ import { createFilesRead } from "../../../../src/reconciler/jobs/files-read.ts";
 
 const stamps = (...files: string[]) => files.map((file) => ({ file, stamp: "1" }));
 
-test("a file leads to everything that it was read for last", () => {
+test("a file maps to everything that it was last read for", () => {
   const read = createFilesRead();
   read.set("a.", stamps("a", "common"));
   read.set("b.", stamps("b", "common", "common"));
@@ -20,7 +20,7 @@ test("a file leads to everything that it was read for last", () => {
   assert.equal([...read.all()].length, 3);
 });
 
-test("what was read for a removed zone is forgotten, and given back", () => {
+test("the files read for a removed zone are forgotten and returned", () => {
   const read = createFilesRead();
   read.set("a", stamps("a.zone", "common"));
   read.set("b", stamps("b.zone", "common"));

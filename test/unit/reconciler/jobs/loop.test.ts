@@ -13,7 +13,7 @@ import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
 
-test("events go in, and the world changes: a table, targets of the prober, transitions", async (t) => {
+test("events update the table, the prober's targets and the transitions", async (t) => {
   const { folder } = createFolder(t);
   const memory = createMemory(64);
   const transitions = createTransitionRing({});
@@ -56,7 +56,7 @@ test("events go in, and the world changes: a table, targets of the prober, trans
   assert.ok(loop.last.wordsWritten > 0);
 });
 
-test("a touch publishes nothing; a change does, in one line of the log", async (t) => {
+test("touching a file publishes nothing, and a change is published with one log line", async (t) => {
   const { folder, write } = createFolder(t);
   const lines: Record<string, unknown>[] = [];
   const destination = { write: (line: string) => void lines.push(JSON.parse(line)) };
@@ -146,7 +146,7 @@ test("a zone is compiled if a received text is checked when the search for known
   assert.deepEqual([...loop.core.zones.compiling.keys()], []);
 });
 
-test("of many faults the log has ten, errors first, and their number", () => {
+test("the log shows ten of many faults, errors first, and their total", () => {
   const lines: Record<string, unknown>[] = [];
   const destination = { write: (line: string) => void lines.push(JSON.parse(line)) };
   const log = createLog({ thread: "test", level: "info", destination });

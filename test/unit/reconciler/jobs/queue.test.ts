@@ -79,7 +79,7 @@ test("a map of one file is read again after a lack of descriptors", async (t) =>
   await until("it has another job", () => jobs.has("map world"));
 });
 
-test("repair-passes: a change interrupts the build, each time with more patience", async (t) => {
+test("repair-passes: a change interrupts the build, after a longer wait each time", async (t) => {
   const { edit, end, drain, serial, patience } = await start(t);
   await edit(zoneText(3));
   for (const expected of [3000, 6000]) {
@@ -92,7 +92,7 @@ test("repair-passes: a change interrupts the build, each time with more patience
   assert.equal(serial(), 6000);
 });
 
-test("the job of a zone that was removed meanwhile leaves nothing out of its successor", async (t) => {
+test("the job of a removed zone does not cause omissions in the build of its successor", async (t) => {
   const { loop, touch, configure, drain, serial } = await start(t);
   touch(APEX);
   await turn();
@@ -173,7 +173,7 @@ test("checks wait for the builds of their zone, and each gets its own result", a
   assert.deepEqual([areSound, serial()], [[true, false], 4]);
 });
 
-test("few-before-many, bounded-backlog: single zones pass thousands whose jobs do not end", async (t) => {
+test("few-before-many, bounded-backlog: single zones overtake thousands of unfinished jobs", async (t) => {
   const { configure, edit, touch, end, jobs, serial } = await start(t);
   const length = (THREADS + 1) * PACK_ZONES_MAX + 10;
   const apexes = Array.from({ length }, (_, i) => `z${10_000 + i}.example.`);

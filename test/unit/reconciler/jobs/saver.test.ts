@@ -16,7 +16,7 @@ import { createFolder } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
 import { loaded, published } from "../../../support/table/saved.ts";
 
-test("a change is saved a little later, and at the end at once; failures are only logged", async (t) => {
+test("a change is saved after a delay, and at once on shutdown; failures are only logged", async (t) => {
   const { folder } = createFolder(t);
   const lines: string[] = [];
   const destination = { write: (line: string) => void lines.push(line) };
@@ -65,7 +65,7 @@ test("a change is saved a little later, and at the end at once; failures are onl
   assert.match(lines[0]!, /"reason":"no such file or folder"/);
 });
 
-test("S2: at the end the file has no increments", async (t) => {
+test("S2: the file has no increments after shutdown", async (t) => {
   const { folder, write } = createFolder(t);
   const publisher = published(join(folder, "example.org.zone"));
   const saver = createSaver(publisher, folder, createLog({ thread: "test", level: "silent" }), {
@@ -89,7 +89,7 @@ test("S2: at the end the file has no increments", async (t) => {
   assert.equal(createPublisher(loaded(folder).memory).image.revision, 10);
 });
 
-test("S3: a save that failed is tried again by itself", async (t) => {
+test("S3: a failed save is retried automatically", async (t) => {
   const { folder } = createFolder(t);
   const later = join(folder, "later");
   const log = createLog({ thread: "test", level: "silent" });

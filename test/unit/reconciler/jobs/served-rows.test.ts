@@ -45,7 +45,7 @@ test("the file wins a conflict, the log names it, and the old file does not brin
   assert.deepEqual([server.served(), server.serial()], [["app 300 CNAME www.example.org."], 900]);
 });
 
-test("what the file has caught up with leaves the store, so the file can change it again", async (t) => {
+test("a row that the file has adopted leaves the store, so the file can change it again", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [www(1)] });
   await server.update("www 0 ANY A", "app 300 A 192.0.2.7");
@@ -76,7 +76,7 @@ test("the table and the file give the same base, so an unrelated edit overrides 
   assert.deepEqual([server.served(), shared.rows().length], [["h 300 A 192.0.2.1", www(1)], 6]);
 });
 
-test("an edit that was not noticed yet is earlier than the change that follows it", async (t) => {
+test("a file edit that is not noticed yet is ordered before the change that follows it", async (t) => {
   const server = await startServer(t, createSharedStore(t), { lines: [www(1)] });
   await server.put(www(2));
   server.writeFile(2, www(33));
@@ -112,7 +112,7 @@ test("rows of a later revision wait for its file, and nothing is prepared agains
   await until("a names the difference", () => /differs/.test(a.loop.rows.lags()[0]?.reason ?? ""));
 });
 
-test("rows rest while the zone is a secondary or not configured", async (t) => {
+test("rows are inactive while the zone is a secondary or not configured", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [www(1)] });
   await server.put(www(2));

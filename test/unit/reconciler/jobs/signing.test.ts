@@ -60,7 +60,7 @@ test("a zone is served signed, keeps its source, and is renewed while its file i
   assert.equal(scene.extents(), extents);
 });
 
-test("steering comes into force only with its signatures, and the old ones go afterwards", async (t) => {
+test("steering takes effect only with its signatures, and the old signatures are removed afterwards", async (t) => {
   const scene = createScene(t);
   const { core, signing } = scene.loop;
   await scene.configure(config(2));
@@ -111,7 +111,7 @@ test("without its key a zone stays as it is, others go on, and its edit is serve
   assert.equal(scene.loop.core.zones.get(APEX).phase, "loaded");
 });
 
-test("a zone that cannot be signed has the present reason, not the first one", async (t) => {
+test("a zone that cannot be signed reports the current reason, not the first one", async (t) => {
   const [first, next] = ["it cannot be fetched", "there is no copy"].map((detail) =>
     fault("DNSSEC_KEY_MISSING", { file: "key", line: 0, column: 0 }, detail),
   );
@@ -134,7 +134,7 @@ test("a served zone gets signed in place, and unsigned again with a higher seria
   assert.deepEqual([scene.header().signed, scene.header().serial > serial], [false, true]);
 });
 
-test("the signing of a zone that is removed ends, and nothing waits for it", async (t) => {
+test("signing stops when its zone is removed, and nothing waits for it", async (t) => {
   const server = createLoops(t).signer(SIGNED);
   const { loop } = server;
   await server.configure(config(2));

@@ -48,6 +48,10 @@ function configText({ zones, policies, isSigned, address, region }: Wanted): str
   });
 }
 
+/**
+ * Applies seeded random changes of zones and steering, ends their jobs in any order, and checks
+ * what is served.
+ */
 async function simulate(t: TestContext, seed: number): Promise<void> {
   const prng = createPrng(seed);
   const below = (count: number): number => nextRandom(prng) % count;
@@ -162,7 +166,7 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
     assert.equal(world.digestOf("directory"), built.digestOf("directory"), told("another table"));
 }
 
-test("served is true, a held job delays nothing else, and the table is that of a fresh build", async (t) => {
+test("the served state is accurate, a held job delays nothing else, and the table equals a fresh build", async (t) => {
   for (let seed = 1; seed <= SEEDS; seed += 1)
     await t.test(`seed ${seed}`, (one) => simulate(one, seed));
 });

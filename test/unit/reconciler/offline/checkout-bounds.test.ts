@@ -105,7 +105,7 @@ for (const [way, change] of Object.entries(ESCAPES)) {
   });
 }
 
-test("the line of a checkout is enough to confine other commands too", async (t) => {
+test("the line that marks a checkout also confines other commands", async (t) => {
   const { run } = createCheckout(t, ESCAPES["a relative include"]!);
   for (const line of ["check azimuth.yaml", "compile azimuth.yaml -o out"]) {
     const { out, err } = await run(line);

@@ -18,7 +18,7 @@ keys: { own: { secretFile: own.key }, inline: { secret: kept-on-servers } }
 zones: { a.example: { file: zone, dnssec: on, steer: { www: web } } }
 `;
 
-test("the check of a checkout leaves to the servers only what is not here", async (t) => {
+test("the check of a checkout skips only files that are missing from it", async (t) => {
   const { folder, write } = createFolder(t);
   const config = write("azimuth.yaml", SECTIONS);
   write("zone", ZONE);

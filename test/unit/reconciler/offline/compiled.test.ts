@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 
-test("events after the start change what is in force, as in a server", (t) => {
+test("events after the start change the active state, as in a server", (t) => {
   const { folder } = trialFolder(t);
   const { compiled, faults } = compileAll(`${folder}/azimuth.yaml`);
   assert.ok(compiled !== null, JSON.stringify(faults));

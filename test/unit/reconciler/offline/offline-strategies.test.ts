@@ -22,7 +22,7 @@ function folderWith(t: TestContext, strategy: string, name = "west") {
   return { ...made, file: made.write("azimuth.yaml", config(name)) };
 }
 
-test("a trial goes by the strategies, and has them look again when something is down", async (t) => {
+test("a trial follows the strategies, and runs them again when something is down", async (t) => {
   const { file } = folderWith(t, WEST);
   const { trial } = tryConfig(file);
   const [name] = trial!.names;
@@ -36,7 +36,7 @@ test("a trial goes by the strategies, and has them look again when something is 
   await trial!.close();
 });
 
-test("what-if, check and explain run them as a server does", async (t) => {
+test("what-if, check and explain run strategies as a server does", async (t) => {
   const { file, write } = folderWith(t, WEST);
   const before = write("before.yaml", WITH_STRATEGY);
   const queries = write("clients.txt", "85.214.0.1\n");
@@ -69,7 +69,7 @@ test("a strategy that fails is an error with its reason, wherever it is tried", 
   assert.equal(found!.place.line, 2);
 });
 
-test("check says which strategies there are, if a policy names another", async (t) => {
+test("check lists the available strategies if a policy names an unknown one", async (t) => {
   const { file, folder } = folderWith(t, WEST, "wets");
   const details = (await checkConfig(file)).faults.map(({ detail }) => detail);
   const why = `${folder}/own has no strategy of that name; did you mean west?`;
@@ -79,7 +79,7 @@ test("check says which strategies there are, if a policy names another", async (
   );
 });
 
-test("one that never answers is ended after the time that a server gives it", async (t) => {
+test("a strategy that never answers is terminated after the same timeout as in a server", async (t) => {
   const { file } = folderWith(t, "export default { score: () => { for (;;); } };");
   const { trial } = tryConfig(file);
   const scorer = createScorer(trial!.compiled, () => 0, 2000);

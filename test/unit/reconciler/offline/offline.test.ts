@@ -29,7 +29,7 @@ const QUERY = {
   transport: "udp",
 } as const;
 
-test("check counts what is good, and finds faults of all files at once", async (t) => {
+test("check counts the valid resources, and finds the faults of all files at once", async (t) => {
   const { write } = createFolder(t);
   const config = write("azimuth.yaml", CONFIG);
   const good = await checkConfig(config);
@@ -48,7 +48,7 @@ test("check counts what is good, and finds faults of all files at once", async (
   assert.ok((await checkConfig(config)).faults.length > 0);
 });
 
-test("check refuses a country code that a server goes on with, and gives advice", async (t) => {
+test("check refuses a country code that a server tolerates, and gives advice", async (t) => {
   const { folder, write } = createFolder(t);
   const text = CONFIG.replace("longitude: 8 }", "longitude: 8, country: EL }").replace(
     "pool: web, order: nearest",
@@ -70,7 +70,7 @@ test("check refuses a country code that a server goes on with, and gives advice"
   );
 });
 
-test("a secondary that was never fetched is no fault, one whose kept file is broken is", async (t) => {
+test("a secondary that was never fetched is no fault, but one with a broken saved file is", async (t) => {
   const { write } = createFolder(t);
   const config = write(
     "azimuth.yaml",
@@ -132,7 +132,7 @@ test("compile writes a table that a server starts from, or nothing", async (t) =
   assert.equal(existsSync(join(folder, "other")), false);
 });
 
-test("explain tells the answer of a server that has probed nothing", async (t) => {
+test("explain gives the answer of a server that has not probed yet", async (t) => {
   const { write } = createFolder(t);
   const config = write("azimuth.yaml", CONFIG);
   const told = await explainConfig(config, QUERY);
@@ -143,7 +143,7 @@ test("explain tells the answer of a server that has probed nothing", async (t) =
   assert.ok("error" in (await explainConfig(config, QUERY)));
 });
 
-test("a server that has just started tells the same story as the files alone", async (t) => {
+test("a server that has just started gives the same explanation as the files alone", async (t) => {
   const { folder, write } = createFolder(t);
   const config = write("azimuth.yaml", CONFIG);
   const offline = await explainConfig(config, QUERY);

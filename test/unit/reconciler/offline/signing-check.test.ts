@@ -56,7 +56,7 @@ test("check warns of hints that stay empty, and of secondaries that outlast sign
   assert.notEqual(report.signing!.zones[0]!.cost, null);
 });
 
-test("check refuses a source with a chain of its own", async (t) => {
+test("check refuses a source that has its own denial chain", async (t) => {
   const report = await check(t, "c NSEC example.org. NSEC\n", {});
   assert.deepEqual(keysOf(report), ["DNSSEC_SOURCE_SIGNED"]);
   assert.equal(report.signing!.zones[0]!.cost, null);

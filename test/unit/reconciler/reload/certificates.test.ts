@@ -37,7 +37,7 @@ test("check finds a certificate that could not be used; both files are watched",
   assert.deepEqual(certificateFaults({ tls: { ...loaded.node.tls, files: null } }), []);
 });
 
-test("check finds authorities of clients and a certificate of the API that cannot be used", async (t) => {
+test("check finds unusable client CAs and an unusable API certificate", async (t) => {
   const { write } = createFolder(t);
   const files = "certificate: c.pem, key: k.pem, clientCa: ca.pem";
   const config = write("azimuth.yaml", `node: { apiAccess: { ${files} } }\nzones: {}\n`);
@@ -48,7 +48,7 @@ test("check finds authorities of clients and a certificate of the API that canno
   assert.deepEqual(keys, ["TLS_CERTIFICATE", "API_CLIENT_CA"]);
 });
 
-test("check finds authorities and a secret of a webhook that cannot be used", (t) => {
+test("check finds unusable CAs and an unusable secret of a webhook", (t) => {
   const { write } = createFolder(t);
   const webhook = "url: 'https://ops.example.org/in', secretFile: hook.secret, ca: ca.pem";
   const config = write("azimuth.yaml", `node: { webhooks: { ops: { ${webhook} } } }\nzones: {}\n`);
@@ -66,7 +66,7 @@ test("check finds authorities and a secret of a webhook that cannot be used", (t
   assert.equal(faults[1]!.detail, "webhook ops: the secret has less than 16 bytes");
 });
 
-test("check finds authorities and a secret of a provider that cannot be used", (t) => {
+test("check finds unusable CAs and an unusable secret of a provider", (t) => {
   const { write } = createFolder(t);
   const oidc = "issuer: 'https://id.example', clientId: a, secretFile: key, ca: ca.pem, groups: {}";
   const access = `loopbackRole: none, publicUrl: 'https://ns1.example', oidc: { ${oidc} }`;
@@ -80,7 +80,7 @@ test("check finds authorities and a secret of a provider that cannot be used", (
   );
 });
 
-test("check finds authorities and a secret of a database that cannot be used", (t) => {
+test("check finds unusable CAs and an unusable secret of a database", (t) => {
   const { write } = createFolder(t);
   const row = "file: city.mmdb, url: 'https://vendor.example/', secretFile: key, ca: ca.pem";
   const config = write("azimuth.yaml", `node: { databases: { city: { ${row} } } }\nzones: {}\n`);
@@ -92,7 +92,7 @@ test("check finds authorities and a secret of a database that cannot be used", (
   );
 });
 
-test("check finds authorities of a probe that cannot be used", { skip }, async (t) => {
+test("check finds unusable CAs of a probe", { skip }, async (t) => {
   const { write } = createFolder(t);
   const config = write(
     "azimuth.yaml",
@@ -144,7 +144,7 @@ test("a rule with a certificate gets a warning without node.tls.clientCa", (t) =
   );
 });
 
-test("check finds what cannot be used to ask for load", { skip }, (t) => {
+test("check finds unusable files for load requests", { skip }, (t) => {
   const { write } = createFolder(t);
   const config = write(
     "azimuth.yaml",

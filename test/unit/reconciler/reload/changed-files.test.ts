@@ -50,7 +50,7 @@ test("W9: an edit between the first reading and the watch is loaded", async (t) 
   await until("the edit is loaded", () => zones().includes("plain.example."));
 });
 
-test("W9: so is a new file in a zone folder", async (t) => {
+test("W9: a file added to a zone folder between the first reading and the watch is loaded", async (t) => {
   const { folder, write } = createFolder(t);
   write("zones/example.org.zone", zoneText(1));
   const { watch, zones } = readConfiguration(t, write("azimuth.yaml", "zoneFolders: [zones]\n"));
@@ -60,7 +60,7 @@ test("W9: so is a new file in a zone folder", async (t) => {
   await until("the zone is found", () => zones().includes("plain.example."));
 });
 
-test("revision-is-whole: its zone files wait until it is loaded, and other files do not", async (t) => {
+test("revision-is-whole: a revision's zone files wait until it is loaded, and other files do not", async (t) => {
   const { folder, write } = createFolder(t);
   const [shared, own] = [write("cluster/config/zone", zoneText(1)), write("own", zoneText(1))];
   const filesRead = { zones: createFilesRead(), maps: createFilesRead() };

@@ -7,7 +7,7 @@ import { CONFIG, createFolder } from "../../../support/control.ts";
 
 const options = { defaultCountryFile: "", served: true };
 
-test("a text is read once, as long as it says the same, by whomever it was read", (t) => {
+test("an unchanged text is parsed only once, whichever thread read it", (t) => {
   const { write } = createFolder(t);
   const file = write("azimuth.yaml", CONFIG);
   const { value, faults } = loadConfig(file, options);
@@ -28,7 +28,7 @@ test("a text is read once, as long as it says the same, by whomever it was read"
   assert.equal(read().value, second.value);
 });
 
-test("a text that this thread has read is not parsed again for its places", (t) => {
+test("a text that this thread has read is not parsed again for source positions", (t) => {
   const file = createFolder(t).write("azimuth.yaml", CONFIG);
   const known = loadConfig(file, options).value!;
   assert.equal(createConfigReader(file, options, known)().value!.placeOf, known.placeOf);
@@ -48,7 +48,7 @@ test("after a start on what another thread has read, an edit keeps all other row
   assert.equal(state.zones, known.state.zones);
 });
 
-test("C3: what is in force keeps its places while other texts are read", (t) => {
+test("C3: the active configuration keeps its source positions while other texts are read", (t) => {
   const { write } = createFolder(t);
   const file = write("azimuth.yaml", CONFIG);
   const read = createConfigReader(file, options, null);

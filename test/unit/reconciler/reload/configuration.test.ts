@@ -14,7 +14,7 @@ import { loadConfig } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 
-test("a reload says what it is refused for, and what comes into force", async (t) => {
+test("a reload reports why it is refused, or what takes effect", async (t) => {
   const sections = {
     zones: { "example.org": { file: "example.org.zone" } },
     node: { watch: false },
@@ -53,7 +53,7 @@ test("a reload says what it is refused for, and what comes into force", async (t
   assert.equal((await server.api("/api/v1/zones/example.org")).body.serial, 2);
 });
 
-test("a change on disk does not withdraw most zones, a reload that is asked for does", async (t) => {
+test("removing most zones takes an explicit reload, not just a change on disk", async (t) => {
   const names = ["example.org", "example.net", "example.com"];
   const zones = Object.fromEntries(names.map((name) => [name, { file: "any.zone" }]));
   const site = createSite(t, { zones });
@@ -86,7 +86,7 @@ test("a change on disk does not withdraw most zones, a reload that is asked for 
   );
 });
 
-test("section node is compared with what runs", () => {
+test("the node section is compared with the running settings", () => {
   const api = { address: "127.0.0.1", port: 4711 };
   const running = { name: "a", api, watch: true } as never as Parameters<typeof changesOfNode>[1];
   assert.deepEqual(changesOfNode(running, running), []);
@@ -120,7 +120,7 @@ function openAlone(t: TestContext, more = "") {
   return { configuration, configFile, stateFolder, keeps, write, transitions };
 }
 
-test("a refusal is one transition without the text of the file, and so is its end", (t) => {
+test("a refusal and its end are one transition each, and do not quote the file", (t) => {
   const { configuration, configFile, transitions, write } = openAlone(t);
   for (const more of ["hunter2: 1\n", "hunter2: 1\n", "", ""]) {
     write("azimuth.yaml", `zoneFolders: [old]\n${more}`);
@@ -135,7 +135,7 @@ test("a refusal is one transition without the text of the file, and so is its en
   );
 });
 
-test("the folders of a refused configuration are listed again: no event tells of them", (t) => {
+test("the folders of a refused configuration are listed again, since no events cover them", (t) => {
   const { configuration, write } = openAlone(t);
   write("new/a.example", "");
   write("azimuth.yaml", "zoneFolders: [new]\n");
@@ -145,7 +145,7 @@ test("the folders of a refused configuration are listed again: no event tells of
   assert.equal(configuration.desired().zones.length, 3);
 });
 
-test("a last good configuration that could not be saved is saved later by itself", (t) => {
+test("a failed save of the last good configuration is retried automatically", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { configFile, stateFolder, keeps } = openAlone(t);
   writeFileSync(stateFolder, "no folder");

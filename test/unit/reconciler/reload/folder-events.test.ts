@@ -11,7 +11,7 @@ function report(events, notes: readonly (string | null | undefined)[], now = 0, 
   return members && [...members];
 }
 
-test("names go with one report, or with more while a folder is held back", () => {
+test("changed names are reported once, or repeatedly while their folder is held back", () => {
   const events = createFolderEvents();
   events.note("/zones/a");
   assert.ok(events.isNamed("/zones"));

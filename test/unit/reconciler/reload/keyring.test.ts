@@ -10,7 +10,7 @@ import { createFolder } from "../../../support/control.ts";
 const key = { algorithm: "hmac-sha256", secret: "", secretFile: "" } as const;
 const SECRET = "QUJDREVGR0g=";
 
-test("secrets come from the text or a file, and a key without one is left out and told of", (t) => {
+test("secrets come from the text or a file, and a key without a secret is omitted and reported", (t) => {
   const { write } = createFolder(t);
   const file = write("secret", `${SECRET}\n`);
   const keys = [
@@ -34,7 +34,7 @@ test("secrets come from the text or a file, and a key without one is left out an
   assert.doesNotMatch(told.join(), /base64!/);
 });
 
-test("K1: a key in force stays while its file has none, and goes with its row", (t) => {
+test("K1: an active key stays while its file has no secret, and is removed with its row", (t) => {
   const { write } = createFolder(t);
   const secretFile = write("secret", SECRET);
   const keys = [{ ...key, id: "b", name: "b.", secretFile }];
@@ -58,7 +58,7 @@ test("K1: a key in force stays while its file has none, and goes with its row", 
   assert.deepEqual(keyring.read(keys), [], "nothing is left of a key that was removed");
 });
 
-test("faults name the file and the line, of keys and of cookies", (t) => {
+test("faults in keys and cookie secrets name the file and the line", (t) => {
   const { write } = createFolder(t);
   const raw = { cookies: { secretFile: write("cookies", "# none\n") } };
   const machine = { hostName: "h", cpuCount: 1 };
@@ -98,7 +98,7 @@ test("a key of the API that the store lacks is left out, also if it was in force
   assert.deepEqual(keyring.read([stored]), []);
 });
 
-test("K3: a follower may lack a key for UPDATE, and none that it uses itself", (t) => {
+test("K3: a follower may lack a key for UPDATE, but not a key that it uses itself", (t) => {
   const { write } = createFolder(t);
   const keys = [{ ...key, id: "k", name: "k.", secretFile: `${write("other", "")}.absent` }];
   const remotes = [{ id: "primary", key: "k" }];

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { changedMembers } from "../../../../src/reconciler/reload/large-folders.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("the members that have come and gone are found; of a missing folder nothing is known", async (t) => {
+test("added and removed members are found, and a missing folder gives no result", async (t) => {
   const { folder, write } = createFolder(t);
   const [kept, come] = [write("z/b", ""), write("z/c", ""), write("z/below/d", "")];
   const [zones, gone] = [join(folder, "z"), join(folder, "z/a")];

@@ -28,7 +28,7 @@ import { CONFIG, createFolder } from "../../../support/control.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 import { ask } from "../../../support/daemon-client.ts";
 
-test("what was kept comes back as it was, for its own configuration file alone", (t) => {
+test("a saved configuration is restored unchanged, and only for its own configuration file", (t) => {
   const { folder, write } = createFolder(t);
   const config = write("azimuth.yaml", CONFIG);
   const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
@@ -41,7 +41,7 @@ test("what was kept comes back as it was, for its own configuration file alone",
   assert.equal(readLastGood(folder, config), null);
 });
 
-test("of an edit only its rows are packed anew, and it comes back whole", (t) => {
+test("an edit repacks only its rows, and the whole configuration is restored", (t) => {
   const config = createFolder(t).write("azimuth.yaml", CONFIG);
   const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
   const pack = createPacker(config);
@@ -63,7 +63,7 @@ test("of an edit only its rows are packed anew, and it comes back whole", (t) =>
   assert.ok(!packEdit({ zones: { removed: [], put: zones(300) } }));
 });
 
-test("of an edit only its rows are written, and they belong to no other configuration", (t) => {
+test("an edit writes only its rows, which are never applied to another configuration", (t) => {
   const { folder, write } = createFolder(t);
   const config = write("azimuth.yaml", CONFIG);
   const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
@@ -139,7 +139,7 @@ test("an unchanged configuration is not read again", (t) => {
   assert.equal(readUnchanged(folder, config), null);
 });
 
-test("another version takes it over, without the verdict on its text", (t) => {
+test("another version uses the saved configuration, but not the result of checking its text", (t) => {
   const { folder, write } = createFolder(t);
   const config = write("azimuth.yaml", CONFIG);
   const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
@@ -159,7 +159,7 @@ test("another version takes it over, without the verdict on its text", (t) => {
   assert.deepEqual(findLastGood(config), expected);
 });
 
-test("a start with a faulty configuration serves the last good one, and says so", async (t) => {
+test("a start with a faulty configuration serves the last good one, and reports this", async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "example.org.zone" } } });
   site.write("example.org.zone", zoneText(1, "a A 192.0.2.10"));
   const first = await startTestDaemon(site);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createReloads } from "../../../../src/reconciler/reload/reloads.ts";
 
-test("the first reload begins at once, and one stands for all that come while it reads", async () => {
+test("the first reload begins at once, and requests during it are merged into one", async () => {
   let edits = 0;
   const read: number[] = [];
   const reload = createReloads(async () => {

@@ -8,7 +8,7 @@ import { CONFIG } from "../../../support/control.ts";
 
 const FILE = "/c/azimuth.yaml";
 
-test("of an edit of very many names only their pages are saved, and it comes back whole", () => {
+test("an edit among very many names saves only the changed pages, and all names are restored", () => {
   const lines = Array.from({ length: RELEASED_NAMES_MAX + 1 }, (_, i) => `      n${i}: nearest\n`);
   const text = `${CONFIG}  many.example:\n    file: many\n    steer:\n${lines.join("")}`;
   const pack = createPacker(FILE);

@@ -28,7 +28,7 @@ function watching(t: TestContext, active = true) {
 
 const unread = (file: string) => ({ file, stamp: "" });
 
-test("a change, a removal and a new member of a folder are noticed by themselves", async (t) => {
+test("a change, a removal and a new file in a folder are noticed automatically", async (t) => {
   const { folder, write } = createFolder(t);
   const file = write("a", "1");
   const { seen, watcher } = watching(t);
@@ -42,7 +42,7 @@ test("a change, a removal and a new member of a folder are noticed by themselves
   await until("the removal", () => seen.includes(file));
 });
 
-test("W8: a folder is reported with the members that came or went; on request, without", async (t) => {
+test("W8: a folder is reported with its added and removed members, but without them on request", async (t) => {
   const { folder, write } = createFolder(t);
   const reports: (string[] | null)[] = [];
   const watcher = createWatcher((_, members) => reports.push(members && [...members].sort()));
@@ -58,7 +58,7 @@ test("W8: a folder is reported with the members that came or went; on request, w
   assert.deepEqual(reports, [null, [to, from], null]);
 });
 
-test("W8: of a folder that is removed and made again, any member may be new", async (t) => {
+test("W8: any member of a removed and recreated folder may be new", async (t) => {
   const { write } = createFolder(t);
   const folder = dirname(write("zones/a", ""));
   const reports: unknown[] = [];
@@ -84,7 +84,7 @@ test("a file that changed between its reading and its watching counts as changed
   assert.deepEqual(seen, [file]);
 });
 
-test("W7: what a job is about to read is known from its word, and compared when somebody asks", async (t) => {
+test("W7: a file that a job will read gets its stamp from the job, and is compared on request", async (t) => {
   const { write } = createFolder(t);
   const [file, edited] = [write("a", "1\n"), write("b", "1\n")];
   const { seen, watcher } = watching(t, false);
@@ -111,7 +111,7 @@ test("W7: what a job is about to read is known from its word, and compared when 
   await until("it counts as changed before it was read", () => active.seen.includes(file));
 });
 
-test("not active, it looks when it is told to, and not before", (t) => {
+test("an inactive watcher checks files only on request", (t) => {
   const { folder, write } = createFolder(t);
   const file = write("a", "1");
   const { seen, watcher } = watching(t, false);
@@ -129,7 +129,7 @@ test("not active, it looks when it is told to, and not before", (t) => {
   assert.deepEqual(seen, []);
 });
 
-test("a folder in which something is always written is looked at all the same", async (t) => {
+test("a folder with constant writes is still checked", async (t) => {
   const { write } = createFolder(t);
   const file = write("a", "1");
   const { seen, watcher } = watching(t);
@@ -170,7 +170,7 @@ test("W1: a rename is reported though a neighbour is written in place", async (t
   assert.deepEqual(seen, [renamed]);
 });
 
-test("W5: what somebody has read and came by rename is reported alone, what follows together", async (t) => {
+test("W5: a known file that is replaced by rename is reported alone, and later ones together", async (t) => {
   const { write } = createFolder(t);
   const names = ["a", "b", "c", "d"];
   const files = names.map((name) => write(name, "1\n"));
@@ -190,7 +190,7 @@ test("W5: what somebody has read and came by rename is reported alone, what foll
   assert.ok(!calls.some((list) => list.length === 1 && list[0] === unknown));
 });
 
-test("W3: a text whose last line was cut is held until the rest comes; W4: unless one is told to look", async (t) => {
+test("W3: a file with a truncated last line is held until complete; W4: unless a check is requested", async (t) => {
   const { write } = createFolder(t);
   const file = write("a", "1\n2\n");
   const { seen, watcher } = watching(t);
@@ -238,7 +238,7 @@ async function looks(t: TestContext, act: () => Promise<void> | void): Promise<n
   }
 }
 
-test("W6: one changed file among many is looked at, and not the others", async (t) => {
+test("W6: only the changed file among many is checked", async (t) => {
   const { folder, write } = createFolder(t);
   const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
   const { seen, watcher } = watching(t);
@@ -256,7 +256,7 @@ test("W6: one changed file among many is looked at, and not the others", async (
   assert.ok(count < 50, `${count} looks`);
 });
 
-test("W6: a file that is written aside and renamed before the look stands for no other", async (t) => {
+test("W6: a temporary file that is renamed before the check does not cause a check of all files", async (t) => {
   const { folder, write } = createFolder(t);
   const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
   const aside = write("new", "2\n");
@@ -274,7 +274,7 @@ test("W6: a file that is written aside and renamed before the look stands for no
   assert.ok(count < 50, `${count} looks`);
 });
 
-test("W11: the timers of a received zone do not make us look at all files", async (t) => {
+test("W11: writing the timers of a received zone does not cause a check of all files", async (t) => {
   const { folder, write } = createFolder(t);
   const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
   const seen: string[] = [];
@@ -290,7 +290,7 @@ test("W11: the timers of a received zone do not make us look at all files", asyn
   assert.ok(count < 50, `${count} looks`);
 });
 
-test("W11: a received zone does not make a log count again", async (t) => {
+test("W11: after a zone is received, a growing log still causes no new check of all files", async (t) => {
   const { folder, write } = createFolder(t);
   const files = Array.from({ length: 500 }, (_, i) => write(`zones/f${i}`, "1\n"));
   const [config, log] = [write("azimuth.yaml", ""), write("log", "")];
@@ -314,7 +314,7 @@ test("W11: a received zone does not make a log count again", async (t) => {
   assert.ok(count < 50, `${count} looks`);
 });
 
-test("W6: a log that grows beside the files makes us look at all of them once", async (t) => {
+test("W6: a growing log beside the files causes only one check of all files", async (t) => {
   const { folder, write } = createFolder(t);
   const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
   const log = write("log", "begun\n");
@@ -359,7 +359,7 @@ function untilSeenByEvent(t: TestContext, seen: string[], file: string): Promise
   });
 }
 
-test("W6: a file that was ignored counts as soon as a zone has it", async (t) => {
+test("W6: an ignored file is watched as soon as a zone uses it", async (t) => {
   const { write } = createFolder(t);
   const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
   const file = write("later", "1\n");
@@ -387,7 +387,7 @@ test("a folder that is removed and made again is watched again", async (t) => {
   await untilSeenByEvent(t, seen, file);
 });
 
-test("files that are added are looked at, and not those that are watched already", async (t) => {
+test("only newly added files are checked, not those already watched", async (t) => {
   const { write } = createFolder(t);
   const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
   const { seen, watcher } = watching(t, false);
@@ -400,7 +400,7 @@ test("files that are added are looked at, and not those that are watched already
   assert.deepEqual(seen, [more]);
 });
 
-test("an edit that keeps size and modification time is seen by who looks", (t) => {
+test("a check finds an edit that keeps size and modification time", (t) => {
   const { write } = createFolder(t);
   const file = write("same.zone", "a A 192.0.2.1\n");
   const changed: string[] = [];

@@ -14,7 +14,7 @@ import { toRuns } from "../../../../src/reconciler/reload/zone-runs.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("the zones of large folders are kept in runs, and come back as they were", (t) => {
+test("the zones of large folders are stored in runs, and are restored unchanged", (t) => {
   const { folder, write } = createFolder(t);
   for (const name of ["a.test", "b.test.zone", "c.test", "d.test", "E.test", "f.test"])
     write(`z/${name}`, "");

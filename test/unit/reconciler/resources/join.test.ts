@@ -15,7 +15,7 @@ function join(cluster: World, own: World) {
 
 const video = changeOf("policies  video", { value: { pool: "spare" } });
 
-test("a row is taken if the cluster has what it was changed from, and what it needs", () => {
+test("a row is accepted if the cluster has its base and its dependencies", () => {
   const own = createWorld({ pops: { ams: { latitude: 52, longitude: 5 } } });
   const cluster = createWorld({ pools: { spare: { endpoints: { c: { weight: 3 } } } } }, 1);
   own.change(

@@ -39,7 +39,7 @@ function open(isRunning = () => false, clock = { ms: 0 }) {
   ] as const;
 }
 
-test("it lags until the steering is published, with the reason of a refusal", () => {
+test("a change is reported as lagging until its steering is published, with the reason of a refusal", () => {
   const [core, lags] = open();
   lags.note([{ key: "pops  fra", version: 3 }]);
   lags.note([{ key: "pops  ams", version: 4 }]);
@@ -158,7 +158,7 @@ test("a name lags while a second compilation of its zone follows the first", () 
   assert.deepEqual(lags.list(fitting), []);
 });
 
-test("a name whose signer is still at work is late, and fails only if none can be asked", () => {
+test("a name whose signer is still working lags, and fails only if no signer can be asked", () => {
   const [core, lags] = open();
   const zone = { apex: "example.org.", steered: [] };
   const lacks = (detail: string, isLate?: true) => {
@@ -178,7 +178,7 @@ test("a name whose signer is still at work is late, and fails only if none can b
   assert.deepEqual(lacks("no signer can be reached"), lag(3, "no signer can be reached"));
 });
 
-test("no failure becomes a success when there are too many for lags of their own", () => {
+test("failures are never reported as successes, even when there are too many to list singly", () => {
   const versions = Array.from({ length: 40 }, (_, index) => index + 1);
   for (const nameRow of [(version: number) => `policies  p${version}`, () => "policies  p"]) {
     const [, lags] = open();

@@ -49,7 +49,7 @@ test("bad input is refused with its field", () => {
   );
 });
 
-test("a change may not lead beyond the budget of signatures, but back towards it", () => {
+test("a change may not exceed the signature budget, but may reduce an excess", () => {
   const world = createWorld({ zones: { "example.org": { dnssec: "on" } } });
   world.variantsMax = 4;
   const added = changeOf("endpoints edge z", { value: { pop: "fra", v4: "192.0.2.9" } });
@@ -64,7 +64,7 @@ test("a change may not lead beyond the budget of signatures, but back towards it
   assert.equal(refusalOf(world, changeOf("endpoints edge a", { value: null })), "");
 });
 
-test("only an admin has the token of a load sent to another address", () => {
+test("only an admin may have the token of a load request sent to another address", () => {
   const loads = { agent: { load: "cpu", port: 9, tokenFile: "token" } };
   const world = createWorld({ loads, pools: { edge: { load: "agent" } } });
   const moved = changeOf("endpoints edge a", { set: { v4: "192.0.2.9" } });

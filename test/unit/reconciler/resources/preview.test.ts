@@ -6,7 +6,7 @@ import { previewRevision } from "../../../../src/reconciler/resources/preview.ts
 import { viewOfFiles } from "../../../../src/steering/resource/overlay/view.ts";
 import { changeOf, createWorld, loadFiles } from "../../steering/resource/overlay/support.ts";
 
-test("it names overridden and broken changes, and knows the zones of the API", () => {
+test("the preview names overridden and broken changes, and includes API zones", () => {
   const world = createWorld({ zones: { "api.example": { file: "unused" } } }, 1);
   world.change(
     changeOf("names api.example. www.api.example.", { value: "video" }),

@@ -42,16 +42,16 @@ function pruneWww(t: TestContext, role: Role, config = CONFIG): string[] {
   return listOrphans([before, after], [], role).map(({ kind, id }) => `${kind} ${id}`);
 }
 
-test("only-orphans: what another name, an idle policy, an endpoint or a map uses stays", (t) => {
+test("only-orphans: resources used by another name, an idle policy, an endpoint or a map are kept", (t) => {
   const wanted = ["policies inner", "policies outer", "pools own", "probes own", "pops own"];
   assert.deepEqual(pruneWww(t, "admin"), wanted);
 });
 
-test("a name in another zone keeps the policy, and all below it", (t) => {
+test("a name in another zone keeps the policy and everything that it uses", (t) => {
   const config = CONFIG.replace("plain.example.zone", "plain.example.zone, steer: { a: outer }");
   assert.deepEqual(pruneWww(t, "admin", config), []);
 });
 
-test("probes stay for a caller who could not bring them back", (t) => {
+test("probes are kept if the caller could not recreate them", (t) => {
   assert.ok(!pruneWww(t, "operate").includes("probes own"));
 });

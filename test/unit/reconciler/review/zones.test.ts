@@ -16,7 +16,7 @@ const CASES = [
   [{ allowTransfer: ["any"] }, {}, /allowed to any address/],
 ] as const;
 
-test("only settings that take something away are a harm", (t) => {
+test("only settings that take something away are reported as harmful", (t) => {
   const { folder } = createFolder(t);
   const stateOf = (settings: object) =>
     desiredState(

@@ -52,7 +52,7 @@ function serve(t: TestContext, text = CONFIG) {
 
 const explainerOf = (t: TestContext, text = CONFIG) => serve(t, text).explainer;
 
-test("endpoints without a probe are not said to be up by it", (t) => {
+test("an endpoint without a probe is not explained as up by a probe", (t) => {
   const text = CONFIG.replace(/^ +probes: \[.*\]\n/m, "").replace(/fra: \{/, "fra: { drain: true,");
   const document = explainerOf(t, text).explain({ ...ASKED, subnet: "44.1.2.3/24" });
   assert.ok("steering" in document);

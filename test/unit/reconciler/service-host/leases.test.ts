@@ -38,7 +38,7 @@ test("L1: a row ends on time although the system clock is set", async (t) => {
   assert.deepEqual([leases.get("a"), [...leases.entries()], changed], [undefined, [], ["a", "a"]]);
 });
 
-test("L2: a restart keeps the end; with a slow clock it adds one duration at most", async (t) => {
+test("L2: a restart keeps the expiry, and a slow clock extends it by one duration at most", async (t) => {
   const { world, start } = await open(t, 1000);
   world.pass(600);
   assert.equal(start().get("a")?.endsAt, 1000);
@@ -46,7 +46,7 @@ test("L2: a restart keeps the end; with a slow clock it adds one duration at mos
   assert.equal(start().get("a")?.endsAt, 1600);
 });
 
-test("L3: a server with a fast clock deletes nothing early, and learns the right end", async (t) => {
+test("L3: a server with a fast clock deletes nothing early, and learns the correct expiry", async (t) => {
   const { world, start } = await open(t, 3 * SWEEP_MS);
   world.pass(0, HOUR_MS);
   const fast = start();

@@ -44,7 +44,7 @@ function setUp() {
   return { apply, text, secrets, settings, chance: Buffer.from(chance).toString("hex") };
 }
 
-test("what the configuration says is what kernels are told", () => {
+test("kernels get the settings of the configuration", () => {
   const { apply, text, secrets, settings, chance } = setUp();
   assert.equal(apply({ limits: { tcpIdleSecs: 30 } }), null);
   assert.equal(secrets(), chance);
@@ -69,7 +69,7 @@ test("what the configuration says is what kernels are told", () => {
   assert.deepEqual([secrets(), settings.u8[at.SETTINGS_NSID_SIZE]], ["", 0]);
 });
 
-test("secrets from the configuration, in its order", () => {
+test("secrets are taken from the configuration in their order", () => {
   const { apply, secrets, chance } = setUp();
   apply({ cookies: { secrets: [A, B] } });
   assert.equal(secrets(), A + B);
@@ -79,7 +79,7 @@ test("secrets from the configuration, in its order", () => {
   assert.equal(secrets(), chance);
 });
 
-test("N1, N2: secrets from a file; one that is wrong changes nothing and is not shown", (t) => {
+test("N1, N2: secrets are read from a file, and an invalid one changes nothing and is not shown", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-secrets-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const secretFile = join(folder, "secrets");
@@ -98,7 +98,7 @@ test("N1, N2: secrets from a file; one that is wrong changes nothing and is not 
   }
 });
 
-test("rate limits: modes, rates and the list; the keys stay over a reload", () => {
+test("rate limits pass on their modes, rates and allow list, and keep their keys across a reload", () => {
   const { apply, settings } = setUp();
   apply({ rateLimit: {} });
   assert.equal(settings.u8[at.SETTINGS_ANSWER_MODE], limitModes.OFF);

@@ -26,12 +26,12 @@ test("a region is found by its path, its code or its name", () => {
   assert.equal(meant("Bavaria"), "EU/DE/BY/Munich");
 });
 
-test("a country is its parts in a finer map, and its continent in a coarser one", () => {
+test("a country resolves to its subdivisions in a finer map, and to its continent in a coarser one", () => {
   assert.equal(meant("Germany"), "EU/DE/BE/Berlin EU/DE/BY/Munich");
   assert.equal(meant("Germany", ["AS", "EU", "default"]), "EU");
 });
 
-test("no other region is taken for one that the map lacks", () => {
+test("a region that the map lacks is not replaced by another", () => {
   for (const text of ["France", "Berl", "Atlantis", "/", " ", ","])
     assert.equal(meant(text), "", text);
 });

@@ -5,7 +5,7 @@ import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { shareReport } from "../../../../src/reconciler/live-review/shared-report.ts";
 import { reloadAll } from "../../../../src/reconciler/service-host/settled.ts";
 
-test("a reload is no success while zones are unsigned because their keys are late", async () => {
+test("a reload does not succeed while zones are unsigned because their keys are late", async () => {
   const missed = ["a.example.", "b.example.", "c.example."];
   const state = {
     loaded: { node: {} },

@@ -36,7 +36,7 @@ test("a status repairs a lost report of expiry, unless the thread knows nothing 
   assert.deepEqual(fed, [{ kind: "zone-expired", now: 0, apex: "a.", expired: false }]);
 });
 
-test("the data of a former role is no base for differences", async (t) => {
+test("data from a zone's former role is not used as a base for differences", async (t) => {
   // Its own timers keep no thread alive.
   const alive = setInterval(() => {}, 1000);
   t.after(() => clearInterval(alive));

@@ -5,7 +5,7 @@ import { phaseOf } from "../../../../src/reconciler/core/serving.ts";
 import { createZoneTable, putZone } from "../../../../src/reconciler/core/zone-table.ts";
 import { zoneCounts } from "../../../../src/reconciler/service-host/zone-counts.ts";
 
-test("a version that the table refuses is not called loaded", () => {
+test("a version that the table refuses is not counted as loaded", () => {
   const records = [
     { phase: "loaded", waiting: {}, inForce: true },
     { phase: "loaded", waiting: {}, inForce: false },

@@ -126,7 +126,7 @@ test("a start is not ready before the first lookups, and does not wait long for 
   }
 });
 
-test("a start is not ready while it builds a zone that its signer has turned out to serve unsigned", () => {
+test("a start is not ready while it builds a zone that its signer turns out to serve unsigned", () => {
   const { core, record, whyNot } = createStart();
   const apex = "signed.example.";
   record(apex, false, [{ key: "DNSSEC_NOT_RECEIVED" }]);

@@ -10,7 +10,7 @@ const partsOf = (text: string): Record<string, number> =>
     parseQueryList(text).clients.map(({ address, part }) => [addressText(address), part]),
   );
 
-test("lists as people have them give the same clients", () => {
+test("query lists in common formats give the same clients", () => {
   const wanted = { "192.0.2.1": 0.75, "2001:db8::1": 0.25 };
   const texts = [
     "192.0.2.1\n192.0.2.1\n192.0.2.1\n2001:db8::1\n",

@@ -17,7 +17,7 @@ const map = (networks: readonly (readonly [first: number, leaf: number])[]): Map
 const firstOctets = (clients: ReturnType<typeof sampleClients>): number[] =>
   clients.map(({ address }) => address[0]!);
 
-test("clients stand in proportion to the addresses of their regions, unused space for none", () => {
+test("clients are sampled in proportion to the addresses of their regions, ignoring unused space", () => {
   const clients = sampleClients(
     [
       map([

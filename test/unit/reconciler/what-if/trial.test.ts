@@ -6,7 +6,7 @@ import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 
-test("what a trial selects is the result of explain and select, for any client and any outage", async (t) => {
+test("a trial selects the same as explain and select, for any client and any outage", async (t) => {
   const { write, folder } = trialFolder(t);
   void write;
   const { trial, faults } = tryConfig(`${folder}/azimuth.yaml`);

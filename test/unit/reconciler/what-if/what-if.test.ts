@@ -38,7 +38,7 @@ test("the same configuration moves no client; names of one policy are one case",
   );
 });
 
-test("shares by POP, the clients that move, and what is newly steered", async (t) => {
+test("what-if reports shares by POP, clients that move, and newly steered names", async (t) => {
   const compare = comparer(t);
   const report = await compare((text) =>
     text.replace("      iad1:", "      #iad1:").replace("api: nearest", "new: nearest"),
@@ -88,7 +88,7 @@ test("clients move if they lose an address or get another one, in any type", asy
   assert.deepEqual(await moves(TRIAL_CONFIG, zone("alias.zone", "www CNAME api")), []);
 });
 
-test("it shows where resolvers go that are placed by the server they ask", async (t) => {
+test("what-if shows where resolvers go that are located by the server they query", async (t) => {
   const asked = (text: string) =>
     text
       .replace("node: {", "node: { location: lhr,")
@@ -99,7 +99,7 @@ test("it shows where resolvers go that are placed by the server they ask", async
   assert.equal((await compare((text) => text)).cases[0]!.site, undefined);
 });
 
-test("both are compared at another time, if that is asked for", async (t) => {
+test("both configurations are compared at another time on request", async (t) => {
   const compare = comparer(t);
   const evenings = (text: string): string =>
     text.replace("iad1: {", "iad1: { active: { weekly: 18:00-23:00, timeZone: America/New_York },");
@@ -109,7 +109,7 @@ test("both are compared at another time, if that is asked for", async (t) => {
   assert.ok((await movedAt("2026-12-21T22:59:00Z")) > 0.3);
 });
 
-test("with a load full POPs are seen, and what is down is down in both", async (t) => {
+test("a given load reveals full POPs, and an outage applies to both configurations", async (t) => {
   const report = await comparer(t)((text) => text.replaceAll("4000", "3000"), {
     load: 7000,
     down: ["iad"],
@@ -139,7 +139,7 @@ test("endpoints with probes are up, so presets and load count", async (t) => {
   assert.doesNotMatch(JSON.stringify(told), /error|no probe result/);
 });
 
-test("a list of clients counts instead of networks", async (t) => {
+test("a list of clients is used instead of sampled networks", async (t) => {
   const { write } = trialFolder(t);
   const queries = write("clients.txt", "3 44.1.2.3\n1 85.214.0.1\n");
   const report = await comparer(t)((text) => text, { queries });

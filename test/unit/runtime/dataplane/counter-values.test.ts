@@ -10,7 +10,7 @@ import {
 } from "../../../../src/base/layout/gen/counters.ts";
 import { addCounters, readCounters } from "../../../../src/runtime/dataplane/counter-values.ts";
 
-test("counters go on in another block, by their names", () => {
+test("counters are carried over to another block by name", () => {
   const words = new Float64Array(COUNTER_BLOCK_WORDS);
   words[COUNTER_QUERIES_UDP] = 7;
   words[COUNTER_DNSTAP_DROPPED] = 1;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { createIcmp, icmpObstacle } from "../../../../src/runtime/dataplane/icmp.ts";
 import { loadNative } from "../../../../src/runtime/dataplane/native.ts";
 
-test("without the addon there is a reason instead of a socket", () => {
+test("without the addon, opening a socket returns a reason", () => {
   const why = "ICMP probes need the native addon, but AZIMUTH_NATIVE=off is set";
   assert.equal(icmpObstacle(createIcmp(loadNative("off"))), why);
 });

@@ -12,7 +12,7 @@ import { nativeForTests } from "../../../support/native.ts";
 const { addon, reason } = nativeForTests();
 const skip = xdpReason(addon, reason);
 
-test("another thread reads what is written, and writes what is read", { skip }, async () => {
+test("another thread sees writes to mapped memory, and its writes are seen", { skip }, async () => {
   const seen = seenMemory(addon!);
   assert.ok(typeof seen !== "string");
   const { memory, maps } = seen;
@@ -28,7 +28,7 @@ test("another thread reads what is written, and writes what is read", { skip }, 
   assert.equal(memory.table.u8[0], 8);
 });
 
-test("sizes are those of other memories, but for the plans", { skip }, () => {
+test("mapped memories have the usual sizes, except for the plans", { skip }, () => {
   const seen = seenMemory(addon!);
   assert.ok(typeof seen !== "string");
   const { memory, maps } = seen;
@@ -40,7 +40,7 @@ test("sizes are those of other memories, but for the plans", { skip }, () => {
   closeMaps(maps);
 });
 
-test("a system that gives no map is told of", () => {
+test("a system that provides no map is reported", () => {
   const refusing = { layMemory: () => -1 } as unknown as NativeAddon;
   assert.match(
     String(createSeenMemory(refusing, 16)),

@@ -59,7 +59,7 @@ test("a batch is answered in its slots, and counted", { skip }, () => {
   assert.equal(kernel.cursors.length, 4);
 });
 
-test("a slot that says more than the slab holds is left alone", { skip }, () => {
+test("a slot whose sizes exceed the slab is left untouched", { skip }, () => {
   const kernel = createNativeKernel(addon!, memoryOf(tableViews(new ArrayBuffer(64))), {
     udpSizeMax: 512,
   });
@@ -87,7 +87,7 @@ test("a slot that says more than the slab holds is left alone", { skip }, () => 
   for (const change of spoiled) assert.equal(sizeOf(change), 99);
 });
 
-test("a wrong argument is a breach and never reaches the addon", () => {
+test("a wrong argument fails an assertion and never reaches the addon", () => {
   let reached = 0;
   class Kernel {
     constructor() {

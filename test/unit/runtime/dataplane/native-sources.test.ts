@@ -22,7 +22,7 @@ function checkout(t: TestContext) {
   return { top, write, addon: join(top, "native/build/azimuth.node") };
 }
 
-test("an addon is outdated when its sources are others than it was built from", (t) => {
+test("an addon is outdated when the sources differ from those it was built from", (t) => {
   const { top, write, addon } = checkout(t);
   const stamp = (value: object) => write(`native/build/${STAMP_NAME}`, JSON.stringify(value));
   assert.ok(!isOutdated(addon), "nothing is known of it");

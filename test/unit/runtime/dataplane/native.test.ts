@@ -79,7 +79,7 @@ async function client(t: TestContext, family: 4 | 6): Promise<Socket> {
 const send = (from: Socket, text: string, to: { host: string; port: number }) =>
   new Promise((done) => from.send(text, to.port, to.host, done));
 
-test("without an addon there is a reason and no exception", (t) => {
+test("a missing addon gives a reason, not an exception", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-native-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const reasonOf = (name: string, code: string): string => {
@@ -141,11 +141,11 @@ test("an addon is found in its own package, then in the one for the platform", (
   }
 });
 
-test("the addon is of this layout", { skip }, () => {
+test("the addon matches the current layout", { skip }, () => {
   assert.equal(addon!.layoutFingerprint(), FINGERPRINT);
 });
 
-test("a wrong argument is a breach and never reaches the addon", () => {
+test("a wrong argument fails an assertion and never reaches the addon", () => {
   let made = 0;
   const Pump = class {
     constructor() {
@@ -203,7 +203,7 @@ test("a wrong argument is a breach and never reaches the addon", () => {
   assert.deepEqual(pump.addresses, [{ host: "127.0.0.1", port: 1 }]);
 });
 
-test("requests lie in the slab, answers leave from it", { skip }, async (t) => {
+test("requests are received into the slab, and answers are sent from it", { skip }, async (t) => {
   const memory = memories();
   const pump = open(memory, loopback(4), loopback(6));
   t.after(() => pump.close());
@@ -254,7 +254,7 @@ test("requests lie in the slab, answers leave from it", { skip }, async (t) => {
   assert.equal(memory.counters[COUNTER_DROPPED_SEND], 0);
 });
 
-test("what waits is taken in batches, and each slot has a chance of its own", {
+test("waiting requests are read in batches, and each slot gets its own random number", {
   skip,
 }, async (t) => {
   const memory = memories();
@@ -276,7 +276,9 @@ test("what waits is taken in batches, and each slot has a chance of its own", {
   assert.equal(chances.size, BATCH_MAX + 9);
 });
 
-test("what an answer throws is thrown, and the reader is offline", { skip }, async (t) => {
+test("an exception while answering is rethrown, and the reader goes offline", {
+  skip,
+}, async (t) => {
   const memory = memories();
   const pump = open(memory, loopback(4));
   t.after(() => pump.close());
@@ -291,7 +293,9 @@ test("what an answer throws is thrown, and the reader is offline", { skip }, asy
   assert.equal(observedBy(memory.control, READER), OFFLINE);
 });
 
-test("an address in use is named, and those before it are given back", { skip }, async (t) => {
+test("an address in use is named, and the addresses bound before it are released", {
+  skip,
+}, async (t) => {
   const taken = await client(t, 6);
   const finder = createSocket("udp4").bind(0, "127.0.0.1");
   await once(finder, "listening");
@@ -324,7 +328,7 @@ import(workerData.module).then(({ loadNative, openNativePump }) => {
   parentPort.postMessage(pump.addresses);
 });`;
 
-test("an idle thread hears messages at once, and can be stopped and terminated", {
+test("an idle thread receives messages at once, and can be stopped and terminated", {
   skip,
 }, async () => {
   const module = new URL("../../../../src/runtime/dataplane/native.ts", import.meta.url).href;

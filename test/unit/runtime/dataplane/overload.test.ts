@@ -21,7 +21,7 @@ test("a network keeps its bits while others come and go", () => {
   assert.deepEqual(words, expected);
 });
 
-test("each sample is read once; of too many the newest", () => {
+test("each sample is read once, and only the newest are read if there are too many", () => {
   const words = create();
   const reader = WORKERS_MAX - 1;
   putSample(words, reader, "10.0.0.1");

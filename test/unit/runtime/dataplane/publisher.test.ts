@@ -47,7 +47,7 @@ const setUp = (): { memory: Memory; p: Publisher } => {
   return { memory, p: createPublisher(memory) };
 };
 
-test("the root is published; the same again is placed nowhere and changes no epoch", (t) => {
+test("the root is published, and publishing the same again allocates nothing and keeps the epoch", (t) => {
   const { folder } = createFolder(t);
   const { memory, p } = setUp();
   const { done } = publishAll(p, folder);
@@ -60,7 +60,7 @@ test("the root is published; the same again is placed nowhere and changes no epo
   assert.deepEqual(again.digest, done.digest);
 });
 
-test("U2: what is replaced is kept while a reader may see it", (t) => {
+test("U2: replaced segments are kept while a reader may see them", (t) => {
   const { folder } = createFolder(t);
   const { memory, p } = setUp();
   publishAll(p, folder);
@@ -74,7 +74,7 @@ test("U2: what is replaced is kept while a reader may see it", (t) => {
   assert.equal(tableUse(p).retired, 0);
 });
 
-test("U4: what is replaced is kept while somebody holds it, and no longer", (t) => {
+test("U4: replaced segments are kept exactly as long as they are held", (t) => {
   const { folder } = createFolder(t);
   const { p } = setUp();
   publishAll(p, folder);
@@ -106,7 +106,7 @@ test("a weak hold lasts until a publication lacks room", (t) => {
   assert.deepEqual([isHeld(p, weak), isHeld(p, strong), tableUse(p).retired], [false, true, 0]);
 });
 
-test("U3: after a refusal everything is as it was", (t) => {
+test("U3: a refused publication changes nothing", (t) => {
   const { folder } = createFolder(t);
   const { memory, p } = setUp();
   const { done, plans } = publishAll(p, folder);
@@ -152,7 +152,7 @@ test("a row has the picker and the number of answers of the policy that serves i
   );
 });
 
-test("a publisher that starts over a table in force goes on from it", (t) => {
+test("a new publisher continues from the active table", (t) => {
   const { folder } = createFolder(t);
   const { memory, p } = setUp();
   const first = publishAll(p, folder).done;

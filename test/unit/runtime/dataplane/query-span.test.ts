@@ -19,7 +19,7 @@ const sample = {
   sentAt: 6.5,
 };
 
-test("what was asked, by whom, and what came of it", () => {
+test("a query span records the question, the client and the result", () => {
   const answer = Uint8Array.of(0, 0, 0x84, 3, 0);
   const [span, ...stages] = querySpans({ ...sample, answer });
   assert.deepEqual(span!.attributes, {
@@ -52,7 +52,7 @@ test("what was asked, by whom, and what came of it", () => {
   );
 });
 
-test("a message without a whole question, and without an answer", () => {
+test("a span is made for a message with an incomplete question and no answer", () => {
   const query = sample.query.slice(0, 20);
   const spans = querySpans({ ...sample, query, foundAt: null, answer: null });
   assert.deepEqual(Object.keys(spans[0]!.attributes), ["network.transport", "client.address"]);

@@ -13,7 +13,7 @@ import {
   tallyRunFor,
 } from "../../../../src/runtime/dataplane/tallies.ts";
 
-test("rates are those of the last half minute, at the first look and across a change", () => {
+test("rates cover the last half minute, at the first reading and across a change", () => {
   const { shared } = createMemory(1);
   const tallies = createTallies(shared);
   const configure = (...ids: string[]) => {

@@ -37,7 +37,7 @@ test("a kernel sees the node's settings with the thread's own idle timeout", () 
   assert.equal(mirror.words[0], sequence);
 });
 
-test("followed without some flags", () => {
+test("the mirror can copy the settings with some flags cleared", () => {
   const shared = new Int32Array(new SharedArrayBuffer(SETTINGS_WORDS * 4));
   const mirror = createSettingsMirror(shared);
   const kernel = createSettings(mirror.words);

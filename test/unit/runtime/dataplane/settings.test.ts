@@ -12,7 +12,7 @@ import {
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-test("values lie where the layout says, and the sequence is even and new", () => {
+test("values are written at their layout offsets, and the sequence number is even and new", () => {
   const words = new Int32Array(at.SETTINGS_SIZE / 4);
   const secrets = [new Uint8Array(16).fill(1), new Uint8Array(16).fill(2)];
   writeStale(words, 7);
@@ -46,7 +46,7 @@ test("values lie where the layout says, and the sequence is even and new", () =>
   assert.ok(words.subarray(1).every((word) => word === 0));
 });
 
-test("limits are written as intervals; a list as rows", () => {
+test("limits are written as intervals, and a list as rows", () => {
   const words = new Int32Array(at.SETTINGS_SIZE / 4);
   const limits = { ...limitsOff, answerMode: 2, slip: 3, allow: ["192.0.2.0/24"] };
   writeSettings(words, { ...settingsOff, limits: { ...limits, answersPerSecond: 100 } });
@@ -61,7 +61,7 @@ test("limits are written as intervals; a list as rows", () => {
   assert.equal(view.getUint32(at.SETTINGS_ANSWER_WINDOW_MICROS, true), LIMIT_WINDOW_MICROS_MAX);
 });
 
-test("time of streams is written as a rate, and as how far ahead it lets a bucket be", () => {
+test("the time limit of streams is written as a rate and a burst allowance", () => {
   const words = new Int32Array(at.SETTINGS_SIZE / 4);
   const view = new DataView(words.buffer);
   const put = (streamMicrosPerSecond: number, streamMicrosAtOnce: number): number => {
@@ -78,7 +78,7 @@ test("time of streams is written as a rate, and as how far ahead it lets a bucke
   assert.ok(words.subarray(1).every((one) => one === 0));
 });
 
-test("what does not fit is a breach", () => {
+test("a setting that does not fit fails an assertion", () => {
   const words = new Int32Array(at.SETTINGS_SIZE / 4);
   const long = new Uint8Array(129);
   assert.throws(() => writeSettings(words, { ...settingsOff, nsid: long }), /fits/);

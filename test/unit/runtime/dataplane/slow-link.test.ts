@@ -32,7 +32,7 @@ function collect(): SlowAsker & { readonly said: string[]; readonly written: (()
   };
 }
 
-test("L1, L2: replies come until the last, and each but that one is told as written", async (t) => {
+test("L1, L2: replies arrive until the last, and all but the last are acknowledged as written", async (t) => {
   const end = slowEnd(t, ({ id, octets }, { reply }) => {
     reply(id, octets, false);
     reply(id, octets, false);
@@ -60,7 +60,7 @@ test("L1, L2: replies come until the last, and each but that one is told as writ
   );
 });
 
-test("a transfer thread is asked for when a request finds none", async (t) => {
+test("a transfer thread is requested when a request finds none", async (t) => {
   let asked = 0;
   const link = createSlowLink(2, () => {
     asked += 1;
@@ -75,7 +75,7 @@ test("a transfer thread is asked for when a request finds none", async (t) => {
   assert.equal(asked, 1);
 });
 
-test("who has gone hears nothing more, and the other end is told", async (t) => {
+test("a client that has left gets no more replies, and the other end is notified", async (t) => {
   const end = slowEnd(t, () => {});
   const asker = collect();
   const id = end.link.ask(question("hello"), asker);
@@ -92,7 +92,7 @@ test("who has gone hears nothing more, and the other end is told", async (t) => 
   assert.deepEqual(asker.said, []);
 });
 
-test("what comes while there is no line waits for one", async (t) => {
+test("requests wait while the link is not connected", async (t) => {
   const { port1, port2 } = new MessageChannel();
   const link = createSlowLink(2);
   const heard: unknown[] = [];
@@ -112,14 +112,14 @@ test("what comes while there is no line waits for one", async (t) => {
   assert.deepEqual(asker.said, []);
 });
 
-test("K2: with too many under way nothing is taken", async (t) => {
+test("K2: a request is refused when too many are pending", async (t) => {
   const end = slowEnd(t, () => {}, 2);
   assert.ok(end.link.ask(question("1"), collect()) > 0);
   assert.ok(end.link.ask(question("2"), collect()) > 0);
   assert.equal(end.link.ask(question("3"), collect()), 0);
 });
 
-test("K1: a line that ends, or gives way to another, loses what went over it, once", async (t) => {
+test("K1: when a link closes or is replaced, each pending request is reported lost once", async (t) => {
   const end = slowEnd(t, () => {});
   const first = collect();
   end.link.ask(question("1"), first);

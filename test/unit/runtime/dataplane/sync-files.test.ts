@@ -31,7 +31,7 @@ async function syncClosed(syncFiles: SyncFiles, count = MANY_FILES): Promise<str
   return [...new Set(codes)].join();
 }
 
-test("many files go to disk by the addon, and otherwise one by one", async () => {
+test("many files are synced by the addon, or else one by one", async () => {
   const returning = (errno: number) => createFileSync(() => ({ syncFiles: () => errno }));
 
   assert.equal(await syncClosed(returning(0)), "ok");
@@ -44,7 +44,7 @@ test("a failed write fails all files, and none is tried again", async () => {
   assert.equal(await syncClosed(createFileSync(() => ({ syncFiles: () => ENOSPC }))), "ENOSPC");
 });
 
-test("after a slow call, files go one by one for a minute", async () => {
+test("after a slow call, files are synced one by one for a minute", async () => {
   let now = 0;
   const syncSlowly = (): number => {
     now += 1001;

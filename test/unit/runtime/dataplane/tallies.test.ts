@@ -110,7 +110,7 @@ test("counts outlive the configuration that they were made under", () => {
   assert.deepEqual(textOf(tallies), ["q ams 4", "q iad 8"]);
 });
 
-test("policies that do not fit are counted together, and a refused change gives its words back", () => {
+test("policies that do not fit are counted together, and a refused change frees its counters", () => {
   const tallies = createTallies(createMemory(1).shared);
   const pops = Array.from({ length: 256 }, (_, i) => `pop${i}`);
   const many = Array.from({ length: TALLIES_MAX / 256 }, (_, i) => ({ id: `p${i}`, regions: 1 }));
@@ -143,7 +143,7 @@ test("deleted policies and POPs lose their series, and the totals of POPs go on"
   ]);
 });
 
-test("regions are told apart as long as there is room, and neighbours are counted together else", () => {
+test("regions are counted separately while there is room, and otherwise with their neighbours", () => {
   const tallies = createTallies(createMemory(1).shared);
   const few = tallyRunFor(tallies, [{ id: "p", regions: 4 }], ["fra", "iad"])!;
   replaceTallies(tallies, few, 1 as Epoch);

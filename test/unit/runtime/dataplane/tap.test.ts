@@ -41,7 +41,7 @@ function slabOf(count: number, from = 1) {
   return slab;
 }
 
-test("one in so many is shown, as it came and as it was answered, alone or in a batch", () => {
+test("one request in N is sampled with its answer, alone or in a batch", () => {
   const samples: QuerySample[] = [];
   const tapped = tapAnswerer(createMirror(), 3, (sample) => samples.push(sample));
   assert.equal(tapped.native, null);
@@ -73,7 +73,7 @@ test("batches without a sample count as well", () => {
   );
 });
 
-test("a request without an answer has none; the root is that of the answerer behind it", () => {
+test("an unanswered request is sampled without an answer, and the root is passed to the inner answerer", () => {
   const samples: QuerySample[] = [];
   const inner = createMirror();
   const tapped = tapAnswerer(inner, 1, (sample) => samples.push(sample));

@@ -43,7 +43,7 @@ function slabOf(count: number, from: number): TableViews {
   return slab;
 }
 
-test("one in so many is measured, and none is answered twice or out of order", async () => {
+test("one request in N is timed, and none is answered twice or out of order", async () => {
   const [order, samples]: [number[], TimedSample[]] = [[], []];
   const timed = timeAnswerer(createEcho(order), 3, (sample) => samples.push(sample));
   timed.answerBatch(slabOf(7, 1), 0, STRIDE, 7);

@@ -40,7 +40,7 @@ test("the kernel counts each answer for the zone of its question", () => {
   assert.equal(publisher.zoneTallies.free.length, before + 1);
 });
 
-test("zones beyond the last word share one, and a refused change takes none", () => {
+test("zones beyond the last counter share one, and a refused change uses none", () => {
   const { memory, publisher } = createWorld({ zones: { "a.": TEXT } });
   const tallies = createZoneTallies(memory.shared, publisher.image);
   const [own] = [...tallies.zones.keys()];

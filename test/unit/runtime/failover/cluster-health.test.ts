@@ -5,7 +5,7 @@ import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { createBeliefReporter } from "../../../../src/runtime/failover/cluster-health.ts";
 import type { ClusterReport } from "../../../../src/runtime/threads/messages.ts";
 
-test("a server tells what its cluster has measured, and one that follows does not", () => {
+test("a cluster member reports its measured latencies, and a follower does not", () => {
   const core = createCore();
   const posted: ClusterReport[] = [];
   const report = createBeliefReporter(core, (news) => posted.push(news));

@@ -62,7 +62,7 @@ function assertSamePlans({ core, publisher: { plans, layout } }: Loop): void {
   assert.equal(writer.unsaved.rows.size, 0);
 }
 
-test("exact-copy: outcomes, changes and deaths of the thread in any order", async (t) => {
+test("exact-copy: the copy stays exact under any order of results, changes and thread crashes", async (t) => {
   const { folder } = createFolder(t);
   const states = CONFIGS.map((text) => desiredState(folder, text));
   let lastRttMs = 0;

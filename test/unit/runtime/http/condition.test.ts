@@ -36,7 +36,7 @@ function counting(state: { value: number }, tagOf: RouteRow["tagOf"]): RouteRow 
   });
 }
 
-test("C1: of writers who have read the same, one succeeds", async () => {
+test("C1: only one of several writers that read the same version succeeds", async () => {
   const state = { value: 7 };
   const row = counting(state, () => `"${state.value}"`);
   const write = (ifMatch?: string) => handleIf(row, view(), { ...request, ifMatch });
@@ -53,7 +53,7 @@ test("C1: of writers who have read the same, one succeeds", async () => {
   assert.equal(state.value, 10);
 });
 
-test("a condition on what has no tag does not hold", async () => {
+test("a condition on a resource without an ETag fails", async () => {
   const state = { value: 7 };
   const ask = (tagOf?: () => null) =>
     handleIf(counting(state, tagOf), view(), { ...request, ifMatch: '"7"' });
@@ -61,7 +61,7 @@ test("a condition on what has no tag does not hold", async () => {
   assert.equal(state.value, 7);
 });
 
-test("everything that a route changes and another one shows has the same tag in both", async () => {
+test("a resource has the same ETag in the route that changes it and the one that shows it", async () => {
   const at = view();
   const tagged = routes.filter(({ method, tagOf }) => method !== "GET" && tagOf !== undefined);
   assert.ok(tagged.length > 10);

@@ -16,6 +16,6 @@ for (const release of ["e44e299", "9f1ebea6"]) {
   });
 }
 
-test("what is no reply of any version stays unreadable", () => {
+test("a reply that fits no version is still rejected", () => {
   assert.deepEqual([readers.status({}), readers.endpoints([{}, 1])], [null, null]);
 });

@@ -8,7 +8,7 @@ const read = (rows: readonly string[], cursor: string, limit?: number) => {
   return { rows: document as string[], next };
 };
 
-test("parts of a list miss nothing and repeat nothing, though it changes meanwhile", () => {
+test("the pages of a list skip and repeat nothing, even if it changes meanwhile", () => {
   const first = read(["d", "a", "c", "b"], "", 2);
   assert.deepEqual(first, { rows: ["a", "b"], next: "b" });
   // The last one that was sent is gone, one came before it and one after.
@@ -20,7 +20,7 @@ test("without a limit a list comes whole, in its own order", () => {
   assert.deepEqual(read(["d", "a"], ""), { rows: ["d", "a"], next: null });
 });
 
-test("a long list gives the same replies, and is read only as far as its part needs", async () => {
+test("a long list gives the same replies, and is read only as far as the page needs", async () => {
   const rows = [..."abcdef"].map((key) => ({ key, parts: [1, { two: 2 }] }));
   const keyOf = ({ key }: { key: string }): string => key;
   const isShown = ({ key }: { key: string }): boolean => key !== "b";

@@ -21,7 +21,7 @@ test("a problem document has the members of RFC 9457 and its media type", () => 
   });
 });
 
-test("reasons stand in it only if there are any to give", () => {
+test("a problem document lists reasons only if there are any", () => {
   const { reasons } = JSON.parse(problemReply(422, "no", ["a", "b"]).body) as { reasons: string[] };
   assert.deepEqual(reasons, ["a", "b"]);
 });
@@ -41,7 +41,7 @@ test("a refusal for one field names it", () => {
   assert.deepEqual(errors, [{ field: "zone", detail }]);
 });
 
-test("octets for a connection without a request are a whole reply", () => {
+test("a connection without a request gets a complete raw reply", () => {
   const [head, body] = rawReply(400, "Grüße.").split("\r\n\r\n");
   assert.match(head!, /^HTTP\/1\.1 400 Bad Request\r\nContent-Type: application\/problem\+json/);
   assert.ok(head!.includes(`Content-Length: ${Buffer.byteLength(body!)}\r\nConnection: close`));

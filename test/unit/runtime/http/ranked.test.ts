@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rankedReply } from "../../../../src/runtime/http/ranked.ts";
 
-test("pages with trouble first make documents only of their own entries", () => {
+test("pages sorted by trouble build documents only for their own entries", () => {
   let made = 0;
   const all = Object.entries({ a1: 3, a2: 0, b: 0, a3: 3, a4: 1 }).map(([id, rank]) => ({
     ...{ id, rank, words: () => id },

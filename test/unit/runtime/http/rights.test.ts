@@ -34,7 +34,7 @@ test("a refusal names the caller, the zone and the first record that is denied",
   );
 });
 
-test("an empty change of a foreign zone is refused, and so is a zone that is no name", () => {
+test("an empty change of a foreign zone is refused, and so is an invalid zone name", () => {
   assert.equal(refuseWrite(acme, "example.net", [])?.status, 403);
   assert.equal(mayRead({ ...acme, rights: [{ zones: ["**"] }] }, "a..b"), false);
 });

@@ -9,7 +9,7 @@ import { jsonReply } from "../../../../src/runtime/http/problem.ts";
 import { noQuery, one, route, routeOf } from "../../../../src/runtime/http/route.ts";
 import { view } from "../../app/api/sample.ts";
 
-test("a route sees only queries that are valid, and others are told which parameter is wrong", async () => {
+test("a route sees only valid queries, and an invalid one is refused with the wrong parameter named", async () => {
   const row = route({
     id: "get",
     method: "GET",
@@ -29,7 +29,7 @@ test("a route sees only queries that are valid, and others are told which parame
   assert.deepEqual(await ask({ limit: "9", more: "1" }), [400, ["limit", "more"]]);
 });
 
-test("what a parameter must be is said in words, not in those of the schema library", async () => {
+test("parameter errors use our own wording, not that of the schema library", async () => {
   const row = route({
     id: "get",
     method: "GET",

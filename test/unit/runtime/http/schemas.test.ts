@@ -7,7 +7,7 @@ import { story, view, zone } from "../../app/api/sample.ts";
 /** As another process gets it. */
 const sent = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-test("a reader gives back what was sent", () => {
+test("a reader returns the document that was sent", () => {
   const v = view();
   const status = { ...v.status(), live: v.live(), ready: v.ready() };
   assert.deepEqual(readers.status(sent(status)), status);

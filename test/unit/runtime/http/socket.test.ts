@@ -18,7 +18,7 @@ function leaveStale(path: string): void {
   assert.ok(existsSync(path), "the killed process left its socket");
 }
 
-test("a path where nothing is is free", async () => {
+test("a path without a file is free", async () => {
   await freeSocketPath(join(folder, "none.sock"));
 });
 
@@ -29,7 +29,7 @@ test("a stale socket is removed", async () => {
   assert.equal(existsSync(path), false);
 });
 
-test("a socket that somebody answers is left alone", async () => {
+test("a socket in use is left alone", async () => {
   const path = join(folder, "taken.sock");
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(path, resolve));
@@ -38,7 +38,7 @@ test("a socket that somebody answers is left alone", async () => {
   server.close();
 });
 
-test("what is no socket is left alone", async () => {
+test("a file that is not a socket is left alone", async () => {
   const path = join(folder, "file");
   writeFileSync(path, "mine");
   await assert.rejects(freeSocketPath(path), /is not a socket/);

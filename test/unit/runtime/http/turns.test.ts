@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { createTurns } from "../../../../src/runtime/http/turns.ts";
 
-test("work on one thing goes one after the other, also behind what has failed", async () => {
+test("jobs on one resource run one after the other, even after a failure", async () => {
   const inTurn = createTurns();
   const seen: string[] = [];
   const work = (name: string) => async (): Promise<void> => {

@@ -25,7 +25,7 @@ test("Q1, Q2: timers and other kinds run between costly requests", async () => {
   assert.ok(order.indexOf("timer") < order.lastIndexOf("costly"), order.join());
 });
 
-test("a kind with too much waiting is refused, and others are not", async () => {
+test("a kind of work with a full queue is refused, and others are not", async () => {
   queueWork("flood", block);
   const taken = Array.from({ length: 2000 }, () => queueWork("flood", () => {}));
   assert.deepEqual([taken[0], taken.at(-1)], [true, false]);

@@ -27,7 +27,7 @@ async function setUp(t: TestContext) {
   return { folder, file, read: () => readKey(folder, APEX, id) };
 }
 
-test("a key is PKCS #8 for its owner alone, and is found again with its flags", async (t) => {
+test("a key is saved as PKCS #8, readable only by its owner, and is found again with its flags", async (t) => {
   const { folder, file, read } = await setUp(t);
   assert.equal(statSync(file).mode & 0o777, 0o600);
   assert.equal(statSync(join(folder, "dnssec")).mode & 0o777, 0o700);

@@ -11,7 +11,7 @@ import { createAddressLookup } from "../../../../src/runtime/net/address-lookup.
 import { parse } from "../../../support/daemon-client.ts";
 import { recordOf } from "../../../support/zones/transfers.ts";
 
-test("a name is asked for once within its TTL, and many names all get their turn", async (t) => {
+test("a name is queried once within its TTL, and each of many names gets its turn", async (t) => {
   let last = 1;
   const socket = createSocket("udp4").bind(0, "127.0.0.1");
   t.after(() => socket.close());

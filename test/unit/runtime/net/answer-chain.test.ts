@@ -31,7 +31,7 @@ test("only records at the end of the chain count, with its lowest TTL", () => {
   assert.deepEqual(follow({ answers }), [["192.0.2.1"], 20, false]);
 });
 
-test("RFC 2308: denials, also at the end of a chain", () => {
+test("RFC 2308: negative answers are recognised, also at the end of a chain", () => {
   const answers = [record("a.test.", "b.test.")];
   assert.deepEqual(follow({ answers, authorities: [soa] }), [[], 30, false]);
   assert.deepEqual(follow({ answers, rcode: Rcode.NXDOMAIN }), [[], 0, true]);

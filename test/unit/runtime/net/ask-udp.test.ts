@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { askUdp } from "../../../../src/runtime/net/ask-udp.ts";
 
-test("the first answer comes back; without one, and from a closed port, there is none", async () => {
+test("the first answer is returned; silence and a closed port give none", async () => {
   const server = createSocket("udp4").bind(0, "127.0.0.1");
   await once(server, "listening");
   const at = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };

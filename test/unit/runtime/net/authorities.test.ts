@@ -14,7 +14,7 @@ import {
 import { newCertificate, skipTls as skip } from "../../../support/certificates.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("a context is made once, anew when the file changes, and kept while that is broken", {
+test("a TLS context is built once, rebuilt when its file changes, and kept while the file is broken", {
   skip,
 }, (t) => {
   const { write } = createFolder(t);
@@ -30,7 +30,7 @@ test("a context is made once, anew when the file changes, and kept while that is
   assert.ok(typeof second === "object" && second !== first);
 });
 
-test("the system has authorities; a file that has none is refused with a reason", (t) => {
+test("the system's CAs are found, and a file without any is refused with a reason", (t) => {
   const contextOf = createAuthorities();
   assert.equal(typeof contextOf(""), "object");
   assert.equal(contextOf(""), contextOf(""));
@@ -56,7 +56,7 @@ const CLIENT = `
   });
 `;
 
-test("authorities that only the system has are trusted", {
+test("CAs that only the system has are trusted", {
   skip: skip || (tls.getCACertificates === undefined && "this Node cannot list them"),
 }, async (t) => {
   const pem = newCertificate();
@@ -80,7 +80,7 @@ test("authorities that only the system has are trusted", {
   assert.equal(reason, "the message is shorter than a header", "the zone client got an answer");
 });
 
-test("each authority is taken once; a Node that cannot list them uses its own", () => {
+test("each CA is used once, and a Node.js that cannot list them uses its own", () => {
   const lists = { default: ["a", "b"], system: ["b", "c", "c"], bundled: [], extra: [] };
   const getCACertificates = (type: keyof typeof lists = "default") => lists[type];
   assert.deepEqual(readSystem({ getCACertificates }), { ca: ["a", "b", "c"] });

@@ -102,7 +102,7 @@ for (const [name, second] of Object.entries(SECOND_TURNS)) {
   });
 }
 
-test("a server may close with its answer", async (t) => {
+test("a server may close the connection together with its answer", async (t) => {
   const { at } = await serve(t, (query, socket) => socket.end(properReply(query)));
   for (let i = 0; i < 20; i++) assert.equal(await transferFrom(at()), "whole");
 });
@@ -118,7 +118,7 @@ test("a server that ignores a second query gets no third", async (t) => {
   assert.equal(ignored, 1);
 });
 
-test("a transfer that ends with a kept connection says so, and is not continued", async (t) => {
+test("a transfer cut off on a reused connection reports this, and is not continued", async (t) => {
   const { at } = await serve(t, (query, socket, turn) => {
     if (turn === 0) proper(query, socket, turn);
     else socket.end(replyTo(query, [SOA, HOST]));
@@ -129,7 +129,7 @@ test("a transfer that ends with a kept connection says so, and is not continued"
   assert.equal(await transferFrom(at()), "the server closed a reused connection");
 });
 
-test("refusals cost no connection, also where a signature was expected", async (t) => {
+test("a refusal does not close the connection, even where a signature was expected", async (t) => {
   const { sockets, at } = await serve(t, (query, socket) => {
     socket.write(replyTo(query, [], { rcode: Rcode.REFUSED }));
   });
@@ -160,7 +160,7 @@ test("a query with the id of the last one takes another connection", async (t) =
   assert.equal(sockets.length, 2);
 });
 
-test("a signal ends its own query only", async (t) => {
+test("an abort signal cancels only its own query", async (t) => {
   const [first, second] = [new AbortController(), new AbortController()];
   let queries = 0;
   const { at } = await serve(t, (query, socket, turn) => {

@@ -4,7 +4,7 @@ import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { encodeFrame, receiveFrames, sendFrame } from "../../../../src/runtime/net/frames.ts";
 
-test("values arrive whole and in order, however the octets are cut", async () => {
+test("values arrive whole and in order, however the stream is split", async () => {
   const values = [{ a: 1 }, new Uint8Array(70_000).fill(7), "", [null, true]];
   const whole = new PassThrough();
   for (const value of values) sendFrame(whole, value);

@@ -7,7 +7,7 @@ import { startReceiver } from "../../../support/receiver.ts";
 const body = new TextEncoder().encode("{}");
 const wanted = (url: string) => ({ url, headers: { "x-a": "b" }, body, secureContext: null });
 
-test("a request with its own headers beside the usual ones", async (t) => {
+test("a request carries its own headers beside the usual ones", async (t) => {
   const receiver = await startReceiver(t);
   assert.equal(await postJson(wanted(`${receiver.url}/in`)), null);
   const [{ method, path, headers, body: received }] = receiver.requests as [never];

@@ -106,7 +106,7 @@ test("RFC 7871: the scope is read, another subnet is ignored, and REFUSED is ask
   assert.deepEqual([lastOctets(plain), plain.scope], [[9], 0]);
 });
 
-test("a bounded number of questions is under way, and cancelled ones are not sent", async (t) => {
+test("concurrent queries are limited, and cancelled ones are not sent", async (t) => {
   const upstream = await startUpstream(t, (query, count) =>
     count > RUNNING_MAX ? addressAnswer(1)(query, 0) : null,
   );

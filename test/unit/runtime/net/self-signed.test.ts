@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";
 import { loadPem } from "../../../../src/runtime/net/tls-files.ts";
 
-test("it is a certificate for its names, signed by its own key", () => {
+test("a self-signed certificate is valid for its names and signed by its own key", () => {
   const { certificate, key } = makeSelfSigned(["ns1.example.org", "192.0.2.1", "2001:db8::1"]);
   const read = new X509Certificate(certificate);
   assert.ok(read.verify(read.publicKey));
@@ -18,7 +18,7 @@ test("it is a certificate for its names, signed by its own key", () => {
   assert.notEqual(typeof loadPem(Buffer.from(certificate), Buffer.from(key)), "string");
 });
 
-test("it lasts ten years, also beyond the form of time that ends in 2049", () => {
+test("a certificate lasts ten years, also past 2049, where UTCTime ends", () => {
   for (const year of [2026, 2045]) {
     const { certificate } = makeSelfSigned(["a"], new Date(Date.UTC(year, 5, 7, 8, 9, 10)));
     const { validFrom, validTo } = new X509Certificate(certificate);

@@ -20,7 +20,7 @@ test("a token is read again when its file changes, and a broken file keeps the l
   assert.equal(tokenOf(file), "next");
 });
 
-test("an error has no part of what may be a secret", (t) => {
+test("an error never quotes any part of a possible secret", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const file = join(folder, "token");

@@ -51,7 +51,7 @@ function replyTo(query: Message, lines: readonly string[], rest: Partial<Message
   );
 }
 
-test("the serial of a zone, octet by octet", async (t) => {
+test("the serial of a zone is read even if the reply arrives octet by octet", async (t) => {
   const { port, queries } = await serve(t, (query, socket) => {
     for (const octet of replyTo(query, [soaLine(42)])) socket.write(Uint8Array.of(octet));
   });
@@ -60,7 +60,7 @@ test("the serial of a zone, octet by octet", async (t) => {
   assert.deepEqual([queries[0]!.rd, queries[0]!.questions[0]!.type], [false, Type.SOA]);
 });
 
-test("an answer that is none is a reason and not a serial", async (t) => {
+test("an invalid answer gives a reason instead of a serial", async (t) => {
   const soa = [soaLine(42)];
   const cases: readonly [RegExp, (query: Message) => Buffer][] = [
     [/another query/, (query) => replyTo({ ...query, id: query.id ^ 1 }, soa)],
@@ -79,7 +79,7 @@ test("an answer that is none is a reason and not a serial", async (t) => {
   }
 });
 
-test("a zone in several messages; IXFR names what is had", async (t) => {
+test("a zone is received in several messages, and IXFR sends the current serial", async (t) => {
   const records = [soaLine(2), "@ 300 NS ns", "ns 300 A 192.0.2.1", "a 300 A 192.0.2.2"];
   const { port, queries } = await serve(t, (query, socket) => {
     const [first, ...rest] = [...records, soaLine(2)];
@@ -106,7 +106,7 @@ test("a transfer that has begun is not repeated without EDNS", async (t) => {
   assert.deepEqual([receipt.kind, queries.length], ["failed", 1]);
 });
 
-test("silence, an early end, too many records: each is an end", async (t) => {
+test("silence, an early close and too many records each end a transfer", async (t) => {
   const limits = { ...CLIENT_LIMITS, idleMs: 100 };
   const silent = await serve(t, () => {});
   const silence = await fetchZone(serverAt([silent.port]), APEX, null, () => {}, limits);
@@ -123,7 +123,7 @@ test("silence, an early end, too many records: each is an end", async (t) => {
   assert.equal(bounded.kind, "failed");
 });
 
-test("a zone without an end is given up, though each message comes in time", async (t) => {
+test("an endless transfer is aborted, even if each message arrives in time", async (t) => {
   const endless = await serve(t, (query, socket) => {
     socket.write(replyTo(query, [soaLine(2), "h 300 A 192.0.2.1"]));
     const timer = setInterval(() => socket.write(replyTo(query, ["h 300 A 192.0.2.1"])), 10);

@@ -30,7 +30,7 @@ test("critical instances are not ready, and those with a warning have their othe
   assert.deepEqual(shown({ onlyPassing: true }), ["10", "starting", "starting", "starting"]);
 });
 
-test("labels come from meta, tags and the node; the default weight of Consul is none", () => {
+test("labels come from meta, tags and the node, and Consul's default weight counts as unset", () => {
   const labels = ["pop", "tier", "node:rack", "datacenter", "weight"];
   const list = [instance({ Meta: { pop: "fra" }, Tags: ["pop=ams", "tier=a=b", "weight"] })];
   assert.deepEqual(read(list, { labels }).targets, [
@@ -70,7 +70,7 @@ test("a reply of another shape is an error", () => {
   assert.throws(() => read([instance({ ID: 5 })]), { message: "[0].Service.ID: expected a text" });
 });
 
-test("beside instances with Consul's default, small weights are multiples of that of the source", () => {
+test("beside instances with Consul's default weight, small weights multiply the source's weight", () => {
   const { sources, pops } = stateOf();
   const weightsOf = (weights: readonly number[], Warning = 1) => {
     const list = weights.map((Passing, i) =>

@@ -14,7 +14,7 @@ const watch = (ofA: (nowMs: number) => Answered | string) =>
 const gaps = (times: Iterable<number>): number[] =>
   [...times].map((at, i, all) => at - all[i - 1]!).slice(1);
 
-test("a name is asked for at three quarters of its TTL, between 10 seconds and an hour", async () => {
+test("a name is queried again at three quarters of its TTL, between 10 seconds and an hour", async () => {
   for (const [ttl, ms] of [
     [0, 10_000],
     [400, 300_000],

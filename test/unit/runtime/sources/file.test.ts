@@ -13,7 +13,7 @@ const watch = (t: TestContext, path: string, intervalMs = 3_600_000) =>
   record(t, watchFiles, { kind: "file", key: "test", paths: [path], labels: ["pop"], intervalMs });
 
 describe("files with targets", { concurrency: true }, () => {
-  test("F1: a wrong file keeps its targets, and other files still count", async (t) => {
+  test("F1: an invalid file keeps its previous targets, and other files still count", async (t) => {
     const file = newFolder(t);
     file("a.json", json("a"));
     file("b.json", json("b"));
@@ -74,7 +74,7 @@ describe("files with targets", { concurrency: true }, () => {
     assert.deepEqual(seen.history, ["a", "b", "c"]);
   });
 
-  test("a folder that appears is found by polling, and one that vanishes removes nobody", async (t) => {
+  test("a new folder is found by polling, and a vanished one removes no targets", async (t) => {
     const file = newFolder(t);
     const seen = watch(t, file("d/*.json"), 100);
     await seen.fails(/d: no such file or folder/);

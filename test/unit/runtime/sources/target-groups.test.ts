@@ -20,7 +20,7 @@ test("a target is an address or a name, with or without a port", () => {
   assert.equal(one("bücher.example")!.host, "xn--bcher-kva.example.");
 });
 
-test("a wrong target is named by its place, and not quoted", () => {
+test("an invalid target is reported by its position, and not quoted", () => {
   const wrong = [
     "",
     "192.0.2",

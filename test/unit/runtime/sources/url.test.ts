@@ -5,7 +5,7 @@ import { watchUrl } from "../../../../src/runtime/sources/url.ts";
 import { newFolder, record, serve, urlLookup } from "../../../support/steering/sources.ts";
 
 describe("a URL with targets", { concurrency: true }, () => {
-  test("is asked with its ETag and the present token, and recovers with a 304", async (t) => {
+  test("is requested with its ETag and the current token, and recovers with a 304", async (t) => {
     const file = newFolder(t);
     let [wanted, unchanged] = ["Token one", 0];
     const url = await serve(t, (_url, response, { headers }) => {

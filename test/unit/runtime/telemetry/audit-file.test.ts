@@ -49,7 +49,7 @@ test("the newest entries are read back in their order", (t) => {
   assert.equal(statSync(join(folder, AUDIT_NAME)).mode & 0o777, 0o600);
 });
 
-test("a full file is put aside, and the oldest goes", (t) => {
+test("a full file is rotated, and the oldest is deleted", (t) => {
   const folder = folderFor(t);
   const size = JSON.stringify({ ...entry("00"), id: `0-${Date.now()}00` }).length + 1;
   const file = openAuditFile(folder, { sizeMax: 2 * size, oldMax: 2 });
@@ -78,7 +78,7 @@ test("a folder that is not there is an error", (t) => {
   assert.deepEqual(last(file, 1), []);
 });
 
-test("ids lead through all files in both directions, also after a rotation", (t) => {
+test("ids page through all files in both directions, also after a rotation", (t) => {
   const file = openAuditFile(folderFor(t), { sizeMax: 2000, oldMax: 5 });
   const add = (i: number) => file.append({ ...entry(String(i)), detail: "ü".repeat(i * 30) });
   for (let i = 0; i < 10; i += 1) add(i);

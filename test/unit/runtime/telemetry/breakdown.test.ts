@@ -28,7 +28,7 @@ test("B1: a column ends with its traffic, and POPs beyond the limit are summed u
   );
 });
 
-test("B2: what was saved among the others is unknown, not zero", () => {
+test("B2: a POP that was saved as part of the others is unknown, not zero", () => {
   const first = createBreakdown(4);
   addRow(first, 1, rates({ "pop:fra": 9 }));
   addRow(first, 2, rates({ "pop:fra": 9, "pop:iad": 2, "pop:gru": 1 }));

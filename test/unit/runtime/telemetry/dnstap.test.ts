@@ -10,7 +10,7 @@ const sample: QuerySample = {
   ...{ receivedAt: 1000.5, query: Uint8Array.of(0, 1, 0), answeredAt: 2000, answer: null },
 };
 
-test("the octets that the schema asks for", () => {
+test("a message is encoded as the dnstap schema requires", () => {
   const [message, ...others] = dnstapMessages(source, sample);
   assert.equal(others.length, 0);
   const inner = [

@@ -38,7 +38,7 @@ async function startPeer(t: TestContext) {
   return { path, sockets, read: () => octets };
 }
 
-test("both agree on the content before anything is sent; then frames with their length", async (t) => {
+test("both ends agree on the content type first, and then frames are sent with their length", async (t) => {
   const peer = await startPeer(t);
   const stream = openFrameStream({ path: peer.path }, "a:b");
   t.after(() => stream.close());
@@ -70,7 +70,7 @@ test("F1: a slow reader does not block the sender", async (t) => {
   assert.ok(taken >= 4 && taken < 20, `${taken} frames were taken`);
 });
 
-test("F2: a receiver that comes back is found again", async (t) => {
+test("F2: the sender reconnects to a receiver that comes back", async (t) => {
   const peer = await startPeer(t);
   const stream = openFrameStream({ path: peer.path }, "a:b");
   t.after(() => stream.close());

@@ -33,7 +33,7 @@ const PROGRAM = `
   } else cases[workerData]();
 `;
 
-test("a thread survives a rejection and a failed write, but no breach, bug or failed start", (t) => {
+test("a thread survives a rejection and a failed write, but not an assertion, bug or failed start", (t) => {
   const file = createFolder(t).write("program.mjs", PROGRAM);
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
   const { stdout, stderr } = spawnSync(process.execPath, [file], { encoding: "utf8", env });

@@ -30,7 +30,7 @@ test("a point is the mean rate of its step", () => {
   assert.deepEqual(history.list("week"), []);
 });
 
-test("Y1: counters that begin anew give no negative rate", () => {
+test("Y1: a counter reset gives no negative rate", () => {
   const history = createHistory();
   history.note(sample(0, 1000, 50));
   history.note(sample(10, 200, 20));
@@ -38,7 +38,7 @@ test("Y1: counters that begin anew give no negative rate", () => {
   assert.equal(history.answersPerSecond("fra"), 2);
 });
 
-test("Y2: each span keeps as many points, the newest", () => {
+test("Y2: each span keeps the same number of points, the newest ones", () => {
   const history = createHistory();
   for (let secs = 0; secs <= 8 * 86_400; secs += 240) history.note(sample(secs, secs));
   for (const span of ["hour", "day", "week"] as const) {
@@ -77,7 +77,7 @@ test("the rate of a POP is that of the last samples", () => {
   assert.equal(history.answersPerSecond("iad"), 0);
 });
 
-test("the step that is not over is shown, and not kept", () => {
+test("the current step is shown, but not stored", () => {
   const history = createHistory();
   history.note(sample(0, 0, 0));
   history.note(sample(5, 100, 50));
@@ -89,7 +89,7 @@ test("the step that is not over is shown, and not kept", () => {
   );
 });
 
-test("only a step with queries is news for the saved breakdown", () => {
+test("only a step with queries changes the saved breakdown", () => {
   const history = createHistory();
   for (const [secs, queries] of [
     [0, 0],

@@ -18,7 +18,7 @@ function lines(run: (log: ReturnType<typeof createLog>) => void, level: "info" |
   return written.map((line) => JSON.parse(line) as Record<string, unknown>);
 }
 
-test("L2: time in ISO 8601, the level as a word, the thread's name", () => {
+test("L2: a line has the time in ISO 8601, the level as a word, and the thread's name", () => {
   const [line] = lines((log) => log.info({ zone: "example.org." }, "published"));
   assert.match(String(line!.time), /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/);
   assert.equal(line!.level, "info");
@@ -27,7 +27,7 @@ test("L2: time in ISO 8601, the level as a word, the thread's name", () => {
   assert.equal(line!.msg, "published");
 });
 
-test("what is below the level is not written", () => {
+test("messages below the log level are not written", () => {
   assert.equal(lines((log) => log.debug("x")).length, 0);
   assert.equal(lines((log) => log.debug("x"), "debug").length, 1);
 });

@@ -48,7 +48,7 @@ test("a page follows the text format", () => {
   );
 });
 
-test("M1: HELP and TYPE once per metric, its samples together", () => {
+test("M1: each metric has HELP and TYPE once, and its samples are grouped", () => {
   const text = exposition([
     counter("a_total", "A.", 1, { x: "1" }),
     gauge("b", "B.", 2),
@@ -89,7 +89,7 @@ test("M4: octets and microseconds are there in bytes and seconds as well", () =>
   assert.match(text, /^# HELP b_octets B\. Kept for older dashboards: b_bytes replaces it\.$/m);
 });
 
-test("a histogram in seconds: each bucket holds the lower ones, the last one all", () => {
+test("a histogram is in seconds, and its buckets are cumulative", () => {
   const words = new Float64Array(HISTOGRAM_WORDS);
   addDurations(words, 0, 0.007, 2);
   addDurations(words, 0, 3, 1);
@@ -116,11 +116,11 @@ test("per worker, a label names the worker", () => {
   assert.match(text, /^azimuth_answers_total\{result="hit",worker="udp-1"\} 7$/m);
 });
 
-test("counter rows are named as counters are", () => {
+test("counter rows follow the naming convention for counters", () => {
   for (const row of Object.values(counters)) assert.match(row.metric, /^azimuth_[a-z_]+_total$/);
 });
 
-test("a short block is a breach, not a column of zeros", () => {
+test("a short block fails an assertion instead of giving zeros", () => {
   assert.throws(() => counterFamilies([{ worker: "x", words: new Float64Array(3) }]), Breach);
 });
 
@@ -149,7 +149,7 @@ test("infinity and NaN are spelled as the format spells them", () => {
   assert.equal(page(Number.NaN), "g NaN");
 });
 
-test("names and types that no scraper would take are breaches", () => {
+test("names and types that no scraper would accept fail an assertion", () => {
   assert.throws(() => exposition([gauge("a-b", "", 1)]), Breach);
   assert.throws(() => exposition([gauge("a", "", 1, { "x-y": "1" })]), Breach);
   assert.throws(() => exposition([gauge("a", "", 1), counter("a", "", 1)]), Breach);

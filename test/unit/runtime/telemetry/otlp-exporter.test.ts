@@ -14,7 +14,7 @@ const span = (name: string) => ({
   ...{ attributes: {}, error: "" },
 });
 
-test("spans are sent again until they are taken; of too many the newest are dropped", async (t) => {
+test("spans are resent until accepted, and the newest are dropped if there are too many", async (t) => {
   const tokenFile = createFolder(t).write("token", "abc");
   const receiver = await startReceiver(t, (response, i) => {
     response.writeHead(i === 0 ? 503 : 200).end();
@@ -60,7 +60,7 @@ test("O3: spans that are refused for good are dropped and logged, and later ones
   assert.doesNotMatch(`${requests[1]!.body}`, /"bad"/);
 });
 
-test("nothing is sent for as long as the collector asks", async (t) => {
+test("nothing is sent during the delay that the collector requests", async (t) => {
   const { sender, requests } = await refusedOnce(t, (response) =>
     response.writeHead(429, { "retry-after": "3000" }).end(),
   );

@@ -10,7 +10,7 @@ import { counter, gauge } from "../../../support/families.ts";
 const source = { instance: "ns1", version: "1.2" };
 const attribute = (key: string, stringValue: string) => ({ key, value: { stringValue } });
 
-test("metrics in base units, with the kind that they are of", () => {
+test("metrics are encoded in base units, with their kind", () => {
   const words = new Float64Array(HISTOGRAM_WORDS);
   addDurations(words, 0, 0.007, 2);
   addDurations(words, 0, 5000, 1);
@@ -49,7 +49,7 @@ test("metrics in base units, with the kind that they are of", () => {
   assert.deepEqual(point.attributes, [attribute("worker", "x")]);
 });
 
-test("spans with their parents, and what went wrong", () => {
+test("spans are encoded with their parents and errors", () => {
   const span = {
     ...{ traceId: "0a".repeat(16), spanId: "0b".repeat(8), parentSpanId: "0c".repeat(8) },
     ...{ name: "publish", isServer: false, startMs: 1, endMs: 2, attributes: { zones: 3 } },

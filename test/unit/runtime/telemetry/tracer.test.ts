@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { Span } from "../../../../src/runtime/telemetry/otlp.ts";
 import { createTracer } from "../../../../src/runtime/telemetry/tracer.ts";
 
-test("a reload, what it has compiled and the publication of that are one trace", () => {
+test("a reload, its compilations and their publication form one trace", () => {
   const spans: Span[] = [];
   const tracer = createTracer((span) => spans.push(span));
   tracer.compiling("zone a.");
@@ -46,7 +46,7 @@ test("a reload, what it has compiled and the publication of that are one trace",
   for (const { startMs, endMs } of spans) assert.ok(startMs <= endMs);
 });
 
-test("another state is a span with its reason", () => {
+test("a change of state becomes a span with its reason", () => {
   const spans: Span[] = [];
   createTracer((span) => spans.push(span)).turned({
     ...{ atMs: Date.now(), sequence: 1, at: "", kind: "pop", subject: "fra" },

@@ -9,7 +9,7 @@ import {
 } from "../../../../src/runtime/telemetry/transition-log.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 
-test("ten thousand zones that load are some lines and a number", () => {
+test("loading ten thousand zones logs a few lines and a count", () => {
   mock.timers.enable({ apis: ["setTimeout"] });
   try {
     const lines = [];

@@ -43,7 +43,7 @@ test("T1, T2: the newest are kept, oldest first, numbered without a gap", () => 
   );
 });
 
-test("T3: what did not turn is not recorded", () => {
+test("T3: an unchanged state is not recorded", () => {
   const seen: Transition[] = [];
   const ring = createTransitionRing({ onRecord: (t) => seen.push(t) });
   assert.equal(ring.record(turn("fra", "endpoint", "up", "up")), null);
@@ -54,7 +54,7 @@ test("T3: what did not turn is not recorded", () => {
   );
 });
 
-test("a reader asks for what it missed, by kind, by subject, the newest so many", () => {
+test("a reader can request missed transitions, filter by kind or subject, and limit to the newest", () => {
   const ring = createTransitionRing({ capacity: 4 });
   for (const subject of ["a", "b", "a", "c", "a"]) ring.record(turn(subject));
   ring.record(turn("example.org.", "zone", "42", "43"));
@@ -68,7 +68,7 @@ test("a reader asks for what it missed, by kind, by subject, the newest so many"
   assert.deepEqual(numbers({ limit: 0 }), []);
 });
 
-test("a ring goes on where an earlier one ended", () => {
+test("a ring continues where an earlier one ended", () => {
   const first = createTransitionRing({ capacity: 4 });
   for (let i = 1; i <= 6; i += 1) first.record(turn(`s${i}`));
   const next = createTransitionRing({ capacity: 3, earlier: first.list() });
@@ -80,6 +80,6 @@ test("a ring goes on where an earlier one ended", () => {
   assert.deepEqual(next.counts(), { recorded: 7, dropped: 4 });
 });
 
-test("a ring without room is a breach", () => {
+test("a ring of size zero fails an assertion", () => {
   assert.throws(() => createTransitionRing({ capacity: 0 }), Breach);
 });

@@ -33,7 +33,7 @@ function createTrial(answer: (post: number) => string | null | Promise<string | 
   return { posts, triesLeft, queue };
 }
 
-test("W1: what turns together goes together, in order, one request at a time", async (t) => {
+test("W1: simultaneous transitions are sent together, in order, one request at a time", async (t) => {
   const first = Promise.withResolvers<null>();
   const { posts, queue } = createTrial((post) => (post === 0 ? first.promise : null));
   t.after(() => queue.close());
@@ -53,7 +53,7 @@ test("W1: what turns together goes together, in order, one request at a time", a
   );
 });
 
-test("W2: the same again until it is taken, and given up in the end", async (t) => {
+test("W2: a request is retried unchanged until it is accepted, and is finally given up", async (t) => {
   const { posts, triesLeft, queue } = createTrial((post) => (post < TRIES_MAX ? "no" : null));
   t.after(() => queue.close());
   queue.push(transition(1));
@@ -67,7 +67,7 @@ test("W2: the same again until it is taken, and given up in the end", async (t) 
   assert.match(text, /^azimuth_webhook_requests_total\{webhook="ops",result="failed"\} 14$/m);
 });
 
-test("W3: of too many the oldest go", async (t) => {
+test("W3: the oldest transitions are dropped when there are too many", async (t) => {
   const { posts, queue } = createTrial(() => null);
   t.after(() => queue.close());
   for (let i = 1; i <= WAITING_MAX + 5; i += 1) queue.push(transition(i));

@@ -26,7 +26,7 @@ async function withServer<T>(
   }
 }
 
-test("a document comes back as it was sent, whatever it was asked with", async () => {
+test("a document is returned unchanged, whatever the request was", async () => {
   const answer: RequestListener = (request, response) => {
     response.end(JSON.stringify([request.method, request.url, request.headers.accept]));
   };
@@ -51,7 +51,7 @@ test("a problem comes back with its detail and reasons", async () => {
   });
 });
 
-test("what is not JSON, or no problem document, is a problem by its status", async () => {
+test("a reply that is not JSON or not a problem document becomes a problem based on its status", async () => {
   for (const [body, detail] of [
     ["<html>", "status 500, and the reply is not JSON"],
     ["null", "status 500"],

@@ -8,7 +8,7 @@ const on = (...files: readonly string[]) => ({
   exists: (path: string) => files.includes(path),
 });
 
-test("what is named is meant, whether it is there or not", () => {
+test("an explicit path is used, whether it exists or not", () => {
   assert.deepEqual(chooseConfig(on(), "a.yaml", undefined), { path: "/home/op/a.yaml" });
   assert.deepEqual(chooseConfig(on(), undefined, "/b.yaml"), { path: "/b.yaml" });
   assert.deepEqual(chooseConfig(on(), "a.yaml", "./a.yaml"), { path: "/home/op/a.yaml" });
@@ -30,7 +30,7 @@ test("standard input is refused as a configuration", () => {
   }
 });
 
-test("else the working folder goes before the system's", () => {
+test("without an explicit path, the working folder takes precedence over the system's", () => {
   const here = "/home/op/azimuth.yaml";
   const system = "/etc/azimuth/azimuth.yaml";
   assert.deepEqual(chooseConfig(on(here, system), undefined, undefined), { path: here });

@@ -23,7 +23,7 @@ test("an error of the system is one line with its path", () => {
   }
 });
 
-test("a mistake of the program is printed with its stack", () => {
+test("a bug is printed with its stack", () => {
   for (const error of [new TypeError("x is not a function"), new Breach("no row")]) {
     const [code, text] = report(error);
     assert.equal(code, 70);
@@ -34,7 +34,7 @@ test("a mistake of the program is printed with its stack", () => {
   }
 });
 
-test("an error that explains one of the system is one line too", () => {
+test("an error that wraps a system error is one line too", () => {
   const line = "azimuth: cannot create the folder /proc/nobody: no such file or folder\n";
   assert.throws(
     () => makeFolder("/proc/nobody"),

@@ -24,7 +24,7 @@ test("a server is named by options, or by the environment", () => {
   });
 });
 
-test("what is typed for this machine wins over the environment", () => {
+test("options for the local machine take precedence over the environment", () => {
   const environment = { AZIMUTH_SERVER: url };
   assert.equal(choose({ socket: "control.sock" }, environment), null);
   assert.equal(choose({ config: "azimuth.yaml" }, environment), null);

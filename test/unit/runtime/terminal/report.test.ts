@@ -16,7 +16,7 @@ const list: readonly Fault[] = [
   fault("CONFIG_PROBE_SLOW", { file: "/etc/a.yaml", line: 58, column: 7 }, "probe web: slow"),
 ];
 
-test("a finding is a line for compilers and editors, then its rule", () => {
+test("a finding is printed as a compiler-style line, followed by its rule", () => {
   const text = reportFaults(list, { colour: false, closing: "The last good state serves." });
   assert.equal(
     text,
@@ -33,13 +33,13 @@ test("without findings the report is empty", () => {
   assert.equal(reportFaults([], { colour: true, closing: "x" }), "");
 });
 
-test("the closing line counts", () => {
+test("the summary line counts findings and errors", () => {
   assert.equal(summary(list), "2 findings, 1 error.");
   assert.equal(summary(list.slice(1)), "1 finding, no error.");
   assert.equal(summary([list[0]!, list[0]!]), "2 findings, 2 errors.");
 });
 
-test("places below the folder are relative; the file as a whole has no line", () => {
+test("paths below the folder are relative, and a finding about a whole file has no line number", () => {
   assert.equal(placeText(list[0]!, "/etc"), "a.yaml:41:1");
   assert.equal(placeText(list[0]!, "/et"), "/etc/a.yaml:41:1");
   const whole = fault("FILE_UNREADABLE", { file: "a.yaml", line: 0, column: 0 }, "");
@@ -53,13 +53,13 @@ test("colour changes nothing but the colour", () => {
   assert.equal(coloured.replace(/\u001b\[\d+m/g, ""), plain);
 });
 
-test("what the input holds is not obeyed by the terminal", () => {
+test("control characters from the input do not reach the terminal", () => {
   const hostile = fault("CONFIG_VALUE", { file: "a\n", line: 1, column: 1 }, "\u001b[2J\u009b1m\n");
   const text = reportFaults([hostile], { colour: false });
   assert.ok(text.startsWith("a\\x0a:1:1 error CONFIG_VALUE \\x1b[2J\\x9b1m\\x0a\n"), text);
 });
 
-test("colour on a terminal only, and never against NO_COLOR", () => {
+test("colour is used only on a terminal, and never with NO_COLOR", () => {
   assert.ok(wantsColour({ isTTY: true }, {}));
   assert.ok(wantsColour({ isTTY: true }, { NO_COLOR: "" }));
   assert.ok(!wantsColour({ isTTY: true }, { NO_COLOR: "1" }));

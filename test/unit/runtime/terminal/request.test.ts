@@ -68,7 +68,7 @@ test("a starting server is asked at its socket after its address has refused", a
   assert.deepEqual([reply.kind, refusals], ["document", 1]);
 });
 
-test("the refusal stands where no socket will come", async (t) => {
+test("the refusal is returned if no socket will appear", async (t) => {
   const reply = await upgrade(t, join(createFolder(t).folder, "control.sock"));
   assert.deepEqual([reply.kind, reply.detail], ["problem", "403"]);
 });

@@ -25,7 +25,7 @@ function fakeTty() {
   return { told, input, output, screen };
 }
 
-test("a key ends the waiting, and the terminal is as before", async () => {
+test("a key press ends the wait, and the terminal is restored", async () => {
   for (const key of ["q", "\u0003", "\u001b"]) {
     const { told, input, screen } = fakeTty();
     assert.deepEqual(screen.size(), { columns: 40, rows: 10 });
@@ -44,7 +44,7 @@ test("a key ends the waiting, and the terminal is as before", async () => {
   }
 });
 
-test("another size is drawn at once", async () => {
+test("a resized terminal is redrawn at once", async () => {
   const { output, screen } = fakeTty();
   const waiting = screen.wait(600_000);
   output.emit("resize");

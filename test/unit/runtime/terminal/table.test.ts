@@ -20,7 +20,7 @@ test("columns are aligned, numbers to the right, lines without trailing spaces",
   assert.equal(tableText(columns, rows, false), expected.join("\n"));
 });
 
-test("colours take no room", () => {
+test("colour codes do not count towards the column width", () => {
   const rows = [
     [cell("a", "good"), cell(1), cell("x", "bad")],
     [cell("bc"), cell(2), cell("y")],
@@ -37,7 +37,7 @@ test("a list puts its words into one column", () => {
   assert.equal(listText(rows, false), "a     x\nlong  y\n");
 });
 
-test("what comes from outside cannot drive the terminal", () => {
+test("external text cannot send control sequences to the terminal", () => {
   assert.equal(printable("a\u001b[2Jb\nc\u009b"), "a\\x1b[2Jb\\x0ac\\x9b");
   assert.equal(paint("\u001b[31m", "good", true), "\u001b[32m\\x1b[31m\u001b[0m");
   const text = tableText([{ heading: "A" }, { heading: "B" }], [[cell("\n"), cell("b")]], false);

@@ -17,7 +17,7 @@ test("colours are for terminals, unless NO_COLOR is set; --color takes precedenc
   assert.equal(isColoured(plain, "out", "always"), true);
 });
 
-test("the user is the one who is there, also behind sudo", () => {
+test("the user is the logged-in one, also under sudo", () => {
   const url = new URL("../../../../src/runtime/terminal/terminal.ts", import.meta.url).href;
   const code = `import(${JSON.stringify(url)}).then(({ processTerminal }) => {
     const t = processTerminal();
@@ -28,7 +28,7 @@ test("the user is the one who is there, also behind sudo", () => {
   assert.equal(stdout, process.getuid!() === 0 ? "ops" : userInfo().username);
 });
 
-test("a reader that has seen enough does not keep the command from finishing", () => {
+test("a closed output pipe does not keep the command from finishing", () => {
   const url = new URL("../../../../src/runtime/terminal/terminal.ts", import.meta.url).href;
   const code = `import(${JSON.stringify(url)}).then(({ processTerminal }) => {
     const t = processTerminal();

@@ -19,13 +19,13 @@ import { freePort } from "../../../support/ports.ts";
 
 const at = (port: number) => [{ host: "127.0.0.1", port, family: 4 as const }];
 
-test("free addresses are claimed and are free again; port 0 is always free", async () => {
+test("free addresses are claimed and released, and port 0 is always free", async () => {
   const port = await freePort();
   await claimAddresses(at(port));
   await claimAddresses([...at(port), ...at(0)]);
 });
 
-test("a socket with SO_REUSEPORT is somebody, too", async (t) => {
+test("a socket with SO_REUSEPORT also makes an address busy", async (t) => {
   const socket = createSocket({ type: "udp4", reusePort: true });
   t.after(() => socket.close());
   await new Promise<void>((resolve) => socket.bind(0, "127.0.0.1", resolve));
@@ -34,7 +34,7 @@ test("a socket with SO_REUSEPORT is somebody, too", async (t) => {
   await assert.rejects(claimAddresses(at(port)), wanted);
 });
 
-test("TCP counts as well, and an address of another machine is named as such", async (t) => {
+test("TCP sockets count too, and an address of another machine is reported as such", async (t) => {
   const server = createServer();
   t.after(() => server.close());
   const port = await freePort();
@@ -55,7 +55,7 @@ test("a state folder belongs to one server, and is free when it ended", async (t
   (await claimFolder(folder, "control.sock"))();
 });
 
-test("who died, or had its number before another process, holds nothing", async (t) => {
+test("a dead process, or one whose pid was reused, holds no claim", async (t) => {
   const { folder } = createFolder(t);
   const child = spawn(process.execPath, ["-e", ""]);
   await new Promise((resolve) => child.once("close", resolve));
@@ -66,7 +66,7 @@ test("who died, or had its number before another process, holds nothing", async 
   }
 });
 
-test("who has ended holds nothing, though its parent does not look", async (t) => {
+test("a zombie process holds no claim", async (t) => {
   const { folder } = createFolder(t);
   const parent = spawn("sh", ["-c", "sleep 100 & echo $!; exec sleep 100"]);
   t.after(() => parent.kill("SIGKILL"));

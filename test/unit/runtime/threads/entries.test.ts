@@ -4,11 +4,11 @@ import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { isAlive, spareThread, threadEntries } from "../../../../src/runtime/threads/entries.ts";
 
-test("every entry is there", () => {
+test("every thread entry point exists", () => {
   for (const entry of Object.values(threadEntries())) assert.ok(existsSync(entry), entry.href);
 });
 
-test("a spare thread waits, and one that died shows it", async () => {
+test("a spare thread waits, and a dead one is detected", async () => {
   const spare = spareThread(threadEntries().udp, "udp-0");
   await new Promise((resolve) => spare.once("online", resolve));
   assert.ok(isAlive(spare));

@@ -43,7 +43,7 @@ function posting() {
 
 const up = (message: unknown): string | null => (message === "up" ? "up" : null);
 
-test("M2: a thread that ends unasked is started again, with a word to everybody", async () => {
+test("M2: a thread that exits unexpectedly is restarted, and the restart is announced", async () => {
   const { supervised, post, lines, heard, ends } = posting();
   const first = supervised.run(post);
   assert.equal(await firstMessage(first, up), "up");
@@ -58,7 +58,7 @@ test("M2: a thread that ends unasked is started again, with a word to everybody"
   await supervised.stop([]);
 });
 
-test("asked to stop they end, those of the first group first, and nobody comes back", async () => {
+test("threads stop on request, the first group first, and none is restarted", async () => {
   const { supervised, post } = posting();
   const order: string[] = [];
   const other = supervised.add("two", () => new Worker(CODE, { eval: true }));
@@ -73,7 +73,7 @@ test("asked to stop they end, those of the first group first, and nobody comes b
   await supervised.stop([]);
 });
 
-test("what is held for another process ends, stays so, and is started again on release", async () => {
+test("a thread held for another process stops, and is restarted only on release", async () => {
   const { supervised, post, ends } = posting();
   const first = supervised.run(post);
   await firstMessage(first, up);
@@ -87,7 +87,7 @@ test("what is held for another process ends, stays so, and is started again on r
   assert.equal(post.worker, null);
 });
 
-test("a held thread that has left goes on for its clients, and release replaces it", async () => {
+test("a held thread that has left keeps serving its clients, and release replaces it", async () => {
   const { supervised, post } = posting();
   const leaving = CODE.replace("parentPort.close()", 'parentPort.postMessage({ kind: "left" })');
   const two = supervised.add("two", () => new Worker(leaving, { eval: true }));
@@ -101,7 +101,7 @@ test("a held thread that has left goes on for its clients, and release replaces 
   await supervised.terminate();
 });
 
-test("M3: who dies before his first word is the reason why", async () => {
+test("M3: a thread that dies before its first message is reported as the cause", async () => {
   const { supervised, post } = posting();
   const worker = supervised.run(post);
   const first = firstMessage(worker, () => null);
@@ -112,7 +112,7 @@ test("M3: who dies before his first word is the reason why", async () => {
   await assert.rejects(firstMessage(silent, up), /exited with code 3/);
 });
 
-test("a restart that throws is tried again, and ends nothing else", async () => {
+test("a restart that throws is retried, and affects nothing else", async () => {
   const { supervised, lines } = posting();
   let starts = 0;
   const post = supervised.add("two", () => {

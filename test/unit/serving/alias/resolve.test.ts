@@ -38,7 +38,7 @@ test("each result of the resolver has its answer", () => {
   assert.deepEqual(half, ["ok 60 [192.0.2.1,192.0.2.2]", "failed SERVFAIL"]);
 });
 
-test("regions without an answer use the default, and scope 0 ends the questions", () => {
+test("regions without an answer use the default, and scope 0 stops further queries", () => {
   const regions = ["EU", "NA", "AS"].map((location) => ({ location }));
   const end = { ...END, by: { map: "world", regions } };
   const resolve = (facts: Partial<Found>) => {

@@ -54,7 +54,7 @@ for (const size of [8, 300]) {
   });
 }
 
-test("N3: a machine that returns takes its clients back step by step", () => {
+test("N3: a recovered machine gets its clients back gradually", () => {
   const world = caches(machines(8), { machines: 1 });
   const [home] = used(world, "www.t.");
   setFacts(world, { [home!]: { returnedAt: 0 } }, 3000);
@@ -62,7 +62,7 @@ test("N3: a machine that returns takes its clients back step by step", () => {
   assert.equal(used(world, "www.t.").length, 2);
 });
 
-test("N4: after a CNAME, and in a hint, the target is the name", () => {
+test("N4: after a CNAME and in a hint, affinity uses the target name", () => {
   const records = "a CNAME www\nb CNAME www\nsvc HTTPS 1 www ipv4hint=auto\n";
   const world = caches(machines(30), { machines: 1 }, records);
   const [own] = used(world, "www.t.");
@@ -84,7 +84,7 @@ test("the client chooses the POP, and the scope says whether it had a choice", (
   assert.deepEqual([one!, two!, caches(spread)].map(scopeOf), [3, 24, 24]);
 });
 
-test("with too few machines a name has all that work", () => {
+test("with too few machines, a name uses all healthy ones", () => {
   const world = caches(machines(4), { answers: 2 });
   assert.ok(picksOf(world, 20).every((one) => new Set(one.split(",")).size === 2));
   const dead = { status: "down" } as const;
@@ -104,7 +104,7 @@ test("the addresses of a host endpoint are machines that share its weight", () =
   assert.ok(isAbout(partOf(picks, "www/cdn"), 1 / 4, 1000));
 });
 
-test("N2: the 33rd machine takes only its part", () => {
+test("N2: adding a 33rd machine moves only its own share", () => {
   const [before, after] = [32, 33].map((size) => ofCustomers(caches(machines(size))));
   assert.ok(movesOf(before!, after!).length < 0.1 * before!.length);
 });

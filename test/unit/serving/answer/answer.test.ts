@@ -14,7 +14,7 @@ const world = createWorld({
   names: [{ zone: "t.", owner: "geo.t.", types: ["A"], policy: "web" }],
 });
 
-test("the limit of UDP answers is the kernel's own, whatever is offered", () => {
+test("the kernel's own UDP size limit applies, whatever the client offers", () => {
   const small = createWorld({
     zones: { "t.": `${HEAD}$GENERATE 1-60 b A 192.0.2.$\n` },
     udpSizeMax: 512,
@@ -25,7 +25,7 @@ test("the limit of UDP answers is the kernel's own, whatever is offered", () => 
   assert.equal(replyOf(small, query, { tcp: true }).tc, false);
 });
 
-test("the room of the slot is a limit as well", () => {
+test("the size of the slot also limits an answer", () => {
   const query = composeQuery({ name: "a.t.", type: "A" });
   askOctets(world, query);
   world.slab.u32[slot.PACKET_SLOT_ROOM >> 2] = 4096;

@@ -91,7 +91,7 @@ test("an answer that does not fit a datagram is truncated", () => {
   assert.deepEqual(shapeOf(query({}, { tcp: true })), [false, 1]);
 });
 
-test("the limit of requests applies, and that of answers does not", () => {
+test("the request rate limit applies to cached answers, and the response rate limit does not", () => {
   const { world, query } = create();
   const cachedWith = (limits: object): number => {
     const values = { flags: settingsFlags.FORWARD, limits: { ...limitsOff, ...limits } };
@@ -102,7 +102,7 @@ test("the limit of requests applies, and that of answers does not", () => {
   assert.ok(cachedWith({ requestMode: limitModes.ON }) < 20);
 });
 
-test("C2: an entry that the writer has passed is not used, and the request stays whole", () => {
+test("C2: an overwritten entry is not used, and the request stays intact", () => {
   const { world } = create();
   world.memory.forwarded.i32[FORWARD_RING_OLDEST >> 2] = 4;
   const query = composeQuery({ name: "www.corp.example.", type: "A", edns: {} });

@@ -87,11 +87,11 @@ test("R1: rendezvous and random share in proportion to the weights", () => {
   }
 });
 
-test("that bound can fail: equal shares are not those of the weights", () => {
+test("the chi-square bound detects shares that do not match the weights", () => {
   assert.ok(chiSquare(countPicks(PICKER_RENDEZVOUS, [1, 1], 40000), [100, 90]) > 24.3);
 });
 
-test("R1: a weight that grows only wins, one that falls only loses", () => {
+test("R1: raising a weight only gains clients, and lowering it only loses them", () => {
   fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 1, max: 65535 }), { minLength: 2, maxLength: 8 }),
@@ -142,7 +142,7 @@ test("R1: a change of 10 % in one of two equal weights moves about 2.5 % of the 
   assert.ok(share > 0.018 && share < 0.034, `${moved} of ${clients}`);
 });
 
-test("rendezvous gives as many as asked, all different, and the first of two is the first of one", () => {
+test("rendezvous gives the requested number of distinct members, with the same first one", () => {
   const weights = [5, 5, 5, 5];
   const k = kernelWith(weights);
   for (let i = 0; i < 200; i += 1) {
@@ -176,7 +176,7 @@ test("R2: wrr keeps to the shares within a small constant in every window", () =
   }
 });
 
-test("wrr goes on where it stood, for each plan row by itself", () => {
+test("wrr keeps a separate position for each plan row", () => {
   const k = kernelWith([1, 1]);
   assert.equal(k.cursors[0], 0);
   picks(k, PICKER_WRR, 1, 0);
@@ -184,14 +184,14 @@ test("wrr goes on where it stood, for each plan row by itself", () => {
   assert.equal(k.cursors[0], 2);
 });
 
-test("the cursor of wrr goes round", () => {
+test("the cursor of wrr wraps around", () => {
   const k = kernelWith([1, 1]);
   k.cursors[0] = 0xffffffff;
   picks(k, PICKER_WRR, 1, 0);
   assert.equal(k.cursors[0], 0);
 });
 
-test("one that is alone is picked without looking, and wrr takes no step", () => {
+test("a single member is picked directly, and wrr does not advance", () => {
   const k = kernelWith([0, 7, 0]);
   for (const picker of [PICKER_ALL, PICKER_INDEPENDENT, PICKER_RENDEZVOUS, PICKER_WRR]) {
     assert.deepEqual(picks(k, picker, 3, 5), [1]);
@@ -199,7 +199,7 @@ test("one that is alone is picked without looking, and wrr takes no step", () =>
   assert.equal(k.cursors[0], 0);
 });
 
-test("independent: each with weight / greatest weight, the heaviest always", () => {
+test("independent: each member is picked with probability weight / greatest weight", () => {
   const weights = [100, 50, 10];
   const k = kernelWith(weights);
   const counts = [0, 0, 0];
@@ -223,12 +223,12 @@ test("independent: with more members than an answer holds, position excludes non
   assert.equal(seen.size, 20);
 });
 
-test("all: every member, whatever count was asked for", () => {
+test("all: every member is returned, whatever count was requested", () => {
   const k = kernelWith([1, 0, 3, 4]);
   assert.deepEqual(picks(k, PICKER_ALL, 1, 9), [0, 2, 3]);
 });
 
-test("random: without replacement", () => {
+test("random: members are drawn without replacement", () => {
   const weights = [1, 65535, 1];
   const k = kernelWith(weights);
   for (let i = 0; i < 500; i += 1) {
@@ -236,7 +236,7 @@ test("random: without replacement", () => {
   }
 });
 
-test("clients of one network have one key, those of two have two", () => {
+test("clients in one network share a key, and different networks have different keys", () => {
   const v4 = (high: number) => ({ family: 4, high, low: 0, scopeBase: 0 });
   const v6 = (high: number, low: number) => ({ family: 6, high, low, scopeBase: 0 });
   assert.equal(clientKey(v4(0x0a000001), 24, 7), clientKey(v4(0x0a0000ff), 24, 7));

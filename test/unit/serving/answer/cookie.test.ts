@@ -22,12 +22,12 @@ function cookieOf(data: Uint8Array, client: Uint8Array, unixSecs: number) {
   return { data: option!.data, valid: (flags & SLOT_FLAG_VALID_COOKIE) !== 0 };
 }
 
-test("the reference of the tests is SipHash-2-4: the vector of its paper", () => {
+test("the tests' reference SipHash-2-4 matches the vector from its paper", () => {
   const count = (n: number) => Uint8Array.from({ length: n }, (_, i) => i);
   assert.equal(Buffer.from(sipHash(count(16), count(15))).toString("hex"), "e545be4961ca29a1");
 });
 
-test("C1, C2: what the reference makes is what the kernel makes, takes and repeats", () => {
+test("C1, C2: the kernel generates, accepts and echoes the same cookies as the reference", () => {
   const times = fc.integer({ min: 0, max: 0xffffffff });
   const addresses = fc.oneof(octets(4), octets(16));
   fc.assert(

@@ -22,7 +22,7 @@ const RCODES: readonly CounterName[] = [
   "slow",
 ];
 
-test("E1: every request is counted once by what became of it", () => {
+test("E1: every request is counted once, by its outcome", () => {
   const query = composeQuery({ name: "a.t.", type: "A", edns: {} });
   for (const change of [
     [2, 0x80],

@@ -58,7 +58,7 @@ function expected(keys: readonly { key: Uint8Array; entry: number }[], key: Uint
 
 for (const nsec3 of [true, false]) {
   for (const hosts of [0, 1, 40, 3000]) {
-    test(`DS1: ${nsec3 ? "hashes" : "names"}, a zone of ${hosts}: the entry before, or the key's own`, () => {
+    test(`DS1: ${nsec3 ? "hashes" : "names"}, a zone of ${hosts}: a search finds the key's entry or its predecessor`, () => {
       const { k, keys } = setUp(hosts, nsec3);
       const hashed = (i: number) => new Uint8Array(createHash("sha1").update(`${i}`).digest());
       const sought = [

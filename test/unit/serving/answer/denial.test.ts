@@ -18,7 +18,7 @@ function asked(world: World, name: string, type: string | number, payload: numbe
   return replyOf(world, composeQuery({ name, type, edns: { payload, dnssecOk: true } }));
 }
 
-test("an answer has all that it must have with its signatures, or TC and nothing", () => {
+test("an answer has all required records with their signatures, or is empty with TC", () => {
   const random = createPrng(11);
   let truncated = 0;
   for (const [i, way] of ways.entries()) {
@@ -58,7 +58,7 @@ test("DE2: no record is twice in one answer", () => {
   }
 });
 
-test("DE1: a zone with gaps is answered with what it has", () => {
+test("DE1: a zone with gaps in its chain is answered with the records that it has", () => {
   for (const way of ways) {
     const zone = randomZone(createPrng(13), "example.org.", 25);
     const lines = signUnsoundly(zone.apex, zone.text, way).split("\n");

@@ -55,7 +55,7 @@ const only = (count: number, living: readonly number[]) =>
     Array.from({ length: count }, (_, i) => [i, living.includes(i) ? {} : NOBODY] as const),
   );
 
-test("V1: one that dies moves its own clients alone, one that recovers takes some from each", () => {
+test("V1: a failed member moves only its own clients, and a recovered one takes some from each", () => {
   const drawn = drawnWith(Array.from({ length: 300 }, (_, i) => 1 + (i % 7)));
   const look = (): number[] =>
     Array.from({ length: 5000 }, (_, i) => picks(drawn, PICKER_RENDEZVOUS, 1, mixHash(i))[0]!);
@@ -91,7 +91,7 @@ test("V2: shares follow the weights, however uneven they are", () => {
   }
 });
 
-test("V3: the last one that lives is found, by every picker", () => {
+test("V3: every picker finds the last live member", () => {
   const drawn = drawnWith(new Array(4096).fill(1));
   setShares(drawn.plans, drawn.group, only(4096, [4000]));
   for (const picker of [PICKER_RENDEZVOUS, PICKER_RANDOM, PICKER_WRR, PICKER_ALL]) {
@@ -101,7 +101,7 @@ test("V3: the last one that lives is found, by every picker", () => {
   }
 });
 
-test("as many as asked, all different, also when hardly more live", () => {
+test("the requested number of distinct members is drawn, even if few more are alive", () => {
   const drawn = drawnWith(new Array(100).fill(1));
   const living = [3, 14, 15, 92];
   for (let i = 0; i < 300; i += 1) {

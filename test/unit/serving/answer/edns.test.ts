@@ -38,7 +38,7 @@ function sizesOf(query: Uint8Array, from: Parameters<typeof ask>[2] = {}) {
   return { octets, message: message!, sizes };
 }
 
-test("E1: what was asked for is kept room for, to the octet; what was not takes what is left", () => {
+test("E1: room is reserved exactly for requested options, and unrequested ones use the rest", () => {
   const asked = 4 + 24 + (4 + 128) + (4 + 6) + (4 + 10);
   const seen = { cut: 0, full: 0, error: 0, agent: 0, none: 0 };
   for (const i of SIZES) {
@@ -73,7 +73,7 @@ test("E1: what was asked for is kept room for, to the octet; what was not takes 
   );
 });
 
-test("E2: without OPT nothing is written, and a plain OPT gets what is unasked alone", () => {
+test("E2: a query without OPT gets no options, and a plain OPT gets only the unrequested ones", () => {
   assert.equal(ask(world, composeQuery({ name: "n0.t.", type: "TXT" })).message!.edns, null);
   const plain = composeQuery({ name: "n0.t.", type: "TXT", edns: {} });
   assert.deepEqual(

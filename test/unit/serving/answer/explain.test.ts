@@ -53,17 +53,17 @@ test("a static answer has no steering", () => {
   assert.deepEqual([told.serial, told.synthesized, told.steering], [77, true, null]);
 });
 
-test("what is refused has no zone", () => {
+test("a refused query is explained without a zone", () => {
   const told = explain(world.kernel, composeQuery({ name: "u.", type: "A" }), client, "udp");
   assert.deepEqual([told.apex, told.serial, told.steering], [null, 0, null]);
   assert.equal(told.reply[3], 5);
 });
 
-test("what is not answered has an empty reply", () => {
+test("a dropped query is explained with an empty reply", () => {
   assert.equal(explain(world.kernel, new Uint8Array(3), client, "udp").reply.length, 0);
 });
 
-test("a steered answer shows region, plan and the fate of every candidate", () => {
+test("a steered answer shows region, plan and the result for every candidate", () => {
   setFacts(world, { "web/b": { status: "down" } });
   const query = composeQuery({ name: "geo.t.", type: "A", ecs: "192.0.2.0/24" });
   const told = explain(world.kernel, query, client, "tcp");
@@ -108,7 +108,7 @@ test("the all-down rule is named", () => {
   );
 });
 
-test("hints that are filled in: the story of each pick, none of what is not steered", () => {
+test("filled-in hints are explained pick by pick, except for targets that are not steered", () => {
   setFacts(world, { "web/a": { status: "down" }, "web/d": { status: "down" } });
   const query = composeQuery({ name: "svc.t.", type: "HTTPS" });
   const told = explain(world.kernel, query, client, "udp");
@@ -127,7 +127,7 @@ test("hints that are filled in: the story of each pick, none of what is not stee
   assert.equal(next.steering?.policy, "web");
 });
 
-test("the reply is that of the packet", () => {
+test("the explained reply equals the reply to the real packet", () => {
   const query = composeQuery({ name: "x.w.t.", type: "A", ecs: "192.0.2.0/24" });
   const told = explain(world.kernel, query, client, "udp");
   assert.deepEqual(told.reply, ask(world, query).octets);

@@ -44,7 +44,7 @@ test("RFC 8484 §5.1: a denial holds no longer than the MINIMUM of its SOA, also
   }
 });
 
-test("N1: a message that is cut anywhere is worth nothing, and no octets make it throw", () => {
+test("N1: a truncated message has no freshness lifetime, and no input throws", () => {
   const whole = Uint8Array.from(message(0, [300, 300], []));
   for (let size = 0; size < whole.length; size += 1) {
     assert.equal(freshness(whole.subarray(0, size)), 0, `${size}`);

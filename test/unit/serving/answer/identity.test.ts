@@ -32,7 +32,7 @@ function told(text: string, worker: number, root = createWorldKernel(world.memor
   return Buffer.from(k.out.packet.subarray(0, size)).toString("latin1");
 }
 
-test("marks are numbers in decimal digits, whatever they stand beside", () => {
+test("placeholders in an identity are replaced by decimal numbers, in any position", () => {
   assert.equal(told("fra", 3), "fra");
   assert.equal(told("\u0001", 0), "0");
   assert.equal(told("\u0001", 9), "9");
@@ -41,7 +41,7 @@ test("marks are numbers in decimal digits, whatever they stand beside", () => {
   assert.equal(told("r\u0002", 1, 0), "r0");
 });
 
-test("ID1: what is longer than an identity is cut, inside of a number too", () => {
+test("ID1: an overlong identity is truncated, even inside a number", () => {
   const head = "a".repeat(IDENTITY_SIZE_MAX - 2);
   assert.equal(told(`${head}\u0001`, 12), `${head}12`);
   assert.equal(told(`${head}\u0001`, 1234), `${head}12`);

@@ -22,7 +22,7 @@ function withCookies(count: number): void {
   observeSettings(kernel.settings);
 }
 
-test("transfers are slow: IXFR anywhere, AXFR on streams", () => {
+test("transfers take the slow path: IXFR on any transport, AXFR on streams", () => {
   for (const transport of [UDP, TCP, TLS, HTTPS]) {
     assert.equal(judged(v.OK, transport, 0, 251), v.SLOW);
     assert.equal(judged(v.OK, transport, 0, 252), transport === UDP ? v.OK : v.SLOW);
@@ -32,12 +32,12 @@ test("transfers are slow: IXFR anywhere, AXFR on streams", () => {
   }
 });
 
-test("a client's keepalive timeout is malformed where keepalive is for", () => {
+test("a keepalive timeout sent by a client is FORMERR over TCP and TLS only", () => {
   const verdicts = [UDP, TCP, TLS, HTTPS].map((one) => judged(v.OK, one, BAD_KEEPALIVE));
   assert.deepEqual(verdicts, [v.OK, v.FORMERR, v.FORMERR, v.OK]);
 });
 
-test("cookies matter to who has a secret", () => {
+test("cookies are checked only if the server has a secret", () => {
   withCookies(0);
   assert.equal(judged(v.OK, UDP, BAD_COOKIE), v.OK);
   assert.equal(judged(v.PROBE, UDP, HAS_COOKIE), v.FORMERR);

@@ -35,7 +35,7 @@ function world(limits: Partial<LimitValues> = {}) {
   };
 }
 
-test("what is allowed at once, then the rate; a turn too many is paid off (T1)", () => {
+test("a client gets a burst, then the rate, and must wait off any excess (T1)", () => {
   const w = world();
   for (let i = 0; i < 50; i += 1) {
     assert.ok(w.may(0, "192.0.2.1"), `${i} ms`);
@@ -57,7 +57,7 @@ test("what is allowed at once, then the rate; a turn too many is paid off (T1)",
   assert.ok(done >= 145 && done <= 152, `${done} ms in 20 s, of them 50 at once`);
 });
 
-test("a check fills no bucket, and no client pays for others", () => {
+test("a check charges no bucket, and no client is charged for others", () => {
   const w = world();
   for (let i = 0; i < 10_000; i += 1) assert.ok(w.may(0, "192.0.2.1"));
   w.work(0, "192.0.2.1", 60_000);
@@ -67,7 +67,7 @@ test("a check fills no bucket, and no client pays for others", () => {
   }
 });
 
-test("a network has multiples of what an address has, IPv4 and IPv6", () => {
+test("a network's limit is a multiple of an address's limit, for IPv4 and IPv6", () => {
   // How many addresses of a network can take 50 ms each before one more is refused.
   const room = (client: (i: number) => string, most: number): number => {
     const w = world();
@@ -110,7 +110,7 @@ test("T2: a very long turn does not lock a client out for minutes", () => {
   assert.ok(wide.may(30_001, "192.0.2.1"));
 });
 
-test("off, dry run and allow list", () => {
+test("no client is refused when the limit is off, in a dry run, or on the allow list", () => {
   const off = world({ streamMode: 0 });
   assert.equal(isTimeLimited(off.settings), false);
   assert.equal(off.work(0, "192.0.2.1", 1e9), false);
@@ -132,7 +132,7 @@ test("off, dry run and allow list", () => {
   assert.ok(free.may(0, "192.0.2.1"), "though its network is full");
 });
 
-test("settings that change hold for the next turn; what was taken before is remembered", () => {
+test("changed settings apply from the next turn, and time already used is remembered", () => {
   const w = world();
   w.work(0, "192.0.2.1", 60_000);
   assert.equal(w.may(0, "192.0.2.1"), false);
@@ -157,7 +157,7 @@ test("answers and time have buckets of their own", () => {
   assert.equal(w.counters[COUNTER_LIMITED_STREAM], 1);
 });
 
-test("whenever it is asked and however much was taken, half a minute later there is time", () => {
+test("a client has time again after half a minute, however much it used", () => {
   const turn = fc.record({ at: fc.nat(2000), micros: fc.nat(2 ** 31) });
   fc.assert(
     fc.property(
@@ -179,7 +179,7 @@ test("whenever it is asked and however much was taken, half a minute later there
   );
 });
 
-test("after a sweep, a client that returns a lap of the clock later is not refused", () => {
+test("after a sweep, a client that returns one clock wrap later is not refused", () => {
   const w = world();
   const returnMs = Math.floor(2 ** 32 / 1000) - 20_000;
   w.work(0, "192.0.2.1", 100);

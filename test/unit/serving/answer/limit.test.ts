@@ -49,7 +49,7 @@ function passed(count: number, ask: () => number): number {
   return sum;
 }
 
-test("so many at once, then the rate (L2)", () => {
+test("a client gets a burst, then the rate (L2)", () => {
   const w = world();
   // What is allowed at once, and the one with which it is full.
   assert.equal(
@@ -96,7 +96,7 @@ test("IPv6 is counted by /64 and wider networks", () => {
   assert.equal(sum, 251, "twice the rate of an address");
 });
 
-test("dry run answers and counts; the allow list lets alone", () => {
+test("a dry run answers and counts, and clients on the allow list are not limited", () => {
   const dry = world({ answerMode: 1 });
   assert.equal(
     passed(1000, () => dry.answer(0, "192.0.2.1")),
@@ -123,7 +123,7 @@ test("dry run answers and counts; the allow list lets alone", () => {
   assert.equal(free.counters[COUNTER_LIMITED_DRY], 0);
 });
 
-test("off costs nothing and counts nothing", () => {
+test("a disabled limiter charges and counts nothing", () => {
   const w = world({ answerMode: 0 });
   assert.equal(
     passed(1000, () => w.answer(0, "192.0.2.1")),
@@ -136,7 +136,7 @@ test("off costs nothing and counts nothing", () => {
   assert.ok(w.counters.every((one) => one === 0));
 });
 
-test("token buckets of requests, per address and per network", () => {
+test("requests have token buckets per address and per network", () => {
   const w = world({ requestMode: 2, requestsPerAddress: 5, requestsPerNetwork: 50 });
   assert.equal(
     passed(100, () => w.request(0, "192.0.2.1")),
@@ -153,7 +153,7 @@ test("token buckets of requests, per address and per network", () => {
   );
 });
 
-test("time may go round: a bucket that slept is not taken for one that is ahead", () => {
+test("after a clock wrap, an idle bucket is not mistaken for one that is ahead", () => {
   const w = world();
   passed(500, () => w.answer(2 ** 32 - 10, "192.0.2.1"));
   assert.equal(
@@ -168,7 +168,7 @@ test("time may go round: a bucket that slept is not taken for one that is ahead"
   );
 });
 
-test("a bucket that slept for nearly the whole circle is empty, not ahead", () => {
+test("a bucket that was idle for nearly a whole clock wrap is empty, not ahead", () => {
   // Times repeat after 2^32 µs. Just before that an old time lies ahead again.
   const circleMs = 2 ** 32 / 1000;
   for (const earlyMs of [4_000, 10_000, 60_000, 119_000]) {

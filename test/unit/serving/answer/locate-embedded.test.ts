@@ -12,7 +12,7 @@ const look = (text: string, bits: number) => {
   return found && [addressText(v4Octets(found.address)), found.sourceBits, found.offset];
 };
 
-test("each form is found", () => {
+test("each form of embedded IPv4 address is found", () => {
   assert.deepEqual(look("::ffff:192.0.2.1", 128), ["192.0.2.1", 32, 96]);
   assert.deepEqual(look("::ffff:0:192.0.2.1", 128), ["192.0.2.1", 32, 96]);
   assert.deepEqual(look("64:ff9b::192.0.2.1", 128), ["192.0.2.1", 32, 96]);
@@ -22,7 +22,7 @@ test("each form is found", () => {
   assert.deepEqual(look("2001:0:4136:e378:8000:63bf:3fff:fdd2", 128), ["192.0.2.45", 32, 96]);
 });
 
-test("what is near a form is none", () => {
+test("an address that only resembles an embedded form is not matched", () => {
   for (const text of [
     "::1",
     "::192.0.2.1",
@@ -44,7 +44,7 @@ test("a source prefix that ends before the IPv4 address gives no address", () =>
   assert.equal(look("2001:0:4136:e378::", 64), null);
 });
 
-test("a source prefix that ends inside it cuts it there", () => {
+test("a source prefix that ends inside the IPv4 address truncates it there", () => {
   assert.deepEqual(look("::ffff:192.0.2.0", 120), ["192.0.2.0", 24, 96]);
   assert.deepEqual(look("::ffff:0.0.0.0", 96), ["0.0.0.0", 0, 96]);
   assert.deepEqual(look("2002:c000::", 32), ["192.0.0.0", 16, 16]);
@@ -52,7 +52,7 @@ test("a source prefix that ends inside it cuts it there", () => {
   assert.deepEqual(look("2001:0:4136:e378:8000:63bf:3fff:0", 112), ["192.0.0.0", 16, 96]);
 });
 
-test("whatever the octets: inside the source prefix, and nothing beyond", () => {
+test("for any address, only the bits inside the source prefix are used", () => {
   const octets = fc.uint8Array({ minLength: 16, maxLength: 16 });
   const heads = [
     [0x20, 2],

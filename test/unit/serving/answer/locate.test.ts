@@ -43,7 +43,7 @@ function slowLeaf(map: FoldedMap, client: Client): number {
 
 const octets = fc.uint8Array({ minLength: 16, maxLength: 16 });
 
-test("C1: the leaf of an address is that of a walk through all networks", () => {
+test("C1: the leaf of an address matches a linear search of all networks", () => {
   const rules = fc.tuple(
     fc.array(prefixArbitrary(4), { maxLength: 12 }),
     fc.array(prefixArbitrary(6), { maxLength: 12 }),

@@ -110,7 +110,7 @@ function sound(records: readonly (readonly [string, string])[]) {
   });
 }
 
-test("L1: every question finds what the plain algorithm finds", () => {
+test("L1: every lookup agrees with the simple reference algorithm", () => {
   const seen = new Set<number>();
   fc.assert(
     fc.property(
@@ -175,7 +175,7 @@ test("names are found among many, over several shards", () => {
   }
 });
 
-test("findNode and findRRset find what is there and nothing else", () => {
+test("findNode and findRRset find exactly the existing nodes and RRsets", () => {
   const world = createWorld({ zones: { "t.": `${HEAD}a A 192.0.2.1\na TXT x\n` } });
   const k = world.kernel;
   assert.equal(find(world, "a.t.", "A").result, HIT);

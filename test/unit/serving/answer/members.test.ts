@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { mixHash } from "../../../../src/base/common/hash.ts";
 import { negativeLog2 } from "../../../../src/serving/answer/members.ts";
 
-test("the logarithm is that of mathematics, to a millionth", () => {
+test("the logarithm is accurate to a millionth", () => {
   let worst = 0;
   for (let i = 1; i < 20000; i += 1) {
     const h = mixHash(i);

@@ -33,7 +33,7 @@ test("options that are requests carry no data", () => {
   assert.equal(parsed([99, 5]).q.options, 0);
 });
 
-test("cookies by their length", () => {
+test("cookies are classified by their length", () => {
   for (let size = 0; size <= 48; size += 1) {
     const { verdict, q } = parsed([o.OPTION_COOKIE, size]);
     const sound = size === 8 || (size >= 16 && size <= 40);
@@ -44,7 +44,7 @@ test("cookies by their length", () => {
   assert.equal(createQuestion().cookie.length, o.COOKIE_SIZE_MAX);
 });
 
-test("O1: of cookies the first counts, and two client subnets are malformed", () => {
+test("O1: the first of several cookies counts, and two client subnets are malformed", () => {
   const { q } = parsed([o.OPTION_COOKIE, 8], [o.OPTION_COOKIE, 3]);
   assert.deepEqual([q.options, q.cookieSize], [o.HAS_COOKIE, 8]);
   assert.equal(parsed([o.OPTION_COOKIE, 3], [o.OPTION_COOKIE, 8]).q.options, o.BAD_COOKIE);
@@ -55,7 +55,7 @@ test("O1: of cookies the first counts, and two client subnets are malformed", ()
   assert.equal(o.parseOptions(twice, 0, 16, createQuestion()), VERDICT_FORMERR);
 });
 
-test("an option that is cut is malformed, and nothing is read behind the cut", () => {
+test("a truncated option is malformed, and nothing is read past its end", () => {
   const octets = Uint8Array.from([0, 10, 0, 8, 1, 2, 3, 4, 5, 6, 7, 8]);
   for (let end = 1; end < 12; end += 1) {
     assert.equal(o.parseOptions(octets, 0, end, createQuestion()), VERDICT_FORMERR, `${end}`);

@@ -22,7 +22,7 @@ function parsed(octets: Uint8Array, size = octets.length) {
   return { verdict: parse(octets, 0, size, name, question), name, question };
 }
 
-test("a plain query", () => {
+test("a plain query is parsed", () => {
   const { verdict, name, question } = parsed(composeQuery({ name: "WwW.example.org.", type: "A" }));
   assert.equal(verdict, VERDICT_OK);
   assert.deepEqual([question.type, question.class, question.end, question.edns], [1, 1, 33, 0]);
@@ -48,14 +48,14 @@ test("every suffix has the hash that the table's builder gives it", () => {
   );
 });
 
-test("only the letters of ASCII have a lower case", () => {
+test("only ASCII letters are converted to lower case", () => {
   for (let i = 0; i < 256; i += 1) {
     const expected = i >= 0x41 && i <= 0x5a ? i + 32 : i;
     assert.equal(LOWER[i], expected);
   }
 });
 
-test("EDNS: payload, version, DO", () => {
+test("EDNS: payload size, version and DO are parsed", () => {
   const octets = composeQuery({
     name: "a.",
     type: "A",
@@ -69,7 +69,7 @@ test("EDNS: payload, version, DO", () => {
   );
 });
 
-test("a client subnet is kept with zeros behind it, whatever stood there before", () => {
+test("a client subnet is stored zero-padded, whatever the buffer held before", () => {
   const name = createName();
   const question = createQuestion();
   const ask = (ecs: string) => {
@@ -83,7 +83,7 @@ test("a client subnet is kept with zeros behind it, whatever stood there before"
   assert.deepEqual(ask("0.0.0.0/0"), [1, 0, ...zeros(16)]);
 });
 
-test("verdicts by the head of the message", () => {
+test("the header decides between drop, slow path, NOTIMP and FORMERR", () => {
   const query = composeQuery({ name: "a.", type: "A" });
   const patched = (at: number, value: number) => {
     const octets = query.slice();
@@ -117,7 +117,7 @@ test("Q4: TSIG is the last record of the additional section, and makes a request
   assert.equal(verdictOf(`${head(1, 0)} ${tsig}`), VERDICT_FORMERR);
 });
 
-test("Q1: a request that is cut anywhere reads nothing behind the cut", () => {
+test("Q1: a request truncated at any point is not read past its end", () => {
   const whole = composeQuery({ name: "www.example.org.", type: "A", ecs: "192.0.2.0/24" });
   for (let size = 0; size < whole.length; size += 1) {
     // What stands behind is the rest of the request: if it were read, the verdict would be OK.
@@ -132,7 +132,7 @@ test("Q3: a malformed request still shows how much of its question can be repeat
   assert.equal(parsed(query, 32).question.end, 12);
 });
 
-test("a request is read where it starts", () => {
+test("a request is parsed from its start offset", () => {
   const query = composeQuery({ name: "www.example.org.", type: "TXT", ecs: "192.0.2.0/24" });
   const moved = new Uint8Array(query.length + 40).fill(0xff);
   moved.set(query, 17);

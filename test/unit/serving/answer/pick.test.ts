@@ -87,7 +87,7 @@ function addresses(name: string, type = "A", from: Sender = {}, ecs?: string): s
   return replyOf(world, query, from).answers.map((record) => last(record.rdata));
 }
 
-test("those that live and have the family answer", () => {
+test("only live endpoints with the requested family are returned", () => {
   down();
   assert.deepEqual(addresses("every"), ["203.0.113.1", "203.0.113.2", "203.0.113.4"]);
   assert.deepEqual(addresses("every", "AAAA"), ["::1", "::3", "::4"]);
@@ -152,7 +152,7 @@ test("all endpoints forced down: none is returned, and the rule servfail applies
   ]);
 });
 
-test("a family in which nothing lives is NODATA while another lives, whatever the rule", () => {
+test("a family without live endpoints is NODATA while the other has some, whatever the rule", () => {
   down("a", "c", "d");
   for (const name of ["none", "fail", "every"]) {
     const { message, counters } = ask(world, composeQuery({ name: `${name}.t.`, type: "AAAA" }));
@@ -162,7 +162,7 @@ test("a family in which nothing lives is NODATA while another lives, whatever th
   }
 });
 
-test("as many answers as in the plan, without duplicates", () => {
+test("an answer has as many records as the plan sets, without duplicates", () => {
   down();
   const seen = new Set<string>();
   for (let i = 0; i < 40; i += 1) {
@@ -192,7 +192,7 @@ test("D1: rendezvous gives one client one answer, on every kernel, with or witho
   assert.equal(seen.size, 3);
 });
 
-test("random follows the packet's chance alone", () => {
+test("random depends only on the packet's random number", () => {
   down();
   const at = (random: number, client: string) => addresses("chance", "A", { random, client })[0];
   const seen = new Set<string | undefined>();
@@ -215,7 +215,7 @@ test("wrr takes turns in the plan row of the client's region", () => {
   assert.ok(Math.abs(counts.get("203.0.113.4")! - 100) <= 3);
 });
 
-test("independent: the heaviest is always there", () => {
+test("independent: the heaviest endpoint is always returned", () => {
   down("b");
   for (let i = 0; i < 50; i += 1) {
     assert.equal(
@@ -225,7 +225,7 @@ test("independent: the heaviest is always there", () => {
   }
 });
 
-test("regions have their own plans, and a word that changes is seen at once", () => {
+test("regions have their own plans, and a changed plan word takes effect at once", () => {
   down();
   const query = (ecs: string) => composeQuery({ name: "near.t.", type: "A", ecs });
   const near = (ecs: string): string => {

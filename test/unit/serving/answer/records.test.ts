@@ -98,7 +98,7 @@ test("every type is answered with the records of the picked endpoint, by health"
   assert.deepEqual(askFor("geo.t.", "A").answers, [], "other types have no data");
 });
 
-test("N1: records that several endpoints have stand once", () => {
+test("N1: a record that several endpoints share appears once", () => {
   setFacts(world, {});
   assert.deepEqual(askFor("all.t.", "MX").answers, [
     "all.t. 30 MX 10 shared.mail.",
@@ -130,7 +130,7 @@ test("clients get different records, and the scope gives the prefix length", () 
   assert.equal(seen.size, 2);
 });
 
-test("what does not fit is truncated as a whole", () => {
+test("an answer that does not fit is truncated as a whole", () => {
   const { message } = ask(world, composeQuery({ name: "all.t.", type: "TXT" }));
   assert.deepEqual([message!.tc, message!.answers], [true, []]);
   const tcp = replyOf(world, composeQuery({ name: "all.t.", type: "TXT" }), { tcp: true });

@@ -51,7 +51,7 @@ test("an answer is authoritative, and has the name of the question and the TTL o
   assert.deepEqual([aa, record, authorities], [true, `x.y.any.t. 10 IN A ${V4}`, []]);
 });
 
-test("scope-is-source: answers and denials hold for the client subnet alone", () => {
+test("scope-is-source: answers and denials are scoped to exactly the client subnet", () => {
   assert.equal(readScope(ask("client", "A", V4, "203.0.112.0/21")), 21);
   assert.equal(readScope(ask("client", "A", V4, "0.0.0.0/0")), 0);
 
@@ -102,11 +102,11 @@ test("records of the name go first, and other types are denied as usual", () => 
   }
 });
 
-test("several records, or other data under the number, reflect nothing", () => {
+test("several records, or other data under the same type number, reflect nothing", () => {
   for (const name of IDLE_NAMES) assert.equal(listAddresses(name, V4), "", name);
 });
 
-test("a policy that steers the number is not read as a record", () => {
+test("a policy that steers the same type number is not read as a REFLECT record", () => {
   const records = [{ type: "REFLECT", data: ["client"] }];
   const steered = createWorld({
     zones,
@@ -128,7 +128,7 @@ test("signed-is-silent: a signed zone denies the address, with a proof", () => {
   assert.match(proof, /^client\.t\.\s.*\sNSEC\s\S+ RRSIG NSEC REFLECT$/m);
 });
 
-test("an explanation says whether the record has decided", () => {
+test("an explanation shows whether the REFLECT record decided the answer", () => {
   const isReflected = (name: string, type: string): boolean =>
     explain(world.kernel, composeQuery({ name, type }), Uint8Array.of(192, 0, 2, 1), "udp")
       .reflected;

@@ -28,7 +28,7 @@ test("E3: a zone without data fails; earlier records of a chain stay", () => {
   assert.deepEqual([chain.counters.servfail, chain.counters.hit], [1, undefined]);
 });
 
-test("E1: with forwarded zones, a query for a zone without data leaves as it came", () => {
+test("E1: with forwarded zones, a query for a zone without data is passed on unchanged", () => {
   const held = createWorld({ zones: { "t.": `${HEAD}to CNAME www.c\n` }, hold: ["c.t."] });
   writeSettings(held.memory.settings, { ...settingsOff, flags: settingsFlags.FORWARD });
   const query = composeQuery({ name: "www.c.t.", type: "A", edns: { dnssecOk: true } });

@@ -78,7 +78,7 @@ test("targets behind offset 16,383 cannot be pointed at and go without addresses
   );
 });
 
-test("a large RRset over TCP with everything behind it", () => {
+test("a large RRset is sent over TCP with all following sections", () => {
   const zone = numbers(1000).map((i) => `big A 10.0.${i >> 8}.${i & 255}\n`);
   const world = createWorld({ zones: { "t.": `${HEAD}${zone.join("")}al CNAME big\n` } });
   const { message, octets } = ask(world, composeQuery({ name: "al.t.", type: "A" }), { tcp: true });
@@ -131,7 +131,7 @@ test("null targets: MX 0 . and SVCB 0 . add nothing, SVCB 1 . adds the owner", (
   assert.equal(added("g.t.", "HTTPS"), 1);
 });
 
-test("an owner deep in a long name is pointed at", () => {
+test("an owner deep inside a long name is compressed with a pointer", () => {
   const label = "a".repeat(60);
   const world = createWorld({
     zones: { "t.": `${HEAD}${label}.${label} NS n.${label}\nn.${label} A 192.0.2.1\n` },

@@ -12,7 +12,7 @@ import { createKernel, createName } from "../../../../src/serving/answer/scratch
 import { SETTINGS_WORDS } from "../../../../src/serving/answer/settings.ts";
 import { tableViews } from "../../../../src/serving/table/reader.ts";
 
-test("a name holds the longest name and the most labels, the root's among them", () => {
+test("a name buffer holds the longest name and the most labels, including the root", () => {
   const name = createName();
   assert.ok(name.octets.length >= NAME_SIZE_MAX);
   for (const list of [name.labelAt, name.labelPos, name.hash]) {

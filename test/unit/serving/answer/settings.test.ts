@@ -30,7 +30,7 @@ test("S1, S2: a copy is renewed when the writer is done, and not before", () => 
   assert.equal(settings.i32[at.SETTINGS_FLAGS >> 2], 1);
 });
 
-test("whatever was written, sizes stay within their places", () => {
+test("sizes stay within bounds, whatever was written to the settings", () => {
   const shared = new Int32Array(SETTINGS_WORDS).fill(-1);
   shared[0] = 2;
   const settings = createSettings(shared);

@@ -45,7 +45,7 @@ test("without a transfer thread NOTIFY and UPDATE are not implemented", () => {
   }
 });
 
-test("what TSIG signs is refused", () => {
+test("a request signed with TSIG is refused", () => {
   const query = composeQuery({ name: "t.", type: "SOA" });
   query[11] = 1;
   const tsig = [0, 0, 250, 0, 255, 0, 0, 0, 0, 0, 0];

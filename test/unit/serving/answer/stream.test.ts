@@ -21,7 +21,7 @@ function run(chunks: readonly Uint8Array[]) {
   return { framer, frames, sound };
 }
 
-test("F1: however the octets are cut, the same frames come out", () => {
+test("F1: the same frames come out, however the stream is split", () => {
   const message = fc.uint8Array({ minLength: 12, maxLength: 40 });
   fc.assert(
     fc.property(fc.array(message, { maxLength: 6 }), fc.array(fc.nat(250)), (messages, cuts) => {
@@ -41,7 +41,7 @@ test("F1: however the octets are cut, the same frames come out", () => {
   );
 });
 
-test("octet by octet", () => {
+test("frames are reassembled from single octets", () => {
   const messages = [new Uint8Array(12).fill(1), new Uint8Array(300).fill(2)];
   const { frames } = run(Array.from(framed(messages), (octet) => Uint8Array.of(octet)));
   assert.deepEqual(
@@ -60,13 +60,13 @@ test("a frame that arrives whole is handed on in place", () => {
   assert.equal(seen, chunk);
 });
 
-test("a frame shorter than a header is malformed, cut or whole", () => {
+test("a frame shorter than a header is malformed, whether split or whole", () => {
   assert.equal(run([Uint8Array.of(0, 11, ...new Uint8Array(11))]).sound, false);
   assert.equal(run([Uint8Array.of(0), Uint8Array.of(3, 1, 2, 3)]).sound, false);
   assert.equal(run([Uint8Array.of(0, 0)]).sound, false);
 });
 
-test("what came before a malformed frame was handed on", () => {
+test("frames before a malformed one are delivered", () => {
   const good = framed([new Uint8Array(12).fill(7)]);
   const { frames, sound } = run([Uint8Array.of(...good, 0, 1, 9)]);
   assert.equal(sound, false);

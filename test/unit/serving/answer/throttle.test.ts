@@ -43,7 +43,7 @@ function passed(world: World, nameOf: (i: number) => string, from: Sender = {}):
 // What is allowed at once, and the one with which it is full.
 const AT_ONCE = 126;
 
-test("random names cost one bucket, whatever makes their answers", () => {
+test("random names share one bucket, whatever produces their answers", () => {
   for (const parent of [
     "nothing.example.org.",
     "wild.example.org.",
@@ -62,7 +62,7 @@ test("random names cost one bucket, whatever makes their answers", () => {
   }
 });
 
-test("names that exist have a bucket each, a client and a stream theirs", () => {
+test("each existing name, each client and TCP have separate buckets", () => {
   const world = limited();
   assert.equal(
     passed(world, () => "a.example.org."),

@@ -149,7 +149,7 @@ test("VA2: the TTL of a plan is lowered to the original TTL", () => {
   assert.deepEqual(answers.map(brief), ["A 40", "RRSIG(A) 40"]);
 });
 
-test("VA1: an RRset that was never signed is SERVFAIL, for those who set DO", () => {
+test("VA1: an RRset that was never signed is SERVFAIL for clients that set DO", () => {
   const { rcode, aa, answers, edns, counters } = asked("late.n.", "A", { "late/1": DOWN });
   assert.deepEqual([rcode, aa, answers], [2, false, []]);
   assert.deepEqual(edns?.options, [{ code: 15, data: Uint8Array.of(0, 10) }]);
@@ -180,7 +180,7 @@ for (const [zone, proof] of [
     assert.deepEqual([...new Set(next.map(({ ttl }) => ttl))], [120]);
   });
 
-  test(`DE4: the ${proof} of a wildcard stands once, also where it covers the name too`, () => {
+  test(`DE4: the ${proof} of a wildcard appears once, even if it also covers the name`, () => {
     const sizes = new Set<number>();
     for (const label of "abcdefghijklmnop!") {
       const { authorities } = secure(`${label}.w.${zone}`, "AAAA", V6_DOWN);

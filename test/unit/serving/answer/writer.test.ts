@@ -135,7 +135,7 @@ test("loadName follows pointers and notes where every label stands", () => {
   assert.equal(name.labelCount, 3);
 });
 
-test("the size of OPT", () => {
+test("the size of OPT depends on EDNS and the length of the client subnet", () => {
   const question = createWorld({ zones: { "t.": HEAD }, tableMiB: 1 }).kernel.question;
   const size = (edns: number, ecsFamily: number, ecsSource: number): number =>
     optSize(Object.assign(question, { edns, ecsFamily, ecsSource }));

@@ -19,7 +19,7 @@ const namesOf = (all: readonly ReturnType<typeof named>[], now: number) => {
   return [order.map(({ name }) => name).join(), trial?.name ?? null];
 };
 
-test("five failures in a row open it; an answer between them begins the count anew", () => {
+test("five failures in a row open the breaker, and an answer resets the count", () => {
   const [a, b] = [named("a"), named("b")];
   fail(a, 0, FAILURES_MAX - 1);
   assert.deepEqual(namesOf([a, b], 0), ["a,b", null]);
@@ -31,7 +31,7 @@ test("five failures in a row open it; an answer between them begins the count an
   assert.deepEqual(namesOf([a, b], RESET_MS - 1), ["b", null]);
 });
 
-test("after 30 seconds one query tries it, beside one that works", () => {
+test("after 30 seconds one query tries a failed upstream, beside a working one", () => {
   const [a, b] = [named("a"), named("b")];
   fail(a, 0);
   assert.deepEqual(namesOf([a, b], RESET_MS), ["b", "a"]);
@@ -44,7 +44,7 @@ test("after 30 seconds one query tries it, beside one that works", () => {
   assert.deepEqual(namesOf([a, b], 2 * RESET_MS + 5), ["a,b", null]);
 });
 
-test("while none works, each is tried ten times a second, also if a trial takes long", () => {
+test("while no upstream works, each is tried ten times a second, even if a trial takes long", () => {
   const [a, b] = [named("a"), named("b")];
   fail(a, 0);
   fail(b, 50);

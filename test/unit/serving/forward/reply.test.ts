@@ -43,7 +43,7 @@ function read(octets: Uint8Array): Message {
 
 const A = record(Type.A, 300, Uint8Array.of(192, 0, 2, 1));
 
-test("an answer belongs to its id and question, in any case of letters", () => {
+test("an answer is matched by its id and question, ignoring case", () => {
   const upper = { ...ASKED, name: nameOf("WWW.corp.example.") };
   assert.equal(mismatch(answer({ questions: [upper] }), 7, ASKED), null);
   assert.match(mismatch(answer(), 8, ASKED)!, /id/);
@@ -83,7 +83,7 @@ test("a client gets its own id and question, no authority, and the TTL that is l
   assert.equal(read(writeAnswer(kept, REQUEST, 0, null, 512)).edns, null);
 });
 
-test("what does not fit is truncated, with OPT", () => {
+test("an answer that does not fit is truncated, and keeps OPT", () => {
   const answers = Array.from({ length: 40 }, () => A);
   const kept = keepAnswer(answer({ answers }), ASKED);
   const got = read(writeAnswer(kept, REQUEST, 0, EDNS, 512));
@@ -110,7 +110,7 @@ test("RFC 8767 §4: a stale answer is marked, and has a TTL of 30 seconds", () =
   assert.deepEqual(got.edns!.options, [{ code: 15, data: Uint8Array.of(0, 3) }]);
 });
 
-test("what composeMessage can write can be kept", () => {
+test("any message that composeMessage can write can be cached", () => {
   const message = answer({ answers: [A], authorities: [soa(60, 60)], additionals: [A] });
   const { ttlsAt, octets } = keepAnswer(read(composeMessage(message)), ASKED);
   const view = new DataView(octets.buffer, octets.byteOffset);

@@ -26,7 +26,7 @@ const signersOf = (type: string): number[] =>
     .filter((words) => words[2] === type)
     .map((words) => Number(words[8]));
 
-test("each key is published, signs, and goes to the parent as its use says", () => {
+test("each key is published, signs, and goes to the parent according to its use", () => {
   const ksk = madeUpKey(1, { signsZone: false, isForParent: true });
   const zsk = madeUpKey(2, { signsKeys: false });
   const coming = madeUpKey(3, { signsKeys: false, signsZone: false, isPublished: false });

@@ -14,7 +14,7 @@ import { name } from "../../../support/table/tables.ts";
 
 const apex = name("example.");
 
-test("keys lead back to their names, and follow each other in canonical order", () => {
+test("keys convert back to their names, and sort in canonical order", () => {
   const owners = [
     "",
     "a.",

@@ -14,7 +14,7 @@ function flat(states: readonly PoolsAndPolicies[], type: number): string | undef
 
 const version = (...states: PoolsAndPolicies[]) => flattenedVersions(true, states, ["policy"])![0];
 
-test("the wanted steering is flattened, and the one in force only fills a type that it lacks", () => {
+test("the wanted steering is flattened, and the active one only fills in missing types", () => {
   const old = stateOf(numbered(1, () => ({ v6: "2001:db8::1" })));
   const wanted = stateOf(
     numbered(2, (i) => ({ target: `T${1 - i}.example.` })),
@@ -27,7 +27,7 @@ test("the wanted steering is flattened, and the one in force only fills a type t
   assert.notEqual(version(old, wanted), version(wanted));
 });
 
-test("the version changes with what is transferred, and not when old variants go", () => {
+test("the version changes with the transferred data, and not when old variants are removed", () => {
   const [old, wanted] = [stateOf(numbered(1)), stateOf(numbered(2))];
   assert.notEqual(version(old), version(old, wanted));
   assert.equal(version(old, wanted), version(wanted));

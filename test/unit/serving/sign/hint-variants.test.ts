@@ -19,7 +19,7 @@ function variants(...records: string[]): string[] {
   return variantTexts(Type.HTTPS, hintVariantsOf([state], template, sourceOf)).sort();
 }
 
-test("steered hints are both addresses of an endpoint, one, or none", () => {
+test("steered hints hold both addresses of an endpoint, one of them, or none", () => {
   assert.deepEqual(variants("1 . ipv4hint=auto ipv6hint=auto"), [
     "1 .",
     "1 . ipv4hint=10.0.0.0",

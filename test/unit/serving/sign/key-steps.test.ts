@@ -350,7 +350,7 @@ test("the old key stays unless all servers of the parent agree, also at the end 
   assert.equal(endWith(confirmed as KeyState, { atAny: [old] }), null);
 });
 
-test("the status gives a DS only when it is safe, and says what comes next", () => {
+test("the status gives a DS only when it is safe, and names the next step", () => {
   const world = createKeyWorld(first(PAIR), [], 0);
   const status = () => describe(world.state, world.now);
   assert.deepEqual([status().dsKeys, status().until], [[], null]);

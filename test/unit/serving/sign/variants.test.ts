@@ -50,7 +50,7 @@ test("a CNAME has one target, and other types the union of the records, in canon
   ]);
 });
 
-test("named policies bring their pools, their pickers and their TTLs", () => {
+test("nested policies contribute their pools, pickers and TTLs", () => {
   const [first, second] = numbered(2);
   const match = (...pools: string[]) => [{ location: "default", pools }];
   const state = {

@@ -102,7 +102,7 @@ test("after a clock that was ahead is corrected, signatures are made again under
   assert.deepEqual(factsAt(10, NOW, corrected), corrected);
 });
 
-test("any change of the spec is due and moves the serial; the order of keys is none", () => {
+test("any change of the spec, except the order of keys, is due and raises the serial", () => {
   const keys = [madeUpKey(1), madeUpKey(2)];
   const facts = factsAt(10, NOW, null, specWith({ keys }));
   assert.equal(isDue(facts, specWith({ keys: keys.toReversed() }), apex, 10, NOW), false);

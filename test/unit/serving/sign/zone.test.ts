@@ -15,7 +15,7 @@ import {
 import { checkHistory } from "../../../support/dnssec/signing-history.ts";
 import { digest, name } from "../../../support/table/tables.ts";
 
-test("Z1: any order of edits, renewals, pools and keys gives the zone that is signed from nothing", () => {
+test("Z1: any order of edits, renewals, pools and keys gives the same zone as signing from scratch", () => {
   for (const seed of [0, 1]) checkHistory(seed, 16, 1);
 });
 

@@ -13,7 +13,7 @@ import {
   retire,
 } from "../../../../src/serving/table/arena.ts";
 
-test("places are aligned, never at 0, and end when the memory does", () => {
+test("allocations are aligned, never at 0, and fail when the memory is full", () => {
   const arena = createArena(new Uint8Array(1024));
   const refs = new Set<number>();
   for (;;) {
@@ -28,7 +28,7 @@ test("places are aligned, never at 0, and end when the memory does", () => {
   assert.deepEqual(arenaUse(arena), { total: 1008, free: 0, retired: 0 });
 });
 
-test("a retired place is poisoned and reused when its epoch was observed", () => {
+test("retired memory is poisoned and reused once its epoch was observed", () => {
   const arena = createArena(new Uint8Array(64), { poison: true });
   const ref = allocate(arena, 48)!;
   arena.memory.fill(1, ref, ref + 48);
@@ -41,7 +41,7 @@ test("a retired place is poisoned and reused when its epoch was observed", () =>
   assert.equal(allocate(arena, 33), ref);
 });
 
-test("without poison the octets stay", () => {
+test("without poisoning, retired memory keeps its octets", () => {
   const arena = createArena(new Uint8Array(64));
   const ref = allocate(arena, 48)!;
   arena.memory.fill(1, ref, ref + 48);
@@ -50,7 +50,7 @@ test("without poison the octets stay", () => {
   assert.equal(arenaUse(arena).free, 48);
 });
 
-test("an arena over loaded segments gives out what lies between them", () => {
+test("an arena over loaded segments allocates the gaps between them", () => {
   const live = [
     { ref: 64 as Ref, size: 64 },
     { ref: 512 as Ref, size: 20 },

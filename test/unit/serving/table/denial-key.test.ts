@@ -34,11 +34,11 @@ test("octet order of keys is canonical order of names (RFC 4034 §6.1)", () => {
   );
 });
 
-test("the longest name of octets that are all escaped fills the largest key", () => {
+test("the longest fully escaped name fills the largest key", () => {
   const labels = [63, 63, 63, 61].flatMap((size) => [size, ...new Array<number>(size).fill(0)]);
   const wire = Uint8Array.from([...labels, 0]);
   assert.equal(wire.length, 255);
   assert.ok(keyOf(wire).length <= DENIAL_KEY_SIZE_MAX);
 });
 
-test("the apex is the first of all", () => assert.equal(keyOf(Uint8Array.of(0)).length, 0));
+test("the apex sorts first", () => assert.equal(keyOf(Uint8Array.of(0)).length, 0));

@@ -27,7 +27,7 @@ test("a leaf's digest covers everything but its own field, and leaves the octets
   }
 });
 
-test("an inner digest is blind for masked words and sees the children", () => {
+test("an inner digest ignores masked words and covers the children", () => {
   const masked = [
     { at: 32, count: 2, step: 8 },
     { at: 60, count: 1, step: 4 },
@@ -45,6 +45,6 @@ test("an inner digest is blind for masked words and sees the children", () => {
   assert.notDeepEqual(innerDigest(octets(), masked, swapped, digest), value);
 });
 
-test("digests as text", () => {
+test("a digest is printed in hexadecimal", () => {
   assert.equal(digestText(Uint8Array.of(0, 0xab, 7)), "00ab07");
 });

@@ -9,7 +9,7 @@ import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { findZone } from "../../../../src/serving/table/table-image.ts";
 import { apexText, builtZone, name } from "../../../support/table/tables.ts";
 
-test("every zone of every root is found where the picture has it, and no other", () => {
+test("every zone of every root is found where the image has it, and no other", () => {
   const memory = createMemory(64);
   const publisher = createPublisher(memory);
   assert.equal(findZoneHeader(memory.table, 0, name("example.org.")), 0);

@@ -14,7 +14,7 @@ import { member, placeGroup, setShares } from "../../../support/table/group-rows
 const many = (count: number, weight = 1) =>
   Array.from({ length: count }, (_, i) => member(i, { weight }));
 
-test("what is written is read; a member that fails changes its words and the sums", (t) => {
+test("a group is read back as written, and a failed member changes its words and the sums", (t) => {
   const plans = createPlans(new Int32Array(100 * PLAN_ROW_WORDS));
   const group = placeGroup(plans, [member(4, { weight: 100 }), member(2, { own: 1 }), member(9)]);
   const read = () => readGroup(plans.words, group.row * PLAN_ROW_WORDS);
@@ -55,7 +55,7 @@ test("groups that are scanned have no slots, larger ones have enough, whatever t
   }
 });
 
-test("L1: slots stay where they are when one comes or changes, but for when a group doubles", () => {
+test("L1: slots stay in place when a member is added or changed, unless the group doubles", () => {
   const slotsOf = (members: ReturnType<typeof many>): Uint16Array => {
     const form = formGroup(members);
     const words = new Int32Array(groupWords(form));
@@ -78,7 +78,7 @@ test("L1: slots stay where they are when one comes or changes, but for when a gr
   assert.ok(grown <= 8, `the table grew ${grown} times`);
 });
 
-test("what no group may have is a breach", () => {
+test("an invalid group fails an assertion", () => {
   assert.throws(() => formGroup([]));
   assert.throws(() => formGroup([member(0, { weight: 0 })]));
   const plans = createPlans(new Int32Array(10 * PLAN_ROW_WORDS));

@@ -51,7 +51,7 @@ function load(file: Uint8Array, tableSize = 1 << 20, planRows = 10) {
   return { key: loadImage(header, views, plans, digest)[0]?.key ?? "", views, plans, header };
 }
 
-test("what was saved is loaded, through a real file", () => {
+test("a table is saved to a real file and loaded again", () => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-image-"));
   try {
     writeFileSync(join(folder, "table"), savedFile("steered"));
@@ -75,7 +75,7 @@ test("before the first change there is nothing to save", () => {
   assert.deepEqual(imageParts({ image, plans: plansOf(1), savedAtSecs: 0, digest }), []);
 });
 
-test("F1: a file that is cut is refused", () => {
+test("F1: a truncated file is refused", () => {
   const file = savedFile();
   for (const size of [0, 10, IMAGE_HEADER_SIZE, file.length - 4, file.length - 1]) {
     assert.equal(load(file.subarray(0, size)).key, "TABLE_IMAGE");
@@ -93,7 +93,7 @@ test("F1: a flipped bit anywhere is refused", () => {
   assert.equal(load(file).key, "");
 });
 
-test("a file for a larger memory, or of another layout", () => {
+test("a file for a larger memory or with another layout is refused", () => {
   const file = savedFile("steered");
   assert.equal(load(file, 1 << 16).key, "TABLE_FULL");
   assert.equal(load(file, 1 << 20, 3).key, "TABLE_FULL");

@@ -5,7 +5,7 @@ import { buildEmptyZone } from "../../../../src/serving/table/build/build-zone.t
 import { findZone, nameHashOf } from "../../../../src/serving/table/table-image.ts";
 import { applied, digest, name, newImage } from "../../../support/table/tables.ts";
 
-test("apexes with one hash are told apart, within a change and after it", () => {
+test("apexes with the same hash are distinguished, within a change and after it", () => {
   const seen = new Map<number, Uint8Array>();
   let pair: Uint8Array[] = [];
   for (let i = 1; pair.length === 0; i += 1) {

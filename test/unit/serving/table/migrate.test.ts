@@ -87,7 +87,7 @@ test("a table without records of endpoints is taken as it is", (t) => {
   );
 });
 
-test("zones of a table without counters for them share one", (t) => {
+test("zones of a table without zone counters share one counter", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-migrate-"));
   t.after(() => rmSync(folder, { recursive: true }));
   copyFileSync(RELEASED.replace("1.bin", "3.bin"), join(folder, SAVED_TABLE_NAME));
@@ -118,7 +118,7 @@ for (const [file, before] of [
   });
 }
 
-test("H1: what does not fit together is refused, and never throws", () => {
+test("H1: an inconsistent table is refused without an exception", () => {
   const file = readFileSync(RELEASED);
   const { value: header } = readImageHeader(file, file.length, EARLIER_LAYOUTS);
   assert.notEqual(header!.layout, TABLE_FINGERPRINT);

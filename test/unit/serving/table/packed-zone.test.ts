@@ -35,7 +35,7 @@ function versions(t) {
   });
 }
 
-test("a packed zone says of itself what the built one says", (t) => {
+test("a packed zone has the same metadata as the built one", (t) => {
   for (const { packed, built } of versions(t)) {
     assert.deepEqual(
       [packed.serial, packed.ownerCount, packed.policies, shardDigestsOf(packed)],
@@ -44,7 +44,7 @@ test("a packed zone says of itself what the built one says", (t) => {
   }
 });
 
-test("C2, C3: any changes with packed zones give the table of built ones, and lose no space", (t) => {
+test("C2, C3: any changes give the same table with packed zones as with built ones, and leak no space", (t) => {
   const all = versions(t);
   const zones = fc.uniqueArray(fc.tuple(fc.constantFrom(...all), fc.boolean()), {
     selector: ([{ apex }]) => apex,

@@ -144,7 +144,7 @@ test("an edit of one owner places one shard, one header, one index shard, one di
   assert.equal(retired.length, placed.length);
 });
 
-test("the same state again places nothing and keeps the root", () => {
+test("patching in the same state allocates nothing and keeps the root", () => {
   const image = newImage();
   const change = { revision: 1, maps, ...withPolicies("p"), put: [zoneOf("a.test.", 2)] };
   const { root } = applied(image, change);
@@ -161,7 +161,7 @@ test("the same state again places nothing and keeps the root", () => {
   assert.equal(moved.placed.length, 1);
 });
 
-test("C1: a full arena changes nothing, and the picture can go on", () => {
+test("C1: a full arena changes nothing, and the image stays usable", () => {
   const image = createImage(createArena(new Uint8Array(20_000), { poison: true }));
   applied(image, { revision: 1, put: [zoneOf("a.test.", 1)] });
   const before = { octets: image.views.u8.slice(), use: arenaUse(image.arena) };
@@ -183,7 +183,7 @@ test("C1: a full arena changes nothing, and the picture can go on", () => {
   assert.deepEqual(openTable(image.views, image.directory!.ref, { digest }), []);
 });
 
-test("what a change names and is not there is refused", () => {
+test("a change that refers to something missing is refused", () => {
   const image = newImage();
   const refuse = (change: Omit<TableChange, "digest" | "revision">): string =>
     applyChange(image, { revision: 1, digest, ...change }).faults[0]!.detail;
@@ -233,7 +233,7 @@ test("readers of the old root see the old table until they left it", () => {
   assert.equal(image.views.u8[first.root], POISON);
 });
 
-test("a restored picture is patched like the one that was built", () => {
+test("a restored image is patched like the one that was built", () => {
   const image = newImage();
   const change = { maps, ...withPolicies("a", "p"), put: [zoneOf("a.test.", 2), zoneOf(".", 3)] };
   applied(image, { revision: 1, ...change, hold: [name("b.test."), name("held.test.")] });

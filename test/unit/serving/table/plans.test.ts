@@ -43,7 +43,7 @@ const entries = fc.uniqueArray(
   { selector: ([group]) => group, maxLength: PLAN_ENTRIES_MAX - PLAN_FAMILIES },
 );
 
-test("what is written is read, and the same again stores nothing", () => {
+test("a plan is read back as written, and writing it again stores nothing", () => {
   const plans = newPlans(4);
   const rows = fc.tuple(fc.nat(0x7fffffff), fc.nat(3), entries);
   fc.assert(
@@ -71,7 +71,7 @@ test("the octets of the TTL in memory are those on the wire", () => {
   assert.deepEqual([...new Uint8Array(plans.words.buffer, 0, 4)], [1, 2, 3, 4]);
 });
 
-test("O1: another group for one family is one store", (t) => {
+test("O1: changing the group of one family takes a single store", (t) => {
   const plans = newPlans(1);
   const content = { ttlSecs: 30, state: 0 };
   setPlan(plans, 0, rule, { ...content, entries: [entry(7, 3)] });
@@ -146,7 +146,7 @@ test("O2: retired rows come back when their epoch was observed", () => {
   assert.equal(allocateRows(plans, 10), 0);
 });
 
-test("rows that are given out begin empty; rows that were loaded are kept", () => {
+test("newly allocated rows are empty, and loaded rows are kept", () => {
   const plans = newPlans(3);
   plans.words.fill(-1);
   const row = allocateRows(plans, 1)!;

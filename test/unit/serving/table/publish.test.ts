@@ -95,23 +95,23 @@ function explore(order: readonly Step[], rootFirst = true, sleeps = false): numb
   );
 }
 
-test("P2: no reader reads what was freed", () => {
+test("P2: no reader reads freed memory", () => {
   assert.ok(explore(["epoch", "observed", "root"]) > 1000);
 });
 
-test("P2: nor one that sleeps and wakes", () => {
+test("P2: a reader that sleeps and wakes reads no freed memory", () => {
   assert.ok(explore(["epoch", "observed", "root"], true, true) > 1000);
 });
 
-test("P2 is needed: root first is caught", () => {
+test("P2 is needed: the model fails if a reader reads the root first", () => {
   assert.throws(() => explore(["root", "epoch", "observed"]), /was freed/);
 });
 
-test("P2 is needed: root before observed is caught", () => {
+test("P2 is needed: the model fails if a reader reads the root before it sets observed", () => {
   assert.throws(() => explore(["epoch", "root", "observed"], true, true), /was freed/);
 });
 
-test("P1 is needed: epoch before root is caught", () => {
+test("P1 is needed: the model fails if the epoch is written before the root", () => {
   assert.throws(() => explore(["epoch", "observed", "root"], false), /was freed/);
 });
 

@@ -11,7 +11,7 @@ import {
   viewsOf,
 } from "../../../../src/serving/table/reader.ts";
 
-test("four views show the same octets, lowest first", () => {
+test("all four views show the same octets, in little-endian order", () => {
   const views = tableViews(new SharedArrayBuffer(64));
   views.u32[4] = 0x80000001;
   assert.deepEqual([...views.u8.subarray(16, 20)], [1, 0, 0, 0x80]);
@@ -20,11 +20,11 @@ test("four views show the same octets, lowest first", () => {
   assert.ok(littleEndian());
 });
 
-test("a memory of odd size is a breach", () => {
+test("a memory of odd size fails an assertion", () => {
   assert.throws(() => tableViews(new ArrayBuffer(6)), /multiple of 4/);
 });
 
-test("octets that lie anywhere can be viewed", () => {
+test("octets at any offset can be viewed", () => {
   const octets = Uint8Array.from({ length: 18 }, (_, i) => i);
   for (const from of [0, 1, 4]) {
     const views = viewsOf(octets.subarray(from, from + 13));
@@ -34,7 +34,7 @@ test("octets that lie anywhere can be viewed", () => {
   }
 });
 
-test("the head and the texts of a segment", () => {
+test("the length, digest and texts of a segment are read", () => {
   const views = tableViews(new ArrayBuffer(80));
   views.u32.set([0x415a0005, 48], 4);
   views.u8.fill(7, 24, 40);

@@ -116,7 +116,7 @@ for (const [type, rdata, targetAt, flags] of cases) {
   });
 }
 
-test("a label that ends like the apex is no reason to cut", () => {
+test("a name is not cut at a label that merely ends like the apex", () => {
   // \007example\003org\000 inside of a longer first label.
   const zone = zoneValue("example.org.", "@ 300 NS a\\007example.org.\n");
   assert.deepEqual(written(zone).fixups, []);
@@ -138,7 +138,7 @@ function sizeOf(apex: string, text: string): number {
   return set.octets.length;
 }
 
-test("names are cut where they go on as the owner or a name before them does", () => {
+test("a name is cut where its suffix matches the owner or an earlier name", () => {
   const ns = (owner: string, target: (i: number) => string, count: number): string =>
     Array.from({ length: count }, (_, i) => `${owner} 300 NS ${target(i)}\n`).join("");
   // The first: a, 1 + 1 octets, and what all share; each further one 2 octets and a pointer.
@@ -174,7 +174,7 @@ test("names are cut where they go on as the owner or a name before them does", (
   assert.equal(sizeOf("org.", soa), 12 + 13 + 5 + 2 + 20);
 });
 
-test("the owner of a wildcard is no end of a name: an answer has another name there", () => {
+test("a wildcard owner is not used as a suffix, since an answer has another name there", () => {
   const set = written(zoneValue("org.", "*.x 300 MX 1 mail.*.x\n"));
   assert.deepEqual([set.fixups.length, set.octets.at(-1)], [1, 0]);
 });
@@ -191,7 +191,7 @@ test("the TTL is the lowest of the RRset, and may be capped", () => {
   assert.deepEqual(ttls(written(zone, 7).octets), [7, 7]);
 });
 
-test("RRs stand in the order of their canonical RDATA, whatever the text's", () => {
+test("RRs are sorted by canonical RDATA, whatever their order in the text", () => {
   const octet = fc.uniqueArray(fc.nat(255), { minLength: 1, maxLength: 20 });
   fc.assert(
     fc.property(octet, (list) => {

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { PROBE_MAX } from "../../../../src/base/layout/limits.ts";
 import { placeEntries, shardOf, sortByHash } from "../../../../src/serving/table/slots.ts";
 
-test("entries are ordered by hash, equal ones as they came", () => {
+test("entries are sorted by hash, and equal ones keep their order", () => {
   const hash = fc.oneof(fc.nat(0xffffffff), fc.nat(5));
   fc.assert(
     fc.property(fc.array(hash, { size: "max", maxLength: 200 }), (hashes) => {
@@ -50,12 +50,12 @@ test("a part of the order is placed by itself", () => {
   assert.deepEqual([...placement.entries.subarray(0, placement.slotCount)], [-1, 2, -1, 1]);
 });
 
-test("nothing makes one empty slot", () => {
+test("an empty input gives one empty slot", () => {
   const { slotCount, probeMax } = placeEntries(new Uint32Array(0), 0, 0)!;
   assert.deepEqual([slotCount, probeMax], [1, 0]);
 });
 
-test("names that collide on purpose are refused, not given more memory for ever", () => {
+test("deliberately colliding names are refused instead of growing the memory without bound", () => {
   const mixed = new Uint32Array(PROBE_MAX + 1).fill(77);
   assert.equal(placeEntries(mixed, 0, mixed.length), null);
 });

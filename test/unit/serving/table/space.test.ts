@@ -35,7 +35,7 @@ function assertSound(space: Space, held: ReadonlyMap<number, number>): void {
   assert.equal(space.retiredUnits, owner.filter((who) => who === "retired").length);
 }
 
-test("any sequence of taking, giving, retiring and reclaiming keeps A1 to A3", () => {
+test("any sequence of allocating, freeing, retiring and reclaiming keeps A1 to A3", () => {
   const action = fc.tuple(fc.constantFrom("take", "give", "retire", "reclaim"), fc.nat(40));
   fc.assert(
     fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
@@ -90,7 +90,7 @@ test("a run that is given up late under an older epoch does not hold up the othe
   assert.equal(reclaimRuns(space, 9), 2);
 });
 
-test("live runs are kept; overlapping ones are a breach", () => {
+test("live runs are kept, and overlapping ones fail an assertion", () => {
   const space = createSpace(1, 20, [
     { at: 1, units: 3 },
     { at: 10, units: 2 },
@@ -110,7 +110,7 @@ test("live runs are kept; overlapping ones are a breach", () => {
   assert.throws(() => createSpace(1, 20, [{ at: 19, units: 2 }]), /overlap/);
 });
 
-test("the tightest of the runs that were looked at is taken", () => {
+test("the best fit among the examined runs is allocated", () => {
   const live = [10, 30, 45].map((at) => ({ at, units: 1 }));
   const space = createSpace(0, 60, live);
   // Free: 0..9 (10), 11..29 (19), 31..44 (14), 46..59 (14).

@@ -15,7 +15,7 @@ import {
 import { soundTable } from "../../../support/table/broken.ts";
 import { apexText, applied, builtZone, name, newImage } from "../../../support/table/tables.ts";
 
-test("P1: a picture is restored from memory and root alone", () => {
+test("P1: an image is restored from memory and root alone", () => {
   for (const base of ["plain", "steered"] as const) {
     const image = soundTable(base);
     const restored = restoreImage(image.views.u8.slice(), image.directory!.ref, { poison: true });

@@ -57,7 +57,7 @@ test("each variant has the signatures of all keys, whatever the order of its rec
   );
 });
 
-test("data that differs only by zeros at its end is told apart", () => {
+test("data that differs only by trailing zeros is distinguished", () => {
   const rrsets = [0, 1, 2, 3, 4, 5].map((size) => [new Uint8Array(size)]);
   const read = readVariants(blockOf(rrsets));
   for (const one of rrsets) assert.deepEqual(read.signaturesOf(one), [signatureOf(one, 64)]);

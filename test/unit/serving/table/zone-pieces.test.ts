@@ -81,7 +81,7 @@ test("the pieces of another version are served, and this version would send the 
   });
 });
 
-test("a piece with another octet, or of another kind, is refused", () => {
+test("a piece with a changed octet, or of another kind, is refused", () => {
   const [shard, denial] = lackingPieces(outline, null).values();
   const octets = pieces.get(pieceKey(shard!.digest))!;
   assert.ok(!isPiece(shard!, octets.with(-1, octets.at(-1)! ^ 1), digest));

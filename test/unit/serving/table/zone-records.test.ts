@@ -52,7 +52,7 @@ test("the table gives back every record that was put in, occluded ones too", () 
 });
 
 for (const chain of [{}, { nsec3: true, salt: "ab", optOut: true }]) {
-  test(`of a signed zone RRSIG, NSEC and NSEC3 too ${JSON.stringify(chain)}`, () => {
+  test(`a signed zone also gives back RRSIG, NSEC and NSEC3 ${JSON.stringify(chain)}`, () => {
     const signed = signUnsoundly("example.org.", text, chain);
     const image = newImage();
     applied(image, { revision: 1, put: [builtZone("example.org.", signed)] });
@@ -64,7 +64,7 @@ for (const chain of [{}, { nsec3: true, salt: "ab", optOut: true }]) {
   });
 }
 
-test("steered owners are named apart", () => {
+test("a node lists its steered types separately", () => {
   const { views, header } = served();
   const node = zoneNode(views, header, name("w.example.org."))!;
   assert.equal(nameToText(node.name), "w.example.org.");
@@ -85,7 +85,7 @@ test("a zone that is served has data, and a SOA", () => {
   assert.equal(servedZone(views, root, name("example.com.")), null);
 });
 
-test("one owner by name", () => {
+test("a single owner is found by name", () => {
   const { views, header } = served();
   for (let i = 0; i < 700; i += 1) {
     const owner = name(`h${i}.deep.example.org.`);
@@ -97,7 +97,7 @@ test("one owner by name", () => {
   assert.equal(zoneNode(views, header, name("none.example.org.")), null);
 });
 
-test("a copy has the records of its moment, whatever becomes of the table", () => {
+test("a copy keeps its records, whatever happens to the table later", () => {
   const { views, header } = served();
   const before = [...zoneRRsets(views, header)];
   const copy = copiedRRsets(views, header);

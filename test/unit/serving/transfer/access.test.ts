@@ -12,12 +12,12 @@ const rule = (rest: Partial<AccessCheck> = {}): AccessCheck => {
 };
 const net = { family: 4 as const, octets: Uint8Array.of(192, 0, 2, 0), length: 24 };
 
-test("an empty list allows no client, a rule without conditions all", () => {
+test("an empty list allows no client, and a rule without conditions allows all", () => {
   assert.equal(mayPass([], asker({ key: "one", tls: true })), false);
   assert.equal(mayPass([rule()], asker()), true);
 });
 
-test("all of a rule must hold, and one rule is enough", () => {
+test("all conditions of a rule must hold, and one matching rule is enough", () => {
   const strict = rule({ prefix: net, key: "one", tls: true });
   assert.equal(mayPass([strict], asker({ key: "one", tls: true })), true);
   assert.equal(mayPass([strict], asker({ key: "one" })), false);

@@ -60,7 +60,7 @@ test("a step leads from one version to the other, and condensed steps from the f
   );
 });
 
-test("more than a bound of segments is no difference", () => {
+test("no difference is computed if too many segments have changed", () => {
   const { views, headers } = versions(["a A 192.0.2.1\n", "a A 192.0.2.2\n"]);
   const many = (header: ZoneHeader, from: number): ZoneHeader => ({
     ...header,

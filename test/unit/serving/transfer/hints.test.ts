@@ -46,7 +46,7 @@ function filled(owner: string, flattened: readonly RRset[] = []): (string | numb
   return [ttl, ...rdatas.map((rdata) => rdataToText(Type.HTTPS, rdata))];
 }
 
-test("static targets: their addresses, and the least TTL", () => {
+test("a static target gives its addresses with the lowest TTL", () => {
   assert.deepEqual(filled("a"), [
     60,
     '1 WWW.example.org. alpn="h2" port=1 ipv4hint=192.0.2.1,192.0.2.2 ipv6hint=2001:db8::1',
@@ -54,13 +54,13 @@ test("static targets: their addresses, and the least TTL", () => {
   ]);
 });
 
-test("targets outside, below a cut, and AliasMode give none", () => {
+test("targets outside the zone or below a cut, and AliasMode, give no hints", () => {
   assert.deepEqual(filled("b"), [300, "1 x.example.net. port=1"]);
   assert.deepEqual(filled("c"), [300, "1 ns.cut.example.org."]);
   assert.deepEqual(filled("d"), [300, "0 www.example.org."]);
 });
 
-test("steered targets: what they are flattened to, or nothing", () => {
+test("a steered target gives its flattened addresses, or nothing", () => {
   assert.deepEqual(filled("e"), [300, "1 geo.example.org."]);
   const owner = nameFromText("geo.example.org.")!;
   const rdatas = ["192.0.2.80", "198.51.100.80"].map((text) => addressFromText(text)!);

@@ -35,7 +35,7 @@ function step(from: number, to: number, count = 2): TransferStep {
 const entry = (from: number, to: number, count = 2): Uint8Array =>
   encodeEntry(step(from, to, count), mark, sha256);
 
-test("what is written is read again", () => {
+test("a journal is read back as written", () => {
   const octets = concat([JOURNAL_HEAD, entry(1, 2), entry(2, 5, 0), entry(5, 6)]);
   const index = readJournal(octets, sha256);
   assert.equal(index.damaged, false);
@@ -86,7 +86,7 @@ test("entries are a chain of ever newer serials (RFC 1982)", () => {
   assert.equal(entriesOf([0xffff_ffff, 3], [3, 4]), 2);
 });
 
-test("any octets are read without an exception, behind a head and a right checksum, too", () => {
+test("arbitrary octets are read without an exception, even after a valid header and checksum", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (octets) => {
       assert.ok(readJournal(octets, sha256).size <= octets.length);
@@ -102,7 +102,7 @@ test("any octets are read without an exception, behind a head and a right checks
   );
 });
 
-test("the oldest entries go when a bound is passed, with room to spare", () => {
+test("the oldest entries are dropped when a limit is exceeded, leaving room to spare", () => {
   const entries = Array.from({ length: 10 }, (_, i) => ({
     ...{ from: i, to: i + 1, mark, at: i * 100, size: 100 },
   }));

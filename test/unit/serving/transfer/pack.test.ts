@@ -28,7 +28,7 @@ const RDATAS = [
   [Type.SOA, "ns.example.net. host 1 2 3 4 5"],
 ] as const;
 
-test("whatever is packed is read again, in messages within their room", () => {
+test("packed records are read back, and each message stays within its size limit", () => {
   const owner = fc.constantFrom(
     "@",
     "a",
@@ -92,7 +92,7 @@ test("the root zone has no apex to point at, and is packed all the same", () => 
   assert.deepEqual(message.answers[0]!.rdata, nameFromText("a.org."));
 });
 
-test("a record larger than any message is a breach", () => {
+test("a record larger than any message fails an assertion", () => {
   const packer = createPacker({ id: 7, rd: false, apex: APEX, type: Type.AXFR, room: 600 });
   assert.throws(() => packer.add(APEX, Type.TXT, 5, new Uint8Array(600)));
 });

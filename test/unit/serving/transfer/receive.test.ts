@@ -57,7 +57,7 @@ function reasonOf(receipt: Receipt): string {
 
 const HOSTS = ["@ 300 NS ns", "ns 300 A 192.0.2.1", "www 300 A 192.0.2.2"];
 
-test("RFC 5936 §2.2: a zone between two SOAs, in one message or in many", () => {
+test("RFC 5936 §2.2: a zone between two SOAs is received in one message or in many", () => {
   const one = received(Type.AXFR, [[soaLine(9), ...HOSTS, soaLine(9)]]);
   assert.deepEqual(one.receipt, { kind: "whole", serial: 9 });
   assert.equal(one.lines.length, 4);
@@ -66,7 +66,7 @@ test("RFC 5936 §2.2: a zone between two SOAs, in one message or in many", () =>
   assert.deepEqual(received(Type.AXFR, [[soaLine(9)], [soaLine(9)]]).receipt, one.receipt);
 });
 
-test("RFC 5936 §2.2: what is no transfer of this zone fails, with its reason", () => {
+test("RFC 5936 §2.2: a reply that is not a transfer of this zone fails with a reason", () => {
   const cases: readonly (readonly [readonly (readonly string[])[], RegExp])[] = [
     [[HOSTS], /first record is not an SOA/],
     [[[]], /has no SOA/],
@@ -84,7 +84,7 @@ test("RFC 5936 §2.2: what is no transfer of this zone fails, with its reason", 
   }
 });
 
-test("R2: an odd record is handed on; steps that name one which cannot be kept ask for the whole", () => {
+test("R2: an odd record is passed on, and IXFR steps with an unstorable one need a full transfer", () => {
   const odd = "www 300 A \\# 3 c00002";
   const whole = received(Type.AXFR, [[soaLine(9), ...HOSTS, odd, soaLine(9)]]);
   assert.equal(whole.receipt.kind, "whole");
@@ -102,7 +102,7 @@ test("R2: a record outside of the zone is handed on, for the checks to leave out
   assert.ok(got.some((line) => line.startsWith("x.example.net. ")));
 });
 
-test("RFC 5936 §2.2.1, §2.2.2: head and question", () => {
+test("RFC 5936 §2.2.1, §2.2.2: the header and the question are checked", () => {
   const answers = [recordOf(soaLine(9))];
   const heads: readonly (readonly [Parameters<typeof transferMessage>[2], RegExp])[] = [
     [{ id: 8 }, /another query/],
@@ -130,7 +130,7 @@ test("RFC 1995 §4: a single SOA means that the zone is up to date", () => {
   assert.equal(received(Type.IXFR, [[soaLine(2)]]).receipt.kind, "more");
 });
 
-test("RFC 1995 §4: steps, and the form of AXFR", () => {
+test("RFC 1995 §4: an IXFR reply may have incremental steps or the form of AXFR", () => {
   const steps = [
     soaLine(3),
     soaLine(1),
@@ -162,14 +162,14 @@ test("RFC 1995 §4: steps, and the form of AXFR", () => {
   assert.deepEqual([whole.receipt.kind, whole.lines.length], ["whole", 4]);
 });
 
-test("RFC 1995 §4: steps from elsewhere, or with a gap", () => {
+test("RFC 1995 §4: steps that start at another serial or have a gap are rejected", () => {
   const from = received(Type.IXFR, [[soaLine(3), soaLine(2), soaLine(3), soaLine(3)]]);
   assert.match(reasonOf(from.receipt), /do not begin at our serial/);
   const gap = [soaLine(4), soaLine(1), soaLine(2), soaLine(3), soaLine(4), soaLine(4)];
   assert.match(reasonOf(received(Type.IXFR, [gap]).receipt), /not consecutive/);
 });
 
-test("R3: bounds on records and octets", () => {
+test("R3: the numbers of records and octets are limited", () => {
   const lines = [soaLine(9), ...HOSTS, soaLine(9)];
   assert.match(reasonOf(received(Type.AXFR, [lines], { recordsMax: 4 }).receipt), /4 records/);
   assert.match(reasonOf(received(Type.AXFR, [lines], { octetsMax: 50 }).receipt), /50 bytes/);
@@ -190,7 +190,7 @@ test("R1: the division into messages does not matter", () => {
   );
 });
 
-test("R3: no octet that is turned makes it throw", () => {
+test("R3: a corrupted octet never causes an exception", () => {
   const octets = transferMessage(Type.IXFR, STEPS.map(recordOf));
   fc.assert(
     fc.property(fc.nat(octets.length - 1), fc.nat(255), (at, value) => {

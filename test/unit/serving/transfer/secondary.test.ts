@@ -73,7 +73,7 @@ test("B4: a failed incremental transfer is followed by a whole one", () => {
   assert.equal(w.say(1, failed), "soa@1");
 });
 
-test("B3, B1: each primary once, then a pause of `retry`", () => {
+test("B3, B1: each primary is tried once, followed by a pause of `retry`", () => {
   const w = world(3, KEPT);
   assert.equal(w.say(1, tick), "soa@0");
   assert.equal(w.say(1, noSoa(0)), "soa@1");
@@ -164,7 +164,7 @@ test("without data retries are quick at first and then slower", () => {
   assert.equal(pauses.at(-1), 600);
 });
 
-test("B2: expiry counts from the last confirmation, and the next one restores", () => {
+test("B2: expiry counts from the last confirmation, and the next confirmation restores the zone", () => {
   const w = world(1, KEPT);
   w.say(1, tick);
   w.say(1, noSoa());
@@ -179,7 +179,7 @@ test("B2: expiry counts from the last confirmation, and the next one restores", 
   assert.equal(w.state.expired, false);
 });
 
-test("B2: what was kept over a restart may have expired meanwhile", () => {
+test("B2: a zone kept across a restart may have expired meanwhile", () => {
   const w = world(1, KEPT);
   assert.equal(w.say(86_400_000, tick), "expired soa@0");
 });
@@ -199,7 +199,7 @@ test("RFC 1996 §3.11: NOTIFY begins a round with its sender, unless the serial 
   assert.equal(w.say(8, soa(8)), "ixfr@0");
 });
 
-test("an operator may ask for a look, or for the whole zone", () => {
+test("an operator can request a refresh or a full transfer", () => {
   const w = world(1, KEPT);
   w.say(1, tick);
   w.say(1, soa(5));
@@ -210,7 +210,7 @@ test("an operator may ask for a look, or for the whole zone", () => {
   assert.equal(w.state.force, false);
 });
 
-test("bounds hold what a SOA asks for", () => {
+test("the timers of a SOA are clamped to bounds", () => {
   const times = { refreshSecs: 0, retrySecs: 0, expireSecs: 10 };
   const w = world(1, { ...KEPT, times });
   w.say(0, tick);
@@ -218,7 +218,7 @@ test("bounds hold what a SOA asks for", () => {
   assert.equal(w.state.nextAt, 2000);
 });
 
-test("whatever came in whatever order, it ends with the newest version of its primaries", () => {
+test("after any sequence of events a secondary has the newest version of its primaries", () => {
   const serial = fc.integer({ min: 5, max: 12 });
   const happening = fc.record({
     kind: fc.constantFrom("tick", "change", "answer", "fail", "retransfer"),
@@ -261,7 +261,7 @@ test("whatever came in whatever order, it ends with the newest version of its pr
   );
 });
 
-test("RFC 7314 §4: a server that trusts its zone for less is believed for less, never for more", () => {
+test("RFC 7314 §4: a primary's EXPIRE option can shorten the expiry, but never extend it", () => {
   const w = world(1);
   const DAY = 24 * HOUR;
   w.say(0, tick);

@@ -104,7 +104,7 @@ for (const signing of SIGNINGS) {
   });
 }
 
-test("a difference that brings a finding, or needs the whole zone, is no edit", () => {
+test("a difference that causes a finding or needs the whole zone is not applied as an edit", () => {
   const owners = hostsOf(3).set("cut", ["NS ns.cut"]).set("ns.cut", ["A 192.0.2.1"]);
   const editOf = (signing: Signing, change: (lines: string[]) => string[]) => {
     const lines = versionLines(1, owners, signing);

@@ -37,7 +37,7 @@ function after(lines: readonly string[], steps: readonly TransferStep[]): string
   return diff === null ? null : linesOfZone(patchRRsets(rrsetsOf(zone), diff));
 }
 
-test("steps one after the other; what comes and goes again is in neither list", () => {
+test("steps apply in order, and a record that is added and removed again is in neither list", () => {
   const steps = [
     step(1, ["ns 300 A 192.0.2.1"], ["new 60 TXT x"]),
     step(2, ["new 60 TXT x"], ["other 60 TXT y"]),
@@ -49,14 +49,14 @@ test("steps one after the other; what comes and goes again is in neither list", 
   assert.equal(diff.added.length, 3);
 });
 
-test("I1: what goes must have been there, what comes must not", () => {
+test("I1: a deleted record must have existed, and an added one must not", () => {
   assert.equal(after(START, [step(1, ["ns 300 A 192.0.2.9"], [])]), null);
   assert.equal(after(START, [step(1, ["nowhere 300 A 192.0.2.9"], [])]), null);
   assert.equal(after(START, [step(1, [], ["ns 300 A 192.0.2.2"])]), null);
   assert.equal(after(START, [step(2, [], [])]), null, "from another version");
 });
 
-test("I1: what lies outside of the zone may go without having been there", () => {
+test("I1: a record outside the zone may be deleted without having existed", () => {
   const outside = "x.example.net. 300 A 192.0.2.9";
   assert.deepEqual(after(START, [step(1, [outside], [])]), after(START, [step(1, [], [])]));
   assert.deepEqual(
@@ -65,7 +65,7 @@ test("I1: what lies outside of the zone may go without having been there", () =>
   );
 });
 
-test("any chain of changes ends in the zone that it was made of", () => {
+test("any chain of changes leads to the zone that it was derived from", () => {
   const line = fc
     .tuple(fc.constantFrom("a", "b", "ns"), fc.integer({ min: 1, max: 6 }))
     .map(([owner, n]) => `${owner} 300 A 192.0.2.${n}`);

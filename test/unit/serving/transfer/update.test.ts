@@ -42,7 +42,7 @@ const base = (): ZoneValue =>
 const serialOf = (lines: readonly string[]): string | undefined =>
   lines.find((line) => line.includes(" SOA "))?.split(" ")[5];
 
-test("RFC 2136 §2.4: each kind of prerequisite, met and not met", () => {
+test("RFC 2136 §2.4: each kind of prerequisite is checked, both met and unmet", () => {
   const cases: readonly (readonly [string, number])[] = [
     ["www 0 ANY A", Rcode.NOERROR],
     ["www 0 ANY AAAA", Rcode.NXRRSET],
@@ -103,7 +103,7 @@ test("§3.6 U3: a serial that the update raises is kept as it is", () => {
   assert.equal(serialOf(update(last, [], ["new 60 A 192.0.2.7"]).lines), "1");
 });
 
-test("§3.4.2.2: a CNAME and other data never stand beside each other", () => {
+test("§3.4.2.2: a CNAME and other data never coexist", () => {
   const unchanged = update(base(), [], ["alias 60 A 192.0.2.7", "www 60 CNAME ns"]);
   assert.deepEqual(unchanged.diff, { removed: [], added: [] });
   const replaced = update(base(), [], ["alias 60 CNAME ns"]);
@@ -113,7 +113,7 @@ test("§3.4.2.2: a CNAME and other data never stand beside each other", () => {
   assert.ok(turned.lines.includes("alias.example.org. 60 A 192.0.2.7"));
 });
 
-test("§3.4.2.3, §3.4.2.4: deletions, but never of the SOA and the last NS", () => {
+test("§3.4.2.3, §3.4.2.4: records are deleted, but never the SOA or the last NS", () => {
   assert.ok(!update(base(), [], ["www 0 ANY A"]).lines.some((line) => line.startsWith("www.")));
   assert.ok(!update(base(), [], ["www 0 ANY *"]).lines.some((line) => line.startsWith("www.")));
   const one = update(base(), [], ["www 0 NONE A 192.0.2.2"]).lines;
@@ -129,7 +129,7 @@ test("§3.4.2.3, §3.4.2.4: deletions, but never of the SOA and the last NS", ()
   assert.ok(!two.includes("example.org. 300 NS ns.example.org."));
 });
 
-test("U4: the TTL of the record that came last is that of its RRset", () => {
+test("U4: the last record added sets the TTL of its RRset", () => {
   const { lines } = update(base(), [], ["www 60 A 192.0.2.4"]);
   const ttls = lines.filter((line) => line.startsWith("www.")).map((line) => line.split(" ")[1]);
   assert.deepEqual(ttls, ["60", "60", "60"]);

@@ -13,7 +13,7 @@ import { apexText, builtZone, name } from "../../../support/table/tables.ts";
 
 for (const apex of ["example.org.", "."]) {
   for (const room of [700, 65_535]) {
-    test(`all records of ${apex}, as the table has them, in messages of ${room} octets`, () => {
+    test(`all records of ${apex} are sent as the table has them, in messages of ${room} octets`, () => {
       const memory = createMemory(64);
       const publisher = createPublisher(memory);
       const many = Array.from(

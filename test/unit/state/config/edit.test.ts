@@ -76,7 +76,7 @@ function open(t: TestContext) {
   return { folder, load, edit, write, remove };
 }
 
-test("D2: after another TTL all but that policy is as it was, and warnings move with their lines", (t) => {
+test("D2: a TTL edit changes only its policy, and warnings move with their lines", (t) => {
   const { load, edit } = open(t);
   const before = load(TEXT);
   const { value, faults } = edit(
@@ -145,7 +145,7 @@ test("an edit with a finding, or one that concerns other rows, is left to a whol
   for (const [from, to] of edits) assert.equal(edit(before, TEXT.replace(from!, to!)), null, to);
 });
 
-test("files come and go in a zone folder; one that a row needs, or a second one, is left", (t) => {
+test("added and removed zone files load as edits, but needed or duplicate files take a full load", (t) => {
   const { load, edit, write, remove } = open(t);
   const before = load(TEXT);
   assert.equal(edit(before, TEXT)!.value, before.value);
@@ -249,7 +249,7 @@ const step = fc.record({
   pick: fc.noBias(fc.nat(999)),
 });
 
-test("D1: whatever is typed, an edit that is loaded gives what a whole load gives", (t) => {
+test("D1: any edit that is loaded gives the same result as a full load", (t) => {
   const { folder, load, edit, write, remove } = open(t);
   let taken = 0;
   const run = (steps: readonly Step[], lineEnd: string): void => {

@@ -26,7 +26,7 @@ function expand(files: readonly string[], rows: unknown) {
   }
 }
 
-test("the base name of a file is the apex; leftovers and folders are none", () => {
+test("the base name of a file is the apex, and leftover files and folders are ignored", () => {
   const files = ["b.example", "a.example.zone", ".hidden", "c.example~", "d.bak", "#e#", ".f.swp"];
   const found = expand(
     [...files, "sub.folder/x.example"].map((file) => `zones.d/${file}`),
@@ -51,14 +51,14 @@ test("a glob finds files in many folders, which are all watched", () => {
   });
 });
 
-test("nothing found is a warning, nothing there an error", () => {
+test("an empty folder is a warning, and a missing one is an error", () => {
   const found = expand(["empty/.keep", "file"], [{ folder: "empty" }, { glob: "*.zone" }]);
   assert.deepEqual(found.keys, ["CONFIG_ZONE_FOLDER_EMPTY", "CONFIG_ZONE_FOLDER_EMPTY"]);
   assert.deepEqual(expand([], [{ folder: "missing" }]).keys, ["FILE_UNREADABLE"]);
   assert.deepEqual(expand(["file"], [{ folder: "file" }]).keys, ["FILE_UNREADABLE"]);
 });
 
-test("CONFIG_ZONE_FILE_NAME: a copy is hardly a zone of its own", () => {
+test("CONFIG_ZONE_FILE_NAME: a file named like a copy is flagged as an unlikely zone", () => {
   const odd = ["a.example (copy).zone", "a.example - Copy", "a.example.zone.txt", "a,b"];
   const sound = [
     "a.example.zone",
@@ -72,7 +72,7 @@ test("CONFIG_ZONE_FILE_NAME: a copy is hardly a zone of its own", () => {
   assert.equal(found.zones.length, odd.length + sound.length, "all are served");
 });
 
-test("a text alone is a folder", () => {
+test("a plain string is taken as a folder", () => {
   for (const rows of [["zones.d"], "zones.d"]) {
     const found = expand(["zones.d/a.example"], rows);
     assert.deepEqual(found.zones, ["a.example zones.d/a.example"]);
@@ -80,7 +80,7 @@ test("a text alone is a folder", () => {
   }
 });
 
-test("a row has one of two keys", () => {
+test("a row needs exactly one of folder and glob", () => {
   assert.deepEqual(expand([], [{ folder: "a", glob: "b" }]).keys, ["CONFIG_KEYS_EXCLUSIVE"]);
   assert.deepEqual(expand([], [{}]).keys, ["CONFIG_KEY_MISSING"]);
   assert.deepEqual(expand([], [{ fodler: "a" }]).keys, ["CONFIG_KEY_UNKNOWN"]);

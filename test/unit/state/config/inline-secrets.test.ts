@@ -63,7 +63,7 @@ test("the mask hides a short secret, one in two lines, and credentials in addres
   );
 });
 
-test("an alias cannot copy a secret that is put back into a public place", () => {
+test("a YAML alias cannot copy a restored secret into a public field", () => {
   const text = `keys: { a: { secret: &s ${KEPT_SECRET} } }\npops: { fra: { records: { TXT: *s } } }\n`;
   const { secrets } = findKeptSecrets(text, new Map([["a", SECRET]]));
   assert.match(replaceInlineSecrets(text, secrets), /secret: c2Vj.*TXT: kept-on-servers/s);

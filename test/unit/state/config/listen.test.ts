@@ -17,7 +17,7 @@ function one(text: string): ListenAddress {
   return parsed[0]!;
 }
 
-test("addresses of both families", () => {
+test("addresses of both families are parsed", () => {
   assert.deepEqual(one("127.0.0.1:5300"), {
     family: 4,
     address: "127.0.0.1",
@@ -32,7 +32,7 @@ test("addresses of both families", () => {
   });
 });
 
-test("a mapped address is that of IPv4", () => {
+test("an IPv4-mapped address is read as IPv4", () => {
   assert.deepEqual(one("[::ffff:192.0.2.1]:53"), one("192.0.2.1:53"));
   assert.deepEqual(one("[::ffff:0:0]:53"), one("0.0.0.0:53"));
   assert.equal(typeof parseListen("::ffff:192.0.2.1:53"), "string");
@@ -48,7 +48,7 @@ test("wildcards stand for every address", () => {
   assert.equal(one("[::]:53").every, true);
 });
 
-test("anything else is refused in words", () => {
+test("any other address is refused with an explanation", () => {
   for (const text of ["", "53", "localhost:53", "127.0.0.1:", "127.0.0.1:x", "[127.0.0.1]:53"]) {
     assert.equal(typeof parseListen(text), "string", text);
   }
@@ -69,7 +69,7 @@ test("loopback addresses are recognised", () => {
   assert.ok(!isLoopback(one("192.0.2.1:1")));
 });
 
-test("what is read is printed and read again", () => {
+test("a parsed address can be printed and parsed again", () => {
   const address = fc.oneof(
     fc.ipV4(),
     fc.ipV6().map((text) => `[${text}]`),

@@ -21,7 +21,7 @@ function load(file: string): Loaded {
   return result.value;
 }
 
-test("a file in a folder: paths count from there, everything to watch is listed", (t) => {
+test("paths are relative to the file's folder, and everything to watch is listed", (t) => {
   const base = folder(t);
   mkdirSync(join(base, "zones.d"));
   writeFileSync(join(base, "zones.d", "b.example.zone"), "");
@@ -44,7 +44,7 @@ test("a file in a folder: paths count from there, everything to watch is listed"
   assert.equal(loaded.placeOf(["zones", "example.org"], "key").file, file);
 });
 
-test("thousands of zones of a folder are all there", (t) => {
+test("thousands of zones in a folder are all loaded", (t) => {
   const base = folder(t);
   for (let i = 0; i < 5000; i += 1) writeFileSync(join(base, `z${i}.example`), "");
   const config = folder(t);
@@ -76,7 +76,7 @@ test("a file that is too large is not read", (t) => {
   );
 });
 
-test("C2: a text without zones is an error, cut off or empty as it may be", () => {
+test("C2: a text without zones is an error, since it may be truncated or empty", () => {
   const texts = [
     "",
     "# nothing\n",
@@ -107,7 +107,7 @@ test("a second document is reported with our own message", () => {
   assert.match(faults[0]!.detail, /^a second document begins here/);
 });
 
-test("no zones on purpose is a node with defaults", () => {
+test("an explicitly empty list of zones gives a node with defaults", () => {
   for (const text of ["zones: {}", "zoneFolders: []", "node:\nzones: {}\n"]) {
     const { value, faults } = loadText(text);
     assert.deepEqual(faults, []);
@@ -126,7 +126,7 @@ test("unknown sections are faults at their keys", () => {
   assert.deepEqual(details, ["zone is unknown; did you mean zones?", "whatever is unknown"]);
 });
 
-test("faults of every part come at once, in the order of the text", () => {
+test("faults of all parts are reported at once, in text order", () => {
   expectMarked(
     `node: { workers: <CONFIG_RANGE>-1 }
 pops: { fra: { latitude: <CONFIG_RANGE>100, longitude: 8 } }
@@ -148,7 +148,7 @@ zoneFolders:
   );
 });
 
-test("an error keeps the value back, a warning does not", () => {
+test("an error withholds the value, and a warning does not", () => {
   const warned = loadText(
     configWith({ probes: "probes: { web: { kind: tcp, timeoutMs: 5000 } }" }),
   );
@@ -160,7 +160,7 @@ test("an error keeps the value back, a warning does not", () => {
   assert.equal(loadText("pols: {}").value, null);
 });
 
-test("aliases and merges work across resources, and faults stand where the text is", () => {
+test("aliases and merges work across resources, and faults point to the original text", () => {
   expectMarked(
     configWith({
       policies: `policies:

@@ -13,7 +13,7 @@ function decode(raw: unknown, cpuCount = 4) {
   return decodeNode(raw, { ...machine, cpuCount }, resolve, placeNowhere("test"));
 }
 
-test("options that are not set come from the machine", () => {
+test("unset options get their defaults from the machine", () => {
   const { node } = decode(undefined);
   assert.equal(node?.name, "host");
   assert.equal(node?.workers, 4);
@@ -48,7 +48,7 @@ test("a wildcard is both families", () => {
   );
 });
 
-test("the identity for the kernels: the node's name by default, or nothing", () => {
+test("the identity for the kernels defaults to the node's name, and can be empty", () => {
   const { edns } = decode({ name: "ns1" }).node!;
   assert.deepEqual([edns.nsid, edns.serverId, edns.version], ["ns1", "ns1", "azimuth"]);
   assert.deepEqual([edns.extendedErrors, edns.reportAgent], [true, ""]);
@@ -73,7 +73,7 @@ test("with the program at XDP the table is small, and this is reported", () => {
   expectMarked("node: { xdp: { interfaces: [<CONFIG_VALUE>a b], mode: <CONFIG_VALUE>fast } }");
 });
 
-test("faults of the node stand at their values", () => {
+test("faults in the node section point to their values", () => {
   expectMarked('node: { listen: [<CONFIG_LISTEN>"127.0.0.1", "[::1]:53", <CONFIG_LISTEN>"x:1"] }');
   expectMarked('node: { listen: ["127.0.0.1:53", <CONFIG_LISTEN>"127.0.0.1:53"] }');
   expectMarked('node: { listen: ["*:53", <CONFIG_LISTEN>"0.0.0.0:53"] }');
@@ -86,7 +86,7 @@ test("faults of the node stand at their values", () => {
   expectMarked("node: <CONFIG_TYPE>[a]");
 });
 
-test("transports beside TCP need what makes them safe, and addresses of their own", () => {
+test("transports other than TCP need their security settings and their own addresses", () => {
   const files = "certificate: c.pem, key: k.pem";
   expectMarked('node: { tls: <CONFIG_KEY_MISSING>{ listen: ["*:853"] } }');
   expectMarked("node: { tls: <CONFIG_KEY_MISSING>{ certificate: c.pem } }");

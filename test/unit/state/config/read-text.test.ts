@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { CONFIG_SIZE_MAX, readConfig } from "../../../../src/state/config/read-text.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("a configuration is read whole, and a longer one than is allowed only as far as that shows", (t) => {
+test("a configuration is read whole, and an oversized one only until it exceeds the limit", (t) => {
   const { write } = createFolder(t);
   const text = "zones: {}\n";
   assert.deepEqual(Buffer.from(readConfig(write("a", text))).toString(), text);

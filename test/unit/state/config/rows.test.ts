@@ -37,7 +37,7 @@ test("a row has its default, bounds and unit", () => {
   assert.equal(row("node", "log.level")?.bounds, "trace, debug, info, warn, error, silent");
 });
 
-test("nested, chosen and listed keys are distinguished", () => {
+test("nested keys, user-chosen ids and list items have distinct paths", () => {
   assert.equal(row("pools", "<id>.endpoints.<id>.pop")?.default, "");
   assert.equal(row("policies", "<id>.sticky.v4")?.default, "24");
   assert.equal(row("zones", "<id>.steer.<id>.types")?.default, "[A, AAAA]");

@@ -7,7 +7,7 @@ import { createFolder } from "../../../support/control.ts";
 
 const MACHINE = { hostName: "host", cpuCount: 2 };
 
-test("what can be read of section node is kept, and never another address", (t) => {
+test("the readable part of the node section is kept, and no other address is substituted", (t) => {
   const { folder, write } = createFolder(t);
   const read = (text: string) => salvageNode(write("azimuth.yaml", text), MACHINE);
   const listenIn = (text: string) => read(text)?.listen.map(listenText) ?? null;

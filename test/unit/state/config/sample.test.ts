@@ -14,11 +14,11 @@ test("the sample loads without a fault", () => {
   );
 });
 
-test("the sample's node is the node without options", () => {
+test("the sample's node section equals the defaults", () => {
   assert.deepEqual(loadText(sample()).value?.node, loadText("zones: {}").value?.node);
 });
 
-test("every option of the node stands in the sample with its meaning", () => {
+test("the sample lists every node option with its meaning", () => {
   const text = sample();
   for (const row of optionRows()[0]?.rows ?? []) {
     if (row.key.includes("<id>")) continue;

@@ -86,7 +86,7 @@ test("a node without options is a node with defaults", () => {
   });
 });
 
-test("the greatest table is what the layout can address", () => {
+test("the maximum table size is the most that the layout can address", () => {
   const tableMiB = (value: number) => nodeFields.safeParse({ limits: { tableMiB: value } }).success;
   const most = Math.floor(limits.TABLE_SIZE_MAX.value / 2 ** 20);
   assert.ok(tableMiB(most));
@@ -108,6 +108,6 @@ test("the file has a place for every section", () => {
   assert.ok(!fileFields.safeParse({ pool: {} }).success);
 });
 
-test("a zone folder knows two keys", () => {
+test("a zone folder has only the keys folder and glob", () => {
   assert.deepEqual(Object.keys(zoneFolderFields.shape), ["folder", "glob"]);
 });

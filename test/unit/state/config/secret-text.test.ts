@@ -79,7 +79,7 @@ test("a file without a secret is reported with its place, and without its conten
   }
 });
 
-test("cookie secrets: one a line, alone or as servers write them", () => {
+test("cookie secrets are read one per line, bare or in the syntax of other servers", () => {
   const lines = [COOKIE, `"${COOKIE}"`, `cookie-secret "${COOKIE}";`, `cookie-secret: "${COOKIE}"`];
   for (const line of [...lines, `  - secret: 0x${COOKIE}`, `active : ${COOKIE}`]) {
     assert.deepEqual(

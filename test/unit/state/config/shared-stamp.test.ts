@@ -65,7 +65,7 @@ test("text and zone files are those of the revision that is complete", (t) => {
   assert.equal(server.read(), "1 one.test.");
 });
 
-test("a stamp that cannot be read is an error, and not the lack of a revision", (t) => {
+test("an unreadable stamp is an error, not a missing revision", (t) => {
   const { folder, reader } = openServer(t);
   mkdirSync(join(folder, "cluster/loaded"));
   assert.deepEqual(

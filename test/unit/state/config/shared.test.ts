@@ -58,7 +58,7 @@ test("a new server of a cluster serves nothing until there is a revision", (t) =
   assert.deepEqual([value?.state.zones, faults], [[], []]);
 });
 
-test("section node is cut out, whatever stands around it", () => {
+test("the node section is cut out, whatever surrounds it", () => {
   const pops = "# places\npops: {}\n";
   assert.equal(withoutNode(`${NODE}\n${pops}`), pops);
   assert.equal(withoutNode(`${pops}${NODE}`), pops);

@@ -35,7 +35,7 @@ test("policies that ask for the site know where the server is: at a POP, or at a
   assert.equal(load("location: fra").state!.policies[0]!.site, undefined);
 });
 
-test("a server that does not know its place refuses such policies; others may have theirs", () => {
+test("a server without a location refuses site policies, but a check for any server accepts them", () => {
   const { state, found } = load("name: ns1");
   assert.equal(state, undefined);
   assert.match(

@@ -49,7 +49,7 @@ const ENTRIES = [
   ],
 ];
 
-test("S1: edit after edit gives the names and findings of the whole text", () => {
+test("S1: a series of edits gives the same names and findings as the whole text", () => {
   const edit = fc.record({
     at: fc.nat(90),
     gone: fc.nat(2),
@@ -102,7 +102,7 @@ test("S2: a wrong value is reported at its line; CRLF and a last line without an
   });
 });
 
-test("what only looks like the list of a zone is not cut", () => {
+test("text that only resembles the list of a zone is not cut", () => {
   const text = textOf(PLAIN).replace("zones:", "other: |");
   assert.deepEqual(parseConfig("a", Buffer.from(text)).blocks, []);
 });

@@ -34,7 +34,7 @@ test("a merged key can be removed", () => {
   assert.match(edit({ c: { y: null } }), /^# Head.*a: \*usual\nc:\n {2}z:\n {4}- 3\n {2}x: 1\n$/s);
 });
 
-test("what is added to an empty mapping gets lines of its own", () => {
+test("keys added to an empty mapping get their own lines", () => {
   const after = { zones: { a: { file: "a" }, b: { file: "b" } } };
   const text = editYaml("zones: {}\n", { zones: {} }, after);
   assert.equal(text, "zones:\n  a:\n    file: a\n  b:\n    file: b\n");

@@ -64,7 +64,7 @@ test("examples and released configurations need no syntax tree, however a progra
   }
 });
 
-test("faults and rarities are left to the syntax tree", () => {
+test("faults and rare syntax fall back to the syntax tree", () => {
   for (const text of [
     "a: 1\na: 2\n",
     "a: *b\n",
@@ -85,7 +85,7 @@ test("faults and rarities are left to the syntax tree", () => {
   }
 });
 
-test("same-as-tree: texts with typing errors", () => {
+test("same-as-tree: texts with typos are read as the syntax tree reads them", () => {
   const typed = fc.constantFrom("", "\n  ", ": ", "- ", ..." \n\t:,-#[]{}&*!|>?%'\"\\a1");
   const slips = fc.array(fc.tuple(fc.nat(200), fc.nat(2), typed), { minLength: 1, maxLength: 3 });
   fc.assert(
@@ -174,7 +174,7 @@ const section = fc
   .tuple(fc.constantFrom("zones", "pools", "maps"), fc.array(line, { maxLength: 6 }))
   .map(([name, lines]) => `${[`${name}:`, ...lines].join("\n")}\n`);
 
-test("same-as-tree: random rows", () => {
+test("same-as-tree: random rows are read as the syntax tree reads them", () => {
   fc.assert(
     fc.property(fc.array(section, { maxLength: 3 }), (sections) => {
       compareWithTree(sections.join(""));

@@ -13,7 +13,7 @@ function at(text: string, path: Path, part?: "key"): string {
   return `${place.line}:${place.column}`;
 }
 
-test("the place of a value is its own; of a block, that of its key", () => {
+test("a value has its own position, and a block has that of its key", () => {
   const text = "pools:\n  www:\n    probes: [web, other]\n    n: 1\nlist:\n  - a\n  - b: 2\n";
   assert.equal(at(text, ["pools", "www", "n"]), "4:8");
   assert.equal(at(text, ["pools", "www", "n"], "key"), "4:5");
@@ -24,7 +24,7 @@ test("the place of a value is its own; of a block, that of its key", () => {
   assert.equal(at(text, ["list", 1, "b"]), "7:8");
 });
 
-test("Y4: a path that leads nowhere stands where its ancestor does", () => {
+test("Y4: a missing path gets the position of its ancestor", () => {
   const text = "a:\n  b: 1\n";
   assert.equal(at(text, ["a", "c", "d"]), "1:1");
   assert.equal(at(text, ["a", "c"], "key"), "1:1");
@@ -35,12 +35,12 @@ test("Y4: a path that leads nowhere stands where its ancestor does", () => {
   assert.equal(at("a:\n", ["a"]), "1:1");
 });
 
-test("an empty text has no places, and a list that cannot be merged adds none", () => {
+test("an empty text has no positions, and a list that cannot be merged adds none", () => {
   assert.equal(at("", [], "key"), "0:0");
   assert.equal(at("a: { <<: [[b]] }", ["a", 0]), "1:4");
 });
 
-test("aliases and merges stand where their text is written", () => {
+test("aliases and merges have the position of their original text", () => {
   const text = "x: &x { a: 1, b: 2 }\ny: { <<: *x, b: 3 }\nz: *x\n";
   assert.equal(at(text, ["y", "a"]), "1:12");
   assert.equal(at(text, ["y", "b"]), "2:17");
@@ -60,7 +60,7 @@ test("a mapping merged in many ways is searched once", () => {
   assert.equal(placeOf(["m5", "k"]).line, 1);
 });
 
-test("an offset stands behind the line ends before it", () => {
+test("the line of an offset follows from the line ends before it", () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom("a", "\n", "\r"), maxLength: 30 }), (text) => {
       const placeAt = placesIn("f", text);

@@ -12,7 +12,7 @@ const keys = (text: string) =>
 /** JSON text, since objects of the reader have no prototype. */
 const value = (text: string) => JSON.stringify(parse(text).value);
 
-test("scalars of the core schema", () => {
+test("scalars are read according to the core schema", () => {
   assert.equal(
     value("a: [1, 1.5, true, null, ~, no, x, '1', 0x10]"),
     '{"a":[1,1.5,true,null,null,"no","x","1",16]}',
@@ -21,7 +21,7 @@ test("scalars of the core schema", () => {
   assert.equal(value("\ufeffa: 1\r\n"), '{"a":1}');
 });
 
-test("keys are texts as written", () => {
+test("keys are kept as strings, exactly as written", () => {
   assert.equal(value("1.50: a\n0x10: b\nnull: c"), '{"1.50":"a","0x10":"b","null":"c"}');
 });
 
@@ -87,7 +87,7 @@ test("typing errors are named, without follow-up faults", () => {
   assert.deepEqual(told('"p\u00a0": { 2001:db8::/32: 1, "a:{": 2 }'), [], "these are meant");
 });
 
-test("a key that stands twice is a fault at the second", () => {
+test("a duplicate key is a fault at its second occurrence", () => {
   assert.deepEqual(keys("a: 1\nb: 2\na: 3\n"), ["3:1 CONFIG_KEY_TWICE"]);
   assert.equal(value("a: 1\na: 3\n"), '{"a":1}');
 });
@@ -104,7 +104,7 @@ test("aliases and merges are followed", () => {
   assert.equal(value(text), '{"x":{"a":1,"b":2},"y":{"b":3,"a":1},"z":{"a":1,"b":2}}');
 });
 
-test("several mappings are merged, the first wins; others cannot be", () => {
+test("several mappings are merged and the first wins; other values cannot be merged", () => {
   assert.equal(
     value("a: &a { k: 1 }\nb: &b { k: 2, l: 3 }\nc: { <<: [*a, *b] }"),
     '{"a":{"k":1},"b":{"k":2,"l":3},"c":{"k":1,"l":3}}',
@@ -112,7 +112,7 @@ test("several mappings are merged, the first wins; others cannot be", () => {
   assert.deepEqual(keys("a: &a 1\nc: { <<: *a }"), ["2:4 CONFIG_YAML"]);
 });
 
-test("an anchor may be defined anew; an alias means the last before it", () => {
+test("an anchor may be redefined, and an alias refers to the latest definition before it", () => {
   assert.equal(value("a: &x 1\nb: *x\nc: &x 2\nd: *x"), '{"a":1,"b":1,"c":2,"d":2}');
 });
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { challengeName } from "../../../../src/state/documents/challenge-name.ts";
 
-test("the label is there once, whichever name is given", () => {
+test("a challenge name has the _acme-challenge label once, whichever name is given", () => {
   const name = "_acme-challenge.www.example.org";
   for (const given of ["www.example.org", "*.www.example.org", name]) {
     assert.equal(challengeName(given), name);

@@ -5,7 +5,7 @@ import { routes } from "../../../../src/app/api/routes.ts";
 import { verbs } from "../../../../src/app/cli/verbs.ts";
 import { zoneActions } from "../../../../src/state/documents/documents.ts";
 
-test("whatever can be asked of a zone has a route and a word on the command line", () => {
+test("every zone action has a route and a command", () => {
   for (const action of zoneActions) {
     const path = `/api/v1/zones/:zone/${action}`;
     assert.equal(routes.filter((row) => row.path === path && row.method === "POST").length, 1);

@@ -6,7 +6,7 @@ import {
   databaseShape,
 } from "../../../../src/state/documents/schema-databases.ts";
 
-test("what a newer server adds is kept, another result is refused", () => {
+test("keys added by a newer server are kept, and an unknown result is refused", () => {
   const change = { result: "updated", detail: "no client moves", cases: [], more: 1 };
   assert.deepEqual(databaseChangeShape.parse(change), change);
   assert.equal(databaseChangeShape.safeParse({ ...change, result: "lost" }).success, false);

@@ -14,7 +14,7 @@ const failed: UpstreamStatus = {
   ...{ upstream: "10.0.0.1:53", state: "open", answered: 1, failed: 5, error: "it did not answer" },
 };
 
-test("each resolver of the configuration once, with what is reported of it", () => {
+test("each configured resolver is listed once, with its reported state", () => {
   const gone = { ...failed, upstream: "10.0.0.9:53" };
   const all = upstreamStatuses(
     [zone("10.0.0.1", "fd00::1"), zone("10.0.0.1"), { zone: {} }],

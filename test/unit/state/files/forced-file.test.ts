@@ -34,7 +34,7 @@ function read(t: TestContext, text: string) {
 
 const fileOf = (version: unknown, ...forced: object[]) => JSON.stringify({ version, forced });
 
-test("what was written is read, and nothing else is left in the folder", (t) => {
+test("a written file is read back, and nothing else is left in the folder", (t) => {
   const { folder } = createFolder(t);
   assert.deepEqual(readForced(folder), { states: [], problem: null, isDamaged: false });
   const before = readdirSync(folder);
@@ -82,7 +82,7 @@ test("P2: a file that is damaged is set aside", (t) => {
   }
 });
 
-test("P2: of a file with rows that mean nothing the others are in force", (t) => {
+test("P2: invalid rows are skipped, and the other rows take effect", (t) => {
   const good = { subject: "edge/fra1", state: "up", since: "2026-11-22T12:00:00.000Z" };
   const bad = [
     { ...good, state: "shedding" },
@@ -100,7 +100,7 @@ test("P2: of a file with rows that mean nothing the others are in force", (t) =>
   assert.match(problem!, /^6 of 7 states are not valid/);
 });
 
-test("P2: what is no file at all is set aside as well", (t) => {
+test("P2: something that is not a file is set aside as well", (t) => {
   const { folder } = createFolder(t);
   mkdirSync(join(folder, FORCED_FILE_NAME));
   assert.match(readForced(folder).problem!, /^a folder, not a file; the file was renamed/);

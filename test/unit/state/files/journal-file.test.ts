@@ -29,7 +29,7 @@ function step(from: number): TransferStep {
 const serials = (journal: { entries: readonly { from: number }[] }): number[] =>
   journal.entries.map(({ from }) => from);
 
-test("entries are there after the file is opened again; the oldest go", (t) => {
+test("entries survive reopening the file, and the oldest are dropped", (t) => {
   const { folder } = createFolder(t);
   const path = join(folder, "journal", "example.org.jnl");
   const journal = openJournal(path, bounds, assert.fail);

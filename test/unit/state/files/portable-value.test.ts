@@ -13,7 +13,7 @@ test("any data comes back as it was", () => {
   fc.assert(fc.property(data, (value) => assert.deepEqual(copy(value), value)));
 });
 
-test("what plain JSON loses comes back too", () => {
+test("values that plain JSON loses are restored too", () => {
   const value = {
     missing: undefined,
     numbers: [Infinity, -Infinity, Number.NaN, -0, 2n ** 70n],

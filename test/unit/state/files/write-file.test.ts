@@ -31,7 +31,7 @@ test("the old file stays until the new one is whole", (t) => {
   assert.deepEqual(readdirSync(join(root, "zones")), ["example.org.zone"]);
 });
 
-test("a discarded version leaves nothing behind", (t) => {
+test("a discarded version leaves no file behind", (t) => {
   const root = folder(t);
   const file = join(root, "example.org.zone");
   writeFileSync(file, "old\n");

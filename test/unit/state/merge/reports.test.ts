@@ -67,7 +67,7 @@ test("records: a file that overrides a deletion is reported after the zone had n
   assert.deepEqual(host.apply(host.copy(2, 6)), served(6));
 });
 
-test("records: a rollback reports a change that the files before it had by chance", (t) => {
+test("records: a rollback reports a change that the previous files happened to contain", (t) => {
   const host = followItem(t, createRecordEngine, "host1");
   for (const value of [2, 3, 4]) host.apply(host.copy(1, value));
   host.set(2);
@@ -140,7 +140,7 @@ test("steering: a change on top of an edit is reported if rolling forward overri
   assert.deepEqual(machine.rollBack(3), overriddenBy(0));
 });
 
-test("steering: such a change is also reported if a copy of the edit overrides it", (t) => {
+test("steering: a change on top of an edit is reported if a copy of the edit overrides it", (t) => {
   const pool = followItem(t, createSteeringEngine, "group2");
   pool.set(8);
   pool.apply(pool.export());

@@ -27,7 +27,7 @@ test("L2: members count from the entry that names them until it is replaced", ()
   assert.deepEqual([lastIndex(log), lastTerm(log)], [2, 2]);
 });
 
-test("L3: what replaces entries is to be written again, what stands before them is not", () => {
+test("L3: replacement entries must be written again, and earlier entries need not", () => {
   const log = createLog(start, [entry(1, 1), entry(2, 1), entry(3, 1)]);
   assert.deepEqual([log.unwritten, log.stable], [4, 3]);
   appendEntries(log, [entry(3, 2)]);
@@ -51,7 +51,7 @@ test("a compacted log knows the term and the members before it", () => {
   assert.deepEqual([lastIndex(log), lastTerm(log), membersOf(log)], [9, 4, some("b")]);
 });
 
-test("a message takes entries up to its size, and one of any size", () => {
+test("a message holds entries up to its size limit, and at least one of any size", () => {
   const data = (index: number, size: number): Entry => {
     return { index, term: 1, kind: "data", data: new Uint8Array(size) };
   };

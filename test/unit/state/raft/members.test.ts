@@ -22,18 +22,18 @@ function coreOf(...names: readonly string[]) {
   return { raft, ids };
 }
 
-test("Q1: all servers found the same cluster, in whatever order they met", () => {
+test("Q1: all servers bootstrap the same cluster, in whatever order they meet", () => {
   const entry = foundingEntry(["ns2/b", "ns1/a", "ns3/c"]);
   assert.deepEqual(entry, foundingEntry(["ns3/c", "ns2/b", "ns1/a"]));
   assert.deepEqual([entry.index, entry.term], [1, 1]);
 });
 
-test("an id names its server, whatever that is called", () => {
+test("an id identifies its server, whatever the server's name", () => {
   assert.equal(serverOf("ns1.example.org/5f2c"), "ns1.example.org");
   assert.equal(serverOf("a/b/5f2c"), "a/b");
 });
 
-test("Q3: a server that is to leave stays as long as the others could not decide without it", () => {
+test("Q3: a leaving server stays as long as the others would lack a quorum without it", () => {
   const { raft, ids } = coreOf("ns1", "ns2", "ns3");
   becomeLeader(raft, 0);
   assert.equal(nextMembers(raft, ids, 0), null);
@@ -46,7 +46,7 @@ test("Q3: a server that is to leave stays as long as the others could not decide
   assert.equal(nextMembers(alone.raft, alone.ids, 0, ["ns1"]), null);
 });
 
-test("whose leader has hung up waits less, and gives others its vote", () => {
+test("a follower whose leader has disconnected waits less, and grants its vote to others", () => {
   const { raft } = coreOf("ns1", "ns2", "ns3");
   const about = { to: "ns1/a", term: 2 };
   const beat = {

@@ -12,7 +12,7 @@ const core: RaftCore = { ...raft, ...members };
 
 for (const [what, run] of Object.entries(scenarios)) test(what, () => run(core));
 
-test("clusters keep their promises through storms of every seed", (t) => {
+test("clusters keep their invariants under random faults, for every seed", (t) => {
   const first = Number(process.env["SEED"] ?? 1);
   const count = rounds(20, 2000);
   const sums: Outcome = { terms: 0, acknowledged: 0, reads: 0, replaced: 0 };
@@ -35,7 +35,7 @@ test("clusters keep their promises through storms of every seed", (t) => {
 const SEEDS_MAX = 100;
 
 for (const mutant of mutants) {
-  test(`a core is found out that ${mutant.what}`, async () => {
+  test(`the simulation detects a mutant core that ${mutant.what}`, async () => {
     const wrong = await loadMutant(mutant);
     for (const run of Object.values(scenarios)) if (isBroken(() => run(wrong))) return;
     for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {

@@ -42,7 +42,7 @@ const run = (state: ClusterState, commands: readonly Command[]) =>
     return applyCommand(state, index, command);
   });
 
-test("V2: of two changes of one revision the second is refused", () => {
+test("V2: the second of two changes based on the same revision is refused", () => {
   const state = createClusterState();
   const one = run(state, commandsFor(0, { "azimuth.yaml": "zones: {}" })).at(-1);
   assert.equal(one?.kind, "accepted");
@@ -51,7 +51,7 @@ test("V2: of two changes of one revision the second is refused", () => {
   assert.deepEqual(two, { kind: "conflict", request: "other", current: 1 });
 });
 
-test("V3: a change that comes twice is made once", () => {
+test("V3: a duplicate change is applied once", () => {
   const state = createClusterState();
   const commands = commandsFor(0, { "azimuth.yaml": "zones: {}" });
   run(state, commands);
@@ -59,7 +59,7 @@ test("V3: a change that comes twice is made once", () => {
   assert.equal(currentNumber(state), 1);
 });
 
-test("files of the revision before need not come again, others must be whole", () => {
+test("files of the previous revision need not be sent again, and others must be complete", () => {
   const state = createClusterState();
   run(state, commandsFor(0, { "azimuth.yaml": "a", "zones/x": "b" }));
   const next = commandsFor(1, { "azimuth.yaml": "cc", "zones/x": "b" });
@@ -114,7 +114,7 @@ const forced = (
   return { kind: "forced", request: "f", subject, state, atMs };
 };
 
-test("a subject has one forced state, and those that are over are forgotten", () => {
+test("a subject has one forced state, and expired ones are forgotten", () => {
   const state = createClusterState();
   run(state, [forced("pop:fra", 100, 1), forced("pop:iad", null, 2), forced("pop:fra", 200, 3)]);
   assert.deepEqual(
@@ -132,7 +132,7 @@ test("a subject has one forced state, and those that are over are forgotten", ()
   assert.deepEqual(state.forced, []);
 });
 
-test("V4: what changes the state makes the sender of files begin anew", () => {
+test("V4: a state change in the middle of an upload makes the sender start again", () => {
   const state = createClusterState();
   const commands = commandsFor(0, { "azimuth.yaml": "a" });
   run(state, commands.slice(0, 2));

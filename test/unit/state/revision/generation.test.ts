@@ -10,7 +10,7 @@ import {
 
 const of = (revision: number, term: number, tick: number): Generation => ({ revision, term, tick });
 
-test("a later revision, election or table is newer, in this order", () => {
+test("generations are compared by revision, then election, then table", () => {
   const inOrder = [NO_GENERATION, of(1, 1, 9), of(1, 1, 10), of(1, 2, 1), of(2, 1, 1)];
   const shuffled = [inOrder[3]!, inOrder[0]!, inOrder[4]!, inOrder[2]!, inOrder[1]!];
   assert.deepEqual(shuffled.sort(compareGenerations), inOrder);

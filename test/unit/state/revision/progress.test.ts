@@ -13,7 +13,7 @@ test("reasons count only for the revision that they are about", () => {
   );
 });
 
-test("a server of release 0.2.0 refuses a part if it lists an error beside the revision", () => {
+test("a server of release 0.2.0 counts as refusing a part if it lists an error beside the revision", () => {
   const of = (reason: string) => progressOf({ revision: 5, reasons: [reason] }, 5);
   assert.equal(of("/zone error ZONE_UPDATES_EDITED the file has serial 1"), "refuses");
   assert.equal(of("/zones/example.net error FILE_UNREADABLE no such file"), "serves");

@@ -13,12 +13,12 @@ import {
 } from "../../../../src/state/revision/recovery.ts";
 import { beginRollout } from "../../../../src/state/revision/rollout.ts";
 
-test("numbers continue at a thousand that is far enough ahead", () => {
+test("revision numbers continue at a multiple of 1,000 that is far enough ahead", () => {
   assert.deepEqual([12, 500, 501, 1000, 1499].map(numberAbove), [1000, 1000, 2000, 2000, 2000]);
   assert.equal(recoveredNumber(NOTHING_SAVED, 5000), 0);
 });
 
-test("history and drains stay, the files in force become a revision, and a rollout ends", () => {
+test("recovery keeps history and drains, makes the active files a revision, and ends a rollout", () => {
   const revision = (number: number) => {
     return { number, atMs: 1, author: "", reason: "", request: `r${number}`, tree: `t${number}` };
   };

@@ -5,7 +5,7 @@ import { isInside, parseTree, treeText } from "../../../../src/state/revision/re
 
 const digest = "0123456789abcdef".repeat(4);
 
-test("a list of files is the same text in whatever order they came", () => {
+test("a list of files has the same text, whatever their input order", () => {
   const rows = [
     ["zones/example.org.zone", digest],
     ["azimuth.yaml", digest],
@@ -15,7 +15,7 @@ test("a list of files is the same text in whatever order they came", () => {
   assert.deepEqual(parseTree(text), new Map(rows));
 });
 
-test("paths that lead out of the folder are no list", () => {
+test("a list with paths that lead out of the folder is refused", () => {
   for (const path of ["../x", "/etc/passwd", "a/../../b", "a//b", "./a", "a\n"]) {
     assert.equal(isInside(path), false, path);
     assert.equal(parseTree(`${digest} azimuth.yaml\n${digest} ${path}\n`), null, path);

@@ -21,11 +21,11 @@ const failing = (figures: Partial<StageFigures>): readonly string[] =>
     .filter(({ holds }) => !holds)
     .map(({ guard }) => guard);
 
-test("without figures there is nothing to judge", () => {
+test("a guard gives no verdict without figures", () => {
   assert.deepEqual(judgeFigures(nothing, limits), []);
 });
 
-test("success is compared with the other endpoints, and a few failures are chance", () => {
+test("the success rate is compared with other endpoints, and a few failures are tolerated", () => {
   const others = { passed: 9990, failed: 10 };
   assert.deepEqual(failing({ others, staged: { passed: 18, failed: 2 } }), []);
   assert.deepEqual(failing({ others, staged: { passed: 0, failed: 5 } }), ["success"]);
@@ -44,7 +44,7 @@ test("latency is compared at one POP, and small differences do not count", () =>
   assert.deepEqual(latency(100, 151), ["latency"]);
 });
 
-test("SERVFAIL counts in addition to what there was before", () => {
+test("only SERVFAIL above the earlier level counts", () => {
   const answers = 100_000;
   assert.deepEqual(failing({ answers, servfail: 500, servfailBefore: 0 }), []);
   assert.deepEqual(failing({ answers, servfail: 600, servfailBefore: 0 }), ["servfail"]);

@@ -53,13 +53,13 @@ test("the next stage begins when the time is over on one server, and all serve t
   assert.equal(follow([early, early], 60_000), null);
 });
 
-test("P2: it waits for a server that has not loaded it, or has another share", () => {
+test("P2: a stage waits for a server that has not loaded the revision, or has another share", () => {
   for (const other of [null, stageOf({ percent: 0 }), stageOf({ revision: 6 })]) {
     assert.equal(follow([stageOf(), other], 60_000), null);
   }
 });
 
-test("P3: a guard that fails for a while withdraws the revision, a single bad look does not", () => {
+test("P3: a guard that keeps failing withdraws the revision, and a single bad check does not", () => {
   const bad = stageOf({ figures: { ...good, servfail: 100 } });
   const moved = follow([stageOf(), bad], 2 * FAILING_MS);
   assert.equal(moved?.percent, 0);

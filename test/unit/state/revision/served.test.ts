@@ -19,7 +19,7 @@ const serving = (other: Partial<ServedDigest> = {}) => {
   return { report: { ...NO_REPORT, digest: { ...digest, ...other } } };
 };
 
-test("W3: most servers of the cluster decide, however many follow it", () => {
+test("W3: the majority of the cluster's servers decides, however many followers there are", () => {
   const members = [serving({ steering: "old" }), serving(), serving()];
   const followers = Array.from({ length: 5 }, () => serving({ maps: "other" }));
   const differences = [...members, followers[0]!].map(compareServers(members, followers));

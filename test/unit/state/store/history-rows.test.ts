@@ -6,7 +6,7 @@ import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("own-rings: a writer replaces its own oldest entries, also after a restart", (t) => {
+test("own-rings: a writer overwrites its own oldest entries, also after a restart", (t) => {
   const { folder } = createFolder(t);
   const [writer, first, second] = [
     openStoreWriter(folder, false),

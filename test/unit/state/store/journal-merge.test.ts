@@ -71,7 +71,7 @@ test("changes that do not contradict each other are united", () => {
   assert.equal(merge({ file: "a", row: "a", added: "b", ttls: [5, 60] }), "TXT 5 ab");
 });
 
-test("of two changes that contradict each other one stays, and the other is a loss", () => {
+test("of two contradictory changes one is kept, and the other is reported as lost", () => {
   const twice = { file: "a", row: "b", removed: "a", added: "c" };
   assert.equal(merge(twice), "lost TXT 60 c");
   assert.equal(merge({ ...twice, journalWins: true }), "TXT 60 c, lost TXT 60 b");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { servingOf } from "../../../../src/state/store/progress.ts";
 
-test("a change is served unless one of its scopes lags since then", () => {
+test("a change is served unless one of its scopes has lagged since that version or earlier", () => {
   const lagging = [
     { scope: "slow", since: 5 },
     { scope: "broken", since: 3, reason: "it has an error" },

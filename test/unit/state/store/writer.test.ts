@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { encodeCounter } from "../../../../src/state/store/transaction.ts";
 import { createStore, put } from "./support.ts";
 
-test("a transaction conflicts with later writes to what it has read or puts", (t) => {
+test("a transaction conflicts with later writes to the rows that it reads or writes", (t) => {
   const { commit, texts } = createStore(t);
   commit([put("a 1", "x"), put("b 1", "")]);
   commit([put("a 2", "y")]);

@@ -28,7 +28,7 @@ async function start(t: TestContext, text: string) {
 
 const LISTEN = "listen: 127.0.0.1:0\nintervalMs: 500\n";
 
-test("a drain is in the next answer, and so is its end", async (t) => {
+test("a drain and its end show in the next answer", async (t) => {
   const { folder, write, ask } = await start(t, `${LISTEN}number.queue: 5\n`);
   assert.equal((await ask()).load.queue, 5);
   assert.equal((await ask()).draining, false);
@@ -38,7 +38,7 @@ test("a drain is in the next answer, and so is its end", async (t) => {
   assert.equal((await ask()).draining, false);
 });
 
-test("A1: a reload takes a configuration as a whole, or nothing of it", async (t) => {
+test("A1: a reload applies a configuration completely or not at all", async (t) => {
   const { write, agent, ask } = await start(t, `${LISTEN}number.queue: 5\n`);
   const port = agent.port();
   write("agent.yaml", `${LISTEN}number.queue: 6\nnonsense: 1\n`);
@@ -72,7 +72,7 @@ test("the configuration follows a URL, and a broken one changes nothing", async 
   assert.equal(readFileSync(file, "utf8"), text("7"));
 });
 
-test("a configuration with faults gives all of them", () => {
+test("all faults of a configuration are reported", () => {
   assert.throws(
     () => readOptions("/a/b", "x: 1\ny: 2"),
     /^Error: \/a\/b:1: x is .*\n\/a\/b:2: y is/,

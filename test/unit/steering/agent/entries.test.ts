@@ -20,7 +20,7 @@ test("entries have their lines, aliases are followed, and names stay as they are
   ]);
 });
 
-test("a syntax error has its line, and a list is no configuration", () => {
+test("a syntax error is reported with its line, and a list is not a valid configuration", () => {
   assert.equal(readingsOf("---\nports: 80\n\thook: a")[0]!.faults[0]?.line, 3);
   assert.equal(readingsOf("- ports")[0]!.faults.length, 1);
 });

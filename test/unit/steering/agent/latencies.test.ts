@@ -27,7 +27,7 @@ const read = (text: string) => {
 const connection = (peer: string, times: string) =>
   `0      0      192.0.2.1:443 ${peer}\n\t cubic wscale:7,7 rto:204 ${times} snd_wnd:65536 \n`;
 
-test("ss: the shortest round trip of each connection, by network the slow ones", () => {
+test("ss: each connection gives its minimum RTT, and each network its slow ones", () => {
   const text = [
     connection("198.51.100.7:50312", "rtt:52.3/20.1 ato:40 minrtt:11.5"),
     connection("198.51.100.9:50313", "rtt:9.25/1.2"),
@@ -45,21 +45,21 @@ test("ss: the shortest round trip of each connection, by network the slow ones",
   });
 });
 
-test("lists of the operator's own: an address or network and milliseconds", () => {
+test("an operator's own list has an address or network and milliseconds on each line", () => {
   const text =
     "client,ms\n198.51.100.7 12.5\n198.51.100.0/24, 30\n2001:db8:7::1;8\n\n192.0.2.1 -\n";
   assert.deepEqual(read(text), { "198.51.100.0/24": 30, "2001:db8:7::/48": 8 });
   assert.deepEqual(read("192.0.2.1 0\n192.0.2.1 60000\n192.0.2.1 1e9\n999 5\n"), {});
 });
 
-test("a network is never an address", () => {
+test("a client is reported by its /24 or /48 network, never by its address", () => {
   assert.equal(networkOf("192.0.2.7"), "192.0.2.0/24");
   assert.equal(networkOf("2001:db8::7"), "2001:db8:0::/48");
   assert.equal(networkOf("2001:db8:1:2:3:4:5:6"), "2001:db8:1::/48");
   assert.equal(networkOf("::1"), null);
 });
 
-test("work and report have a bound, and other networks come each time", () => {
+test("work and report size are bounded, and each report covers different networks", () => {
   const reader = createReader();
   const line = (n: number) => `10.${n >> 8}.${n & 255}.1 5\n`;
   const lines = Array.from({ length: CONNECTIONS_MAX + 500 }, (_, n) => line(n));
@@ -96,7 +96,7 @@ test("a file gives its last lines, unless it is stale or missing", async (t) => 
   assert.match(stale.latencyProblem.reason, /ten minutes/);
 });
 
-test("a command that gives measurements may also complain", async () => {
+test("a command's measurements are used even if it also prints errors", async () => {
   const { latencies, latencyProblem } = await run("echo 192.0.2.1 7; echo truncated >&2");
   assert.deepEqual([latencies.ms, latencyProblem], [{ "192.0.2.0/24": 7 }, undefined]);
 });

@@ -11,7 +11,7 @@ test("a line is JSON with level, time and message", () => {
   assert.ok(!Number.isNaN(Date.parse(time)));
 });
 
-test("trouble is logged when it begins, changes and ends", () => {
+test("a problem is logged when it begins, changes and ends", () => {
   const said: string[] = [];
   const trouble = createTroubles((level, message) => said.push(`${level} ${message}`));
   for (const reason of [null, "gone", "gone", "empty", null, null]) trouble("requests", reason);

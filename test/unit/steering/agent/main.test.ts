@@ -39,7 +39,7 @@ test("the agent listens, reads its configuration again, and stops on request", a
   assert.equal(await agent.ended, 0);
 });
 
-test("a configuration that is broken or not there ends it with 1 and the reason", async (t) => {
+test("a broken or missing configuration makes the agent exit with 1 and the reason", async (t) => {
   const broken = run(t, "listen: 5\n");
   assert.equal(await broken.ended, 1);
   assert.match(broken.stderr(), /agent\.yaml:1: listen: must be an address and a port/);

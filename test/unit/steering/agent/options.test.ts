@@ -19,7 +19,7 @@ const faults = (text: string) => {
   return found.map(({ line, text: why }) => `${line} ${why}`);
 };
 
-test("without a line everything has its default, and only this machine can ask", () => {
+test("an empty file gives all defaults, and only the local machine can connect", () => {
   assert.deepEqual(good(""), {
     listen: { host: "127.0.0.1", port: 8080 },
     ...{ tokenFile: "", certificate: "", key: "", clientCa: "" },
@@ -32,7 +32,7 @@ test("without a line everything has its default, and only this machine can ask",
   assert.deepEqual(good("tokenFile: token").listen, { host: "", port: 8080 });
 });
 
-test("sources, comments, quotes and several values", () => {
+test("sources, comments, quotes and multiple values are parsed", () => {
   const options = good(`\uFEFF# The agent of fra1
 listen: "[::1]:9000"   # inside
 ports: 80, 8443
@@ -67,7 +67,7 @@ hook: systemctl reload nginx
   });
 });
 
-test("O1: every fault with its line", () => {
+test("O1: every fault is reported with its line", () => {
   const text = `lisen: *:80
 just words
 ports: 80

@@ -9,7 +9,7 @@ import {
   trafficByInterface,
 } from "../../../../src/steering/agent/proc.ts";
 
-test("processor time: what is neither idle nor waiting for a disk", () => {
+test("CPU time counts everything but idle time and I/O wait", () => {
   const first = cpuTimes("cpu  100 0 50 800 40 5 5 0 30 0\ncpu0 1 2 3 4\n")!;
   assert.deepEqual(first, { busy: 160, total: 1000 });
   const second = cpuTimes("cpu  150 0 75 900 60 5 10 0 60 0\n")!;
@@ -18,13 +18,13 @@ test("processor time: what is neither idle nor waiting for a disk", () => {
   assert.equal(cpuTimes(""), null);
 });
 
-test("memory that programs could not get", () => {
+test("used memory is the memory that is not available to programs", () => {
   const text = "MemTotal:       1000 kB\nMemFree:         100 kB\nMemAvailable:    250 kB\n";
   assert.equal(memoryShare(text), 0.75);
   assert.equal(memoryShare("MemTotal: 5 kB\n"), null);
 });
 
-test("octets of each interface", () => {
+test("octets are counted for each interface", () => {
   const text = `Inter-|   Receive                                                |  Transmit
  face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed
     lo: 24088 24689    0    0    0     0          0         0 24088 24689    0    0    0     0       0          0
@@ -39,7 +39,7 @@ const HEADING =
 const line = (n: number, port: string, state: string, address = "0100007F") =>
   `${String(n).padStart(4)}: ${address}:${port} ${address}:C350 ${state} 00000000:00000000 00:00000000 00000000     0        0 1 1 0 20 4 30 10 -1\n`;
 
-test("established connections to the ports, in pieces of any size", () => {
+test("established connections to the ports are counted, in input chunks of any size", () => {
   const v6 = "00000000000000000000000001000000";
   const text = [
     HEADING,

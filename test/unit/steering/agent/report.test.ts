@@ -21,7 +21,7 @@ test("a name server reads what the agent writes", () => {
   });
 });
 
-test("a name server reads the latencies of clients, without those that are none", () => {
+test("a name server reads the latencies of clients, and skips invalid ones", () => {
   const query: LoadQuery = {
     ...{ format: "agent", load: "cpu", capacity: "", rate: false, tokenFile: "" },
   };
@@ -37,7 +37,7 @@ test("a name server reads the latencies of clients, without those that are none"
   assert.deepEqual(read({ at: 5, ms: "none" }), { at: 5, networks: [] });
 });
 
-test("Prometheus reads it as well; a family without samples is left out", () => {
+test("Prometheus can read the report, and a family without samples is omitted", () => {
   const page = metricsReport(report);
   const sum = (name: string) => sumSeries(page, parseSelector(name)!)?.value;
   assert.equal(sum('azimuth_agent_load{name="cpu"}'), 0.25);

@@ -37,7 +37,7 @@ test("rates are the growth between two measurements", () => {
   assert.deepEqual(ratesOf(before, before), { cpu: null, requests: null, bandwidth: null });
 });
 
-test("what cannot be measured is not in the report", async (t) => {
+test("values that cannot be measured are omitted from the report", async (t) => {
   const { root, write } = machine(t);
   const troubles: string[] = [];
   const own = options("number.queue: file queue\nnumber.gone: file gone\ncapacity.queue: 50", root);
@@ -55,7 +55,7 @@ test("what cannot be measured is not in the report", async (t) => {
   assert.deepEqual(troubles, ["number.gone: no such file or folder"]);
 });
 
-test("a machine with two interfaces and a bridge", async (t) => {
+test("a machine with two interfaces and a bridge is measured correctly", async (t) => {
   const { root, write } = machine(t);
   const traffic = (sent: number) =>
     ["lo", "eth0", "eth1", "br0"].map((name) => `${name}: 0 0 0 0 0 0 0 0 ${sent} 0\n`).join("");
@@ -101,7 +101,7 @@ test("latencies of clients are measured once a minute, and are missing after an 
   assert.match(other.last()!.latencyProblem!.reason, /gone: no such file/);
 });
 
-test("a port without a link adds no capacity; what cannot be measured is logged", async (t) => {
+test("a port without a link adds no capacity, and failed measurements are logged", async (t) => {
   const { root, write } = machine(t);
   write("proc/net/dev", "eth0: 0 0 0 0 0 0 0 0 0 0\neth1: 0 0 0 0 0 0 0 0 0 0\n");
   write("sys/class/net/eth0/speed", "10000\n");

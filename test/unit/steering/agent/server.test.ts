@@ -30,7 +30,7 @@ async function open(
   return `http://127.0.0.1:${door.port}`;
 }
 
-test("two pages, and nothing else", async (t) => {
+test("the agent serves only /load and /metrics", async (t) => {
   const url = await open(t, "");
   const statusOf = async (path: string, method = "GET") =>
     (await fetch(url + path, { method })).status;
@@ -58,7 +58,7 @@ test("H1: with a token configured, every page requires it", async (t) => {
   }
 });
 
-test("with an authority only its clients are served, and a renewed certificate is used", {
+test("with a CA only its clients are served, and a renewed certificate is used", {
   skip,
 }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));

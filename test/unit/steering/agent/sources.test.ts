@@ -10,7 +10,7 @@ import { deadPort, serveHttp } from "../plugins/servers.ts";
 const messageOf = (value: number | Error) => (typeof value === "number" ? value : value.message);
 const NO_NUMBER = "the text must be a single number, 0 or more";
 
-test("a file has a number and nothing else", async (t) => {
+test("a file must contain a number and nothing else", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const file = join(folder, "number");
@@ -27,7 +27,7 @@ test("a file has a number and nothing else", async (t) => {
   assert.equal(messageOf(none), "no such file or folder");
 });
 
-test("a command prints a number, and ends in time", async () => {
+test("a command must print a number and exit in time", async () => {
   const run = async (command: string) => messageOf(await readSource({ kind: "command", command }));
   assert.equal(await run("echo 3 | tr 3 4"), 4);
   assert.equal(await run("echo 3; exit 2"), "the command exited with 2");

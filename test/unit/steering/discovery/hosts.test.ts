@@ -12,7 +12,7 @@ const poolOf = (fields: Partial<Endpoint>, probes = ["web"]) => ({
   probes,
 });
 
-test("a host gets a member for each address, and keeps what belongs to the whole", () => {
+test("a host gets a member for each address, and keeps the settings of the whole endpoint", () => {
   const records = [{ type: "TXT", data: ['"x"'] }];
   const written = poolOf({
     host: "lb.test.",
@@ -54,7 +54,7 @@ test("a target is looked up only if probes need its addresses", () => {
     );
 });
 
-test("of too many addresses the same ones are taken in any order", () => {
+test("the same subset of too many addresses is chosen, whatever their order", () => {
   const many = Array.from({ length: 40 }, (_, i) => `192.0.2.${i}`);
   const [one, other] = [many, many.toReversed()].map((all) =>
     expandHosts(poolOf({ host: "lb.test." }), () => foundOf(all)),

@@ -21,7 +21,7 @@ const idsOf = ({ pools }: DesiredState): string[] =>
 const { eu } = SECTIONS.sources;
 const plain = stateOf();
 
-test("checks know what a source can bring", () => {
+test("checks take into account which endpoints a source can supply", () => {
   const keysOf = (sections: object) => load(sections).faults.map(({ key }) => key);
   const steered = (types: string[]) => ({
     zones: { "example.org": { file: "z", steer: { www: { policy: "www", types } } } },
@@ -59,7 +59,7 @@ test("labels give POP, weight and capacity, and bad ones leave the target out", 
   assert.notEqual(memberId("eu", "a/b"), memberId("eu", "a b"));
 });
 
-test("P2: what has not changed stays the same object", () => {
+test("P2: unchanged resources stay the same objects", () => {
   const first = expandPools(plain, finder({ eu: listOf(targets(2)) }));
   assert.equal(expandPools(plain, finder({ eu: listOf(targets(2)) })), first);
   const next = expandPools(plain, finder({ eu: listOf(targets(2, 2)) }));

@@ -34,7 +34,7 @@ test("W1: a failure removes nothing, and keeps its first time", () => {
   );
 });
 
-test("W2: quick steps are held without reviving a target, and slow ones are believed", () => {
+test("W2: quick removals are held without reviving a target, and slow ones are accepted", () => {
   const [quick, slow] = [ten(), ten()];
   for (let size = 9; size > 0; size -= 1) {
     list(quick, some(size), 10 - size);
@@ -48,7 +48,7 @@ test("W2: quick steps are held without reviving a target, and slow ones are beli
   assert.deepEqual([list(quick, some(3), 20).targets.size, quick.state.hold], [3, undefined]);
 });
 
-test("W8: the first list after outdated targets is believed, unless it is empty", () => {
+test("W8: the first list after outdated targets is accepted, unless it is empty", () => {
   const outdated = (): Watch => ({ ...createWatch(ten()), isOutdated: true });
   assert.equal(list(outdated(), some(2)).targets.size, 2);
   assert.equal(list(list(outdated(), some(2)), some(1)).targets.size, 1);
@@ -56,7 +56,7 @@ test("W8: the first list after outdated targets is believed, unless it is empty"
   assert.equal(list(outdated(), []).targets.size, 10);
 });
 
-test("W3: new targets count during a hold, and it does not grow", () => {
+test("W3: new targets count during a hold, and the hold does not grow", () => {
   const watch = ten();
   for (let i = 0; i < 20; i += 1) list(watch, some(1, 100 + i));
   assert.deepEqual([watch.targets.size, watch.targets.has("t119")], [10, true]);
@@ -73,13 +73,13 @@ test("W4: targets that become useless count as missing", () => {
   assert.deepEqual([usable(watch), watch.targets.size], [0, 10]);
 });
 
-test("another server goes on with the hold, and with the age of targets", () => {
+test("another server takes over the hold and the age of targets", () => {
   const next = list(createWatch(list(ten(), some(1), 7)), some(1), 50);
   assert.deepEqual([next.held.size, next.state.hold?.sinceMs], [9, 7]);
   assert.equal(next.targets.get("t0")!.sinceMs, 0);
 });
 
-test("a hold ends by probes or by time, but an empty list keeps what works", () => {
+test("a hold ends by probes or by time, but an empty list keeps the working targets", () => {
   const watch = list(ten(), some(1));
   assert.equal(
     reviewHold(watch, RULES, () => "down", 1),

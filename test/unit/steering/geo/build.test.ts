@@ -55,7 +55,7 @@ const places = database([
   ["10.0.0.0/8", { country: "US" }],
 ]);
 
-test("resolvers are where their users are, but for rules of the operator", () => {
+test("resolvers are located where their users are, unless an operator's rule applies", () => {
   const resolvers = readResolvers("192.0.2.0/25,EU/FR\n192.0.2.53,EU/DE/BE\n198.51.100.7,NA/US");
   const rules = {
     networks: [network("office", ["192.0.2.64/26"])],
@@ -72,7 +72,7 @@ test("resolvers are where their users are, but for rules of the operator", () =>
   assert.equal(Math.round(france.latitude! / 10), 5);
 });
 
-test("an empty map is default and private", () => {
+test("an empty map has only the default and private regions", () => {
   const map = fold({ defaultLocation: "EU/DE" }).value!;
   assert.deepEqual(
     map.regions.map((r) => [r.name, r.location]),
@@ -99,7 +99,7 @@ test("granularity decides how far neighbours are merged", () => {
   assert.equal(at("city").regions[1]!.latitude, 52.5);
 });
 
-test("networks over private over ASNs over geography", () => {
+test("networks take precedence over private ranges, then ASNs, then geography", () => {
   const asn = database([
     ["192.0.2.0/23", { asn: 64496 }],
     ["10.0.0.0/8", { asn: 64496 }],
@@ -178,7 +178,7 @@ test("the order of rules, and of records, changes nothing", () => {
 });
 
 for (const family of [4, 6] as const) {
-  test(`IPv${family}: a folding is what the layers say of each address`, () => {
+  test(`IPv${family}: a folded map agrees with the layers for each address`, () => {
     const list = fc.array(prefixArbitrary(family), { maxLength: 10 });
     const countries = ["DE", "FR", "US"];
     fc.assert(

@@ -7,20 +7,20 @@ import { distanceKm, EARTH_RADIUS_KM } from "../../../../src/steering/geo/distan
 const near = (actual: number, expected: number, within: number) =>
   assert.ok(Math.abs(actual - expected) <= within, `${actual} is not ${expected} ± ${within}`);
 
-test("known distances", () => {
+test("distances match known values", () => {
   near(distanceKm(52.52, 13.405, 48.8566, 2.3522), 877, 2); // Berlin to Paris
   near(distanceKm(51.5074, -0.1278, 40.7128, -74.006), 5570, 3); // London to New York
   near(distanceKm(-33.8688, 151.2093, -36.8485, 174.7633), 2155, 5); // Sydney to Auckland
   near(distanceKm(0, 179.5, 0, -179.5), (2 * Math.PI * EARTH_RADIUS_KM) / 360, 0.01);
 });
 
-test("antipodes are half the circumference, and a number", () => {
+test("the distance between antipodes is half the circumference, and not NaN", () => {
   near(distanceKm(0, 0, 0, 180), Math.PI * EARTH_RADIUS_KM, 1e-6);
   near(distanceKm(90, 0, -90, 0), Math.PI * EARTH_RADIUS_KM, 1e-6);
   near(distanceKm(23.4, 45.6, -23.4, -134.4), Math.PI * EARTH_RADIUS_KM, 1e-3);
 });
 
-test("a distance is symmetric, bounded, and zero at home", () => {
+test("a distance is symmetric, bounded, and zero for the same point", () => {
   const latitude = fc.double({ min: -90, max: 90, noNaN: true });
   const longitude = fc.double({ min: -180, max: 180, noNaN: true });
   fc.assert(

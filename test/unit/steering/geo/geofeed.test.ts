@@ -10,7 +10,7 @@ const rowsOf = (text: string) =>
     `${printPrefix(prefix)} ${place.country} ${place.subdivision} ${place.city}`.trim(),
   );
 
-test("a feed is read as people have it", () => {
+test("a geofeed is read in its common formats", () => {
   const rows = ["192.0.2.0/24 US CA San Jose", "2001:db8::/64 SA", "198.51.100.7/32 DE"];
   const clean = "192.0.2.0/24,US,US-CA,San Jose,\n2001:db8::/80,SA,,,\n198.51.100.7,DE\n";
   for (const text of [
@@ -24,7 +24,7 @@ test("a feed is read as people have it", () => {
   }
 });
 
-test("no line and no feed claims more than an operator has", () => {
+test("a line or a feed that claims implausibly much address space is rejected", () => {
   const feed = readGeofeed("192.0.2.0/24,US\n0.0.0.0/1,US\n2000::/3,US\n192.0.3.0/24,USA\n");
   assert.deepEqual([feed.rows.length, feed.skipped, feed.firstSkipped], [1, 3, 2]);
   assert.equal(feedProblem(feed), null);
@@ -32,7 +32,7 @@ test("no line and no feed claims more than an operator has", () => {
   assert.match(feedProblem(readGeofeed(many)), /more than a \/4/);
 });
 
-test("any text gives a feed", () => {
+test("any text is parsed as a feed without an exception", () => {
   const part = fc.constantFrom(
     "1.2.3.0",
     "/24",
@@ -58,7 +58,7 @@ test("any text gives a feed", () => {
   );
 });
 
-test("between tabs, an empty state stays a column", () => {
+test("in a tab-separated line, an empty state still counts as a column", () => {
   assert.deepEqual(rowsOf("192.0.2.0/24\tSG\t\tSingapore\t\n198.51.100.0/24\t\tUS\t\tUS-CA\n"), [
     "192.0.2.0/24 SG  Singapore",
     "198.51.100.0/24 US CA",

@@ -45,7 +45,7 @@ const byAllDistances = (places: readonly Place[], from: Point, most: number): nu
     .slice(0, most)
     .map((key) => key % places.length);
 
-test("a geohash has the bits of longitude and latitude in turns", () => {
+test("a geohash interleaves the bits of longitude and latitude", () => {
   // The published example: 42.605 N, 5.603 W is ezs42, which is 01101 11111 11000 00100 00010.
   assert.equal(geohash(42.605, -5.603) >>> 7, 0b01101_11111_11000_00100_00010);
   assert.deepEqual(
@@ -54,7 +54,7 @@ test("a geohash has the bits of longitude and latitude in turns", () => {
   );
 });
 
-test("no places, none wanted, fewer than wanted, all at one place", () => {
+test("a search handles no places, a count of zero, too few places and identical places", () => {
   assert.deepEqual(search([], at(0, 0), 3).found, []);
   assert.deepEqual(search([at(1, 1)], at(0, 0), 0).found, []);
   assert.deepEqual(search([at(9, 9), at(1, 1)], at(0, 0), 9).found, [1, 0]);
@@ -70,7 +70,7 @@ test("across the date line and the poles the nearest are found", () => {
   assert.deepEqual(search(polar, at(90, 17), 4).found, [0, 1, 2, 3]);
 });
 
-test("the nearest are those of all distances, whatever the places", () => {
+test("the nearest places match an exhaustive search, for any places", () => {
   const prng = createPrng(20_261_220);
   const part = (): number => nextRandom(prng) / 2 ** 32;
   const pick = <T>(list: readonly T[]): T => list[nextRandom(prng) % list.length]!;
@@ -99,7 +99,7 @@ test("the nearest are those of all distances, whatever the places", () => {
   }
 });
 
-test("most places are never looked at", () => {
+test("a search skips most places", () => {
   const prng = createPrng(7);
   const part = (): number => nextRandom(prng) / 2 ** 32;
   const places = Array.from({ length: 2000 }, () => at(180 * part() - 90, 360 * part() - 180));

@@ -45,7 +45,7 @@ test("a comma in a number never leaves only the digits after it", () => {
   assert.deepEqual(read(many('"10.1.2.3",2,7')).rows, [{ region: 1, pop: "2", ms: 7 }]);
 });
 
-test("what is no measurement is left out and counted", () => {
+test("lines that are not measurements are skipped and counted", () => {
   const bad = [
     "10.0.0.1 lhr 5",
     "10.0.0.1 fra -1",
@@ -105,7 +105,7 @@ test("a line whose milliseconds are unclear is named and left out", () => {
   assert.match(read(["client,pop,ms,samples", "10.1.2.3,fra,,900"]).why!, /no latency/);
 });
 
-test("a header tells the client from the server, and gives the unit anywhere in a title", () => {
+test("a header distinguishes client from server, and may give the unit anywhere in a title", () => {
   const wanted = [{ region: 1, pop: "fra", ms: 12.5 }];
   for (const [header, time] of [
     ["server_ip,ip,pop,ms", "12.5"],

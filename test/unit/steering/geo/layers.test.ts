@@ -10,7 +10,7 @@ import {
   regionOf,
 } from "../../../../src/steering/geo/layers.ts";
 
-test("the copies are those of the layout room", () => {
+test("the copied layer constants equal those of the table layout", () => {
   assert.deepEqual(geoLayers, leafLayers);
   assert.equal(REGION_COUNT_MAX, REGIONS_MAX);
 });

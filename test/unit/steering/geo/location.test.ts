@@ -16,7 +16,7 @@ test("paths of each depth are read", () => {
   }
 });
 
-test("paths that lead nowhere are refused", () => {
+test("invalid paths are refused", () => {
   const wrong = [
     "",
     "XX",
@@ -65,7 +65,7 @@ test("clients that no layer knows are at the default location", () => {
   assert.equal(matchLocation({ name: "EU", location: "EU" }, [{ location: "AS" }]), -1);
 });
 
-test("a cleaned part is clean", () => {
+test("a sanitized path part is valid", () => {
   assert.equal(cleanPart(" Ville/Marie\t\u0000 x "), "Ville Marie x");
   fc.assert(
     fc.property(fc.string({ unit: fc.nat(0xff).map((c) => String.fromCharCode(c)) }), (text) => {
@@ -76,7 +76,7 @@ test("a cleaned part is clean", () => {
   );
 });
 
-test("a region with a code and a name is meant by either, at each depth", () => {
+test("a region with a code and a name matches either, at each depth", () => {
   const region = {
     name: "NA/US/CA/Fresno",
     location: "NA/US/CA/Fresno",

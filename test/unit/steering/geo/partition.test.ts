@@ -43,7 +43,7 @@ function show(cover: Cover, family: 4 | 6): readonly string[] {
   });
 }
 
-test("an empty layer is one network of nothing", () => {
+test("an empty layer is a single network without a value", () => {
   assert.deepEqual(show(coverOf(steps([]), 32), 4), ["0.0.0.0/0 -"]);
   assert.deepEqual(show(coverOf(steps([]), 64), 6), ["0:0:0:0::/0 -"]);
 });
@@ -72,7 +72,7 @@ test("a hole leaves the pieces that avoid it (RFC 7871 §7.2.1)", () => {
   ]);
 });
 
-test("the ends of the space", () => {
+test("networks at both ends of the address space are covered correctly", () => {
   const v4 = steps([
     ["0.0.0.0/32", 1],
     ["255.255.255.255/32", 2],
@@ -85,7 +85,7 @@ test("the ends of the space", () => {
   assert.deepEqual(show(coverOf(steps([["::/0", 7]]), 64), 6), ["0:0:0:0::/0 7"]);
 });
 
-test("networks out of order or inside each other are a breach", () => {
+test("unordered or nested networks fail an assertion", () => {
   const build = (highs: readonly number[], lengths: readonly number[]) => () =>
     stepsOf(
       { highs: Uint32Array.from(highs), lows: null, lengths: Uint8Array.from(lengths) },
@@ -107,7 +107,7 @@ test("a sweep visits the common refinement", () => {
 });
 
 for (const family of [4, 6] as const) {
-  test(`IPv${family}: what is over wins, and the cover is sound and minimal`, () => {
+  test(`IPv${family}: the upper layer wins, and the cover is correct and minimal`, () => {
     const rows = fc.array(fc.tuple(prefixArbitrary(family), fc.nat(3)), { maxLength: 12 });
     const bits = family === 4 ? 32 : 64;
     fc.assert(

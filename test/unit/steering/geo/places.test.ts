@@ -33,7 +33,7 @@ test("without a location, a region is placed where most of its addresses are", (
   assert.equal(netAt(null, ["192.0.2.128/26", "2001:db8::/32"])?.location, "EU/FR");
 });
 
-test("where geography is silent, a rule is at the default location", () => {
+test("a rule without geographic data is at the default location", () => {
   const known = place({ networks: [network("n", ["10.0.0.0/8"])], defaultLocation: "AS/JP" });
   assert.equal(known.regions.get("net/n")?.location, "AS/JP");
   assert.ok(known.regions.get("net/n")!.latitude! > 30);

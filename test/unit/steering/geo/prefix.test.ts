@@ -34,7 +34,7 @@ test("addresses are printed in the form of RFC 5952", () => {
   assert.equal(normal("255.0.10.1"), "255.0.10.1");
 });
 
-test("what is no address is refused", () => {
+test("an invalid address is refused", () => {
   const wrong = [
     "",
     "1",
@@ -94,7 +94,7 @@ test("keys are the first 64 bits", () => {
   assert.equal(addressText(v4Octets(0xfffefd01)), "255.254.253.1");
 });
 
-test("covering is lying inside, in one family", () => {
+test("a prefix covers another only if it contains it and has the same family", () => {
   const yes = [
     ["0.0.0.0/0", "192.0.2.0/24"],
     ["192.0.0.0/13", "192.7.0.0/16"],
@@ -111,7 +111,7 @@ test("covering is lying inside, in one family", () => {
   for (const [a, b] of no) assert.ok(!covers(prefix(a), prefix(b)), `${a} ${b}`);
 });
 
-test("what is printed is read back, whatever the octets", () => {
+test("any printed address is parsed back unchanged", () => {
   const octets = fc.oneof(
     fc.uint8Array({ minLength: 4, maxLength: 4 }),
     fc.array(fc.constantFrom(0, 0, 0, 1, 255), { minLength: 16, maxLength: 16 }),
@@ -125,7 +125,7 @@ test("what is printed is read back, whatever the octets", () => {
   );
 });
 
-test("reader and platform agree on what an address is", () => {
+test("our parser and the platform agree on which addresses are valid", () => {
   const piece = fc.constantFrom(
     ":",
     "::",

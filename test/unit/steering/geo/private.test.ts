@@ -6,7 +6,7 @@ import { embeddedPrefixes, privatePrefixes } from "../../../../src/steering/geo/
 
 const read = (text: string) => parsePrefix(text) as Prefix;
 
-test("all prefixes are sound, disjoint and within the grain of a map", () => {
+test("all private prefixes are valid, disjoint and within the resolution of a map", () => {
   const list = privatePrefixes.map(read);
   for (const [i, a] of list.entries()) {
     assert.equal(typeof a, "object", privatePrefixes[i]);
@@ -30,6 +30,6 @@ test("documentation and public space is not private", () => {
   }
 });
 
-test("the transition prefixes are among them", () => {
+test("the transition prefixes count as private", () => {
   for (const text of embeddedPrefixes) assert.ok(privatePrefixes.includes(text));
 });

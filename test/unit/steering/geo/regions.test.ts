@@ -18,7 +18,7 @@ const granularities = ["continent", "country", "subdivision", "city"] as const;
 const paths = (fields: Partial<GeoRecord>) =>
   granularities.map((g) => pathOfRecord(record(fields), g));
 
-test("a record is as coarse as the granularity or as what it knows", () => {
+test("a record's region is limited by the granularity and by the fields that it has", () => {
   const berlin = { continent: "EU", country: "DE", subdivision: "BE", city: "Berlin" };
   assert.deepEqual(paths(berlin), ["EU", "EU/DE", "EU/DE/BE", "EU/DE/BE/Berlin"]);
   assert.deepEqual(paths({ country: "DE" }), ["EU", "EU/DE", "EU/DE", "EU/DE"]);
@@ -30,7 +30,7 @@ test("a record is as coarse as the granularity or as what it knows", () => {
   ]);
 });
 
-test("the continent is ours, vague codes are continents, names are made fit for a path", () => {
+test("continents come from our own table, vague codes map to them, and names are sanitized for paths", () => {
   assert.deepEqual(paths({ continent: "AS", country: "CY" })[1], "EU/CY");
   assert.deepEqual(paths({ country: "EU" })[3], "EU");
   assert.deepEqual(paths({ country: "AP" })[3], "AS");
@@ -53,7 +53,7 @@ test("the layer of a path is its depth", () => {
   ]);
 });
 
-test("means weigh networks, go around the date line, and do not depend on order", () => {
+test("mean positions are weighted by network, handle the date line, and do not depend on order", () => {
   const here = { country: "FJ", subdivision: "N", city: "Taveuni" };
   const rows = [
     ["192.0.2.0/24", { ...here, latitude: -17, longitude: 179 }],
@@ -67,7 +67,7 @@ test("means weigh networks, go around the date line, and do not depend on order"
   assert.deepEqual(meansOf(database(rows.toReversed())), new Map(means));
 });
 
-test("a place is its own mean, or that of what holds it, or a row", () => {
+test("a path is located at its own mean, else at its parent's, else by a built-in row", () => {
   const means = meansOf(
     database([
       ["192.0.2.0/24", { country: "DE", subdivision: "BE", latitude: 52.5, longitude: 13.4 }],
@@ -83,14 +83,14 @@ test("a place is its own mean, or that of what holds it, or a row", () => {
   assert.deepEqual(meansOf(null), new Map());
 });
 
-test("records without a point move nothing", () => {
+test("records without coordinates do not affect the mean", () => {
   const rows = [
     ["192.0.2.0/24", { country: "DE", subdivision: "BE", latitude: 52.5, longitude: null }],
   ] as const;
   assert.equal(meansOf(database(rows)).size, 0);
 });
 
-test("a database is fine enough if one record is", () => {
+test("a database is detailed enough if one record is", () => {
   const db = database([["192.0.2.0/24", { country: "DE" }]]);
   assert.deepEqual(
     granularities.map((g) => isFineEnough(db, g)),
@@ -98,7 +98,7 @@ test("a database is fine enough if one record is", () => {
   );
 });
 
-test("a record counts as often as networks have it", () => {
+test("a record counts once for each network that has it", () => {
   const here = { country: "DE", subdivision: "BE", longitude: 0 };
   const two = database([
     ["192.0.2.0/24", { ...here, latitude: 0 }],

@@ -34,7 +34,7 @@ test("each line has a network and where its users are, in whatever form a table 
   assert.equal(skipped, 0);
 });
 
-test("of resolvers that were seen, networks of users are counted", () => {
+test("an observed resolver is located by counting the distinct networks of its users", () => {
   const geo = database([
     ["10.0.0.0/16", { country: "DE", subdivision: "BE" }],
     ["10.1.0.0/16", { country: "DE", subdivision: "HE" }],
@@ -61,7 +61,7 @@ test("of resolvers that were seen, networks of users are counted", () => {
   assert.deepEqual(placeOf(...v6), ["192.0.2.0/24 EU/FR"]);
 });
 
-test("other lines are counted, and the error of the first is reported", () => {
+test("invalid lines are counted, and the error of the first is reported", () => {
   const lines = ["8.8.8.9", "8.8.8.1/24,EU", "8.8.8.8,DE", "x,EU", "8.8.8.0/33,EU"];
   const { rows, uses, order: _, ...seen } = readResolvers(["8.8.8.8,EU", "", ...lines].join("\n"));
   assert.deepEqual([rows.length, uses.length], [1, 0]);
@@ -78,7 +78,7 @@ test("other lines are counted, and the error of the first is reported", () => {
   );
 });
 
-test("of two locations of a network the first counts, and the line of the other is named", () => {
+test("the first of two locations for a network counts, and the line of the other is named", () => {
   const lines = ["8.8.8.0/24,EU/DE", "8.8.0.0/16,AS", "8.8.8.0/24,EU/DE", "8.8.8.0/24,OC/AU"];
   const { rows, uses: _, order, ...seen } = readResolvers(lines.join("\n"));
   assert.deepEqual(new Set(rows.map(({ path }) => path)), new Set(["EU/DE", "AS"]));
@@ -90,7 +90,7 @@ test("a file of another kind has a short warning", () => {
   assert.equal(readResolvers(`\n{${"x".repeat(1e5)}\n1${"x".repeat(1e5)}`).why.length, 57);
 });
 
-test("titles may stand above the first entry; what begins like an address is none", () => {
+test("titles may precede the first entry, but a line that starts like an address is not a title", () => {
   const skippedOf = (text: string) => {
     const { skipped, firstSkipped } = readResolvers(text);
     return [skipped, firstSkipped];
@@ -102,7 +102,7 @@ test("titles may stand above the first entry; what begins like an address is non
   }
 });
 
-test("addresses as logs have them, and cities with a comma", () => {
+test("addresses in log formats and cities with a comma are read", () => {
   const { rows, uses } = readResolvers(
     '::ffff:8.8.8.8,EU/DE\n8.8.8.9,"NA/US/DC/Washington, D.C."\n::ffff:8.8.8.8 ::FFFF:192.0.2.7',
   );
@@ -121,7 +121,7 @@ function usesOf(resolvers: number, line: (resolver: string, user: string) => str
   );
 }
 
-test("columns of any order: locations are known, and resolvers by a title or by their many users", () => {
+test("columns may have any order, and resolvers are recognised by a title or by their many users", () => {
   const read = (...lines: readonly string[]) => readResolvers(lines.join("\n"));
   const places = read("eu/de/be/Berlin,8.8.8.0/24", '"NA/US/DC/Washington, D.C.";8.8.4.4');
   assert.deepEqual(

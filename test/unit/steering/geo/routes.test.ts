@@ -12,7 +12,7 @@ import { pop } from "../rules/world.ts";
 
 const at = (code: string) => route(countries.get(code), code);
 
-test("between areas the way follows the cables", () => {
+test("routes between areas follow the cables", () => {
   for (const [client, near, far] of [
     ["SA", "GB", "IN"],
     ["CO", "US", "BR"],
@@ -23,7 +23,7 @@ test("between areas the way follows the cables", () => {
     assert.ok(routeKm(at(client), at(near)) < routeKm(at(client), at(far)), client);
 });
 
-test("every way is the same in both directions, bounded, and no shorter than the great circle", () => {
+test("every route is symmetric, bounded, and no shorter than the great circle", () => {
   const all = [...countries.keys()].map(at);
   for (const a of all) {
     for (const b of all) {

@@ -5,7 +5,7 @@ import { usedLeaves, withSizes } from "../../../../src/steering/geo/sizes.ts";
 
 const region = (name: string) => ({ name, location: "", latitude: null, longitude: null });
 
-test("a region has the addresses of its networks in 256ths, and never none", () => {
+test("a region's size counts its addresses in 256ths, and is never zero", () => {
   const leaf = (index: number, length: number): number => index | (length << 16) | (2 << 24);
   const regions = withSizes({
     regions: [region("default"), region("EU/DE"), region("EU/FR")],

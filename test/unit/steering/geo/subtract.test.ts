@@ -9,7 +9,7 @@ function left(whole: string, ...holes: readonly string[]): readonly string[] {
   return subtractPrefixes(prefixOf(whole), holes.map(prefixOf)).map(printPrefix);
 }
 
-test("what is left of a network is the fewest networks, in order", () => {
+test("subtracting from a network leaves the fewest possible networks, in order", () => {
   assert.deepEqual(left("10.0.0.0/8", "11.0.0.0/8", "::/0"), ["10.0.0.0/8"]);
   assert.deepEqual(left("10.0.0.0/8", "0.0.0.0/1"), []);
   assert.deepEqual(left("10.0.0.0/8", "10.0.0.0/9", "10.128.0.0/9"), []);

@@ -5,7 +5,7 @@ import { foldMap } from "../../../../src/steering/geo/build.ts";
 import type { MapRules, PlacedPop } from "../../../../src/steering/geo/types.ts";
 import type { GeoMap, Pop } from "../../../../src/steering/resource/types.ts";
 
-test("the resources of the configuration are what a folding takes", () => {
+test("the configuration's resources fit the input types of map folding", () => {
   const map: GeoMap = {
     id: "world",
     cityFile: "",

@@ -30,7 +30,7 @@ function world(targets = [a!, b!, c!, v4], isOwn: (address: string) => boolean =
   };
 }
 
-test("A1: no way out counts only if another target was reached since the first time", () => {
+test("A1: a no-route error counts only if another target was reached since it first occurred", () => {
   const { round } = world();
   round(b, false);
   assert.equal(round(a), false, "b was reached before");
@@ -41,7 +41,7 @@ test("A1: no way out counts only if another target was reached since the first t
   assert.equal(round(a), true);
 });
 
-test("A1: an attempt that began before the way was gone proves nothing", () => {
+test("A1: an attempt that began before the route was lost proves nothing", () => {
   const { ways } = world();
   const early = beginAttempt(ways, b!, 0);
   const fail = (at: number) => {
@@ -89,7 +89,7 @@ test("A3: targets on this machine are no evidence for targets beyond it", () => 
   assert.equal(local.round(a), true, "where all are here, they speak for each other");
 });
 
-test("A4: the family is cut off when the last attempt to each target had no way out", () => {
+test("A4: a family is cut off when the last attempt to each target had no route", () => {
   const { round, ways } = world([a!, b!, v4]);
   assert.deepEqual(cutFamilies(ways), []);
   round(a);
@@ -101,7 +101,7 @@ test("A4: the family is cut off when the last attempt to each target had no way 
   assert.deepEqual(cutFamilies(ways), [], "nobody asks for the family any more");
 });
 
-test("a family with one target is never judged by such errors", () => {
+test("a family with one target is never judged by no-route errors", () => {
   const { round, ways } = world([a!, v4]);
   for (let i = 0; i < 9; i += 1) assert.equal(round(a), false);
   assert.deepEqual(cutFamilies(ways), [6]);

@@ -34,7 +34,7 @@ function follow(
 }
 const statusesOf = (tracks: readonly Track[]) => tracks.map(({ status }) => status);
 
-test("a report has a letter for each target, and none of those that cannot be judged", () => {
+test("a report has a letter for each target, and no verdict for targets that cannot be judged", () => {
   const tracks = new Map([
     ["a", track("up")],
     ["b", track("up", { abstained: true })],
@@ -43,7 +43,7 @@ test("a report has a letter for each target, and none of those that cannot be ju
   assert.notEqual(listTargets(["ab"]).digest, listTargets(["a", "b"]).digest);
 });
 
-test("G1: a majority of those that can judge decides", () => {
+test("G1: the majority of the servers that can judge decides", () => {
   const [up, down] = [track("up"), track("down")];
   const found = follow(
     [down, reports("u-", "u-")],
@@ -56,7 +56,7 @@ test("G1: a majority of those that can judge decides", () => {
   assert.deepEqual([found[2]?.since, found[3]?.recoveredAt], [3000, 4000]);
 });
 
-test("G2: a server that is cut off takes out what it sees down, and brings nothing back", () => {
+test("G2: an isolated server removes targets that it finds down, and restores none", () => {
   const [up, down] = [track("up"), track("down")];
   const all = reports("u-", "u-");
   assert.deepEqual(statusesOf(follow([up, all], [down, []], [track("unknown"), []], [up, []])), [
@@ -68,14 +68,14 @@ test("G2: a server that is cut off takes out what it sees down, and brings nothi
   assert.deepEqual(statusesOf(follow([down, []], [up, []])), ["down", "up"]);
 });
 
-test("G2: what a server saw before it abstained takes nothing out when too few can judge", () => {
+test("G2: results from before a server abstained remove no target when too few servers can judge", () => {
   const blind = track("down", { abstained: true });
   assert.deepEqual(statusesOf(follow([track("down"), reports("u-", "u-")], [blind, []])), [
     ...["up", "up"],
   ]);
 });
 
-test("what this server alone has seen is no recovery when it is over", () => {
+test("the end of a failure that only this server saw does not count as a recovery", () => {
   const back = track("up", { recoveredAt: 500 });
   const [, last] = follow([track("down"), reports("u-", "u-")], [back, reports("u-", "u-")]);
   assert.equal(last?.recoveredAt, null);

@@ -36,7 +36,7 @@ test("latencies have one row for each place, and a bound", () => {
   assert.deepEqual(packLatencies([...all, many]), [many]);
 });
 
-test("loads arrive as they are to one part in 200, for the same endpoints alone", () => {
+test("loads are transmitted accurately to one part in 200, and only for the same endpoints", () => {
   const ids = ["web/b", "web/a", "web/c"];
   const facts = new Map([
     ["web/a", { load: 1234.5, capacity: 2000 }],

@@ -54,7 +54,7 @@ test("L1: an endpoint that was up keeps its clients for failoverMs", () => {
   assert.equal(see(40, "down"), "down");
 });
 
-test("L1: one that was never up is out with its first outcome", () => {
+test("L1: an endpoint that was never up is taken out by its first failure", () => {
   assert.equal(follow().see(0, "down"), "down");
   const silent = follow();
   silent.see(0, "up");
@@ -95,7 +95,7 @@ test("L2: with manual only an operator ends the wait", () => {
   assert.deepEqual([back.status, back.returnedAt], ["up", 1e9 + 1]);
 });
 
-test("to resume one that is still down changes nothing", () => {
+test("resuming an endpoint that is still down changes nothing", () => {
   const { see, resume } = follow({ ...RULE, manual: true });
   see(0, "down");
   resume(1);

@@ -51,7 +51,7 @@ const V4 = "192.0.2.1";
 const V6 = "2001:db8::1";
 const both = endpoint({ v4: V4, v6: V6 });
 
-test("H2: an edited probe begins with what was believed, for each family", () => {
+test("H2: an edited probe inherits the previous status, for each family", () => {
   const known = { [`/a ${V4}`]: "up", [`/a ${V6}`]: "down" } as const;
   assert.deepEqual(inherit(probed([["a"], both]), known, probed([["b"], both])), {
     [`/b ${V4}`]: "up",
@@ -83,7 +83,7 @@ test("H3: a probe that is added takes no endpoint out of service", () => {
   assert.deepEqual(inherit(probed([["b"], alias]), {}, probed([["b"], asked])), added);
 });
 
-test("H1: of a new endpoint or a new address nothing is known", () => {
+test("H1: a new endpoint or a new address starts as unknown", () => {
   const one = endpoint({ v4: V4 });
   const known = { "/a": "up" } as const;
   const moved = endpoint({ v4: "192.0.2.9" });
@@ -92,7 +92,7 @@ test("H1: of a new endpoint or a new address nothing is known", () => {
   assert.deepEqual(inherit(probed([["a"], one]), known, probed([["a"], both])), {});
 });
 
-test("where probes go may change, the endpoint stays what it was", () => {
+test("an endpoint keeps its status when its probe address or port changes", () => {
   const one = endpoint({ v4: V4 });
   const elsewhere = { ...one, probeAddress: "198.51.100.1", probePort: 81 };
   for (const status of ["up", "down"] as const) {

@@ -58,7 +58,7 @@ test("endpoints with one address and port share the answer, with a capacity of e
   );
 });
 
-test("another question is another target; of two configurations the first counts", () => {
+test("a different request is a different target, and the first of two configurations counts", () => {
   const own = configuration([endpoint("a", { v4: "192.0.2.1" })]);
   const other = { ...own, loads: [{ ...source, load: "connections" }] };
   const [first] = planLoads([own]).targets.keys();

@@ -35,7 +35,7 @@ const loadAfter = (reports: readonly (Figure | LoadFigures | Error)[], own = rul
 const close = (actual: number | undefined, expected: number) =>
   assert.ok(Math.abs(actual! - expected) < 1e-9, `${actual} is not ${expected}`);
 
-test("L1: no report is unknown load, and zero is a load", () => {
+test("L1: load is unknown without a report, and zero is a valid load", () => {
   assert.equal(factOf(newLoadTrack(0), 100), null);
   assert.equal(loadAfter([new Error("connection refused")]), undefined);
   assert.deepEqual(factOf(after([0]), 0), { load: 0, capacity: 0 });
@@ -76,7 +76,7 @@ test("text, negative numbers, NaN and infinity are refused, and the last good on
   assert.equal(after([80, "busy", 90]).load.refusal, null);
 });
 
-test("L2: a thousand times the last is believed when it was seen three times in a row", () => {
+test("L2: a thousandfold jump is accepted after three reports in a row", () => {
   assert.equal(loadAfter([50, 50_000]), 50);
   assert.equal(loadAfter([50, 50_000, 50_000]), 50);
   assert.equal(loadAfter([50, 50_000, 51_000, 52_000]), 52_000);
@@ -111,7 +111,7 @@ test("L3: a load is unknown three intervals after the last good report", () => {
   assert.deepEqual([back.status, factOf(back, 0)!.load], ["known", 5]);
 });
 
-test("L4: of a counter the growth per second counts", () => {
+test("L4: the load of a counter is its growth per second", () => {
   const counter = { ...rule, rate: true };
   assert.equal(loadAfter([1_000_000], counter), undefined);
   assert.equal(after([1_000_000], counter).load.refusal!.cause, "waiting");
@@ -128,7 +128,7 @@ test("L4: of a counter the growth per second counts", () => {
   assert.equal(loadAfter([77, 77], counter), 0);
 });
 
-test("figures of yesterday are refused, those of a clock that differs a little are not", () => {
+test("day-old figures are refused, and a small clock skew is tolerated", () => {
   const aged = (ageMs: number) => after([60, figures(90, { ageMs })]).load.refusal;
   assert.deepEqual(aged(86_400_000), {
     cause: "outdated",
@@ -140,7 +140,7 @@ test("figures of yesterday are refused, those of a clock that differs a little a
   assert.match(aged(-3_600_000)!.reason, /^the report has a time 3600 seconds in the future/);
 });
 
-test("the capacity: of the configuration, else as reported, else unknown", () => {
+test("the capacity comes from the configuration, else from the report, else it is unknown", () => {
   const reported = after([figures(50, { capacity: 400 })]);
   assert.deepEqual(factOf(reported, 0), { load: 50, capacity: 400 });
   assert.deepEqual(factOf(reported, 1000), { load: 50, capacity: 1000 });

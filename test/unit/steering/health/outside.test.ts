@@ -19,7 +19,7 @@ function targetsOf(probe: object, ...endpoints: object[]): readonly ProbeTarget[
   return planTargets({ pools: [pool], probes } as unknown as ProbedConfiguration).targets;
 }
 
-test("a target has all subjects that mean it", () => {
+test("a target lists all subjects that refer to it", () => {
   const subjects = (...endpoints: object[]) =>
     targetsOf({ kind: "push" }, ...endpoints).map((one) => one.subjects!.join(" "));
   assert.deepEqual(subjects({ id: "a", v4: "192.0.2.1", v6: "2001:DB8::1" }), [
@@ -43,7 +43,7 @@ test("a target has all subjects that mean it", () => {
   ]);
 });
 
-test("a name that could be an option or a word of a shell is never an argument", () => {
+test("a name that could be read as an option or shell syntax is never passed as an argument", () => {
   // biome-ignore lint/suspicious/noTemplateCurlyInString: it is for a shell.
   const shell = "${host}";
   const command = ["check", "{host}", "{address}:{port}", shell];
@@ -69,7 +69,7 @@ test("K7: each verdict counts at once, also after flapping, and has no RTT", () 
   }
 });
 
-test("G5: nobody outvotes a pushed verdict, and that of a file ends when most have none", () => {
+test("G5: a pushed verdict cannot be outvoted, and a file's verdict ends when most servers lack it", () => {
   const [push, file] = [{ kind: "push" }, { kind: "file" }].map(
     (probe) => targetsOf(probe, { id: "a", v4: "192.0.2.1" })[0]!.key,
   );

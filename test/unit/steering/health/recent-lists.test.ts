@@ -9,7 +9,7 @@ import {
 } from "../../../../src/steering/health/recent-lists.ts";
 import { newTrack } from "../../../../src/steering/health/track.ts";
 
-test("servers that still have the list of a moment ago outvote this one", () => {
+test("servers that still have the previous list can outvote this one", () => {
   const recent = new Map();
   const old = rememberList(recent, listTargets(["a", "c", "d"]));
   const list = rememberList(recent, listTargets(["b", "c", "d", "e"]));

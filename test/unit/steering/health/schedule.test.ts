@@ -53,7 +53,7 @@ function run(schedule: Schedule, until: number): [number, string][] {
   return rounds;
 }
 
-test("new targets are asked soon, and after that once in an interval, on their phase", () => {
+test("new targets are probed soon, and then once per interval at their phase", () => {
   const schedule = newSchedule(100);
   setTargets(schedule, many(50), 10_000);
   const rounds = run(schedule, 40_000);
@@ -100,7 +100,7 @@ test("a change of the set moves no other target", () => {
   assert.deepEqual(kept, run(one, 20_000));
 });
 
-test("no second round while one runs; it is late instead", () => {
+test("a round that is due while another runs is delayed instead of overlapping", () => {
   const schedule = newSchedule(100);
   setTargets(schedule, [target("a")], 0);
   const first = nextAt(schedule)!;
@@ -122,7 +122,7 @@ test("a target that comes back while its round runs does not get a second one", 
   assert.deepEqual(takeDue(schedule, 2000, 9), []);
 });
 
-test("bounds hold, and what does not fit goes first when there is room", () => {
+test("concurrency limits hold, and deferred rounds go first when there is room", () => {
   const schedule = newSchedule(3);
   setTargets(schedule, many(10), 0);
   const first = takeDue(schedule, 1000, 2);
@@ -152,7 +152,7 @@ test("an empty set has no next time", () => {
   assert.deepEqual(takeDue(schedule, 5, 1), []);
 });
 
-test("the top of the heap is the least time, whatever happens", () => {
+test("the top of the heap is always the earliest time", () => {
   const step = fc.record({
     waitMs: fc.integer({ min: 0, max: 4000 }),
     max: fc.integer({ min: 0, max: 5 }),

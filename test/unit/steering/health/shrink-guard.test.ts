@@ -24,7 +24,7 @@ test("one endpoint may always fail, unless it is the last; of many a third is to
   assert.deepEqual([doubted(10, 3), doubted(10, 4), doubted(100, 30)], [0, 4, 0]);
 });
 
-test("endpoints that are down already, and those of other pools, are not in question", () => {
+test("endpoints that are already down, and those of other pools, are not counted", () => {
   const ways = [...pool("a", 10), ...pool("b", 10)];
   const isDown = (target: string): boolean => names("a", 8).has(target);
   const falling = new Set([...names("a", 9), ...names("b", 5)]);

@@ -66,7 +66,7 @@ test("V1: a server speaks for what its paths contain, and without paths for all 
   assert.deepEqual(listSpeakers({ servers: 2, reports: released }), []);
 });
 
-test("servers of a region decide for it, and all together for the rest", () => {
+test("the servers of a region decide for it, and all servers decide for the other regions", () => {
   const others = [server("c", "u", "NA"), server("d", "u", "NA"), server("e", "u")];
   const eu = [server("a", "d", "EU"), server("b", "d", "EU")];
   assert.deepEqual(shown(agree([...eu, ...others])), ["up", { EU: "down: a,b", NA: "up: c,d,e" }]);
@@ -81,7 +81,7 @@ test("V2: one server cannot decide for a region, nor can a minority of those tha
   assert.deepEqual(votes("d", "d", "-"), ["up", { EU: "down: eu0,eu1", NA: "up: c,d,e,f" }]);
 });
 
-test("V2: where as many find a target up as down, the common status counts", () => {
+test("V2: on a tie between up and down, the common status counts", () => {
   const eu = [server("a", "u", "EU"), server("b", "d", "EU")];
   const na = (vote: string) => ["c", "d", "e"].map((name) => server(name, vote, "NA"));
   assert.deepEqual(shown(agree([...eu, ...na("d")])), ["down", {}]);
@@ -135,7 +135,7 @@ test("G3: votes that are still to come may keep the common status", () => {
   assert.equal(agree([e!, f!, g!, late(d!)], 4, before).get("a")!.common, "down");
 });
 
-test("a server that is cut off keeps what it knew of regions, but for what it finds down", () => {
+test("an isolated server keeps the last statuses of regions, except for targets that it finds down", () => {
   const all = [server("a", "u", "NA"), server("b", "d", "EU"), server("c", "d", "EU")];
   const before = agree([...all, server("d", "u", "NA"), server("e", "u", "NA")]);
   assert.deepEqual(shown(before), ["up", { EU: "down: b,c", NA: "up: a,d,e" }]);
@@ -156,7 +156,7 @@ test("an endpoint that stayed up for one region does not start slowly when it is
   assert.equal(recoveredAt("d"), 1);
 });
 
-test("any votes: by majority of those that can judge, and the same on every server", () => {
+test("for any votes, the majority of servers that can judge decides, equally on every server", () => {
   const paths = fc.option(fc.subarray(["EU", "EU/DE", "NA"], { minLength: 1 }), { nil: undefined });
   const servers = fc.array(fc.record({ vote: fc.constantFrom("u", "d", "-"), paths }), {
     minLength: 2,
@@ -202,7 +202,7 @@ test("any votes: by majority of those that can judge, and the same on every serv
   );
 });
 
-test("places that believe what all believe are not mentioned", () => {
+test("regions that agree with the common status are not listed", () => {
   const speakers = [{ place: "EU", servers: [0, 1] }];
   assert.equal(placeStatuses(speakers, ["u", "u", "u"], ["a", "b", "c"], "up"), undefined);
 });

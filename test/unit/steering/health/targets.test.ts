@@ -35,7 +35,7 @@ const endpoint = (id: string, fields: Partial<ProbedEndpoint>): ProbedEndpoint =
   ...fields,
 });
 
-test("one target for each real question, however many ask it", () => {
+test("each distinct check is one target, however many endpoints use it", () => {
   const pool = (id: string) => ({
     id,
     endpoints: [endpoint("a", { v4: "192.0.2.1" }), endpoint("b", { v4: "192.0.2.1" })],
@@ -49,7 +49,7 @@ test("one target for each real question, however many ask it", () => {
   }
 });
 
-test("two probes that ask the same are one question", () => {
+test("two identical probes share one target", () => {
   const twin = { ...web, id: "twin" };
   const pool = {
     id: "p",
@@ -86,7 +86,7 @@ test("spellings of one address are one target", () => {
   );
 });
 
-test("an address of its own for probes judges the whole endpoint", () => {
+test("a separate probe address decides the status of the whole endpoint", () => {
   const own = endpoint("a", {
     v4: "192.0.2.1",
     v6: "2001:db8::1",
@@ -105,7 +105,7 @@ test("an address of its own for probes judges the whole endpoint", () => {
   assert.deepEqual(plan.endpoints.get("p/a"), { v4: [], v6: [], whole: [key] });
 });
 
-test("without probes, or with nothing but a name, nothing is asked", () => {
+test("an endpoint without probes, or with only a name, is not probed", () => {
   const plan = planTargets({
     pools: [
       { id: "p", endpoints: [endpoint("a", { v4: "192.0.2.1" })], probes: [] },
@@ -118,7 +118,7 @@ test("without probes, or with nothing but a name, nothing is asked", () => {
   assert.deepEqual(plan.endpoints.get("q/a"), { v4: null, v6: null, whole: [] });
 });
 
-test("the key holds what is asked and nothing else", () => {
+test("a target's key contains only the parameters of the check", () => {
   const key = (change: Partial<ProbeSettings>) => targetKey({ ...web, ...change }, "192.0.2.1", 80);
   assert.equal(key({ host: "A.example" }), key({ host: "a.example" }));
   for (const change of [

@@ -29,14 +29,14 @@ function play(outcomes: string, from: Track = newTrack(0), thresholds = rule, st
   }, from);
 }
 
-test("only an unbroken run turns a status", () => {
+test("only an unbroken run of results changes a status", () => {
   assert.equal(play("+---").status, "down");
   assert.equal(play("+--+--").status, "up");
   assert.equal(play("-+").status, "down");
   assert.equal(play("-++").status, "up");
 });
 
-test("a target that recovers says how many good rounds it lacks", () => {
+test("a recovering target reports how many good rounds it still needs", () => {
   const slow = { rise: 3, fall: 1 };
   const reasons = ["-+", "-++", "-+++", "-+-"].map((one) => play(one, newTrack(0), slow).reason);
   assert.deepEqual(reasons, [
@@ -47,20 +47,20 @@ test("a target that recovers says how many good rounds it lacks", () => {
   ]);
 });
 
-test("the first outcome decides at once, and is no fall", () => {
+test("the first result decides at once, and does not count as a fall", () => {
   assert.equal(newTrack(0).status, "unknown");
   assert.equal(play("+").status, "up");
   assert.equal(play("-").status, "down");
   assert.equal(play("-").falls, 0);
 });
 
-test("since moves when the status turns, and only then", () => {
+test("`since` changes only when the status changes", () => {
   assert.equal(play("+++").since, INTERVAL_MS);
   assert.equal(play("+--").since, INTERVAL_MS);
   assert.equal(play("+---").since, 4 * INTERVAL_MS);
 });
 
-test("a track is suspect while failures are fewer than a fall", () => {
+test("a track is suspect while it has too few failures to be marked down", () => {
   assert.equal(isSuspect(play("+")), false);
   assert.equal(isSuspect(play("+-")), true);
   assert.equal(isSuspect(play("+-+")), false);
@@ -74,7 +74,7 @@ test("recovery is noted only after a fall", () => {
   assert.equal(play("-++").recoveredAt, 3 * INTERVAL_MS);
 });
 
-test("silence makes unknown, whatever it was", () => {
+test("any status becomes unknown when results stop", () => {
   for (const outcomes of ["+", "-"]) {
     const track = play(outcomes);
     const lastAt = INTERVAL_MS;
@@ -107,7 +107,7 @@ test("the lease leaves time for a round in which every attempt times out", () =>
   assert.equal(period(100, 1000, 0), 1000);
 });
 
-test("after silence the next outcome decides at once, and a fallen one has recovered", () => {
+test("after silence the next result decides at once, and a down target counts as recovered", () => {
   const expired = expireTrack(play("+---"), 60_000, INTERVAL_MS);
   const back = play("+", expired, rule, 60_000);
   assert.equal(back.status, "up");
@@ -146,7 +146,7 @@ test("an outcome older than the last is ignored", () => {
   assert.equal(observeOutcome(track, outcome(false, 1, 0), rule), track);
 });
 
-test("a new set keeps the tracks it knows and forgets the others", () => {
+test("a new set of targets keeps the known tracks and drops the others", () => {
   const old = new Map([
     ["a", play("+")],
     ["b", play("-")],
@@ -193,7 +193,7 @@ test("K6: a status holds while the prober fails its control targets, and no long
   assert.deepEqual([unknown.status, unknown.seenAt], ["unknown", null]);
 });
 
-test("K5: a provisional status is decided by the first outcome, and is no fall", () => {
+test("K5: a provisional status is decided by the first result, which does not count as a fall", () => {
   const provisional = (status: "up" | "down") => ({ ...newTrack(0), status, provisional: true });
   const fell = play("-", provisional("up"));
   assert.deepEqual([fell.status, fell.falls, fell.provisional], ["down", 0, false]);

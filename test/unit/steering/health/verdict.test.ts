@@ -23,14 +23,14 @@ const tracks = new Map([
 const judge = (v4: string[] | null, v6: string[] | null, whole: string[] = []) =>
   judgeEndpoint({ v4, v6, whole }, tracks);
 
-test("any down is down, else any unknown is unknown, else up", () => {
+test("an endpoint is down if any probe is down, else unknown if any is unknown, else up", () => {
   assert.equal(judge(["up", "up2"], null).status, "up");
   assert.equal(judge(["up", "unknown"], null).status, "unknown");
   assert.equal(judge(["down", "unknown", "up"], null).status, "down");
   assert.equal(judge(["a target without a track"], null).status, "unknown");
 });
 
-test("the families are judged apart; one down degrades, one unknown does not count", () => {
+test("families are judged separately: one that is down degrades, one that is unknown is ignored", () => {
   const verdict = judge(["down"], ["up"]);
   assert.deepEqual([verdict.v4, verdict.v6, verdict.status], ["down", "up", "degraded"]);
   assert.equal(judge(["down"], ["down"]).status, "down");
@@ -38,14 +38,14 @@ test("the families are judged apart; one down degrades, one unknown does not cou
   assert.equal(judge(["unknown"], ["unknown"]).status, "unknown");
 });
 
-test("a probe address of its own judges all families", () => {
+test("a separate probe address decides the status of all families", () => {
   const verdict = judge([], [], ["down"]);
   assert.deepEqual([verdict.v4, verdict.v6, verdict.status], ["down", "down", "down"]);
   assert.equal(judge(null, null, ["down"]).status, "down");
   assert.equal(judge(null, null, ["up"]).status, "up");
 });
 
-test("nothing asked is up", () => {
+test("an endpoint without probes is up", () => {
   assert.equal(judge([], null).status, "up");
   assert.equal(judge(null, null).status, "up");
   assert.equal(VERDICT_UNPROBED.status, "up");
@@ -79,14 +79,14 @@ test("an endpoint that kept serving in one family does not count as recovered", 
   assert.equal(returned(null, null, ["back"]), 5);
 });
 
-test("combined status", () => {
+test("the statuses of the families combine into up, degraded or down", () => {
   assert.equal(combineFamilies(["up", "up"]), "up");
   assert.equal(combineFamilies(["down", "unknown"]), "degraded");
   assert.equal(combineFamilies(["unknown", "up"]), "up");
   assert.equal(combineFamilies(["down"]), "down");
 });
 
-test("k of n: up with k that are up, down when unknown ones cannot make up for the rest", () => {
+test("k of n: an endpoint is up with k probes up, and down when unknown ones cannot reach k", () => {
   const status = (upMin: number, ...v4: string[]) =>
     judgeEndpoint({ v4, v6: null, whole: [], upMin }, tracks).status;
   assert.equal(status(2, "up", "down", "up2"), "up");

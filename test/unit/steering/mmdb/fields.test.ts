@@ -15,7 +15,7 @@ function read(value: MmdbValue, strings: Map<string, number> | null, before: Mmd
   return createFieldReader(Buffer.from(octets), 0, PATHS)(at);
 }
 
-test("of a record only what is wanted is decoded, whatever stands around it", () => {
+test("only the wanted fields of a record are decoded, whatever surrounds them", () => {
   const record: MmdbValue = {
     flag: true,
     blob: new Uint8Array(400),

@@ -13,7 +13,7 @@ function octetsOf(value: MmdbValue): number[] {
   return out;
 }
 
-test("every type is gone over, and not an octet less will do", () => {
+test("every data type can be skipped, and fails if one octet is missing", () => {
   const values: readonly MmdbValue[] = [
     "text",
     "x".repeat(28),
@@ -64,7 +64,7 @@ test("a pointer may not lead outside, nor in a circle", () => {
   assert.ok(!sound([0x30, 0x00]), "cut off");
 });
 
-test("what unfolds to too much is refused at once", () => {
+test("data that expands too much is refused at once", () => {
   // Forty arrays, each of two pointers at the one before: 2^40 values in 240 octets.
   const octets = octetsOf("x");
   let last = 0;

@@ -67,7 +67,7 @@ function agreeWithLibrary(octets: Uint8Array, db: WalkedDatabase, every = 1): nu
 }
 
 for (const recordSize of [24, 28, 32] as const) {
-  test(`records of ${recordSize} bits: city, country and ASN are walked`, () => {
+  test(`records of ${recordSize} bits: city, country and ASN are read`, () => {
     const city = writeMmdb({ ...citySpec, recordSize });
     const db = walked(city);
     assert.equal(db.databaseType, "GeoLite2-City");
@@ -91,11 +91,11 @@ for (const recordSize of [24, 28, 32] as const) {
   });
 }
 
-test("an ASN file", () => {
+test("an ASN database is read", () => {
   assert.deepEqual(lines(walked(asnFile())), ["192.0.2.0/24 64496", "2001:db8::/33 4200000000"]);
 });
 
-test("an IPv4 tree", () => {
+test("an IPv4-only database is read", () => {
   const spec: MmdbSpec = {
     ipVersion: 4,
     networks: [
@@ -133,7 +133,7 @@ test("the default database is installed, sound, and folds to a map of the world"
   assert.ok(folded.value!.regions.every((r) => r.name === "default" || r.latitude !== null));
 });
 
-test("whatever is wrong is a fault that says what", () => {
+test("every defect gives a fault that describes it", () => {
   const city = cityFile();
   const cases: readonly (readonly [Uint8Array, RegExp])[] = [
     [new Uint8Array(0), /no metadata/],
@@ -164,14 +164,14 @@ test("whatever is wrong is a fault that says what", () => {
   }
 });
 
-test("zeros must stand between tree and data", () => {
+test("the separator between tree and data must be zeros", () => {
   const octets = countryFile();
   const { metadata } = new Reader<Response>(Buffer.from(octets));
   octets[metadata.searchTreeSize + 3] = 1;
   assert.match(walkMmdb(octets, "x").faults[0]!.detail, /separator/);
 });
 
-test("a tree that lost a branch is told, and read as far as it goes", () => {
+test("a tree with a lost branch is reported, and read as far as possible", () => {
   const octets = writeMmdb({
     ...countrySpec,
     ipVersion: 4,
@@ -188,7 +188,7 @@ test("a tree that lost a branch is told, and read as far as it goes", () => {
   assert.equal(result.value!.v4Starts.length, 0);
 });
 
-test("files are read from disk, or said to be unreadable", () => {
+test("files are read from disk, or reported as unreadable", () => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-mmdb-"));
   try {
     const file = join(folder, "country.mmdb");

@@ -14,7 +14,7 @@ const nothing = {
   asn: 0,
 };
 
-test("the shapes of all makers", () => {
+test("the record formats of all vendors are read", () => {
   const maxmind = {
     continent: { code: "EU" },
     country: { iso_code: "DE" },
@@ -56,7 +56,7 @@ test("the shapes of all makers", () => {
   assert.equal(readRecord(named).subdivision, "Bavaria");
 });
 
-test("what makes no sense is not said", () => {
+test("invalid field values are omitted", () => {
   assert.deepEqual(readRecord({ latitude: 91, longitude: 0 }), nothing);
   assert.deepEqual(readRecord({ location: { latitude: 1 } }), nothing);
   assert.deepEqual(readRecord({ location: { latitude: Number.NaN, longitude: 1 } }), nothing);
@@ -64,7 +64,7 @@ test("what makes no sense is not said", () => {
   for (const asn of [-1, 1.5, 2 ** 32, "ASx", "", 7n]) assert.equal(readRecord({ asn }).asn, 0);
 });
 
-test("a registered country is not where clients are", () => {
+test("the registered country is not used as the client's location", () => {
   assert.equal(readRecord({ registered_country: { iso_code: "US" } }).country, "");
 });
 
@@ -81,7 +81,7 @@ test("any value gives a record", () => {
   );
 });
 
-test("coordinates as text, codes of regions and AS numbers under traits", () => {
+test("textual coordinates, region codes and AS numbers under traits are read", () => {
   const older = { country: "US", region: "California", city: "Mountain View" };
   const place = { ...nothing, country: "US", city: "Mountain View" };
   const point = { latitude: 37.4, longitude: -122.1 };

@@ -5,7 +5,7 @@ import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { askedBy, riseOf } from "../../../../src/steering/planning/answers.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 
-test("what regions ask of late counts, and neighbours counted together share by addresses", (t) => {
+test("recent queries of regions count, and merged neighbours are split by their addresses", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, { kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
@@ -32,7 +32,7 @@ test("what regions ask of late counts, and neighbours counted together share by 
   assert.equal(askedBy(core, "gone", 0), null);
 });
 
-test("a sudden rise of queries is news for some steps; pauses, waves and new servers are none", (t) => {
+test("a sudden rise of queries is flagged for some steps, but pauses, waves and new servers are not", (t) => {
   const core = createCore();
   const state = desiredState(createFolder(t).folder);
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });

@@ -71,7 +71,7 @@ test("the TTL falls when a POP fails that only a preset brought in, and rises sl
   assert.deepEqual(after, [60, 60, 60, 60, 120, 240, 300, 300]);
 });
 
-test("the preset of a policy decides for those that name it, too", (t) => {
+test("the preset of a policy also applies to the policies that name it", (t) => {
   const core = createCore();
   const text = CONFIG.replace("    probes: [web]\n", "")
     .replace("order: nearest }", "preset: fastest }\n  www: { pool: policy:nearest }")
@@ -132,7 +132,7 @@ test("other weights of geo-latency-inverse are in force with the reload that bri
   assert.ok(Math.abs(raw - 10 / 11) < 0.02, `raw: milliseconds decide, ${raw}`);
 });
 
-test("B4: other policies, a late prober and a restart leave the course of load sharing as it is", async (t) => {
+test("B4: other policies, a late prober and a restart do not change the course of load sharing", async (t) => {
   const run = (one: LoopCase) =>
     runLoop(one, (machines) => openLoopCore(one, createFolder(t).folder, machines));
   const troubles = [{ mailTtlSecs: 3600, probesLate: true }, { idleTtlSecs: 3600 }, {}];
@@ -146,7 +146,7 @@ test("B4: other policies, a late prober and a restart leave the course of load s
   }
 });
 
-test("a POP that reports 0 is not overloaded, and a crowd with its own queries is seen before its report", async (t) => {
+test("a POP that reports 0 is not overloaded, and a surge is seen from queries before its report", async (t) => {
   const one = { lie: "zero", crowdAsks: true, reportSecs: 30 } as const;
   const course = await runLoop(one, (all) => openLoopCore(one, createFolder(t).folder, all));
   const { steady, loss, crowd } = course;
@@ -175,7 +175,7 @@ const OWN_AND_RENTED = CONFIG.replace(
 maps:`,
 );
 
-test("the next pool takes the overflow whatever scores the POPs", (t) => {
+test("the next pool takes the overflow, whichever scorer is used", (t) => {
   const { folder } = createFolder(t);
   const sharesWith = (options: string, score?: (pop: string) => number | null) => {
     const core = createCore();
@@ -225,7 +225,7 @@ test("B4: a policy without load is not modelled", (t) => {
   assert.deepEqual([sharesOf(core, 1), core.planned.balance!.rowCount], [{}, 2]);
 });
 
-test("B5: a server serves the shares of the one that estimates, until it knows better", (t) => {
+test("B5: a server serves the shares of the estimating server until it has better information", (t) => {
   const text = CONFIG.replaceAll("v4:", "capacity: 100, v4:").replace("    probes: [web]\n", "");
   const state = desiredState(createFolder(t).folder, text);
   const [first, other] = [110, 125].map((load) => {

@@ -122,7 +122,7 @@ test("an endpoint that waits gets no clients of a staged revision, until an oper
   assert.deepEqual(europe(core), ["iad"]);
 });
 
-test("an endpoint that only a staged revision had waits on when that comes into force", (t) => {
+test("an endpoint that only a staged revision had keeps waiting when the revision takes effect", (t) => {
   const core = open(t, "manualResume: true");
   const before = core.desired;
   const [pool] = before.pools;
@@ -139,7 +139,7 @@ test("an endpoint that only a staged revision had waits on when that comes into 
   assert.deepEqual(europe(core), ["iad"]);
 });
 
-test("without a turn the map of delays stays the same, and without delays it is empty", (t) => {
+test("the map of delays stays the same without a status change, and is empty without delays", (t) => {
   const core = open(t, "manualResume: true");
   const { delays } = core;
   assert.equal(delays.size, 2);
@@ -148,7 +148,7 @@ test("without a turn the map of delays stays the same, and without delays it is 
   assert.equal(open(t, "minUpRatio: 0").delays.size, 0);
 });
 
-test("delays go with the configuration that serves", (t) => {
+test("delays follow the active configuration", (t) => {
   const core = open(t, "manualResume: true");
   report(core, 1000, FRA);
   report(core, 2000);

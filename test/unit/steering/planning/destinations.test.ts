@@ -127,7 +127,7 @@ test("the slow start after a drain is named as the reason", (t) => {
   assert.equal(lines(core)[1], "default → fra 1: nearest");
 });
 
-test("clients that are shared by weight, and by address family", (t) => {
+test("clients that are split by weight or by address family are shown", (t) => {
   const byWeight = CONFIG.replace("order: nearest", "order: weight").replace(
     "v4: 198.51.100.1 }",
     "v4: 198.51.100.1, weight: 300 }",
@@ -137,7 +137,7 @@ test("clients that are shared by weight, and by address family", (t) => {
   assert.deepEqual(lines(created(t, mixed)), ["NA/US default → fra 1IPv4 iad 1IPv6: nearest"]);
 });
 
-test("a full POP is named, and what its clients still get", (t) => {
+test("a full POP is named, with what its clients still get", (t) => {
   const text = CONFIG.replaceAll("v4:", "capacity: 100, v4:").replace("    probes: [web]\n", "");
   const core = created(t, text);
   core.loads = new Map([

@@ -82,7 +82,7 @@ test("clients return gradually though the server is restarted meanwhile", (t) =>
   assert.deepEqual(first.remember(30 * HOUR), []);
 });
 
-test("the same in a cluster, whether the other servers or the own probes are first", (t) => {
+test("clients return gradually after a restart in a cluster, whether votes or own probes come first", (t) => {
   const first = start(t, 0);
   first.probe(0, false);
   first.hear(10, { ns2: "d", ns3: "d", ns4: "d" });

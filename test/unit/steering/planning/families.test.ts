@@ -47,7 +47,7 @@ function servesOf({ planned: { groups, strengths } }: ControlCore) {
   return [serves[ways.up], serves[ways.unknown]];
 }
 
-test("IPv6 that cannot be probed lives and fails with IPv4, on a follower too", (t) => {
+test("IPv6 that cannot be probed follows the status of IPv4, on a follower too", (t) => {
   const [core, follower] = [open(t), open(t, true)];
   const round = (now: number, dead?: string) => {
     probe(core, now, dead);

@@ -85,7 +85,7 @@ test("W1: the health of the cluster counts, and stays without updates", (t) => {
   assert.equal(statusOf(core), "duuuuuuuuu");
 });
 
-test("what is down for one region only is so here, too", (t) => {
+test("a target that is down for one region only is treated the same on a follower", (t) => {
   const core = follower(t);
   const places = ["EU", "default"];
   const down = { EU: { status: "down", servers: ["ns1", "ns2"] } } as const;
@@ -109,7 +109,7 @@ test("a table about other targets changes nothing", (t) => {
   assert.equal(statusOf(core), "u".repeat(COUNT));
 });
 
-test("W2, W4: too many failures at once are doubted, probed here, and believed when seen", (t) => {
+test("W2, W4: too many failures at once are doubted, probed locally, and accepted if confirmed", (t) => {
   const core = follower(t);
   tell(core, 1, "uuuuuuuuuu");
   const effects = tell(core, 2, "dddddduuuu");
@@ -140,7 +140,7 @@ test("W2, W4: too many failures at once are doubted, probed here, and believed w
   assert.equal(statusOf(core), "ddduuuuuuu");
 });
 
-test("W8: failures that this server cannot check are believed", (t) => {
+test("W8: failures that this server cannot check are accepted", (t) => {
   const core = follower(t);
   tell(core, 1, "uuuuuuuuuu");
   const outcomes = probed(tell(core, 2, "dddddduuuu"))!.map((key) => {
@@ -153,7 +153,7 @@ test("W8: failures that this server cannot check are believed", (t) => {
   assert.equal(core.following!.doubted.size, 0);
 });
 
-test("W3: another revision may take out any number; forced endpoints do not count", (t) => {
+test("W3: a new revision may take out any number of endpoints, and forced ones do not count", (t) => {
   const core = follower(t);
   tell(core, 1, "uuuuuuuuuu");
   tell(core, 2, "dddddduuuu", 2);
@@ -189,7 +189,7 @@ test("W3: endpoints that are new with a revision may be down from the start", (t
   assert.equal(statusOf(core), "uuuudddddd");
 });
 
-test("a start begins with what the server believed before", (t) => {
+test("a restarted server begins with its previous health statuses", (t) => {
   const core = follower(t);
   const own: OwnBeliefs = {
     revision: 1,
@@ -213,7 +213,7 @@ function probeHere(core: ControlCore, now: number, results: string): void {
   tick(core, now + 10);
 }
 
-test("W5: own probes decide while the health is old, and the cluster again afterwards", (t) => {
+test("W5: local probes decide while the cluster's health is stale, and the cluster again afterwards", (t) => {
   const core = follower(t);
   tell(core, 1, "duuuuuuuuu");
   assert.equal(probed(tick(core, HEALTH_OLD_MS)), null);
@@ -231,7 +231,7 @@ test("W5: own probes decide while the health is old, and the cluster again after
   assert.ok(core.verdicts.every(({ suspect }) => !suspect));
 });
 
-test("W5: so it is without any table, with tables about other targets, and after a start", (t) => {
+test("W5: local probes also decide without a table, with tables for other targets, and after a start", (t) => {
   assert.equal(probed(tick(follower(t), HEALTH_OLD_MS + 1))?.length, 2 * COUNT);
 
   const behind = follower(t);
@@ -245,7 +245,7 @@ test("W5: so it is without any table, with tables about other targets, and after
   assert.equal(statusOf(started), "duuuuuuuuu");
 });
 
-test("W5: what was believed before a start does not override later probes", (t) => {
+test("W5: statuses from before a start do not override later probes", (t) => {
   const core = follower(t);
   const own = { revision: 1, digest: targetList(core.probed).digest, statuses: "duuuuuuuuu" };
   tell(core, 1, "", 2, { own, beliefs: { digest: "10-0", statuses: own.statuses, loads: null } });
@@ -285,7 +285,7 @@ test("W1: loads are kept for a while, and then fade", (t) => {
   assert.ok(core.drains.has("web/e2"), "it is part of the health");
 });
 
-test("W5: without the cluster it asks for loads, and keeps those that it cannot get", (t) => {
+test("W5: without the cluster a follower polls loads itself, and keeps those that it cannot get", (t) => {
   const core = follower(t);
   const { plan } = core.loadTable;
   const facts = new Map(["web/e1", "web/e2"].map((id) => [id, { load: 64, capacity: 128 }]));
@@ -327,7 +327,7 @@ function shrink(core: ControlCore, now: number, count: number): void {
   drive(core, { kind: "configured", now, state: { ...core.desired, pools }, tableInForce: true });
 }
 
-test("health and loads of the endpoints of a moment ago still count", (t) => {
+test("health and loads for the previous list of endpoints still count", (t) => {
   const core = follower(t);
   const { digest } = targetList(core.probed);
   const facts = new Map([["web/e1", { load: 8, capacity: 16 }]]);

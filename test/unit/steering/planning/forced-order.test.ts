@@ -22,7 +22,7 @@ const order = (action: ForcedOrder["action"], subject: string, fields = {}): For
   ...fields,
 });
 
-test("durations as people type them", () => {
+test("durations are parsed in their common forms", () => {
   const good = { "90s": 90, "15m": 900, "2h": 7200, "1d": 86_400, "1h30m": 5400, "1d1s": 86_401 };
   for (const [text, secs] of Object.entries(good)) assert.equal(parseDuration(text), secs * 1000);
   const bad = [
@@ -42,7 +42,7 @@ test("durations as people type them", () => {
   for (const text of bad) assert.equal(parseDuration(text), null, text);
 });
 
-test("subjects as people type them", () => {
+test("subjects are parsed in their common forms", () => {
   assert.deepEqual(parseSubject("fra"), { scope: null, id: "fra" });
   assert.deepEqual(parseSubject("pop:fra"), { scope: "pop", id: "fra" });
   assert.deepEqual(parseSubject("pool:edge"), { scope: "pool", id: "edge" });
@@ -53,7 +53,7 @@ test("subjects as people type them", () => {
   for (const text of bad) assert.equal(parseSubject(text), null, text);
 });
 
-test("an id that two have is refused with both names, an unknown one with the nearest", () => {
+test("an ambiguous id is refused with both names, and an unknown one with the closest match", () => {
   const known = [
     { scope: "pop", id: "fra" },
     { scope: "pool", id: "fra" },
@@ -73,7 +73,7 @@ test("an id that two have is refused with both names, an unknown one with the ne
   assert.match(refusal("somewhere"), /endpoint somewhere$/);
 });
 
-test("endpoints of a staged revision are known by the names that they are listed and will be called by", (t) => {
+test("endpoints of a staged revision are found by their listed names and their future names", (t) => {
   const { folder } = createFolder(t);
   const before = desiredState(folder);
   const state = desiredState(
@@ -96,7 +96,7 @@ test("endpoints of a staged revision are known by the names that they are listed
   }
 });
 
-test("text that would break a line or turn its direction is not plain", () => {
+test("text with line breaks or direction overrides is not accepted as plain", () => {
   for (const text of ["", "Wartung – Schränke 3/4", "保守", "a\u200bb"])
     assert.ok(isPlainText(text));
   for (const text of ["a\nb", "\u001b[31m", "a\u2028b", "\u202eabc", "\u0085"]) {
@@ -104,7 +104,7 @@ test("text that would break a line or turn its direction is not plain", () => {
   }
 });
 
-test("an order replaces the state of its subject, and an end leaves the others", (t) => {
+test("an order replaces the state of its subject, and ending it leaves other states alone", (t) => {
   const state = desiredState(createFolder(t).folder);
   const decide = (states: readonly ForcedState[], wish: ForcedOrder, now = 1000) => {
     const decided = decideForced(state, states, wish, now);
@@ -159,7 +159,7 @@ test("another rate continues from where a drain is, and brings no clients back",
   assert.equal(drain(whole.states, 1000, 5000)[0]!.leaving, undefined);
 });
 
-test("an order that is repeated keeps the end and the reason that it does not give", (t) => {
+test("a repeated order keeps the earlier end and reason if it omits them", (t) => {
   const state = desiredState(createFolder(t).folder);
   const drain = (old: readonly ForcedState[], wish: ForcedOrder, now: number) => {
     const decided = decideForced(state, old, wish, now);
@@ -177,7 +177,7 @@ test("an order that is repeated keeps the end and the reason that it does not gi
   assert.deepEqual(told(drain(first, order("down", "fra"), 5)), ["", null]);
 });
 
-test("what is refused, and why", (t) => {
+test("invalid orders are refused with a reason", (t) => {
   const { folder } = createFolder(t);
   const state = desiredState(folder);
   const refusal = (states: readonly ForcedState[], wish: ForcedOrder, desired = state) => {

@@ -41,7 +41,7 @@ function report(core: ControlCore, now: number, down: string | null = null): voi
   step(core, { kind: "tick", now });
 }
 
-test("the endpoint goes before its pool, and the pool before its POP", (t) => {
+test("an endpoint's state takes precedence over its pool's, and the pool's over its POP's", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, { kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
@@ -62,7 +62,7 @@ test("the endpoint goes before its pool, and the pool before its POP", (t) => {
   assert.equal(core.verdicts[0]!.forced, null);
 });
 
-test("a verb goes before the configuration of the same subject, and only of that", (t) => {
+test("a command overrides the configuration of the same subject only", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const text = CONFIG.replace("fra: { latitude", "fra: { drain: true, latitude");
@@ -157,7 +157,7 @@ test("drain: true changes words of plans and publishes no table", (t) => {
   assert.deepEqual(kinds, ["write-plans"]);
 });
 
-test("X2: what leaves the configuration keeps its state", (t) => {
+test("X2: a subject that is removed from the configuration keeps its forced state", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const less = CONFIG.replace(/ {6}fra1: .*\n/, "");
@@ -196,7 +196,7 @@ test("a state ends at its time; one without end goes on", () => {
   assert.deepEqual(expireForced(list, NOON + 1), [long]);
 });
 
-test("a clock that is set moves the states along, and one set back makes none longer", () => {
+test("setting the clock shifts the forced states, and setting it back extends none", () => {
   const until = NOON + 2 * HOUR_MS;
   const state = force("pop", "fra", "draining", { until });
   const [moved] = shiftForced([state], -HOUR_MS);
@@ -209,7 +209,7 @@ test("a clock that is set moves the states along, and one set back makes none lo
   assert.equal(early!.until, NOON - 22 * HOUR_MS);
 });
 
-test("the text has what there is", () => {
+test("the text of a forced state shows reason, end and author where present", () => {
   assert.equal(forcedText(force("pop", "fra", "draining")), "by ops");
   const until = Date.UTC(2028, 1, 29, 23, 59, 59);
   const full = force("pop", "fra", "up", { reason: "test", until });
@@ -296,7 +296,7 @@ test("a machine that fails while its clients leave is out at once", (t) => {
   assert.deepEqual(traffic(core), { iad: 100 });
 });
 
-test("clients leave bit by bit also to the next pool", (t) => {
+test("clients also move gradually to the next pool", (t) => {
   const text = CONFIG.replace(
     "      iad1: { pop: iad, v4: 198.51.100.1 }\n",
     "  backup:\n    endpoints:\n      iad1: { pop: iad, v4: 198.51.100.1 }\n",

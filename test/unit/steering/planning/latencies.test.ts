@@ -27,7 +27,7 @@ function figure(table: LatencyTable, now = 0): number | undefined {
   return knownLatencies(table)[0]?.ms;
 }
 
-test("twenty networks are needed, however much one of them sends", () => {
+test("twenty networks are needed, however many measurements one of them sends", () => {
   const table = createLatencies();
   measure(table, 1, 19, 30);
   for (let i = 0; i < 1000; i += 1) measureLatency(table, PAIR, 1, 30, 0);
@@ -47,7 +47,7 @@ test("forged numbers move no clients, as long as most networks are honest", () =
   }
 });
 
-test("of each network its slow measurements count", () => {
+test("the slow measurements of each network count", () => {
   const table = createLatencies();
   const prng = createPrng(7);
   // One in ten takes 100 ms instead of 20.
@@ -56,7 +56,7 @@ test("of each network its slow measurements count", () => {
   assert.ok(ms > 50 && ms < 100, String(ms));
 });
 
-test("what is a day old is forgotten, after a restart too; there is a bound", () => {
+test("day-old measurements are forgotten, also after a restart, and their number is bounded", () => {
   const table = createLatencies([{ ...PAIR, ms: 25, at: 5 }]);
   assert.equal(figure(table, 10), 25);
   measure(table, 1, 3, 90, 10);

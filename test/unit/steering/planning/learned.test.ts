@@ -90,7 +90,7 @@ test("R2, R3: a status that is old, or that the list of failures contradicts, is
   assert.equal(server.fra().status, "down");
 });
 
-test("a TTL that has grown, and the slow start after a drain, go on", (t) => {
+test("a grown TTL and the slow start after a drain continue after a restart", (t) => {
   const server = createServer(t, CONFIG.replace("order: nearest", "ttlMaxSecs: 3600"));
   server.probe();
   server.now += 7_200_000;

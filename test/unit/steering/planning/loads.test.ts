@@ -43,7 +43,7 @@ function notes(effects: readonly ControlEffect[]) {
     .map(({ name, from, to, reason }) => `${name}: ${from} to ${to}, ${reason}`);
 }
 
-test("endpoints are asked for their load beside the probes", (t) => {
+test("endpoints are polled for their load alongside the probes", (t) => {
   const { effects, core } = configured(t);
   const asked = effects.flatMap((one) => (one.kind === "probe" ? [one.targets] : [])).at(-1)!;
   assert.deepEqual(
@@ -100,7 +100,7 @@ test("reports that stop, are refused and come back are noted once", (t) => {
   );
 });
 
-test("of many changes in a minute the first are noted, and then their number", (t) => {
+test("the first of many changes in a minute are noted, and then only their number", (t) => {
   const many = Array.from({ length: 50 }, (_, i) => `      e${i}: { pop: fra, v4: 10.0.0.${i} }`);
   const { core } = configured(
     t,
@@ -117,7 +117,7 @@ test("of many changes in a minute the first are noted, and then their number", (
   assert.equal(report(core, 1, 200_001).length, NOTES_MAX);
 });
 
-test("a reload keeps what is known of the same question, and forgets other loads", (t) => {
+test("a reload keeps the loads of unchanged requests, and forgets the others", (t) => {
   const { core, configure } = configured(t);
   report(core, 40, 1000);
   configure(TEXT.replace("capacity: 500", "capacity: 900"), 2000);
@@ -138,7 +138,7 @@ test("an endpoint without an address is reported", (t) => {
   });
 });
 
-test("an endpoint that wants no new clients is drained, and a verb goes before that", (t) => {
+test("an endpoint that wants no new clients is drained, unless a command overrides this", (t) => {
   const { core, configure } = configured(t);
   const reportDraining = (draining: boolean, now: number) => {
     const figures = { load: 5, capacity: null, ageMs: null, draining };
@@ -166,7 +166,7 @@ test("an endpoint that wants no new clients is drained, and a verb goes before t
   assert.deepEqual(reportDraining(false, 6000), [idle, idle]);
 });
 
-test("a change that asks the same of all endpoints leaves their loads alone", (t) => {
+test("a change that keeps the load requests of all endpoints keeps their loads", (t) => {
   const { core, configure } = configured(t);
   report(core, 40, 1000);
   const fact = core.loads.get("web/fra1");

@@ -60,7 +60,7 @@ const [TWO, THREE] = [
   { a: 1, b: 2, c: 3 },
 ];
 
-test("new-until-up: a machine is not missed before it has run, however long that takes", (t) => {
+test("new-until-up: a new machine does not count as missing before it was up, however long that takes", (t) => {
   const first = open(t);
   first.configure(TWO);
   assert.equal(first.configure(THREE, [3]), "a b");
@@ -73,7 +73,7 @@ test("new-until-up: a machine is not missed before it has run, however long that
   assert.equal(probe([3]), "spare");
 });
 
-test("a new machine that waits for its failback delay is not missed either", (t) => {
+test("a new machine that waits for its failback delay does not count as missing", (t) => {
   const { configure, probe } = open(t, { settings: "failbackDelaySecs: 600," });
   configure(TWO);
   configure(THREE, [3]);
@@ -81,7 +81,7 @@ test("a new machine that waits for its failback delay is not missed either", (t)
   assert.equal(probe([], 601_000), "a b c");
 });
 
-test("another address is another machine", (t) => {
+test("a machine with a new address counts as a new machine", (t) => {
   const { configure } = open(t);
   configure(TWO);
   assert.equal(configure({ a: 1, b: 3 }, [3]), "a");

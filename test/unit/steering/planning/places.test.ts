@@ -133,7 +133,7 @@ test("the majority of all does not take a POP away from a region whose servers f
   assert.equal(core.verdicts[0]!.status, "down");
 });
 
-test("a region never loses its last POP to this, and goes back as soon as another works", (t) => {
+test("a regional failure never removes a region's last POP, and clients move once another works", (t) => {
   const { see, core } = createWorld(t);
   see({});
   const all = { ns3: ["iad"], ns4: ["iad"], ns5: ["iad"] };
@@ -195,7 +195,7 @@ test("a pool that is shared by weight goes on with its other POPs", (t) => {
   assert.deepEqual(see({}), { EU: "all", "NA/US": "all" });
 });
 
-test("policies that compare latencies or share clients leave it out as well", (t) => {
+test("policies that compare latencies or share clients also omit a POP that is down for a region", (t) => {
   for (const preset of ["fastest", "spread"]) {
     const scored = CONFIG.replace("order: nearest", `preset: ${preset}`);
     const { see, core } = createWorld(t, scored);
@@ -209,7 +209,7 @@ test("policies that compare latencies or share clients leave it out as well", (t
   }
 });
 
-test("however POPs are chosen, a region that loses one has the TTL of trouble", (t) => {
+test("a region that loses a POP gets the degraded TTL, however POPs are chosen", (t) => {
   // The second region is EU.
   for (const by of ["order: nearest", "order: weight", "preset: spread"]) {
     const { see, core } = createWorld(t, CONFIG.replace("order: nearest", by));
@@ -268,7 +268,7 @@ test("a family that is down for a region everywhere goes where it works again", 
   ]);
 });
 
-test("whatever the servers see, in whatever order: every region has a POP, and rows are up to date", (t) => {
+test("for any votes in any order, every region has a POP and the rows are up to date", (t) => {
   const subjects = ["fra", "fra2", "lhr", "iad", "2001:db8::1", "2001:db8::2"];
   // One change after the other: what has nothing to do with it must not be what brings rows up to date.
   const change = fc.record({

@@ -15,7 +15,7 @@ function replanByRow(core, now) {
   return { ...changes, rows };
 }
 
-test("policies have plans for every region, which name groups that there are", (t) => {
+test("policies have plans for every region, and these name existing groups", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const state = desiredState(folder);
@@ -51,7 +51,7 @@ test("an overload raises the TTLs of policies that allow it, and its end brings 
   assert.deepEqual(ttls(62_000, null), [300, 300]);
 });
 
-test("a POP is as well as those of its endpoints that are known", () => {
+test("a POP's health follows its endpoints whose status is known", () => {
   const rows: readonly [readonly HealthStatus[], HealthStatus][] = [
     [["unknown", "unknown"], "unknown"],
     [["unknown", "up"], "up"],
@@ -66,7 +66,7 @@ test("a POP is as well as those of its endpoints that are known", () => {
     assert.equal(popStatus(endpoints), status, `${endpoints}`);
 });
 
-test("level, not edge: the same facts change no row, and other facts change those they touch", (t) => {
+test("the same facts change no row, and new facts change only the rows that they affect", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, { kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
@@ -101,7 +101,7 @@ test("level, not edge: the same facts change no row, and other facts change thos
   assert.deepEqual(replanByRow(core, 3), { rows: [], groups: [], notes: [] });
 });
 
-test("another TTL makes new plans of one policy, and another POP of all", (t) => {
+test("a changed TTL rebuilds the plans of one policy, and a changed POP those of all", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const state = desiredState(folder);
@@ -125,7 +125,7 @@ test("another TTL makes new plans of one policy, and another POP of all", (t) =>
   assert.deepEqual(kept(before), []);
 });
 
-test("an outage is one note for a policy, however many regions it turns", (t) => {
+test("an outage is one note per policy, however many regions it moves", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, { kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });

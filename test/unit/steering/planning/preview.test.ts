@@ -39,7 +39,7 @@ const preview = (core: ControlCore, action: ForcedAction, subject: string) =>
 const put = (core: ControlCore, action: ForcedAction, subject: string, now: number) =>
   step(core, { kind: "forced", now, states: statesAfter(core, action, subject), why: "" });
 
-test("regions that go to another POP, and nothing changes", (t) => {
+test("a preview lists the regions that would move to another POP, and changes nothing", (t) => {
   const core = created(createFolder(t).folder);
   const { moves, lastLiving } = preview(core, "drain", "fra");
   assert.deepEqual(lastLiving, []);
@@ -53,7 +53,7 @@ test("regions that go to another POP, and nothing changes", (t) => {
   assert.deepEqual(preview(core, "up", "web").moves, [], "who is up already moves nobody");
 });
 
-test("clients that stay at their POP and change the pool", (t) => {
+test("a preview shows clients that keep their POP but change pool", (t) => {
   const text = CONFIG.replace(
     "\nmaps:",
     "\n  spare: { endpoints: { s1: { pop: fra, v4: 192.0.2.9 } } }\nmaps:",
@@ -66,7 +66,7 @@ test("clients that stay at their POP and change the pool", (t) => {
   assert.deepEqual([move!.fromPools, move!.toPools], [["web"], ["spare"]]);
 });
 
-test("a return is shown as it ends, not with the first clients of the slow start", (t) => {
+test("a return is previewed in its final state, not at the beginning of the slow start", (t) => {
   const core = created(createFolder(t).folder);
   put(core, "drain", "fra", 2);
   const [move] = preview(core, "undrain", "fra").moves;
@@ -91,7 +91,7 @@ test("the last endpoints in service are named, and what clients get then", (t) =
   ]);
 });
 
-test("draining endpoints that still serve are not taken away unseen", (t) => {
+test("a preview reports the removal of draining endpoints that still serve", (t) => {
   const core = created(createFolder(t).folder);
   put(core, "drain", "fra", 2);
   put(core, "down", "iad", 3);
@@ -141,7 +141,7 @@ test("losses of clients with only one address family are shown", (t) => {
   assert.deepEqual(preview(created(folder, both), "drain", "iad").lastLiving, []);
 });
 
-test("with a fence clients of one row have no other pools: their last endpoint counts by itself", (t) => {
+test("with a fence, a row's clients have no other pools, so its last endpoint counts alone", (t) => {
   const { folder } = createFolder(t);
   const text = CONFIG.replace(
     "      iad1: { pop: iad, v4: 198.51.100.1 }\n",
@@ -162,7 +162,7 @@ test("with a fence clients of one row have no other pools: their last endpoint c
   );
 });
 
-test("more POPs at a time than the policy allows are a reason to refuse, and fewer are none", (t) => {
+test("taking out more POPs at once than the policy allows is a reason to refuse, and fewer is not", (t) => {
   const text = CONFIG.replace("pool: web", "popsOutMax: 1, pool: web")
     .replace("pops:", "pops:\n  lhr: { latitude: 51, longitude: 0 }")
     .replace("fra1: {", "lhr1: { pop: lhr, v4: 192.0.2.3 }\n      fra1: {");
@@ -188,7 +188,7 @@ test("a POP is out of service with the last member of its host endpoint", (t) =>
   assert.equal(preview(core, "drain", "web/cdn@192.0.2.8").lastLiving[0]?.isRule, true);
 });
 
-test("clients of a policy that others name alone are the clients of those", (t) => {
+test("clients of a policy that is only nested are counted under the policies that name it", (t) => {
   const text = CONFIG.replace(
     "\nmaps:",
     "\n  spare: { endpoints: { s1: { pop: fra, v4: 192.0.2.9 } } }\nmaps:",

@@ -65,7 +65,7 @@ const of = (destination: string, failureRatio: number, more: Partial<Figures> = 
 const outOf = (figures: Figures[], before: Figures[] = []) =>
   decide(figures, before, RULE, 100).leftOut.map((one) => `${one.region} ${one.destination}`);
 
-test("R2: a POP is left out above the floors, and only beside one that works", () => {
+test("R2: a POP is left out only above the floors, and only if another POP works", () => {
   assert.deepEqual(outOf([of("fra", 0.5), of("ams", 0.2)]), ["EU/DE fra"]);
   for (const figures of [
     [of("fra", 0.49), of("ams", 0)],
@@ -79,13 +79,13 @@ test("R2: a POP is left out above the floors, and only beside one that works", (
   }
 });
 
-test("R3: it returns at half the ratio or half the floors", () => {
+test("R3: a POP returns at half the ratio or half the floors", () => {
   const stays = (fra: Figures) => outOf([fra, of("ams", 0)], [fra]).length === 1;
   const all = [of("fra", 0.25, { networks: 10 }), of("fra", 0.24), of("fra", 1, { networks: 9 })];
   assert.deepEqual(all.map(stays), [true, false, false]);
 });
 
-test("R4: the bounds hold, and what is out keeps its place", () => {
+test("R4: the limits hold, and a POP that is left out keeps its entry", () => {
   const figures = ["A", "B", "C"].flatMap((region, i) => [
     of("fra", 0.6 + i / 10, { region }),
     of("lhr", 0.55, { region }),

@@ -24,7 +24,7 @@ function learned(paths: readonly string[], now = 0) {
 
 const times = (count: number, path: string) => Array.from({ length: count }, () => path);
 
-test("V1: a resolver is where more than half of its users are, if enough have shown it", () => {
+test("V1: a resolver is located where more than half of its users are, given enough users", () => {
   const pathOf = (...paths: string[]) => resolverPlaces(learned(paths), 0)[0]?.path;
   assert.equal(pathOf(...times(USERS_MIN - 1, "EU/DE")), undefined);
   assert.equal(pathOf(...times(USERS_MIN, "EU/DE")), "EU/DE");
@@ -43,7 +43,7 @@ test("V1: a resolver is where more than half of its users are, if enough have sh
   assert.deepEqual(resolverPlaces(table, day), []);
 });
 
-test("V2: a name counts once, soon after it was asked for, and for who asked first", () => {
+test("V2: a name counts once, only soon after its query, and for the first resolver that asked", () => {
   const table = createResolvers();
   const report = (name: string, now: number) =>
     noteUser(table, name, now, [{ map: "world", path: "EU/DE" }], now);

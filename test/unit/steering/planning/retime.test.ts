@@ -38,7 +38,7 @@ function serving(t: TestContext, text = TEXT) {
   };
 }
 
-test("another TTL writes the plans of its policy, and publishes nothing", (t) => {
+test("a changed TTL rewrites the plans of its policy, and publishes nothing", (t) => {
   const { core, edit } = serving(t);
   const nearest = core.policies.get("nearest");
   const effects = edit(TEXT.replace("ttlSecs: 50", "ttlSecs: 51"));
@@ -53,7 +53,7 @@ test("another TTL writes the plans of its policy, and publishes nothing", (t) =>
   assert.equal(core.policies.get("nearest"), nearest);
 });
 
-test("with any other change of steering beside it, a TTL comes by a publication", (t) => {
+test("a TTL that changes together with other steering takes a publication", (t) => {
   const edits = [
     ["ttlSecs: 51", "ttlSecs: 51, answers: 2"],
     ["ttlSecs: 51", "ttlSecs: 51, negativeTtlSecs: 7"],

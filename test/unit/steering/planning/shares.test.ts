@@ -66,7 +66,7 @@ function at(fra: number, iad: number) {
   return { pops: POPS, cells: new Map([["nearest", Float64Array.of(0, 0, fra, iad)]]) };
 }
 
-test("chance does not reach the bounds: networks that keep their endpoint and ask once per TTL", (t) => {
+test("random variation stays within the bounds for sticky networks that query once per TTL", (t) => {
   const core = created(t, "order: weight");
   for (let seed = 1; seed <= 400; seed += 1) {
     const prng = createPrng(seed);

@@ -42,6 +42,10 @@ interface Options {
   readonly holdRatio?: number;
 }
 
+/**
+ * Builds a core with a discovered pool, and helpers that change its list, probe it and read the
+ * served endpoints.
+ */
 function open(t: TestContext, pool: string, { earlier = [], holdRatio = 0 }: Options = {}) {
   const { folder } = createFolder(t);
   const written = desiredState(folder, config(pool));
@@ -109,7 +113,7 @@ test("start-is-no-outage: a machine that is listed before it listens replaces th
   }
 });
 
-test("start-is-bounded: minUpRatio misses neither new nor leaving machines, but failed ones", (t) => {
+test("start-is-bounded: minUpRatio counts failed machines as missing, but not new or leaving ones", (t) => {
   const { list, probe, served } = open(t, "minUpRatio: 0.5");
   list({ 1: "ready" });
   list({ 1: "ready", 2: "starting", 3: "starting" }, [2, 3]);
@@ -211,7 +215,7 @@ test("leaving-hands-over: the last machine keeps its clients until its successor
   }
 });
 
-test("a start goes on over a restart of the server, and still ends in time", (t) => {
+test("a machine's start phase continues across a server restart, and still ends in time", (t) => {
   const first = open(t, "minUpRatio: 0.5");
   const pods = { 1: "ready", 2: "ready", 3: "ready" } as const;
   first.list({ 1: "ready" });
@@ -235,7 +239,7 @@ test("machines that have started do not recover slowly after a restart of the se
   assert.deepEqual([served(), row().state], ["2", planStates.NORMAL]);
 });
 
-test("minUpRatio does not miss held machines after a scale-down, but does while the list is empty", (t) => {
+test("minUpRatio ignores held machines after a scale-down, but not while the list is empty", (t) => {
   const { list, served } = open(t, "minUpRatio: 0.5", { holdRatio: 0.3 });
   const all = { 1: "ready", 2: "ready", 3: "ready", 4: "ready" } as const;
   list(all);

@@ -12,7 +12,7 @@ zones:
   plain.example: { file: nowhere.zone }
 `;
 
-test("only a secondary may lack its file, and nothing else may be wrong with it", (t) => {
+test("a zone is awaited only if it is a secondary whose sole fault is a missing file", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const state = desiredState(folder, CONFIG);

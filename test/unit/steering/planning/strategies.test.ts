@@ -6,7 +6,7 @@ import { replan } from "../../../../src/steering/planning/plan.ts";
 import { scoreTable, strategyQuestions } from "../../../../src/steering/planning/strategies.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
-test("regions of a policy with a strategy are asked about, and its scores decide", (t) => {
+test("a strategy is asked for the regions of its policy, and its scores decide", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const text = CONFIG.replace("pool: web,", "strategy: own, pool: web,").replace(

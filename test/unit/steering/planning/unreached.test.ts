@@ -54,6 +54,6 @@ test("U2: a CDN stays if it shares pool and POP with one that is reached", () =>
   assert.deepEqual([staying("cdn/a", "cdn/b"), staying("cdn/b", "cdn/c")], [["cdn/b"], []]);
 });
 
-test("a discovered endpoint by name goes with its POP", () => {
+test("a discovered endpoint with a host name is left out with its POP", () => {
   assert.deepEqual(marked("ams"), ["found/eu:lb"]);
 });

@@ -67,7 +67,7 @@ test("connections that would be idle for too long are not kept", () => {
   assert.equal(one.closed, 1);
 });
 
-test("L3: their number is bounded, and what goes makes room", () => {
+test("L3: the number of kept connections is bounded, and a removed one frees its slot", () => {
   const pool = createConnectionPool(2);
   const all = [1, 2, 3].map((port) => target(port, { requestsPerConnection: 1000 }));
   const connections = all.map((one) => {

@@ -25,7 +25,7 @@ test("an attempt settles once and drops its connection once", async () => {
   assert.equal(drops, 1);
 });
 
-test("what settles before it has begun is dropped too", async () => {
+test("an attempt that settles before it has begun also drops its connection", async () => {
   let drops = 0;
   const result = await attempt(3000, (settle) => {
     settle.failed("at once");

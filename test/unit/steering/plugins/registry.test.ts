@@ -21,7 +21,7 @@ test("each probe plug-in is found by its kinds and has a folder with a README", 
   }
 });
 
-test("a target is asked by the plug-in of its kind", async (t) => {
+test("a target is probed by the plug-in of its kind", async (t) => {
   const probes = startProbes({ secureContext: createAuthorities() });
   t.after(() => probes.retain(new Set()));
   const silent = await serveSilence(t);

@@ -11,7 +11,7 @@ test("NOTIFY goes to the servers of the zone and to those of all zones", () => {
   assert.deepEqual([transfer.notify, errors], [["192.0.2.1:53", "usual"], []]);
 });
 
-test("L1: an older server sees plain lists, and its change of one stands", () => {
+test("L1: an older server sees plain lists, and its change to one is kept", () => {
   const row = { settings: { allowTransfer: ["192.0.2.1", DEFAULTS], notify: [DEFAULTS, "b"] } };
   const packed = packLists(row);
   assert.deepEqual(packed.settings, { allowTransfer: ["192.0.2.1"], notify: ["b"] });

@@ -9,7 +9,7 @@ import {
 } from "../../../../src/steering/resource/changes.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 
-test("changes of zones and policies are found and applied; others are none of these", (t) => {
+test("changes of zones and policies are found and applied, and other changes give null", (t) => {
   const state = desiredState(createFolder(t).folder);
   const policy = { ...state.policies[0]!, ttlSecs: 7 };
   const zone = { ...state.zones[0]!, apex: "a.example." };

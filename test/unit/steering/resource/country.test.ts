@@ -12,7 +12,7 @@ const LETTERS = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
 const tallinn = { latitude: 59.44, longitude: 24.75 };
 const frankfurt = { latitude: 50.11, longitude: 8.68 };
 
-test("withdrawn codes lead to what the platform's own list has for them", () => {
+test("withdrawn country codes map to the same successors as in the platform's list", () => {
   const codes = LETTERS.flatMap((a) => LETTERS.map((b) => a + b));
   let count = 0;
   for (const code of codes) {
@@ -24,21 +24,21 @@ test("withdrawn codes lead to what the platform's own list has for them", () => 
   assert.ok(count > 20, `${count} codes`);
 });
 
-test("codes in use elsewhere stand for a country, all others for none", () => {
+test("common unofficial codes map to a country, and other codes to none", () => {
   assert.equal(replacementOf("UK"), "GB");
   assert.equal(replacementOf("EL"), "GR");
   assert.equal(replacementOf("GB"), null);
   assert.equal(replacementOf("ZZ"), null);
 });
 
-test("of the successors of a country the nearest is meant, or the one of the continent", () => {
+test("a dissolved country maps to its nearest successor, or to the one on the continent", () => {
   assert.equal(replacementOf("SU"), "RU");
   assert.equal(replacementOf("SU", tallinn), "EE");
   assert.equal(continentOf(replacementOf("SU", { continent: "AS" })!), "AS");
   assert.equal(replacementOf("AN", { latitude: 18, longitude: -63 }), "SX");
 });
 
-test("a slip leads to a country only if one fits much better than all others", () => {
+test("a typo maps to a country only if one fits much better than all others", () => {
   const meant = (written: string, hint = {}) => meantCountry(written, hint);
   assert.equal(meant(" de"), "DE");
   assert.equal(meant("Germany"), "DE");

@@ -17,7 +17,7 @@ test("a name is ASCII in lower case, without its final dot", () => {
   for (const [text, form] of Object.entries(forms)) assert.equal(asciiHost(text), form, text);
 });
 
-test("what has no such form is none", () => {
+test("an invalid host is rejected", () => {
   const label = "ü".repeat(63);
   for (const text of [
     "",

@@ -62,7 +62,7 @@ test("a text or number alone stands for a list of one, wherever a list is wanted
   ]);
 });
 
-test("types and bounds are named in the words of the text", () => {
+test("types and bounds are described in the terms of the configuration file", () => {
   assert.deepEqual(faultsOf({ count: "1" }), [
     'top.count CONFIG_TYPE: top.count is "1", but must be a number',
   ]);
@@ -80,13 +80,13 @@ test("types and bounds are named in the words of the text", () => {
   ]);
 });
 
-test("a missing key is missing and not of another type", () => {
+test("a missing key is reported as missing, not as having the wrong type", () => {
   assert.deepEqual(faultsOf({ rows: { a: {} } }), [
     "top.rows.a.name CONFIG_KEY_MISSING: top.rows.a.name is missing",
   ]);
 });
 
-test("a word that is none of the words gets a suggestion", () => {
+test("an unknown enum value gets a suggestion", () => {
   assert.deepEqual(faultsOf({ word: "bta" }), [
     'top.word CONFIG_VALUE: top.word is "bta", but must be alpha or beta; did you mean beta?',
   ]);
@@ -118,7 +118,7 @@ test("known keys are found through defaults, records and unions", () => {
   assert.deepEqual(keysAt(schema, ["nowhere", "at", "all"]), []);
 });
 
-test("what is sound of a broken value is kept, row by row", () => {
+test("the valid rows of a broken value are kept", () => {
   const salvaged = (raw: unknown) => {
     const placeOf = () => ({ file: "", line: 0, column: 0 });
     return salvage(schema, raw, check(schema, raw, [], placeOf).issues);

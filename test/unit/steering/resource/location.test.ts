@@ -24,7 +24,7 @@ test("a refusal includes a suggestion", () => {
   assert.notEqual(locationRefusal(""), null);
 });
 
-test("what lies below lies in it, and a thing lies in itself", () => {
+test("a location contains itself and everything below it", () => {
   assert.ok(isAtOrBelow(["EU", "DE"], ["EU"]));
   assert.ok(isAtOrBelow(["EU"], ["EU"]));
   assert.ok(!isAtOrBelow(["EU"], ["EU", "DE"]));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseMoment } from "../../../../src/steering/resource/moment.ts";
 
-test("dates and times as operators write them", () => {
+test("dates and times are parsed in their common forms", () => {
   const rows = {
     "2026-12-31": "2026-12-31T00:00:00.000Z",
     "2026-12-31 18:00": "2026-12-31T18:00:00.000Z",
@@ -19,7 +19,7 @@ test("dates and times as operators write them", () => {
   }
 });
 
-test("what is no date, or could be two, is refused", () => {
+test("an invalid or ambiguous date is refused", () => {
   for (const text of [
     "",
     "31.12.2026",
@@ -32,7 +32,7 @@ test("what is no date, or could be two, is refused", () => {
   }
 });
 
-test("a time without a time zone is one of the given place", () => {
+test("a time without a time zone is read in the given one", () => {
   const berlin = (text: string) => new Date(parseMoment(text, "Europe/Berlin")!).toISOString();
   assert.equal(berlin("2026-07-01 18:00"), "2026-07-01T16:00:00.000Z");
   assert.equal(berlin("2026-07-01 18:00Z"), "2026-07-01T18:00:00.000Z");

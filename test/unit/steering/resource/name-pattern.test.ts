@@ -44,7 +44,7 @@ test("a name is relative unless it ends with a dot or with the zone", () => {
   assert.deepEqual(matching("www", "."), ["www"]);
 });
 
-test("a wildcard inside a label is refused, as is what is no name", () => {
+test("a wildcard inside a label is refused, and so is an invalid name", () => {
   for (const text of ["www*", "***", "a..b", "", "x".repeat(64)]) {
     assert.equal(typeof parsePattern(text), "string", text);
   }

@@ -66,7 +66,7 @@ test("a row that is drained anyway has no times", (t) => {
   assert.deepEqual([active, drain, nextAt], [undefined, true, Number.POSITIVE_INFINITY]);
 });
 
-test("after the last span of its time it never comes again", () => {
+test("a row is never active again after its last period", () => {
   const spans = [{ days: [0], from: 0, until: 60 }];
   const period = {
     fromMs: null,

@@ -19,6 +19,6 @@ test("a value is found by own keys only", () => {
   assert.equal(valueAt(null, ["a"]), undefined);
 });
 
-test("input without lines stands for the whole of it", () => {
+test("input without line numbers is located as a whole", () => {
   assert.deepEqual(placeNowhere("api")(["pools", 1], "key"), { file: "api", line: 0, column: 0 });
 });

@@ -86,7 +86,7 @@ test("a wrong record is refused with its place and a reason", () => {
   assert.match(refusal(`TXT: <CONFIG_RECORD>${"x".repeat(8000)}`), /exceed the maximum/);
 });
 
-test("a type that is none, or has a key of its own, is refused", () => {
+test("an unknown type, or one that has its own key, is refused", () => {
   assert.match(refusal("<CONFIG_RECORD>TXXT: a"), /not a record type.*TXT/);
   assert.match(refusal("<CONFIG_RECORD>SOA: a"), /cannot be steered/);
   assert.match(refusal("<CONFIG_RECORD>A: 192.0.2.1"), /write v4 instead/);

@@ -55,7 +55,7 @@ test("R3: deleting a whole name needs the right for each of its types", () => {
   assert.equal(denied([{ zones }, never], "a ANY", [Type.TXT]), null);
 });
 
-test("where the types of a name are not known, ANY needs the right for all", () => {
+test("if the types of a name are unknown, ANY needs the right for all types", () => {
   assert.equal(denied([{ zones }], "a ANY"), null);
   assert.notEqual(denied([{ zones, exceptTypes: ["NS"] }], "a ANY"), null);
   assert.notEqual(denied([{ zones, types: ["A"], deny: true }, { zones }], "a ANY"), null);

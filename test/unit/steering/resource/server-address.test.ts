@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseServer, printServer } from "../../../../src/steering/resource/server-address.ts";
 
-test("addresses with and without a port, in one form", () => {
+test("addresses with and without a port are normalized to one form", () => {
   assert.deepEqual(parseServer("192.0.2.1", 53), { host: "192.0.2.1", port: 53 });
   assert.deepEqual(parseServer("192.0.2.1:5353", 53), { host: "192.0.2.1", port: 5353 });
   assert.deepEqual(parseServer("2001:DB8::0:1", 853), { host: "2001:db8::1", port: 853 });
@@ -20,7 +20,7 @@ test("an invalid address is refused with a reason", () => {
   }
 });
 
-test("printServer is the inverse", () => {
+test("printServer is the inverse of parsing", () => {
   for (const text of ["192.0.2.1:53", "[2001:db8::1]:54"]) {
     const server = parseServer(text, 1);
     assert.ok(typeof server !== "string");

@@ -32,7 +32,7 @@ test("shares with an overflow are a list whose first step is shared", () => {
   assert.deepEqual(load("www: { pools: [{ a: 90, b: 10 }, b] }"), { ...short, findings: "" });
 });
 
-test("each way through the shares is a branch", () => {
+test("each path through the shares is a branch", () => {
   const { policies } = load(
     "in: { shares: { a: 1, b: 1 } }",
     "www: { match: { EU: { b: 1 }, default: [a, { policy:in: 1 }] } }",

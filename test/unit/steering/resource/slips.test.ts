@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { commaSlip, keySlip, meantBy, slipIn } from "../../../../src/steering/resource/slips.ts";
 
-test("a space that is missing after a colon, or is none", () => {
+test("a missing or special space after a colon is reported", () => {
   assert.deepEqual(slipIn("  fra:{ latitude: 1 }"), {
     at: 6,
     text: 'a space is missing after the colon: write "fra: …"',
@@ -14,7 +14,7 @@ test("a space that is missing after a colon, or is none", () => {
   assert.match(slipIn("fra:\u2003{}")!.text, /a special space \(U\+2003\)/);
 });
 
-test("what only looks like a slip is none", () => {
+test("text that only resembles a typo is not reported", () => {
   const sound = [
     "a: b",
     "a: fe80::1",
@@ -27,14 +27,14 @@ test("what only looks like a slip is none", () => {
     assert.equal(slipIn(line), null, line);
 });
 
-test("keys that were a key and its value", () => {
+test("a key that has run together with its value is detected", () => {
   assert.equal(keySlip("latitude:1", true)?.at, 9);
   assert.equal(keySlip("a:{ file", false)?.at, 2);
   assert.equal(keySlip("zones\u00a0", false)?.at, 5);
   for (const key of ["a", "2001:db8::/32", "a:b"]) assert.equal(keySlip(key, false), null, key);
 });
 
-test("decimal commas", () => {
+test("a decimal comma gets a suggestion with a point", () => {
   assert.match(commaSlip("-50", "11")!, /write -50\.11$/);
   assert.equal(commaSlip("50.1", "11"), null);
   assert.equal(commaSlip("50", "a"), null);

@@ -36,7 +36,7 @@ const before = stateOf();
 const ids = (list: readonly { readonly id: string }[]) => list.map(({ id }) => id);
 const stage = (state: DesiredState) => withStaged(before, { revision: 7, state, share: 13 });
 
-test("nothing is staged of a revision that steers as before", () => {
+test("a revision with unchanged steering stages nothing", () => {
   const { state, policies } = stage(stateOf(["file: z", "file: other"]));
   assert.deepEqual([policies, state], [[], before]);
 });
@@ -73,7 +73,7 @@ test("a changed probe or map stages what uses it; new POPs come along, others st
   assert.equal(moved.state.pops[2]!.latitude, 39);
 });
 
-test("a new POP comes along if only the networks of a map are there", () => {
+test("a new POP is staged even if only the networks of a map use it", () => {
   const { state } = stage(
     stateOf(
       [

@@ -21,7 +21,7 @@ const ROWS = [
   ...[row("two.x."), row("two.x.", "mail", ["MX"])],
 ];
 
-test("both forms give the same", () => {
+test("packed names and plain rows give the same results", () => {
   assert.ok(isPacked(compactNames(ROWS)));
   for (const names of [ROWS, compactNames(ROWS)]) {
     assert.deepEqual([...namesIn(names)], ROWS);

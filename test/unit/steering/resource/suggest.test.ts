@@ -18,7 +18,7 @@ test("the distance counts inserts, deletes, replacements and swaps", () => {
   assert.equal(editDistance("ca", "abc"), 3);
 });
 
-test("the closest word within two edits is meant, whatever its case", () => {
+test("the closest word within two edits is suggested, ignoring case", () => {
   const known = ["ttlSecs", "ttlHoldSecs", "types", "policy"];
   assert.equal(suggest("ttlsecs", known), "ttlSecs");
   assert.equal(suggest("polcy", known), "policy");
@@ -33,18 +33,18 @@ test("a word without its unit is completed, if there is one way to do it", () =>
   assert.equal(suggest("", ["Secs"]), null);
 });
 
-test("a short word is not two edits away from everything", () => {
+test("a short word does not match every word within two edits", () => {
   assert.equal(suggest("abc", ["xyc"]), null);
   assert.equal(suggest("a", ["b"]), null);
   assert.equal(suggest("wep", ["web"]), "web");
 });
 
-test("the suggestion ends a sentence, or is nothing", () => {
+test("the suggestion is the end of a sentence, or empty", () => {
   assert.equal(suggestionText("wep", ["web"]), "; did you mean web?");
   assert.equal(suggestionText("nothing", ["web"]), "");
 });
 
-test("a key with a slip of typing is there, a key of another meaning is not", () => {
+test("a mistyped key is recognised, and another known key is not taken for it", () => {
   const known = ["pool", "pools", "order"];
   assert.ok(hasMistyped({ Pool: "a" }, ["pool"], known));
   assert.ok(!hasMistyped({ pools: "a" }, ["pool"], known), "this one is right");

@@ -10,14 +10,14 @@ import {
 const at = (wall: string, zone: string): string =>
   new Date(momentAt(Date.parse(`${wall}Z`), zone)).toISOString().slice(0, 19);
 
-test("the same time on the wall is another moment in summer", () => {
+test("the same wall-clock time is a different instant in summer", () => {
   assert.equal(at("2026-01-15T18:00:00", "Europe/Berlin"), "2026-01-15T17:00:00");
   assert.equal(at("2026-07-15T18:00:00", "Europe/Berlin"), "2026-07-15T16:00:00");
   assert.equal(at("2026-07-15T18:00:00", "Asia/Kolkata"), "2026-07-15T12:30:00");
   assert.equal(at("2026-07-15T18:00:00", "UTC"), "2026-07-15T18:00:00");
 });
 
-test("a time that is skipped is the moment of the change, one that comes twice the first", () => {
+test("a skipped time maps to the clock change, and a repeated time to its first occurrence", () => {
   // 2026-03-29 at 02:00 clocks in Berlin go to 03:00, and on 2026-10-25 from 03:00 back to 02:00.
   assert.equal(at("2026-03-29T02:30:00", "Europe/Berlin"), "2026-03-29T01:00:00");
   assert.equal(at("2026-03-29T03:00:00", "Europe/Berlin"), "2026-03-29T01:00:00");
@@ -27,7 +27,7 @@ test("a time that is skipped is the moment of the change, one that comes twice t
   assert.equal(at("2026-10-04T02:15:00", "Australia/Lord_Howe"), "2026-10-03T15:30:00");
 });
 
-test("there and back, in every hour of a year, except for those that come twice", () => {
+test("conversion round-trips for every hour of a year, except repeated hours", () => {
   for (const zone of ["America/New_York", "Pacific/Chatham"]) {
     let twice = 0;
     for (let hour = 0; hour < 8760; hour += 1) {
@@ -48,7 +48,7 @@ test("a name is taken as the time zone database has it, in any letter case", () 
   assert.equal(at("2026-07-15T18:00:00", "CET"), "2026-07-15T16:00:00");
 });
 
-test("a name that means other clocks to people, or none, is refused with a better one", () => {
+test("a misleading or unknown time zone name is refused with a better one", () => {
   const better: Readonly<Record<string, string>> = {
     EST: "America/New_York",
     bst: "Europe/London",

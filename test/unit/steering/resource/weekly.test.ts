@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseWeekly, weeklyAt } from "../../../../src/steering/resource/weekly.ts";
 
-test("days and times as people write them", () => {
+test("days and times are parsed in their common forms", () => {
   const rows: Record<string, [string, ...string[]]> = {
     "weekdays 18:00-23:00": ["01234", "1080-1380"],
     "Mon-Fri 18:00–23:00": ["01234", "1080-1380"],
@@ -24,7 +24,7 @@ test("days and times as people write them", () => {
   }
 });
 
-test("what is unclear is refused, with the way out", () => {
+test("an ambiguous schedule is refused with a remedy", () => {
   const rows: Record<string, RegExp> = {
     "": /is not like/,
     constructor: /constructor is not a day/,
@@ -52,7 +52,7 @@ const look = (text: string, moment: string, timeZone = "Europe/Berlin") => {
   return `${isActive ? "on" : "off"} until ${new Date(nextAt).toISOString().slice(0, 16)}`;
 };
 
-test("it begins and ends by the clock on the wall, in summer and in winter", () => {
+test("a span begins and ends by wall-clock time, in summer and in winter", () => {
   // 2026-12-18 is a Friday.
   const evenings = "weekdays 18:00-23:00";
   assert.equal(look(evenings, "2026-12-18T16:59:59Z"), "off until 2026-12-18T17:00");
@@ -80,7 +80,7 @@ test("spans that touch or overlap are one", () => {
   assert.equal(look(parts, "2026-12-18T11:00:00Z"), "on until 2026-12-18T14:00");
 });
 
-test("on days that are left out nothing begins, however many they are", () => {
+test("no span begins on omitted days, however many there are", () => {
   const spans = parseWeekly("Fri 22:00-04:00");
   assert.ok(typeof spans !== "string");
   const day = (date: string): number => Date.parse(date) / 86_400_000;

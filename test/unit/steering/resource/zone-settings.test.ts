@@ -13,7 +13,7 @@ const basis: SettingsBasis = {
   zoneDefaults: { allowUpdate: [{ key: "k", tls: false }], notify: ["192.0.2.2"], strict: true },
 };
 
-test("what is not given comes from the defaults, but a secondary takes no updates", () => {
+test("unset settings come from the defaults, but a secondary takes no updates", () => {
   const { transfer, strict } = decodeSettings({ notify: [] }, basis);
   assert.deepEqual([transfer.notify, transfer.allowUpdate.length, strict], [[], 1, true]);
   const secondary = decodeSettings({ primaries: ["192.0.2.1"] }, basis);
@@ -28,7 +28,7 @@ test("an address stands for a remote with the key of the zone, unless a remote h
   assert.deepEqual([byId, remoteAt(byId!)], ["192.0.2.2", undefined]);
 });
 
-test("a reference that leads nowhere is an error of its field, and allows nobody", () => {
+test("a dangling reference is an error of its field, and allows no client", () => {
   const { transfer, errors } = decodeSettings({ allowTransfer: ["gone"], key: "lost" }, basis);
   assert.deepEqual(transfer.allowTransfer, []);
   assert.deepEqual(

@@ -77,7 +77,7 @@ test("A1: the most specific place counts, and `default` for regions that none co
   ]);
 });
 
-test("only regions that lose something have the TTL of trouble", () => {
+test("only regions that lose something get the degraded TTL", () => {
   const { plans } = plansOf({ "p/fra": partly({ EU: V4, default: 0 }) });
   assert.deepEqual(
     plans.map(({ ttlSecs, state }) => [ttlSecs, state]),

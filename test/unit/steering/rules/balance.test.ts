@@ -59,7 +59,7 @@ test("without reports nothing is shared by load", () => {
   assert.equal(small()({}, 0, null).balance, null);
 });
 
-test("of a POP that is too full, the region with the shortest way to the next one moves", () => {
+test("an overfull POP sheds the region with the shortest way to the next POP", () => {
   const first = small()({ "main/a1": 800, "main/b1": 0 }, 0, null);
   assert.deepEqual(first.shares, [{ a: 1 }, { a: 0.5, b: 0.5 }]);
 });
@@ -104,7 +104,7 @@ test("a POP that is down gets no clients, and the others take over its learned d
   assert.deepEqual(next.shares, [{ b: 1 }, { b: 1 }]);
 });
 
-test("under load, failure and a crowd no POP is full for long; simpler rules do worse", () => {
+test("no POP stays full for long under load, failure or a surge, and simpler rules do worse", () => {
   const seeds = !isLong ? [1] : [1, 2, 3, 4, 5, 6];
   for (const seed of seeds) {
     // A POP that is filled to 70 % with clients who all ask twice as much has 140 % until their answers end.

@@ -97,7 +97,7 @@ test("R5: a bundled answer begins as one of a single endpoint, and is filled fro
   }
 });
 
-test("the picker all gives what lives of a bundle, and each bundle in turn", () => {
+test("the picker all returns the live members of a bundle, and each bundle in turn", () => {
   const world = poolWorld(10, { picker: "all" });
   setFacts(world, { "www/e3": { status: "down" } });
   const living = bundlesOf(numbered(10)).map((one) => one.filter((i) => i !== 3).join());

@@ -64,7 +64,7 @@ test("each region is served by the policy that its row names, with the options o
   assert.deepEqual(structure.named?.map(({ id }) => id).sort(), ["eu", "world"]);
 });
 
-test("what a policy names serves its site, too, whatever places clients there", () => {
+test("a nested policy also serves the site region of its parent, however it locates clients", () => {
   const site = { location: "NA/US", latitude: 38, longitude: -91 };
   const policies = [
     { id: "world", match: rows({ default: "world" }) },

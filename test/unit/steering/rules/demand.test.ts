@@ -23,7 +23,7 @@ test("a site that does not report leaves its regions as they were", () => {
   assert.deepEqual([...demand.asked], [100, 0]);
 });
 
-test("clients that are still at their old place are not taken for new demand", () => {
+test("clients that are still at their old site are not mistaken for new demand", () => {
   const before = [all(0), all(1)];
   const demand = createDemand([1, 1], before, 2);
   observeLoad(demand, { ...times, shares: before, load: Float64Array.of(100, 100) });
@@ -96,7 +96,7 @@ test("demand at most doubles at a step, and grows faster in a surge", () => {
   assert.deepEqual([...demand.asked], [200, 400]);
 });
 
-test("the first report is of where clients are, not of where an earlier plan had them", () => {
+test("the first report is attributed to where clients are, not to where an earlier plan had them", () => {
   const demand = createDemand([1], [all(1)], 2);
   const step = { ...times, ttlMs: [1000], shares: [all(0)] };
   observeLoad(demand, { ...step, load: Float64Array.of(100, 0) });

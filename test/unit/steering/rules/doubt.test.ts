@@ -46,7 +46,7 @@ test("D2, D3: a report of 0 or in a wrong unit is replaced after a while, until 
   }
 });
 
-test("a frozen number is doubted when clients come, by what a client has cost there", () => {
+test("a frozen load is doubted when clients arrive, based on the earlier cost per client", () => {
   const look = createWorld();
   look([300, 600, 600], EQUAL);
   assert.deepEqual(look([300, 600, 600], EQUAL, { isStill: true }), [null, 300]);
@@ -54,7 +54,7 @@ test("a frozen number is doubted when clients come, by what a client has cost th
   assert.deepEqual(look([550, 600, 600], [1000, 500, 500]), [null, 550]);
 });
 
-test("D1, D4: an overload is believed, and makes no other site look idle", () => {
+test("D1, D4: a reported overload is accepted, and makes no other site look idle", () => {
   assert.deepEqual(createWorld()([90_000, 600, 600], [10, 500, 500]), [null, 90_000]);
   assert.deepEqual(createWorld(2)([100, 90_000], [500, 500]), [null, 100]);
   const look = createWorld();

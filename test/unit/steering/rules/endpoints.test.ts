@@ -55,7 +55,7 @@ test("families are those of the table", () => {
   assert.equal(families({ records }), endpointFlags.V4 | endpointFlags.OTHER);
 });
 
-test("an endpoint without its POP is a breach: the configuration was checked before", () => {
+test("an endpoint without its POP fails an assertion, since the configuration was checked before", () => {
   const state = { pools: [pool("p", [endpoint("a", "nowhere")])], pops: [] };
   assert.throws(() => indexEndpoints(state), Breach);
 });

@@ -43,7 +43,7 @@ function found(
   );
 }
 
-test("clients whose endpoints all stand at one POP are a finding of their row", () => {
+test("a row whose endpoints are all at one POP is a finding", () => {
   const match = [
     { location: "EU", pools: ["eu"] },
     { location: "default", pools: ["us", "eu"] },
@@ -61,7 +61,7 @@ test("clients whose endpoints all stand at one POP are a finding of their row", 
   assert.deepEqual(found([{ match }], pools), [], "the pools of other rows are a way out");
 });
 
-test("endpoints of weight 0 and of later pools are a way out; one POP in all needs no finding", () => {
+test("endpoints of weight 0 and of later pools count as failover, and a single POP is no finding", () => {
   const standby = pool("p", [endpoint("a", "fra"), endpoint("b", "iad", { weight: 0 })]);
   assert.deepEqual(found([{}], [standby]), []);
   assert.deepEqual(found([{}, { id: "other" }], [at("p", "fra")]), []);
@@ -152,7 +152,7 @@ test("many POPs are named in part; policies that choose alike have a finding eac
   assert.equal(details[1], details[0]!.replace("policy policy", "policy twin"));
 });
 
-test("a policy that only others name is judged in these, since its clients go on there", () => {
+test("a nested policy is judged within the policies that name it, since its clients fail over there", () => {
   const pools = [at("caches", "fra"), at("www", "iad", "lhr")];
   const caches = policy({ id: "caches", match: [{ location: "default", pools: ["caches"] }] });
   const whole = policy({ match: [{ location: "default", pools: ["policy:caches", "www"] }] });

@@ -83,7 +83,7 @@ test("a named policy is asked only for the clients that reach it", (t) => {
   assert.equal(sent("A"), "192.0.2.1 192.0.2.4");
 });
 
-test("orders move secondaries along the order of failover", (t) => {
+test("operator orders move secondaries along the failover order", (t) => {
   const sent = flatten(t, { www: { pools: ["main", "backup"] } });
   assert.equal(sent("A", { "main/a": "draining" }), "192.0.2.3");
   assert.equal(sent("A", { "main/a": "draining", "pop:iad": "down" }), "192.0.2.2");

@@ -96,7 +96,7 @@ test("F3: a branch returns with its slow start", () => {
   assert.deepEqual(parts(world, since(16)), { a: 80, b: 20 });
 });
 
-test("the order of failover: shares, standby, next step, thin, draining, all down", () => {
+test("failover goes through shares, standby, next step, thin, draining and all down, in this order", () => {
   const world = sharing([{ a: 1, b: 1, c: 0 }, "d"]);
   const pools = (facts: Facts): string => {
     setFacts(world, facts);

@@ -15,7 +15,7 @@ const edge = pool("edge", [
 ]);
 const tableOf = (...pools: (typeof edge)[]) => createGroups(indexEndpoints({ pools, pops }));
 
-test("one group by POP and one of all; standbys are apart", () => {
+test("a pool has one group per POP and one for all POPs, and standbys are separate", () => {
   const table = tableOf(edge);
   const service = sectionOf(table, "edge", false, 0)!;
   const standby = sectionOf(table, "edge", true, 0)!;

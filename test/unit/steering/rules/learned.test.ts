@@ -26,7 +26,7 @@ function inputOf(popIds: readonly string[], regionNames: readonly string[]) {
   return { policies: [{ structure, plans }], index, groups, strengths, loads };
 }
 
-test("demand and shares go to the regions and sites of the same names", () => {
+test("demand and shares are restored to the regions and sites with the same names", () => {
   const before = balanceClients(inputOf(["b", "c"], ["old"]), null, 0)!;
   const next = balanceClients(
     inputOf(["a", "b", "c"], ["new", "old"]),

@@ -8,7 +8,7 @@ import { policy } from "./world.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-test("all well: the full TTL, forever; trouble: the degraded one", () => {
+test("a healthy row has the full TTL indefinitely, and one in trouble has the degraded TTL", () => {
   const never = Number.NEGATIVE_INFINITY;
   const normal = { ttlSecs: 300, state: planStates.NORMAL, nextChangeAt: NEVER };
   assert.deepEqual(leaseOf(policy(), false, never, 0), normal);

@@ -73,7 +73,7 @@ test("by weight, or without coordinates, all of a pool are one group", () => {
   assert.deepEqual(trials({}, { pools }, region("default", null, null)), ["p:*"]);
 });
 
-test("pools stand in failover order, standbys behind all of them", () => {
+test("pools are in failover order, with standbys after all of them", () => {
   const pools = [
     pool("a", [endpoint("s", popId(0), { weight: 0 }), endpoint("x", popId(9))]),
     pool("b", [endpoint("y", popId(0), { weight: 7 })]),
@@ -82,7 +82,7 @@ test("pools stand in failover order, standbys behind all of them", () => {
   assert.deepEqual(trials({ match }, { pools }), ["a:pop09", "b:pop00", "a:pop00 standby"]);
 });
 
-test("the most specific row wins; a policy without default is a breach", () => {
+test("the most specific row wins, and a policy without a default fails an assertion", () => {
   const pools = ["d", "eu", "de", "net"].map((id) => pool(id, [endpoint("e", popId(0))]));
   const match = [
     { location: "EU", pools: ["eu"] },
@@ -101,7 +101,7 @@ test("the most specific row wins; a policy without default is a breach", () => {
   assert.throws(() => structure(none, { pools }, [atEquator]), Breach);
 });
 
-test("pools of other rows are a last resort, those of own networks and a fence are none", () => {
+test("pools of other rows are a last resort, except for rows of own networks and with a fence", () => {
   const pools = ["us", "eu", "intern"].map((id) => pool(id, [endpoint("e", popId(0))]));
   const match = [
     { location: "EU", pools: ["eu"] },

@@ -34,29 +34,29 @@ function missed(fields: Partial<Policy>, dead: string, served: string, drained =
     .join("");
 }
 
-test("a share for all: of ten POPs the eight largest are missed, and no others", () => {
+test("with shares for all, only the eight largest of ten POPs count as missing when down", () => {
   const spread = { scorer: "geo-latency-inverse", allocator: "wrr" } as const;
   assert.equal(missed(spread, "", "abcdefgh"), "");
   assert.equal(missed(spread, "h", "abcdefgi"), "h");
   assert.equal(missed(spread, "ij", "abcdefgh"), "");
 });
 
-test("the best one: a site that is better than the serving one is missed", () => {
+test("when the best site is chosen, a down site that is better than the serving one counts as missing", () => {
   assert.equal(missed({ allocator: "top1" }, "ac", "b"), "a");
   assert.equal(missed({ allocator: "top1" }, "c", "a"), "");
   assert.equal(missed({ scorer: "rtt" }, "abd", "c"), "ab");
   assert.equal(missed({ allocator: "top3-rotate" }, "bd", "ace"), "b");
 });
 
-test("by load: sites passed over on the way to the last that takes clients", () => {
+test("by load, down sites before the last one that takes clients count as missing", () => {
   assert.equal(missed({}, "bd", "ac"), "b");
   assert.equal(missed({}, "bd", "ace"), "bd");
 });
 
-test("a site that wants no clients is not missed", () => {
+test("a site that wants no clients does not count as missing", () => {
   assert.equal(missed({ allocator: "top1" }, "b", "c", "a"), "b");
 });
 
-test("a strategy is not asked about who is down, so all of them are missed", () => {
+test("with a strategy, all down sites count as missing, since it does not score them", () => {
   assert.equal(missed({ strategy: "own" }, "bi", "a"), "bi");
 });

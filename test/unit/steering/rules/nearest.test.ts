@@ -17,7 +17,7 @@ test("each region has its own order; equal distances are in the order of the POP
   assert.deepEqual(order(nearest, 2), ["iad", "fra", "fra2"]);
 });
 
-test("the order is that of all distances, whatever the places and biases", () => {
+test("the order matches a full sort by distance, for any places and biases", () => {
   const prng = createPrng(11);
   const within = (most: number) => (nextRandom(prng) / 2 ** 31 - 1) * most;
   const pops = Array.from({ length: 400 }, (_, i) => ({
@@ -49,7 +49,7 @@ test("the order is kept while regions and places are the same, and no longer", (
   assert.notEqual(nearestPops([...regions], moved.pops).order, moved.order);
 });
 
-test("only as many are put in order as are requested", () => {
+test("only the requested number of POPs is sorted", () => {
   const pops = Array.from({ length: 400 }, (_, i) => pop(`p${100 + i}`, 0, i / 10));
   const nearest = nearestPops([region("here", 0, 0), region("there", 0, 40)], pops);
   const known = (): number[] => [...nearest.sorted];

@@ -71,7 +71,7 @@ function traffic({ plan, strengths, structure, index }: Planned, kind = 0): Reco
 const machines = (site: string, count: number, rest: Partial<Endpoint> = dual): Endpoint[] =>
   Array.from({ length: count }, (_, i) => endpoint(`${site}${i + 1}`, site, rest));
 
-test("all well: the nearest POP, the full TTL, and nothing will change by itself", () => {
+test("when all is healthy, a plan has the nearest POP, the full TTL and no scheduled change", () => {
   const planned = planOf({}, [pool("p", [...machines("fra", 2), ...machines("iad", 2)])], {});
   assert.deepEqual(traffic(planned), { "p/fra1": 50, "p/fra2": 50 });
   assert.deepEqual(traffic(planned, 1), traffic(planned));
@@ -79,7 +79,7 @@ test("all well: the nearest POP, the full TTL, and nothing will change by itself
   assert.deepEqual([ttlSecs, state, nextChangeAt], [300, planStates.NORMAL, Infinity]);
 });
 
-test("POP after POP dies: all machines of the next one share", () => {
+test("as POPs fail one by one, all machines of the next POP share the clients", () => {
   const pools = [
     pool(
       "p",
@@ -129,7 +129,7 @@ test("the all-down rule holds for one family while the other one is up", () => {
   }
 });
 
-test("of a family that is down, the machines answer that work in the other one", () => {
+test("when a family is down, the machines that work in the other family answer for it", () => {
   const pools = [pool("p", [...machines("fra", 1), ...machines("lhr", 2)])];
   const lhr = { "p/lhr2": 100 };
   for (const half of [v4Down, v6Down]) {
@@ -203,7 +203,7 @@ test("families together: one site for both, the nearest that has both", () => {
   assert.deepEqual([traffic(unsure), traffic(unsure, 1)], [{ "p/fra1": 100 }, { "p/fra1": 100 }]);
 });
 
-test("up, then unknown, then other rows, then draining, then the all-down rule", () => {
+test("the order of preference is up, unknown, other rows, draining, then the all-down rule", () => {
   const pools = [
     pool("eu", [endpoint("a", "fra"), endpoint("b", "lhr"), endpoint("c", "iad")]),
     pool("us", [endpoint("d", "iad")]),
@@ -238,7 +238,7 @@ test("a family that the row never had is not fetched from other rows while it li
   assert.deepEqual(traffic(planOf({ match }, pools, { "eu/a": DOWN }), 1), { "us/d": 100 });
 });
 
-test("all down: what would serve if everything were up, with the degraded TTL", () => {
+test("all down: the endpoints that would normally serve are returned, with the degraded TTL", () => {
   const pools = [pool("p", [...machines("fra", 2), ...machines("iad", 1, only6)])];
   const facts = { "p/fra1": DOWN, "p/fra2": DOWN, "p/iad1": DOWN };
   const { plan, structure } = planOf({}, pools, facts);
@@ -287,7 +287,7 @@ test("a pool that is lost as a whole is trouble while another serves", () => {
 
 const recovered = { recoveredAt: 0, returnedAt: 0 };
 
-test("one that recovers returns in sixteenths while the others of its POP carry the rest", () => {
+test("a recovering endpoint returns in sixteenths while the others of its POP carry the rest", () => {
   const pools = [pool("p", machines("fra", 2))];
   const at = (secs: number) => traffic(planOf({}, pools, { "p/fra1": recovered }, secs * 1000));
   assert.deepEqual(at(0), { "p/fra1": 6, "p/fra2": 94 });
@@ -314,14 +314,14 @@ test("a region that recovers as a whole takes its clients at once", () => {
   assert.deepEqual(traffic(planOf({}, pools, facts)), { "p/fra1": 50, "p/fra2": 50 });
 });
 
-test("without slow start, and with the picker that has no weights, it returns at once", () => {
+test("a recovered endpoint returns at once without slow start, or with the unweighted picker", () => {
   const pools = [pool("p", [...machines("fra", 1), ...machines("lhr", 1)])];
   for (const fields of [{ slowStartSecs: 0 }, { picker: "all" as const }]) {
     assert.deepEqual(traffic(planOf(fields, pools, { "p/fra1": recovered })), { "p/fra1": 100 });
   }
 });
 
-test("trouble behind what serves is no trouble, a failure that has just begun is", () => {
+test("a failure behind the serving group is no trouble, but one that has just begun is", () => {
   const pools = [pool("p", [...machines("fra", 1), ...machines("lhr", 1)])];
   const ttl = (facts: Facts): number => planOf({}, pools, facts).plan.ttlSecs;
   assert.equal(ttl({ "p/lhr1": DOWN }), 300);
@@ -394,7 +394,7 @@ test("W2: nothing changes before nextChangeAt; plans have room; serving groups a
   );
 });
 
-test("a pool of which too little is up serves after the next pools, and before those of other rows", () => {
+test("a pool with too few endpoints up serves after the next pools, and before those of other rows", () => {
   const main = { ...pool("main", machines("fra", 4)), minUpRatio: 0.5 };
   const pools = [main, pool("spare", machines("lhr", 1))];
   const down = (...ids: string[]): Facts =>

@@ -10,7 +10,7 @@ const amounts = (load: number[], capacity: number, held = load) => ({
 });
 const POOLS = ["p", "p", "p", "p"];
 
-test("a resource limits by the load at which it ends; idle and silent sites have the usual mix", () => {
+test("a resource limits a site to the load that exhausts it, and idle or silent sites use the usual mix", () => {
   const requests = amounts([500, 500, 0, Number.NaN], 1000);
   const limits = limitsBy(amounts([50, 50, 0, Number.NaN], 60), requests, POOLS);
   assert.deepEqual([...limits].map(Math.round), [600, 600, 600, 600]);

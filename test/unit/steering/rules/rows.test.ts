@@ -59,7 +59,7 @@ test("rows of all policies follow each other, and each knows the sites that can 
   );
 });
 
-test("a pool of which too little is up is passed over, as by the plan", () => {
+test("a pool with too few endpoints up is skipped, as in the plan", () => {
   const index = indexEndpoints({
     pops: [pop("a", 0, 0), pop("b", 0, 10), pop("c", 0, 20)],
     pools: [

@@ -14,14 +14,14 @@ test("latency is estimated from the distance where it was not measured", () => {
   assert.deepEqual(latenciesOf([at(1000, { rttMs: 15 }), at(0)]), [15, 5]);
 });
 
-test("a name server in the region knows better than the distance", () => {
+test("a latency measured by a name server in the region overrides the estimate from distance", () => {
   assert.deepEqual(latenciesOf([at(1000, { probedMs: 40 }), at(1000)]), [45, 20]);
   assert.deepEqual(latenciesOf([at(1000, { probedMs: 40, rttMs: 60 }), at(1000)]), [60, 35]);
   // What answers faster than light is not at the POP.
   assert.deepEqual(latenciesOf([at(9000, { probedMs: 1 }), at(0, { probedMs: 7 })]), [85, 12]);
 });
 
-test("what the networks of a region add to a measured POP, they add to the others too", () => {
+test("the latency that a region's networks add to a measured POP is added to the other POPs too", () => {
   const all = [at(0, { rttMs: 25 }), at(400), at(8000, { rttMs: 200 })];
   assert.deepEqual(latenciesOf(all), [25, 31, 200]);
 });

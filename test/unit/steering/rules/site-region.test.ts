@@ -10,7 +10,7 @@ const at = (location: string, latitude: number | null = null, longitude = latitu
   site: { location, latitude, longitude },
 });
 
-test("a policy that asks for the site has one region more, at the place of the server", () => {
+test("a policy that uses the site has an extra region at the server's location", () => {
   assert.equal(regionsOfPolicy({ client: "ecs" }, regions), regions);
   const own = regionsOfPolicy(at("NA/US", 40), regions);
   assert.deepEqual(own, [
@@ -21,7 +21,7 @@ test("a policy that asks for the site has one region more, at the place of the s
   assert.notEqual(regionsOfPolicy(at("NA/US", 41), regions), own);
 });
 
-test("a location is where the map has it, or else what holds it, or else its country", () => {
+test("a location gets its coordinates from the map, else from its parent, else from its country", () => {
   const pointOf = (location: string) => {
     const { latitude, longitude } = regionsOfPolicy(at(location), regions).at(-1)!;
     return [latitude, longitude];

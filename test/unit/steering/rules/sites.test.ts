@@ -7,6 +7,10 @@ import { loadsOf, sitesOf } from "../../../../src/steering/rules/sites.ts";
 import { strengthOf } from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, pool, pop, UP } from "./world.ts";
 
+/**
+ * Builds two POPs with two pools and their sites, and a function that gives the load and capacity
+ * of each site.
+ */
 function world(popCapacity = 0, capacity = 500) {
   const pops = [{ ...pop("a"), capacity: popCapacity }, pop("b", 10)];
   const index = indexEndpoints({
@@ -46,7 +50,7 @@ function world(popCapacity = 0, capacity = 500) {
   return { sites, table, index, look };
 }
 
-test("policies with another slow start share a site; standby endpoints and whole pools are none", () => {
+test("policies with different slow starts share a site, and standbys and whole pools are not sites", () => {
   const { sites, table } = world();
   assert.deepEqual(
     sites.sites.map((one) => `${one.pool}@${one.pop.id}`),
@@ -61,7 +65,7 @@ test("a silent endpoint is as busy as its neighbours; a site without reports is 
   assert.deepEqual(world().look({ "p/a1": 100 }).load, [200, Number.NaN, Number.NaN]);
 });
 
-test("what is down neither counts nor gives room", () => {
+test("a down endpoint adds neither load nor capacity", () => {
   const { load, room } = world().look({ "p/a1": 100, "p/a2": 80 }, ["p/a2"]);
   assert.deepEqual([load[0], room[0]], [100, 500]);
   assert.equal(world().look({ "p/a1": 100 }, ["p/a1", "p/a2"]).room[0], 0);
@@ -73,7 +77,7 @@ test("the capacity of a POP is shared by its pools as they use it now", () => {
   assert.equal(world(0, 0).look({ "p/a1": 150 }).room[0], Number.POSITIVE_INFINITY);
 });
 
-test("a silent agent leaves its machine as large as it was, or as its neighbours are", () => {
+test("a machine with a silent agent keeps its last capacity, or gets that of its neighbours", () => {
   const roomOf = (popCapacity: number, now: Record<string, number>, last = now) => {
     const { sites, table, index } = world(popCapacity, 0);
     const facts = index.endpoints.map(() => UP);

@@ -34,7 +34,7 @@ test("with capacity everywhere no client moves", () => {
   assert.deepEqual([...load], [60, 70]);
 });
 
-test("of a full group those leave who have the least way to go, and only what is too much", () => {
+test("a full group sheds only its excess, starting with the clients that have the shortest way", () => {
   // Region 1 at 4 is nearly as near to the group at 10 as to that at 0.
   const { shares, load } = fillGroups(onLine([0, 4], [0, 10], [100, 100])([80, 50]));
   assert.deepEqual([...load], [100, 30]);
@@ -51,7 +51,7 @@ test("clients that leave displace no others, and go on until there is capacity",
   assert.deepEqual(partsOf(shares.get(0)), { 0: 0.556, 1: 0.111, 2: 0.333 });
 });
 
-test("what finds no room anywhere stays where it was", () => {
+test("clients that find no capacity anywhere stay where they were", () => {
   const { load } = fillGroups(onLine([0], [0, 10], [10, 10])([50]));
   assert.deepEqual([...load], [40, 10]);
 });

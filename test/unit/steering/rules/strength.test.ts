@@ -37,7 +37,7 @@ test("each family has its own living members", () => {
   assert.deepEqual(answers(strength([UP], 0, {})), [V4]);
 });
 
-test("the best way to live decides: up, then unknown, then draining, then down", () => {
+test("the best available status decides: up, then unknown, then draining, then down", () => {
   const [up, unknown, draining] = [status("up"), status("unknown"), status("draining")];
   const of = (...facts: EndpointFact[]) => {
     const now = strength(facts, 0, {});
@@ -48,7 +48,7 @@ test("the best way to live decides: up, then unknown, then draining, then down",
   assert.deepEqual(of(DOWN, DOWN, draining), [[0, 0, V4], ways.draining]);
 });
 
-test("where all are down they share as if they were up, but for those that are forced down", () => {
+test("if all endpoints are down they share as if they were up, except those forced down", () => {
   const forced: EndpointFact = { ...DOWN, forced: { state: "down" } };
   const now = strength([DOWN, { ...DOWN, returnedAt: 0 }, forced]);
   assert.deepEqual(now.shares, [

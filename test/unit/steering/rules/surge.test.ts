@@ -26,7 +26,7 @@ test("an overload counts at once and once; a rise within the capacity waits for 
   assert.deepEqual(look([804, 550], [1400, 850]), [1570, 550]);
 });
 
-test("clients that were sent to a site are no surge there", () => {
+test("clients that were steered to a site do not count as a surge there", () => {
   assert.deepEqual(createWorld().look([600, 550], [0, 1100], [AWAY, AWAY]), [600, 550]);
 });
 

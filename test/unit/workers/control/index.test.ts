@@ -27,7 +27,7 @@ test("the compiled control thread starts from a few files", () => {
   assert.ok(size > 1 && size <= 5, `${size} files`);
 });
 
-test("the control thread publishes, reports, and ends when it is told to", async (t) => {
+test("the control thread publishes, reports, and exits on request", async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "example.org.zone" } } });
   site.write("example.org.zone", zoneText(1));
   const { node } = loadConfig(site.configFile, { defaultCountryFile: "" }).value!;

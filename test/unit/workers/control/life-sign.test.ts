@@ -5,7 +5,7 @@ import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { publishRoot } from "../../../../src/serving/table/publish.ts";
 import { createLifeSign } from "../../../../workers/control/life-sign.ts";
 
-test("there is a sign every five seconds, and at once with the first table", () => {
+test("a heartbeat is sent every five seconds, and at once with the first table", () => {
   const { control } = createMemory(16);
   const signs: string[] = [];
   let now = 0;

@@ -7,7 +7,7 @@ import { createTicks } from "../../../../workers/control/ticks.ts";
 const sumOf = (family: Family): number =>
   family.samples.find(({ suffix }) => suffix === "_sum")!.value;
 
-test("each tick is measured, and what holds the thread up makes the next one late", async () => {
+test("each tick is measured, and blocking the thread makes the next tick late", async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
   const begun = performance.now();
   let count = 0;

@@ -10,7 +10,7 @@ import { deadPort, serveHttp, serveSilence, target } from "../../steering/plugin
 
 const entry = new URL("../../../../workers/prober/index.ts", import.meta.url);
 
-test("the thread finds the living, the dead, the hanging, the sick and the recovered", async (t) => {
+test("the prober detects healthy, dead, hanging, failing and recovered targets", async (t) => {
   let healed = false;
   const silent = await serveSilence(t);
   // Ample timeouts: a busy machine must not make the living look dead.
@@ -107,7 +107,7 @@ const skip =
     ? false
     : "no right to make a network namespace, or no ip";
 
-test("a machine without IPv6 abstains for it; with IPv4 it finds who is unreachable", {
+test("a machine without IPv6 abstains for IPv6, and still finds unreachable IPv4 targets", {
   skip,
 }, () => {
   const script = new URL("../../../support/steering/prober-cut.ts", import.meta.url).pathname;

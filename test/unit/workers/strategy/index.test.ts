@@ -8,7 +8,7 @@ import type { StrategyAnswer } from "../../../../src/steering/plugins/strategy.t
 
 const ROOT = join(import.meta.dirname, "../../../..");
 
-test("the example is a strategy, and scores what it is asked", async (t) => {
+test("the example strategy loads and scores the given sites", async (t) => {
   const worker = new Worker(new URL("../../../../workers/strategy/index.ts", import.meta.url), {
     workerData: { files: [join(ROOT, "examples/strategies/night-cost.ts")] },
   });

@@ -45,7 +45,7 @@ function v6(transport = 1): Buffer {
 
 const query = (id: number) => frame({ name: "www.t.", type: "A", id });
 
-test("TCP: the client of the header is the client, in version 1, 2 and with LOCAL", async (t) => {
+test("TCP: the client address comes from the header, in versions 1 and 2 and with LOCAL", async (t) => {
   const allow = prefixes("127.0.0.0/8", "::1/128");
   const thread = await startStreamThread(t, {}, { listenProxy: both, proxyAllow: allow });
   const seen: SlowRequest[] = [];
@@ -86,7 +86,7 @@ test("TCP: the client of the header is the client, in version 1, 2 and with LOCA
   assert.equal(thread.counted(COUNTER_PROXY_ACCEPTED), 4);
 });
 
-test("TCP: bounds hold for the clients of the header, and not for the balancer", async (t) => {
+test("TCP: limits apply to the client in the header, not to the balancer", async (t) => {
   const allow = prefixes("127.0.0.1/32");
   const limits = { connectionsPerClientMax: 1, connectionsPerPrefixMax: 3 };
   const thread = await startStreamThread(t, limits, { listenProxy: [LOOPBACK], proxyAllow: allow });
@@ -101,7 +101,7 @@ test("TCP: bounds hold for the clients of the header, and not for the balancer",
   assert.equal(thread.counted(COUNTER_TCP_REFUSED), 2);
 });
 
-test("TCP: who is not on the list is refused and counted; a broken header ends the connection", async (t) => {
+test("TCP: a sender that is not on the list is refused and counted; a broken header closes the connection", async (t) => {
   const allow = prefixes("127.0.0.1/32");
   const thread = await startStreamThread(t, {}, { listenProxy: [LOOPBACK], proxyAllow: allow });
   const stranger = await openStream(thread.proxy[0]!, "127.0.0.2");
@@ -124,7 +124,7 @@ test("TCP: who is not on the list is refused and counted; a broken header ends t
   assert.equal(plain.replies.length, 0);
 });
 
-test("TCP: a header that never ends is no way to stay", async (t) => {
+test("TCP: an endless header does not keep a connection open", async (t) => {
   const streams = { listenProxy: [LOOPBACK], proxyAllow: prefixes("127.0.0.1/32") };
   const thread = await startStreamThread(t, { idleMs: 1000 }, streams);
   const stream = await openStream(thread.proxy[0]!);
@@ -132,7 +132,7 @@ test("TCP: a header that never ends is no way to stay", async (t) => {
   await stream.closed;
 });
 
-test("UDP: answers go to the balancer without a header; the client of the header asks", async (t) => {
+test("UDP: the client comes from the header, and answers go to the balancer without one", async (t) => {
   const allow = prefixes("127.0.0.0/8", "::1/128");
   const thread = await startStreamThread(t, {}, { listenProxy: both, proxyAllow: allow });
   const seen: SlowRequest[] = [];
@@ -154,7 +154,7 @@ test("UDP: answers go to the balancer without a header; the client of the header
   assert.deepEqual([...client.subarray(0, 4), family, port, transport], [192, 0, 2, 9, 4, 4711, 0]);
 });
 
-test("UDP: without a sound header of version 2 nothing is answered", async (t) => {
+test("UDP: a datagram without a valid version 2 header is not answered", async (t) => {
   const allow = prefixes("127.0.0.1/32");
   const thread = await startStreamThread(t, {}, { listenProxy: both, proxyAllow: allow });
   const octets = composeQuery({ name: "www.t.", type: "A", id: 3 });
@@ -172,7 +172,7 @@ test("UDP: without a sound header of version 2 nothing is answered", async (t) =
   assert.equal(parse(got!.octets).id, 3);
 });
 
-test("H1: networks of both families", () => {
+test("H1: the allow list matches networks of both families", () => {
   const allow = prefixes("192.0.2.0/24", "2001:db8::/32");
   for (const address of ["192.0.2.1", "2001:db8::5"]) assert.ok(isAllowed(allow, address));
   for (const address of ["192.0.3.1", "::1", "::ffff:192.0.2.1"]) {

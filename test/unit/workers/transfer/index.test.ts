@@ -89,7 +89,7 @@ test("a signed answer that does not fit a datagram is empty, signed and truncate
   assert.equal(message.id, 5);
 });
 
-test("signatures that are not good get what RFC 8945 §5.2 says", async (t) => {
+test("bad signatures get the errors of RFC 8945 §5.2", async (t) => {
   const thread = await startTransferThread(t);
   await thread.want(wanted);
   await thread.publish(builtZone("example.org.", apexText(9)));
@@ -118,7 +118,7 @@ test("signatures that are not good get what RFC 8945 §5.2 says", async (t) => {
   assert.equal(parse((await thread.ask(twice))[0]!).rcode, Rcode.FORMERR);
 });
 
-test("what comes before the configuration waits for it", async (t) => {
+test("a request that arrives before the configuration waits for it", async (t) => {
   const thread = await startTransferThread(t);
   await thread.publish(builtZone("example.org.", `${apexText(9)}www A 192.0.2.1\n`));
   const query = composeQuery({ name: "www.example.org.", type: "A", id: 77, edns: {} });
@@ -131,7 +131,7 @@ test("what comes before the configuration waits for it", async (t) => {
   assert.equal(reply.answers.length, 1);
 });
 
-test("without a configuration for seconds it is SERVFAIL, unless control is still starting", async (t) => {
+test("a request gets SERVFAIL after seconds without a configuration, unless control is still starting", async (t) => {
   const control = Promise.withResolvers<void>();
   const starting = await startTransferThread(t, undefined, control.promise);
   const silent = await startTransferThread(t);
@@ -148,7 +148,7 @@ test("without a configuration for seconds it is SERVFAIL, unless control is stil
   assert.deepEqual((await Promise.all(waiting)).map(rcodeOf), [Rcode.NOTAUTH, Rcode.NOTAUTH]);
 });
 
-test("what cannot be read is FORMERR, and the thread goes on", async (t) => {
+test("a malformed request gets FORMERR, and the thread keeps running", async (t) => {
   const thread = await startTransferThread(t);
   await thread.want({});
   const query = composeQuery({ name: "example.org.", type: "AXFR", id: 77 });
@@ -159,7 +159,7 @@ test("what cannot be read is FORMERR, and the thread goes on", async (t) => {
   assert.equal((await thread.ask(query)).length, 1);
 });
 
-test("it holds nothing back at its end", async (t) => {
+test("the thread holds no table epoch after it ends", async (t) => {
   const thread = await startTransferThread(t);
   await thread.publish(builtZone("example.org.", apexText(9)));
   await thread.restart();

@@ -53,7 +53,7 @@ test("datagrams are answered on every address; G1: between turns the reader is o
   await until("it is offline", () => observedBy(reader.memory.control, 0) === OFFLINE);
 });
 
-test("G1: a query gets what was published before it, also in the middle of a turn", async (t) => {
+test("G1: a query sees everything published before it, even in the middle of a turn", async (t) => {
   let end: (() => void) | undefined;
   const reader = createReader(t, [LOOPBACK[0]!], (publisher) => {
     end = () =>
@@ -78,7 +78,7 @@ test("G1: a query gets what was published before it, also in the middle of a tur
   assert.deepEqual(rcodes, [Rcode.NOERROR, Rcode.REFUSED]);
 });
 
-test("a request beyond any slot is cut, and an empty one is dropped; both leave the pump well", async (t) => {
+test("an oversized request is truncated and an empty one is dropped, and the pump keeps working", async (t) => {
   const reader = createReader(t, LOOPBACK);
   const pump = await startPump(reader, 1, createSlowLink(0));
   t.after(() => pump.close());
@@ -91,7 +91,7 @@ test("a request beyond any slot is cut, and an empty one is dropped; both leave 
   assert.deepEqual(await ask(at!, "a.example.org."), ["192.0.2.10"]);
 });
 
-test("an address that cannot be bound rejects, and gives back those that could", async (t) => {
+test("a failed bind rejects, and releases the addresses that were already bound", async (t) => {
   const foreign: ListenAddress = { host: "192.0.2.1", port: 0, family: 4 };
   await assert.rejects(
     startPump(createReader(t, [...LOOPBACK, foreign]), 1, createSlowLink(0)),
@@ -99,7 +99,7 @@ test("an address that cannot be bound rejects, and gives back those that could",
   );
 });
 
-test("what is slow is handed over with its client, and answered by its socket; or refused", async (t) => {
+test("a slow request is handed over with its client and answered on its socket, or is refused", async (t) => {
   const end = slowEnd(t, ({ id, octets }, { reply }) => {
     octets[2]! |= 0x80;
     reply(id, octets, true);

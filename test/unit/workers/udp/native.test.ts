@@ -89,7 +89,9 @@ function turns(kernel: "ts" | "native", udp: Partial<UdpSettings>): void {
   });
 }
 
-test("what came before the end is answered, though it is several batches", { skip }, async (t) => {
+test("requests received before shutdown are answered, even if they fill several batches", {
+  skip,
+}, async (t) => {
   const reader = newReader();
   const pump = await startPump(reader, 1, createSlowLink(0));
   const client = await connectClient(t, pump.addresses[0]!);

@@ -34,13 +34,13 @@ async function start(memory: SharedMemory) {
   return { status, stop };
 }
 
-test("memories that no program sees are a reason, and no end of the thread", async () => {
+test("memory not allocated for XDP gives a refusal reason, and the thread keeps running", async () => {
   const { status, stop } = await start(createMemory(16).shared);
   await stop();
   assert.match(status.refusal!, addon === null ? /addon|azimuth\.node/ : /not allocated for XDP/);
 });
 
-test("it loads the program, and is a reader of the table", {
+test("the thread loads the XDP program, and is a reader of the table", {
   skip: xdpReason(addon, reason),
 }, async () => {
   const seen = seenMemory(addon!);

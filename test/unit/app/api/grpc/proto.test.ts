@@ -31,7 +31,7 @@ test("a field keeps its number when others come before it", () => {
   );
 });
 
-test("a message with the name of a method is named in full, or compilers take it for that", () => {
+test("a message named like a method is fully qualified, so that compilers do not confuse them", () => {
   const text = protoText(protoFile());
   const methods = new Set([...text.matchAll(/rpc (\w+)/g)].map(([, name]) => name));
   const types = [...text.matchAll(/(?:\(|stream )([\w.]+)\)/g)].map(([, name]) => name!);

@@ -16,7 +16,7 @@ const message = protoMessage("Outer", {
 
 const plain = { noNullPrototype: true } as const;
 
-test("what is written can be read", () => {
+test("an encoded message decodes to the same value", () => {
   const one = fc.record(
     { text: fc.string({ unit: "grapheme" }), whole: fc.maxSafeInteger() },
     plain,
@@ -35,7 +35,7 @@ test("what is written can be read", () => {
   );
 });
 
-test("E1: any octets are a message or null", () => {
+test("E1: any octets decode to a message or null", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (octets) => {
       const read = decodeMessage(message, Buffer.from(octets));
@@ -45,7 +45,7 @@ test("E1: any octets are a message or null", () => {
   assert.equal(decodeMessage(message, Buffer.from([0x22, 0x05, 0x0a])), null, "cut off");
 });
 
-test("E2: what a newer client sends beside is passed over", () => {
+test("E2: unknown fields from a newer client are skipped", () => {
   const newer = protoMessage("Outer", { flag: [2, "bool"], more: [9, "string"] });
   const octets = encodeMessage(newer, { flag: true, more: "x" });
   assert.deepEqual(decodeMessage(message, octets), { flag: true });

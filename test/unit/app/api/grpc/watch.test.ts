@@ -8,7 +8,7 @@ import { createWatches } from "../../../../../src/app/api/grpc/watch.ts";
 import { createTransitionRing } from "../../../../../src/runtime/telemetry/transitions.ts";
 import { view } from "../sample.ts";
 
-test("W1: a slow client gets the rest when it has taken what was sent", () => {
+test("W1: a slow client gets the remaining events once it has read the earlier ones", () => {
   const ring = createTransitionRing();
   const about = { atMs: 0, kind: "endpoint", subject: "web/fra1", reason: "" } as const;
   const record = () => ring.record({ ...about, from: "up", to: "down" });

@@ -15,7 +15,7 @@ const entry = (operation: string, parameters = {}) => {
   };
 };
 
-test("operations are said in words, also unknown ones", () => {
+test("operations are described in words, also unknown ones", () => {
   assert.equal(
     deedText(entry("putResource", { kind: "pools", id: "{zone}" })),
     "Set the pool {zone}",
@@ -28,7 +28,7 @@ test("operations are said in words, also unknown ones", () => {
   assert.deepEqual(valueLines('[{"na'), ['[{"na…']);
 });
 
-test("repetitions are together, but the order of changes stays", () => {
+test("repeated entries are grouped, but the order of changes is kept", () => {
   const names = ["drain", "undrain", "drain", "drain", "sendVerdicts", "reload", "sendVerdicts"];
   assert.deepEqual(
     repeatsOf(names.map((one) => entry(one))).map((all) => `${all[0].operation} ${all.length}`),

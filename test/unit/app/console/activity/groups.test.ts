@@ -49,7 +49,7 @@ test("a POP that fails machine by machine is one row, and the next POP another",
   ]);
 });
 
-test("a drain is no problem, unless nothing is left", () => {
+test("a drain is shown as a problem only if no endpoint is left", () => {
   const drain = [
     "1 forced pop:lhr auto draining",
     "1 endpoint w/l1 up draining",
@@ -62,7 +62,7 @@ test("a drain is no problem, unless nothing is left", () => {
   assert.deepEqual(rowsOf(...drain, "1 policy w normal all-down"), ["POP lhr drained 4!"]);
 });
 
-test("many zones with one fate are one row", () => {
+test("many zones with the same transition are one row", () => {
   const zones = [1, 2, 3, 4, 5].map((i) => `${i} zone z${i}. loaded stale ${i}`);
   assert.deepEqual(rowsOf(...zones), ["Zones z1, z2, z3 and 2 more stale 5!"]);
 });

@@ -13,7 +13,7 @@ const event = (secs: number, kind: string, subject: string, from: string, to: st
     reason: "revision 7",
   });
 
-test("what can move traffic is an event, and routine is not", () => {
+test("changes that can move traffic are marked as events, and routine ones are not", () => {
   const texts = [
     event(0, "pop", "gru", "up", "down"),
     event(0, "forced", "pop:lhr", "draining", "auto"),
@@ -30,7 +30,7 @@ test("what can move traffic is an event, and routine is not", () => {
   ]);
 });
 
-test("close events share a mark, with the tone of the worst", () => {
+test("close events share a mark, with the severity of the worst", () => {
   const range = { from: 100, to: 700 };
   const events = [
     [50, "down"],

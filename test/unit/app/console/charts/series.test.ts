@@ -9,7 +9,7 @@ import {
   typeSeries,
 } from "../../../../../src/app/console/charts/series.ts";
 
-test("a line keeps its colour while others come and go, and no two share one", () => {
+test("a line keeps its colour while others are added and removed, and no two share one", () => {
   const given = new Map<string, number>();
   assignColours(given, ["lhr", "fra", "iad"]);
   assignColours(given, ["lhr", "ams", "iad"]);
@@ -34,7 +34,7 @@ test("small types are summed up, and gaps stay gaps", () => {
   );
 });
 
-test("scales are round, and as long as the history", () => {
+test("scales use round numbers, and span the history", () => {
   assert.deepEqual(
     [0, 7, 200, 1_100_000].map((one) => scaleOf([one]).ticks.at(-1)),
     [1, 8, 250, 1_500_000],

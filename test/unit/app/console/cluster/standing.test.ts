@@ -34,7 +34,7 @@ test("a lag is a fault only when others have served the revision for a while", (
   assert.deepEqual(statesAt(cluster, LAG_MS).states, ["ns2 behind", "ns1 up to date"]);
 });
 
-test("a difference counts when it lasts, and its time begins anew after a pause", () => {
+test("a difference is reported only if it persists, and its timer restarts after a pause", () => {
   const cluster = clusterOf({}, { differs: ["maps"] });
   const { states, sightings } = statesAt(cluster, 0);
   assert.deepEqual(states, ["ns1 up to date", "ns2 up to date"]);
@@ -52,14 +52,14 @@ test("local drains and serials are named, and sort below faults", () => {
   assert.match(rows[1].notes.map(({ text }) => text).join(), /only: pop:fra draining.*a\. 9/);
 });
 
-test("a server that joins does not count for the majority", () => {
+test("a joining server does not count towards the majority", () => {
   const spare = (...roles: string[]) => spareServers(clusterOf(...roles.map((role) => ({ role }))));
   assert.equal(spare("leader", "follower", "follower", "follower"), 1);
   assert.equal(spare("leader", "follower", "unreachable", "learner"), 0);
   assert.equal(spare("follower", "unreachable", "unreachable"), -1);
 });
 
-test("stages include a share between them, and the end", () => {
+test("the list of stages includes a current share between two stages, and the final 100 %", () => {
   const rollout = { stages: [5, 30], percent: 10, next: { inSecs: 25 }, stageSecs: 100 };
   assert.deepEqual(
     stagesOf(rollout).map(({ percent, state, passed }) => `${percent} ${state} ${passed}`),

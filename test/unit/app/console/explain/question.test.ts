@@ -26,7 +26,7 @@ test("the client is an address, a subnet or a region", () => {
   }
 });
 
-test("an error about a parameter belongs to the field that it came from", () => {
+test("an error about a parameter is shown at its input field", () => {
   const fields = (one: ReturnType<typeof typed>) =>
     ["client", "subnet"].map((name) => fieldOf(name, parametersOf(one), one));
   assert.deepEqual(fields(typed("1.2")), ["client", "client"]);

@@ -12,13 +12,13 @@ const because = (why: string, detail: string, causes: object[] = []) => ({
   destination: { ...base.destination, why, detail, causes },
 });
 
-test("an order is not called a failure", () => {
+test("a forced state is not described as a failure", () => {
   const dropped = [{ ...base.dropped[0], reason: "by ann", decidedBy: "order" }];
   assert.match(told({ dropped }).text, /gru is down: 1 of 3 endpoints forced down \(by ann\)\.$/);
   assert.match(told({}).text, /gru is down: 1 of 3 endpoints failed \(late\)\.$/);
 });
 
-test("a sharing also names the nearer POP that is out", () => {
+test("the explanation of shared traffic also names the nearer POP that is down", () => {
   assert.match(told(because("wish", "latency")).text, /gru is down; clients are shared by latency/);
   assert.match(
     told(because("load", "gru is down; iad is full", [GRU_DOWN, IAD_FULL])).text,
@@ -26,7 +26,7 @@ test("a sharing also names the nearer POP that is out", () => {
   );
 });
 
-test("no endpoint is bad if all are down, and a warning if the type is missing", () => {
+test("an empty answer is an error if all endpoints are down, and a warning if the type is missing", () => {
   const none = told({ candidates: [], ...because("all-down", "no endpoint is healthy") });
   assert.deepEqual(none, {
     tone: "bad",
@@ -46,7 +46,7 @@ test("a forwarded query has no reply to explain", () => {
   assert.equal(text, "The query is forwarded to 127.0.0.1.");
 });
 
-test("a client does not go to a POP because that is full", () => {
+test("a full POP is given as the reason for the split, not for the client's choice of that POP", () => {
   const pops = ["iad", "fra"].map((pop) => ({ pop, part: 0.5, family: null }));
   assert.match(
     told({ destination: { why: "load", detail: "iad is full", causes: [IAD_FULL], pops } }).text,

@@ -40,14 +40,14 @@ function placed(codes: readonly string[], size: Size, nth: number) {
   return marks;
 }
 
-test("each POP has its own name: nine on a phone, sixty on a desktop", () => {
+test("each POP has its own label: nine on a phone, sixty on a desktop", () => {
   assert.equal(placed("DE GB PL IE US BR SG JP AU".split(" "), PHONE, 5).length, 9);
   const marks = placed(SIXTY, DESKTOP, 25);
   assert.equal(marks.length, 60);
   assert.ok(marks.some(({ hasLine }) => hasLine));
 });
 
-test("of hundreds the healthy share marks, and the dead keep their own", () => {
+test("among hundreds of POPs, healthy ones share marks and dead ones keep their own", () => {
   const marks = placed([...countries.keys()], DESKTOP, 25);
   assert.equal(marks.filter(({ spots }) => spots[0]!.isUrgent).length, 10);
   assert.ok(marks.some(({ spots }) => spots.length > 1));

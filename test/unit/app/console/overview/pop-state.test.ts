@@ -5,7 +5,7 @@ import { stateOf } from "../../../../../src/app/console/overview/pop-state.ts";
 
 const NONE = { total: 3, up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 };
 
-test("a POP has the worst state that is true of it", () => {
+test("a POP shows the worst state that applies to it", () => {
   for (const [counts, fullRatio, wanted] of [
     [{ total: 0 }, null, "empty"],
     [{ up: 3 }, 0.9, "up"],

@@ -17,7 +17,7 @@ const counts = (total: number, some: object) => ({
   ...some,
 });
 
-test("regions have the names that people know", () => {
+test("regions are shown with their common names", () => {
   const names = ["EU/DE", "EU", "EU/DE/BE", "net/office", "asn/cdn", "default"].map(regionText);
   const wanted = ["Germany", "Europe", "Germany, BE", "network office", "AS cdn", "all others"];
   assert.deepEqual(names, wanted);
@@ -25,7 +25,7 @@ test("regions have the names that people know", () => {
   assert.equal(regionText("site"), "resolvers near this server");
 });
 
-test("the health of a POP has a sign beside its colour", () => {
+test("the health of a POP has a symbol as well as a colour", () => {
   const signOf = (total: number, some: object) => healthOf(counts(total, some)).mark;
   assert.equal(signOf(2, { up: 2 }), "");
   assert.equal(signOf(2, { up: 1, down: 1 }), "!");
@@ -36,7 +36,7 @@ test("the health of a POP has a sign beside its colour", () => {
   assert.equal(healthOf(counts(0, {})).text, "no endpoints");
 });
 
-test("rates, reasons and long names", () => {
+test("rates, reasons and long names are formatted for display", () => {
   assert.deepEqual([null, 0.25, 1234.5, 1_234_567].map(rateText), [
     "–",
     "0.3/s",

@@ -9,13 +9,13 @@ const drained = {
   ...{ since: at(0), until: at(60), emptyAt: at(20) },
 };
 
-test("an undo brings back a state only while it would last", () => {
+test("an undo restores a forced state only if it has not expired", () => {
   const terms = { replace: "true", until: at(60), rate: "5%/min", emptyAt: at(20) };
   assert.deepEqual(restoring(drained, 0), { action: "drain", terms, reason: "disks" });
   assert.equal(restoring(drained, Date.parse(at(61))).action, "auto");
 });
 
-test("the words after an order say what is so, and where it does not count", () => {
+test("the message after a force request gives the resulting state, and where it does not apply", () => {
   const result = { subject: "pop:fra", forced: null, byProbes: true, saved: true, warnings: [] };
   assert.equal(doneText("auto", drained, result), "POP fra is no longer drained.");
   const forced = { ...drained, source: "configuration", emptyAt: null };

@@ -44,7 +44,7 @@ test("a short name is never read as another one", () => {
   assert.deepEqual(shorts, ["@", "a\\.b", `example.org.${ZONE}`, "\\@"]);
 });
 
-test("times have units", () => {
+test("durations are written with units", () => {
   assert.deepEqual(
     ["0", " 300 ", "5m", "1H30M", "2 days", "1w"].map(secondsOf),
     [0, 300, 300, 5400, 172_800, 604_800],
@@ -73,7 +73,7 @@ test("text is taken with and without quotes", () => {
   assert.equal(typeof quotedText('"open', true), "object");
 });
 
-test("the fields of a record give its data again", () => {
+test("the form fields of a record convert back to the same data", () => {
   const records = {
     CAA: '128 iodef "mailto:a@example.org"',
     HTTPS: "1 . alpn=h2,h3 port=8443",

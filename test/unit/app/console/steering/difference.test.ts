@@ -12,7 +12,7 @@ import { mergePatch } from "../../../../../src/steering/resource/written.ts";
 
 const base = { pools: ["a", { b: 1 }], ttlSecs: 60, match: { EU: "a", NA: "b" } };
 
-test("differences go into mappings, and a patch makes them", () => {
+test("differences descend into mappings, and a patch reproduces them", () => {
   const next = { match: { EU: "c" }, pools: ["a", { b: 1 }], constructor: 2 };
   assert.deepEqual(
     differences(base, next).map(({ path, before, after }) => [path.join("."), before, after]),

@@ -5,7 +5,7 @@ import { countsOf, findingsOf, rowTone } from "../../../../../src/app/console/st
 
 const none = { total: 3, up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 };
 
-test("health of several endpoints", () => {
+test("the health of several endpoints is summarised as a text and a severity", () => {
   assert.deepEqual(countsOf({ ...none, down: 3 }), { tone: "bad", text: "all down" });
   assert.deepEqual(countsOf({ ...none, draining: 3 }), { tone: "warn", text: "all draining" });
   assert.equal(
@@ -18,7 +18,7 @@ test("health of several endpoints", () => {
   );
 });
 
-test("all that is unusual about an endpoint", () => {
+test("every unusual condition of an endpoint is listed", () => {
   const findings = findingsOf({
     endpoint: "www/fra1",
     forced: { subject: "pop:fra", state: "draining", author: "ann", reason: "disks", until: null },

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { newsKey, newsText, placeOf } from "../../../../../src/app/console/troubles/words.ts";
 
-test("a trouble is news when it comes or gets worse", () => {
+test("a trouble counts as new when it appears or gets worse", () => {
   const [warning, critical] = ["warning", "critical"].map((severity) => ({
     id: "a",
     title: "A",
@@ -15,7 +15,7 @@ test("a trouble is news when it comes or gets worse", () => {
   assert.equal(newsText([warning], new Set([newsKey(critical)])), "");
 });
 
-test("a trouble leads to the place where one acts", () => {
+test("a trouble links to the page where it can be fixed", () => {
   assert.deepEqual(placeOf("signatures-expired", { kind: "zone", id: "a." })?.parts, [
     "zones",
     "a.",

@@ -8,7 +8,7 @@ const shown = Object.fromEntries(
   SETTINGS.map((one) => [`settings.${one.key}`, textOf(one, before[one.key])]),
 );
 
-test("only what was changed is sent; empty is the default, and none an empty list", () => {
+test("only changed settings are sent; an empty field means the default, and none an empty list", () => {
   assert.deepEqual(editOf(before, shown), { settings: {}, unset: [] });
   const typed = {
     "settings.notify": " ",

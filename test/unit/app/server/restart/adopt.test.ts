@@ -31,7 +31,7 @@ test("stored sockets are used where they are still configured, in their order", 
   assert.deepEqual(select(...all), all);
 });
 
-test("another family, port or role, an unknown role, and half an address are not", () => {
+test("stored sockets with another family, port or role, or TCP without its UDP, are not adopted", () => {
   assert.deepEqual(select("udp ::1 53", "tcp ::1 53"), []);
   assert.deepEqual(select("udp 192.0.2.7 54", "tcp 192.0.2.7 54"), []);
   assert.deepEqual(select("tls 192.0.2.1 443", "quic 192.0.2.1 853"), []);

@@ -52,7 +52,7 @@ const dataOf = (node: NodeConfig) => ({
   cookieSecret: new Uint8Array(16),
 });
 
-test("both talk to each other whoever starts again, and control is told what it had", async (t) => {
+test("control and prober reconnect after either restarts, and control gets its earlier state", async (t) => {
   const { write } = createFolder(t);
   const config = write("azimuth.yaml", 'node: { api: "127.0.0.1:0" }\nzones: {}\n');
   const { node } = loadConfig(config, { defaultCountryFile: "" }).value!;
@@ -91,7 +91,7 @@ test("both talk to each other whoever starts again, and control is told what it 
   control.close();
 });
 
-test("a clock that is set does not end the control thread", async (t) => {
+test("a clock change does not stop the control thread", async (t) => {
   const { write } = createFolder(t);
   const config = write("azimuth.yaml", 'node: { api: "127.0.0.1:0" }\nzones: {}\n');
   const { node } = loadConfig(config, { defaultCountryFile: "" }).value!;
@@ -146,7 +146,7 @@ test("a silent control thread is restarted, but not after a pause of the machine
   assert.match(said.join(), /does not respond/);
 });
 
-test("a control thread that waits for a processor is restarted later", async (t) => {
+test("a control thread that is starved of CPU gets more time before a restart", async (t) => {
   const { write } = createFolder(t);
   const config = write("azimuth.yaml", 'node: { api: "127.0.0.1:0" }\nzones: {}\n');
   const { node } = loadConfig(config, { defaultCountryFile: "" }).value!;
@@ -179,7 +179,7 @@ const SPARE = code(`
     parentPort.postMessage({ kind: "ready", api: [data.configFile] });
   });`);
 
-test("a thread that was started before gets its data by a message", async (t) => {
+test("a pre-started thread gets its data by message", async (t) => {
   const { write } = createFolder(t);
   const config = write("azimuth.yaml", 'node: { api: "off" }\nzones: {}\n');
   const { node } = loadConfig(config, { defaultCountryFile: "" }).value!;

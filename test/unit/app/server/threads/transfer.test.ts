@@ -78,7 +78,7 @@ test("both ends get a new channel whenever either of them starts again", async (
   for (const port of control) port.close();
 });
 
-test("a thread that cannot start ends the start", async (t) => {
+test("a thread that cannot start aborts the server's start", async (t) => {
   const supervised = createSupervisedThreads(
     createLog({ thread: "test", level: "silent" }),
     () => {},

@@ -34,7 +34,7 @@ const THREAD = new URL(
   parentPort.on("message", () => process.exit());`)}`,
 );
 
-test("the ground is prepared where the program is wanted, and can be", () => {
+test("XDP is prepared only if it is configured, and a failure gives its reason", () => {
   const without = { addon: null, reason: "none" } as const;
   assert.deepEqual(prepareXdp(node(), without).refusal, null);
   assert.equal(prepareXdp(node("eth0"), without).refusal, "none");
@@ -44,7 +44,7 @@ test("the ground is prepared where the program is wanted, and can be", () => {
   assert.match(refusal!, /(EPERM; allow|lacks CAP_BPF).*docs\/xdp.md/);
 });
 
-test("what the thread says goes to control, now and when that comes up again", async (t) => {
+test("XDP reports are passed to the control thread, and again after it restarts", async (t) => {
   const supervised = createSupervisedThreads(log, () => {});
   t.after(() => supervised.terminate());
   const memory = createMemory(16);
@@ -73,7 +73,7 @@ test("what the thread says goes to control, now and when that comes up again", a
   await until("another thread speaks", () => heard.length === 3);
 });
 
-test("without ground there is no thread, and one reason", () => {
+test("if XDP cannot be prepared, no thread starts and one reason is reported", () => {
   const supervised = createSupervisedThreads(log, () => {});
   const heard: XdpStatus[] = [];
   const ground = { seen: {}, refusal: "no rights", waitForRuns: () => {} };

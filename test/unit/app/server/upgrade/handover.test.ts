@@ -8,7 +8,7 @@ import {
   type ToSuccessor,
 } from "../../../../../src/app/server/upgrade/handover.ts";
 
-test("each end hears what the other says, early or late, and that it has ended", async () => {
+test("each side receives the other's messages, early or late, and notices its exit", async () => {
   const [one, other] = duplexPair();
   const old = createLink<ToSuccessor, ToPredecessor>(one);
   const next = createLink<ToPredecessor, ToSuccessor>(other);

@@ -16,7 +16,7 @@ const udp = (host: string, descriptor: number, port = 53): OpenSocket => ({
 });
 const descriptors = (list: readonly ListenAddress[]) => list.map((one) => one.descriptor ?? null);
 
-test("I1 I2 as many threads get one socket each, and a thread that starts again binds its own", () => {
+test("I1 I2 the same number of threads inherit one socket each, and a restarted thread binds its own", () => {
   const sockets = [udp(V4.host, 4), udp(V6.host, 5), udp(V4.host, 6), udp(V6.host, 7)];
   const { share } = createInheritance(sockets, {});
   assert.deepEqual(descriptors(share("udp", [V4, V6], 0, 2)), [4, 5]);
@@ -24,7 +24,7 @@ test("I1 I2 as many threads get one socket each, and a thread that starts again 
   assert.deepEqual(share("udp", [V4, V6], 1, 2), [V4, V6]);
 });
 
-test("I2 fewer threads get the other sockets behind their own, more threads bind some", () => {
+test("I2 fewer threads also inherit the surplus sockets, and additional threads bind new ones", () => {
   const sockets = [4, 5, 6].map((one) => udp(V4.host, one));
   const fewer = createInheritance(sockets, {}).share("udp", [V4, V6], 0, 1);
   assert.deepEqual(fewer, [
@@ -40,7 +40,7 @@ test("I2 fewer threads get the other sockets behind their own, more threads bind
   );
 });
 
-test("a port that the system chose stays, and what is for something else is not taken", () => {
+test("a port that the system chose is kept, and sockets for another purpose are not taken", () => {
   const anyPort = { ...V4, port: 0 };
   const given = createInheritance([udp(V4.host, 4, 5300)], {});
   assert.deepEqual(given.unbound("udp", [anyPort, V4, V6]), [V4, V6]);
@@ -48,7 +48,7 @@ test("a port that the system chose stays, and what is for something else is not 
   assert.deepEqual(given.share("udp", [anyPort], 0, 1), [{ ...V4, port: 5300, descriptor: 4 }]);
 });
 
-test("what nobody listens on any more is closed", () => {
+test("inherited sockets that are no longer configured are closed", () => {
   const descriptor = openSync("/dev/null", "r");
   const given = createInheritance([udp("192.0.2.9", descriptor)], {});
   given.share("udp", [V4], 0, 1);

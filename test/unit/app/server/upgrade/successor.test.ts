@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { startSuccessor } from "../../../../../src/app/server/upgrade/successor.ts";
 import { createFolder } from "../../../../support/control.ts";
 
-test("the time that the old program takes is not taken from the new one", async (t) => {
+test("time spent by the old program does not count against the timeout of the new one", async (t) => {
   const { write } = createFolder(t);
   const program = write(
     "next.mjs",

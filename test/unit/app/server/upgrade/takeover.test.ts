@@ -6,7 +6,7 @@ import { packLastGood, writeLastGood } from "../../../../../src/reconciler/reloa
 import { loadConfig } from "../../../../../src/state/config/load.ts";
 import { createFolder } from "../../../../support/control.ts";
 
-test("no program takes over with less than the running one has", (t) => {
+test("a takeover is refused if the new program would serve less than the running one", (t) => {
   const { folder, write } = createFolder(t);
   const file = write("azimuth.yaml", "");
   const load = (text: string) => {

@@ -35,11 +35,11 @@ const SERVICE = {
   "system.slice/azimuth.service/memory.stat": `anon 1\ninactive_file ${200 * MIB}\nactive_file ${50 * MIB}\nslab_reclaimable ${10 * MIB}\n`,
 };
 
-test("without a cgroup the machine counts, with its free swap", (t) => {
+test("without a cgroup the machine's memory is used, including free swap", (t) => {
   assert.deepEqual(measure(t, {}, [3000, 100]), [4096, 3100]);
 });
 
-test("cached files of a cgroup are available", (t) => {
+test("the page cache of a cgroup counts as available", (t) => {
   assert.deepEqual(measure(t, SERVICE), [512, 272]);
 });
 
@@ -48,7 +48,7 @@ test("memory.high is a limit, since it throttles the answers", (t) => {
   assert.deepEqual(measure(t, files), [400, 160]);
 });
 
-test("a parent or the machine counts if it has less left", (t) => {
+test("the limit of a parent cgroup or the machine applies if it has less memory left", (t) => {
   const parent = {
     "system.slice/memory.max": 1024,
     "system.slice/memory.current": 1000,
@@ -67,7 +67,7 @@ test("swap counts as far as the cgroup may use it", (t) => {
   assert.deepEqual(measure(t, SERVICE, [3000, 1000]), [512, 1272]);
 });
 
-test("a container with version 1 finds its cgroup at the top of the mount", (t) => {
+test("a container with cgroup v1 finds its cgroup at the top of the mount", (t) => {
   const files = {
     "proc/self/cgroup": "5:cpu,cpuacct:/docker/a1\n4:memory:/docker/a1\n0::/\n",
     "memory/memory.limit_in_bytes": 256,

@@ -35,7 +35,7 @@ async function isWaiting(work: Promise<unknown>): Promise<boolean> {
   return Promise.race([work.then(() => false), nextTurn(true)]);
 }
 
-test("work waits until it fits beside the other work, and small work passes it", async () => {
+test("work waits until there is memory for it, and small work may overtake it", async () => {
   startLedger();
   const endFirst = await beginWork({ stage: "intake", need: 60 * GIB });
   const second = beginWork({ stage: "intake", need: 60 * GIB });
@@ -74,7 +74,7 @@ test("work that cannot fit is refused with its need, and keeps no slot", async (
   assert.deepEqual(ledger.listSlots(SlotState.RUNNING), []);
 });
 
-test("stopped work gets a second attempt, and after a second stop no third", async () => {
+test("stopped work is retried once, and refused after a second stop", async () => {
   startLedger();
   let attempts = 0;
   const run = () =>
@@ -142,7 +142,7 @@ test("work that is set aside runs again when it is asked for, or with more memor
   }
 });
 
-test("after one end the work runs by itself, and its success clears it", async (t) => {
+test("work that was running at a crash is retried alone, and success clears the suspicion", async (t) => {
   const folder = createStateFolder(t);
   restart(folder);
   await beginWork({ name: BUILD, stage: "job", need: GIB });

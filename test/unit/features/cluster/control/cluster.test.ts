@@ -56,7 +56,7 @@ const statuses = (posted: readonly ClusterReport[]) =>
     one.kind === "beliefs" ? [`${one.revision} ${one.beliefs.statuses} ${one.doubted}`] : [],
   );
 
-test("it believes the cluster, tells its thread what it believes, and counts doubts", (t) => {
+test("a follower adopts the cluster's verdicts, passes them to its thread, and counts doubts", (t) => {
   const { core, posted, probes, hear, doubted } = start(t, "majority");
   assert.equal(probes, 0);
   hear("ud");
@@ -70,7 +70,7 @@ test("it believes the cluster, tells its thread what it believes, and counts dou
   assert.equal(doubted(), 1);
 });
 
-test("with its own verdicts it probes, whatever the cluster believes", (t) => {
+test("a follower with its own verdicts probes, whatever the cluster reports", (t) => {
   const { core, probes, hear, doubted } = start(t, "own");
   assert.equal(probes, 2);
   hear("dd");

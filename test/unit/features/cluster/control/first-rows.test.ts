@@ -17,7 +17,7 @@ function createWorld(isFollower = true) {
   };
 }
 
-test("a new server waits until it serves the store as it has come, and not for later changes", () => {
+test("a new server waits until it serves the store as received, and not for later changes", () => {
   const { world, waits } = createWorld();
   assert.equal(waits(), true);
   world.ms = 600_000;
@@ -32,7 +32,7 @@ test("a new server waits until it serves the store as it has come, and not for l
   assert.equal(waits(), false);
 });
 
-test("without a leader it does not wait long for a store", () => {
+test("without a leader a new server does not wait long for a store", () => {
   const { world, waits } = createWorld();
   world.hasLeader = 0;
   assert.equal(waits(), true);

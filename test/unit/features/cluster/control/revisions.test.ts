@@ -129,7 +129,7 @@ test("E1: a revision that was refused is reported once more when it can be used"
   assert.deepEqual(reports(), ["8 false 1", "8 true 0"]);
 });
 
-test("E1: a revision waits for late keys, and the server reports itself meanwhile", async (t) => {
+test("E1: a revision waits for late keys, and the server still reports its status meanwhile", async (t) => {
   const { revisions, jobs, pass, reports, warnings } = openServer(t);
   jobs.awaitsKeys = true;
   await revisions.load(7);
@@ -139,7 +139,7 @@ test("E1: a revision waits for late keys, and the server reports itself meanwhil
   assert.deepEqual([reports(), revisions.settled()], [["7 true 0"], 7]);
 });
 
-test("E1: keys that do not come fail their revision, and no later one", async (t) => {
+test("E1: keys that never arrive fail their revision, but no later one", async (t) => {
   const { revisions, jobs, state, pass, reports } = openServer(t);
   jobs.awaitsKeys = true;
   await revisions.load(7);
@@ -159,7 +159,7 @@ test("E1: a revision whose zone still lacks its keys is not reported as served",
   assert.deepEqual(reports(), ["7 true 1"]);
 });
 
-test("E2: a missing secret of the revision counts, a file of the machine and a secondary zone do not", async (t) => {
+test("E2: a missing secret is a fault of the revision, but a local file or secondary zone is not", async (t) => {
   const { revisions, state, pass, setZone, reports, warnings } = openServer(t);
   setZone({ phase: "failed", faults: [faultIn("/zone")] }, ["primary"]);
   state.credentialFaults = [faultIn("/secret"), faultIn("/token")];
@@ -170,7 +170,7 @@ test("E2: a missing secret of the revision counts, a file of the machine and a s
   assert.deepEqual(warnings(), ["/token error FILE_UNREADABLE gone"]);
 });
 
-test("a reload fails while its zones are still compiled", async (t) => {
+test("a reload fails while its zones are still being compiled", async (t) => {
   const { parts, pass, setZone } = openServer(t);
   setZone({ compiling: true });
   const reloaded = reloadAll(parts as never);
@@ -210,7 +210,7 @@ test("a flush in a cluster leaves the file of the revision alone", async (t) => 
   assert.match(`${result?.ok} ${result?.reasons}`, /^true .*azimuth export/);
 });
 
-test("E1: the result of a job that another one follows is not reported", async (t) => {
+test("E1: the result of a superseded job is not reported", async (t) => {
   const { revisions, jobs, pass, setZone, reports } = openServer(t);
   jobs.count = 1;
   setZone({ phase: "stale", faults: [faultIn("/zone")] });

@@ -21,7 +21,7 @@ function digestOf(
   )!;
 }
 
-test("the digest has what decides answers, and nothing of the machine", (t) => {
+test("the digest covers everything that affects answers, and nothing machine-specific", (t) => {
   const state = desiredState(createFolder(t).folder);
   const usual = digestOf(state);
   const withPolicies = (more: object) => ({
@@ -60,7 +60,7 @@ test("the digest has what decides answers, and nothing of the machine", (t) => {
   assert.notEqual(digestOf(state, { forced: [{ ...drain, shared: true }] }).drains, usual.drains);
 });
 
-test("packed names have the digest of their rows, which earlier versions have", (t) => {
+test("packed names have the same digest as their rows in earlier versions", (t) => {
   const state = desiredState(createFolder(t).folder);
   const packed = state.zones.map((zone) => ({ ...zone, steered: packedNames(zone.steered) }));
   assert.notDeepEqual(packed, state.zones);

@@ -75,7 +75,7 @@ const guarded = (action: ForcedRequest["action"], subject: string): ForcedReques
   wish(action, subject, { force: false });
 const refusalOf = (reply: ForcedReply): string => ("refusal" in reply ? reply.refusal : "");
 
-test("an order counts on all servers, and so does its end", async (t) => {
+test("a forced state applies on all servers, and so does its end", async (t) => {
   const { servers } = createServers(t, "ns1", "ns2");
   const [ns1, ns2] = [servers[0]!, servers[1]!];
   const reply = await ns1.order(wish("drain", "fra"));
@@ -86,7 +86,7 @@ test("an order counts on all servers, and so does its end", async (t) => {
   assert.deepEqual([ns1.list(), ns2.list()], ["", ""]);
 });
 
-test("a drain of the server itself withdraws one anycast address, and not that of all", async (t) => {
+test("a drain of the server itself applies to that server only", async (t) => {
   const { servers } = createServers(t, "ns1", "ns2");
   const [ns1, ns2] = [servers[0]!, servers[1]!];
   await ns1.order(wish("drain", "server"));
@@ -95,7 +95,7 @@ test("a drain of the server itself withdraws one anycast address, and not that o
   assert.equal(ns1.list(), "");
 });
 
-test("F1, F2: without a majority a server takes out of service, and brings nothing back", async (t) => {
+test("F1, F2: without a majority a server can take endpoints out of service, but not restore them", async (t) => {
   const { cluster, servers, tellAll, go } = createServers(t, "ns1", "ns2");
   const [ns1, ns2] = [servers[0]!, servers[1]!];
   await ns1.order(wish("drain", "fra"));
@@ -129,7 +129,7 @@ test("F1, F2: without a majority a server takes out of service, and brings nothi
   assert.equal(ns2.list(), "fra draining");
 });
 
-test("F5: of two commands on two servers only one takes out the last POP but one", async (t) => {
+test("F5: concurrent commands on two servers cannot take out both of the last two POPs", async (t) => {
   const { cluster, servers } = createServers(t, "ns1", "ns2");
   const [ns1, ns2] = [servers[0]!, servers[1]!];
   cluster.lagging.add("ns2");
@@ -144,7 +144,7 @@ test("F5: of two commands on two servers only one takes out the last POP but one
   assert.deepEqual([ns1.list(), ns2.list()], ["fra down", "fra down"]);
 });
 
-test("F2: a server that lags ends a common drain, or fails", async (t) => {
+test("F2: a lagging server either ends a cluster-wide drain or fails", async (t) => {
   const { cluster, servers } = createServers(t, "ns1", "ns2");
   const [ns1, ns2] = [servers[0]!, servers[1]!];
   cluster.lagging.add("ns2");
@@ -161,7 +161,7 @@ test("F2: a server that lags ends a common drain, or fails", async (t) => {
   assert.deepEqual([ns1.list(), ns2.list()], ["", ""]);
 });
 
-test("F6: states of single servers count for the guards, and for what is reported", async (t) => {
+test("F6: states forced on a single server count for the guards and in reports", async (t) => {
   const { cluster, servers, go } = createServers(t, "ns1", "ns2");
   const [ns1, ns2] = [servers[0]!, servers[1]!];
   const alone = async (order: ForcedRequest): Promise<void> => {
@@ -187,7 +187,7 @@ test("F6: states of single servers count for the guards, and for what is reporte
   assert.deepEqual([ns1.list(), ns2.list()], ["fra down", "fra down"]);
 });
 
-test("F7: ten minutes are ten minutes on all servers, whichever has a slow clock", async (t) => {
+test("F7: a forced state lasts equally long on all servers, even if one clock is behind", async (t) => {
   const { servers, go } = createServers(t, "ns1", "slow");
   const [ns1, slow] = [servers[0]!, servers[1]!];
   slow.setClock(SLOW_MS);
@@ -200,7 +200,7 @@ test("F7: ten minutes are ten minutes on all servers, whichever has a slow clock
   }
 });
 
-test("F4: a server that follows the cluster names those that decide for all", async (t) => {
+test("F4: a follower warns that a command applies locally, and names the servers that decide for all", async (t) => {
   const { servers, go } = createServers(t, "ns1", "ns2", "edge1");
   const [ns1, edge1] = [servers[0]!, servers[2]!];
   const tried = await edge1.order({ ...wish("drain", "fra"), dryRun: true });

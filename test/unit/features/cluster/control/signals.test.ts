@@ -5,7 +5,7 @@ import { SETTLED_MS, watchSignals } from "../../../../../src/features/cluster/co
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { compareServers } from "../../../../../src/state/revision/served.ts";
 
-test("a server with other signals differs, but not while they change", () => {
+test("a server with other signals is reported as differing, but not while they change", () => {
   let now = 0;
   const cores = [createCore(), createCore(), createCore()];
   const watches = cores.map(watchSignals);

@@ -5,7 +5,7 @@ import { stagedLosses } from "../../../../../src/features/cluster/control/staged
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { CONFIG, createFolder, desiredState } from "../../../../support/control.ts";
 
-test("a rollout is judged by empty answers of names that stay steered", (t) => {
+test("only empty answers for names that stay steered count as losses of a rollout", (t) => {
   const { folder } = createFolder(t);
   const losses = (from: string, to: string) =>
     stagedLosses(

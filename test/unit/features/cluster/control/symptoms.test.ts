@@ -17,7 +17,7 @@ const member = (name: string, more = {}) => ({
 });
 const warning = (...warnings: string[]) => ({ report: { digest: null, warnings } });
 
-test("other servers are named, and what this one says itself is not said twice", () => {
+test("troubles of other servers are listed, and this server's own are not repeated", () => {
   const refusal = { revision: 3, refused: 4, reasons: ["no room"] };
   const cluster = {
     name: "ns1",

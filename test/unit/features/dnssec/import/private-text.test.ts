@@ -30,7 +30,7 @@ test("keys are read in both forms, with any line ends, and from a dump of a data
   }
 });
 
-test("a key that cannot be used gives the cause, and no part of itself", () => {
+test("an unusable key is reported with the cause, without leaking key material", () => {
   const { pkcs8 } = generateKey(13, 257);
   const options = { type: "pkcs8", format: "pem", cipher: "aes-128-cbc", passphrase: "p" } as const;
   const head = "Private-key-format: v1.3\nAlgorithm:";

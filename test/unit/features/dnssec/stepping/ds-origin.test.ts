@@ -43,12 +43,12 @@ function judge(t: TestContext, edits: Partial<typeof TRACES>): Promise<boolean> 
   return wasAddedByAzimuth(tools as never, { apex: "sub.test.", parent: "test.", ds }, 3600);
 }
 
-test("a DS is Azimuth's if the history or the audit log rules the operator out", async (t) => {
+test("a DS is attributed to Azimuth if the history or the audit log rules the operator out", async (t) => {
   assert.ok(await judge(t, { audit: '{"name":"other.test","type":"DS"}' }));
   assert.ok(await judge(t, { isCluster: true, allowUpdate: [{}], history: [DS_VERSION - 1] }));
 });
 
-test("doubt-keeps: a DS that the operator may have added is the operator's", async (t) => {
+test("doubt-keeps: a DS that the operator may have added is treated as the operator's", async (t) => {
   for (const edits of [
     { hasRow: false },
     { base: "abcd" },

@@ -40,6 +40,6 @@ test("a full disk is named if it has no room for the row of the first keys", asy
   assert.match(await obstacleAfter("database or disk is full"), /no space left.*Make \/state/);
 });
 
-test("a cluster that elects a leader is no reason to serve a new zone unsigned", async () => {
+test("a new zone is not served unsigned because of a leader election", async () => {
   assert.equal(await obstacleAfter("there is no leader"), undefined);
 });

@@ -85,7 +85,7 @@ test("the parent's servers are looked up once, and never for reserved names", as
   assert.equal(resolver.asked.length, count);
 });
 
-test("a DS counts if each server has it, by its digest, with the largest TTL", async (t) => {
+test("a DS counts if every parent server has it, matched by digest, with the largest TTL", async (t) => {
   const has = await serve(t, () => withDs(DS, 900));
   const sameTag = await serve(t, () => withDs(DS.with(10, DS[10]! ^ 1)));
   const lacks = await serve(t, () => ({ rcode: Rcode.NXDOMAIN }));

@@ -21,7 +21,7 @@ const entry = (absentSince: number | null, isDismissed = false): RosterEntry => 
   return { absentSince, isDismissed };
 };
 
-test("the leader steps if it can, else the first signer that can", () => {
+test("the leader advances rollovers if it can, else the first signer that can", () => {
   const among = (c: object, trouble = "") =>
     stepperOf(fleetOf({ trouble, members: [member("a"), member("c", c), member("b", SIGNER)] }));
   assert.equal(among(SIGNER), "c");
@@ -41,7 +41,7 @@ test("an absent follower is awaited until its signatures expire, a server until 
   assert.deepEqual(absentIn(roster, fleet, 151, 50).awaited, ["a"]);
 });
 
-test("followers are noted when they come and go, and a return ends a dismissal", () => {
+test("followers are recorded when they join and leave, and a return cancels a dismissal", () => {
   const subscribers = ["new", "back", "stays"].map((name) => ({ name }));
   const fleet = fleetOf({ members: [member("c", SIGNER)], subscribers });
   const roster = new Map([

@@ -19,7 +19,7 @@ function imported(t: TestContext, text: string) {
 const zone = (name: string, more = ""): string =>
   `zone "${name}.example" { type primary; file "x"; notify no; ${more} };\n`;
 
-test("allow-query is converted, and a zone with a limit that cannot be is left out", (t) => {
+test("allow-query is converted, and a zone whose limit cannot be converted is left out", (t) => {
   const open = zone("open", "allow-query { ANY; };");
   const limited = [
     zone("office", "allow-query { 10/8; };"),
@@ -57,7 +57,7 @@ test("allow-query is converted, and a zone with a limit that cannot be is left o
   }
 });
 
-test("the members of a catalog have the options around, not those of the catalog", (t) => {
+test("the members of a catalog inherit the enclosing options, not those of the catalog", (t) => {
   const catalog = `zone "c.example" { type secondary; primaries { 192.0.2.1; }; allow-query { any; }; };`;
   const listing = `catalog-zones { zone "c.example" default-primaries { 192.0.2.1; }; };`;
   const { rows } = imported(t, `options { allow-query { 10/8; }; ${listing} };\n${catalog}`);
@@ -70,7 +70,7 @@ test("the members of a catalog have the options around, not those of the catalog
   assert.deepEqual([hidden.allowQuery, hidden.catalog.members.allowQuery], [[], ["any"]]);
 });
 
-test("the view that is taken is the first that everybody sees", (t) => {
+test("the first view that matches all clients is imported", (t) => {
   const view = (name: string, condition: string) => `view ${name} { ${condition} ${zone(name)} };`;
   const inside = view("inside", "match-clients { 10/8; };");
   const two = `${inside}${view("world", "match-clients { any; };")}${view("later", "")}`;
@@ -83,7 +83,7 @@ test("the view that is taken is the first that everybody sees", (t) => {
   }
 });
 
-test("a view of another class is none for our clients", (t) => {
+test("a view of another class is ignored", (t) => {
   const chaos = `view c chaos { match-clients { any; }; ${zone("version")} };`;
   const { zones, told } = imported(t, `${chaos} view w IN { ${zone("world")} };`);
   assert.deepEqual(zones, ["world.example"]);

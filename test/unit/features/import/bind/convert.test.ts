@@ -60,7 +60,7 @@ function write(t: Parameters<typeof createFolder>[0]) {
   return { ...made, file };
 }
 
-test("zones, keys, servers and rules of a named.conf", (t) => {
+test("zones, keys, servers and rules of a named.conf are converted", (t) => {
   const made = write(t);
   const { yaml, notes } = importConfig("bind", made.file);
   const all = ["10.0.0.0/8", "2001:db8::/32", { key: "k1" }];
@@ -111,7 +111,7 @@ test("zones, keys, servers and rules of a named.conf", (t) => {
 const checkconf = findDaemon("named-checkconf");
 const noCheckconf = checkconf === null && "no named-checkconf here: scripts/install-peers.sh";
 
-test("the sample is one that BIND takes", { skip: noCheckconf }, (t) => {
+test("BIND accepts the sample", { skip: noCheckconf }, (t) => {
   const { file } = write(t);
   const { status, stdout } = spawnSync(checkconf!, [file], { encoding: "utf8" });
   assert.equal(status, 0, stdout);
@@ -158,7 +158,7 @@ zone "bare.example" { type secondary; primaries { hidden; }; };
   assert.deepEqual(loaded.faults, []);
 });
 
-test("of several views the first is taken", (t) => {
+test("the first of several views is imported", (t) => {
   const { write: put, folder } = createFolder(t);
   const view = (name: string) =>
     `view ${name} { zone a.example { type primary; file "${name}"; }; };`;
@@ -191,7 +191,7 @@ test("a file that is no named.conf is reported with its line, and gives nothing"
   }
 });
 
-test("the named.conf of Debian", {
+test("Debian's default named.conf is imported", {
   skip: !existsSync("/etc/bind/named.conf") && "no /etc/bind/named.conf here",
 }, () => {
   const { yaml, notes } = importConfig("bind", "/etc/bind/named.conf");
@@ -200,7 +200,7 @@ test("the named.conf of Debian", {
   assert.ok(notes.some(({ text }) => text === "zone . is left out: type hint"));
 });
 
-test("the targets of NOTIFY: the words of notify, in any case", (t) => {
+test("each value of notify, in any case, gives the right NOTIFY targets", (t) => {
   const { write: put } = createFolder(t);
   const rest = "also-notify { 192.0.2.1; };";
   const cases: readonly (readonly [string, readonly string[]])[] = [
@@ -229,7 +229,7 @@ options { port 54; notify-to-soa yes; notify-source 192.0.2.9; }; zone p { type 
   assert.deepEqual(Object.values(remotes), [remote]);
 });
 
-test("transfers over TLS alone stay so, of zones and of the members of catalogs", (t) => {
+test("TLS-only transfers stay TLS-only, for zones and for the members of catalogs", (t) => {
   const { write: put } = createFolder(t);
   const text = `options { allow-transfer port 853 transport tls { any; };
   catalog-zones { zone c.example default-primaries { 192.0.2.1; }; }; };
@@ -245,7 +245,7 @@ zone tcp.example { type primary; file x; allow-transfer transport tcp { any; }; 
   assert.deepEqual(loaded.faults, []);
 });
 
-test("an include counts from the directory that was set before it", (t) => {
+test("an include is resolved from the directory that was set before it", (t) => {
   const { write: put, folder } = createFolder(t);
   mkdirSync(join(folder, "etc"));
   mkdirSync(join(folder, "zones"));
@@ -258,7 +258,7 @@ test("an include counts from the directory that was set before it", (t) => {
   assert.deepEqual(Object.keys(parse(yaml!).zones), ["inner.example", "beside.example"]);
 });
 
-test("a zone with a policy or a template has nothing of what they replace", (t) => {
+test("update-policy replaces the global allow-update, and a zone with a template is left out", (t) => {
   const text = `key k { algorithm hmac-sha256; secret "${SECRET}"; };
 options { allow-update { key k; }; notify no; };
 zone a.example { type primary; file a; update-policy { grant k name x.a.example A; }; };

@@ -105,7 +105,7 @@ test("private-stays-shut: nothing of a guarded view is in the result", async (t)
   assert.deepEqual((await run(view("eu", EUROPE, secret))).made.zones, {});
 });
 
-test("a view behind one for a public address is not opened", async (t) => {
+test("a view that follows one for a public destination address is not exposed", async (t) => {
   const { run, view } = createBind(t);
   for (const clients of ["any;", "!key k; any;"]) {
     const { code, made } = await run(
@@ -145,7 +145,7 @@ test("lists of public networks count as geography, also beside a private view an
   assert.match(err, /view inside is not mapped: .*private or local networks/);
 });
 
-test("what a policy cannot say is named", async (t) => {
+test("differences that a policy cannot express are reported", async (t) => {
   const { site, run, view } = createBind(t);
   site.write("extra.zone", ZONE_HEAD);
   const { code, err, ask } = await run(
@@ -210,7 +210,7 @@ test("shared zones stay as they are, and $INCLUDE is read as BIND reads it", asy
   assert.equal(ask(GERMANY), "192.0.2.2");
 });
 
-test("a zone with signatures in its files waits for its keys, if its views differ in more", async (t) => {
+test("a pre-signed zone waits for its keys if its views differ in more than signatures", async (t) => {
   const { run, view } = createBind(t);
   const sign = (tag: number) =>
     `@ RRSIG SOA 13 2 60 20400101000000 20200101000000 ${tag} example.org. AAAA`;
@@ -235,7 +235,7 @@ test("without the database of BIND, the bundled one serves and the names are app
   assert.deepEqual([ask("85.214.0.1"), ask("8.8.4.4")], ["192.0.2.2", "192.0.2.1"]);
 });
 
-test("a list that lets everybody in restricts nothing, however it is written", async (t) => {
+test("a list that allows every client restricts nothing, however it is written", async (t) => {
   const { site, run } = createBind(t);
   site.write("db", ZONE_HEAD);
   const countPublicZones = async (list: string) => {

@@ -16,7 +16,7 @@ function listenOf(t: TestContext, options: string) {
   return { listen: parse(yaml!).node.listen, told: told.join("\n") };
 }
 
-test("addresses, names of lists and what holds without a word", (t) => {
+test("listen-on is converted with addresses, named lists and BIND's defaults", (t) => {
   const cases: readonly (readonly [string, readonly string[]])[] = [
     ["", ["0.0.0.0:53", "[::]:53"]],
     [

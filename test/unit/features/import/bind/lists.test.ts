@@ -46,7 +46,7 @@ test("access lists are flattened, and exceptions at any depth empty them", () =>
   }
 });
 
-test("names stand in any case, and no entry after none matches", () => {
+test("names are case-insensitive, and no entry after none matches", () => {
   const context = contextOf("acl inner { 10/8; };");
   const rows = accessRows(context, parse("INNER; Key K; NONE; 192.0.2.1;"), false);
   assert.deepEqual(rows, ["10.0.0.0/8", { key: "k" }]);
@@ -54,7 +54,7 @@ test("names stand in any case, and no entry after none matches", () => {
   assert.deepEqual(context.draft.notes, []);
 });
 
-test("a transport is kept where it can be expressed, and shuts the list elsewhere", () => {
+test("a transport is kept where it can be expressed, and otherwise the list allows no client", () => {
   const cases: readonly (readonly [string, unknown, number])[] = [
     ["x { any; };", ["any"], 0],
     ["x port 853 transport tls { any; };", [{ tls: true }], 0],
@@ -76,7 +76,7 @@ const TLS_ROWS = [
   { key: "k", tls: true },
 ];
 
-test("a list is open if everybody is in it", () => {
+test("a list is open if it matches every client", () => {
   const { lists } = contextOf("acl all { any; }; acl some { 10/8; };");
   const open = (text: string) => isOpen(lists, parse(`x { ${text} };`)[0]!);
   for (const text of ["any;", "ALL;", "some; any;", "0/0; ::/0;"])
@@ -85,7 +85,7 @@ test("a list is open if everybody is in it", () => {
   for (const text of shut) assert.equal(open(text), false, text);
 });
 
-test("an acl inside itself ends", () => {
+test("a self-referencing acl does not loop", () => {
   const context = contextOf("acl a { a; };");
   assert.deepEqual(accessRows(context, parse("a;"), false), []);
 });

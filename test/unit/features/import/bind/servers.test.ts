@@ -17,7 +17,7 @@ function serversOf(t: TestContext, text: string, primaries: string) {
   return { remotes: Object.values(remotes), told: notes.map((one) => one.text).join("\n") };
 }
 
-test("lists of servers, their ports and keys", (t) => {
+test("lists of servers are converted with their ports and keys", (t) => {
   const two = "primaries Two port 54 { 192.0.2.1; 192.0.2.2 port 55; };";
   const { remotes, told } = serversOf(t, two, "two key k; ::1; 192.0.2.9 tls t;");
   assert.deepEqual(remotes, [
@@ -28,12 +28,12 @@ test("lists of servers, their ports and keys", (t) => {
   assert.match(told, /192\.0\.2\.9 is left out: add tls/);
 });
 
-test("the port of the options holds where none is written", (t) => {
+test("the port from options applies where none is given", (t) => {
   const { remotes } = serversOf(t, "options { port 5353; };", "192.0.2.1; 192.0.2.2 port 53;");
   assert.deepEqual(remotes, [{ addresses: ["192.0.2.1:5353"] }, { addresses: ["192.0.2.2:53"] }]);
 });
 
-test("a key that a server has by its own statement is kept, the narrowest one", (t) => {
+test("a server gets the key of the most specific server statement", (t) => {
   const peers = `server 192.0.2.0/24 { keys all; };
 server 192.0.2.1 { keys { "k"; }; request-ixfr no; };
 server 2001:db8::/32 { keys md5; };`;

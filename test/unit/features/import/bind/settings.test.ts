@@ -28,7 +28,7 @@ zone "a.example" { type secondary; primaries { 192.0.2.1; 192.0.2.2; 2001:db8::1
 zone "b.example" { type secondary; primaries { 192.0.2.1; }; transfer-source *; };
 `;
 
-test("named-checkconf takes the sample", (t) => assertTaken(t, "named-checkconf", BIND));
+test("named-checkconf accepts the sample", (t) => assertTaken(t, "named-checkconf", BIND));
 
 test("the settings of BIND are kept", (t) => {
   const { settings, remotes, zones, told } = convert(t, "bind", BIND);

@@ -17,7 +17,7 @@ function statements(files: Readonly<Record<string, string>>): readonly Statement
   return bindStatements("/c/main", read);
 }
 
-test("comments are left out, and quotes keep what looks like them", () => {
+test("comments are dropped, but comment markers inside quotes are kept", () => {
   const text = 'a "b;{ # // /* \\"c" 10/8;# x\n// y;\n/* z;\n */ d { e; { f g; } h; } i;';
   const found = statements({ "/c/main": text });
   assert.deepEqual(found.map(plain), [
@@ -30,7 +30,7 @@ test("comments are left out, and quotes keep what looks like them", () => {
   );
 });
 
-test("what is included stands in its place, with its own lines", () => {
+test("included statements appear in place, with their own line numbers", () => {
   const files = {
     "/c/main": 'a;\nb { include "sub"; };',
     "/c/sub": '\nx;\ninclude "/d";',
@@ -42,7 +42,7 @@ test("what is included stands in its place, with its own lines", () => {
   assert.deepEqual(inner[0]!.at, { file: "/c/sub", line: 2 });
 });
 
-test("a circle of includes ends", () => {
+test("an include cycle does not loop", () => {
   assert.throws(
     () => statements({ "/c/main": "include main;" }),
     (error) => error instanceof ImportError && /includes itself/.test(error.message),

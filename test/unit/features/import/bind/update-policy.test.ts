@@ -39,7 +39,7 @@ test("a limited key keeps all rights where allow-update has it", () => {
   ]);
 });
 
-test("what cannot be expressed is reported, and allows less", () => {
+test("a rule that cannot be expressed is reported, and the result allows less", () => {
   const counted = convert("{ grant b zonesub A(1) TXT; grant b zonesub A; }");
   assert.deepEqual(counted.rights("b")[0], { types: ["A"], deny: true });
   assert.match(counted.told, /A\(1\) is denied/);

@@ -42,7 +42,7 @@ test("the sample becomes a configuration without errors", (t) => {
   assert.deepEqual(faults, []);
 });
 
-test("the sample is one that gdnsd takes", {
+test("gdnsd accepts the sample", {
   skip: findDaemon("gdnsd") === null && "no gdnsd here",
 }, (t) => {
   const { folder, write } = createFolder(t);
@@ -85,7 +85,7 @@ test("states that an operator has forced are reported", (t) => {
   assert.deepEqual(broken.notes, ["state/admin_state:1: { is not closed"]);
 });
 
-test("what gdnsd does not know either is refused with its line", (t) => {
+test("input that gdnsd also rejects is refused with its line", (t) => {
   assert.deepEqual(convertGdnsd(t, "a => {}\nb => {}").notes, [
     "config:1: there is no section a in gdnsd",
   ]);

@@ -38,7 +38,7 @@ function served(t: TestContext, x: string, down: readonly string[] = []) {
   return { places, output: notes.join("\n") };
 }
 
-test("a datacenter that fails in one family gives both to the next", (t) => {
+test("a datacenter that fails in one family fails over in both", (t) => {
   const x = "addrs_v4 => [ 192.0.2.1 ], addrs_v6 => [ 2001:db8::1 ]";
   assert.deepEqual(served(t, x).places, ["x", "x"]);
   const { places, output } = served(t, x, ["2001:db8::1"]);
@@ -49,7 +49,7 @@ test("a datacenter that fails in one family gives both to the next", (t) => {
   );
 });
 
-test("a datacenter without IPv6 gives none", (t) => {
+test("a datacenter without IPv6 gives no IPv6 address", (t) => {
   assert.deepEqual(served(t, "addrs_v4 => [ 192.0.2.1 ]").places, ["x", null]);
 });
 

@@ -27,7 +27,7 @@ function grain(known: WalkedDatabase | null, rows: readonly string[], byDistance
 const dallas = { continent: "NA", country: "US", subdivision: "TX", city: "Dallas" };
 const few = database([["11.0.0.0/24", dallas]]);
 
-test("as fine as the deepest row", () => {
+test("the granularity of a map is that of its deepest row", () => {
   const of = (...rows: string[]) => grain(few, rows).granularity;
   assert.equal(of("default", "net/x/y/z"), "country");
   assert.equal(of("default", "EU"), "continent");
@@ -36,7 +36,7 @@ test("as fine as the deepest row", () => {
   assert.equal(of("NA/US/TX/Dallas"), "city");
 });
 
-test("by city for distances, by region without a database", () => {
+test("the granularity is city for distances, and region without a database", () => {
   assert.equal(grain(few, ["default"], true).granularity, "city");
   assert.equal(grain(null, ["default"], true).granularity, "subdivision");
 });

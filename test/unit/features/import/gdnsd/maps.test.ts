@@ -15,7 +15,7 @@ function map(t: TestContext, text: string, files: Record<string, string | Uint8A
   return { row: made?.maps.m, policy: made?.policies.r, pops: made?.pops, notes };
 }
 
-test("the kind of a database, and how fine the map must be", (t) => {
+test("the kind of the database and the granularity of the map are detected", (t) => {
   const files = { "geoip/x.mmdb": cityFile(), "geoip/y.mmdb": countryFile() };
   const city = map(t, "geoip2_db => x.mmdb, map => { EU => { DE => { BE => b } } }", files);
   assert.match(city.row.city, /\/geoip\/x\.mmdb$/);
@@ -40,7 +40,7 @@ test("clients of unknown location get the map's default", (t) => {
   assert.deepEqual(policy.match["AN/HM"], ["r-a", "r-b"]);
 });
 
-test("by distance: coordinates, and the first datacenter for clients of unknown location", (t) => {
+test("a map by distance uses coordinates, and the first datacenter for unlocated clients", (t) => {
   const text = "auto_dc_coords => { a => [ 1.3, 103.9 ], b => [ 50, 8 ] }, map => { AF => b }";
   const { row, policy, pops, notes } = map(t, text);
   assert.equal(row.default, "AS/SG");
@@ -55,7 +55,7 @@ test("by distance: coordinates, and the first datacenter for clients of unknown 
   );
 });
 
-test("nets may stand in a file; ignore_ecs places clients by their resolver", (t) => {
+test("nets may be in a file; ignore_ecs locates clients by their resolver", (t) => {
   const { row, policy } = map(t, "nets => x, ignore_ecs => true", { "geoip/x": "10.0.0.0/8 => b" });
   assert.deepEqual(row.networks, { b: { prefixes: ["10.0.0.0/8"] } });
   assert.equal(policy.match["net/b"], "r-b");

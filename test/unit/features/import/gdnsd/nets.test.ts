@@ -27,7 +27,7 @@ test("networks with the same datacenters are one row", () => {
   assert.deepEqual(notes, []);
 });
 
-test("IPv4 written as IPv6, and bits beyond the length", () => {
+test("IPv4 written as IPv6 is converted, and bits beyond the prefix length are cleared", () => {
   const { networks } = nets("::c000:200/120 => a, 10.1.2.3/8 => a, 2001:db8::1/32 => a");
   assert.deepEqual(networks["a"]!.prefixes, ["192.0.2.0/24", "10.0.0.0/8", "2001:db8::/32"]);
 });
@@ -43,7 +43,7 @@ test("an invalid or too long network is reported", () => {
   ]);
 });
 
-test("an address is cut to its first bits", () => {
+test("an address is truncated to its prefix length", () => {
   const all = Uint8Array.of(255, 255, 255, 255);
   assert.deepEqual([...cutTo(all, 0)], [0, 0, 0, 0]);
   assert.deepEqual([...cutTo(all, 11)], [255, 224, 0, 0]);

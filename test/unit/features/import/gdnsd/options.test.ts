@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
-test("each form of listen", (t) => {
+test("each form of listen is converted", (t) => {
   const listen = (text: string) => convertGdnsd(t, `options => { ${text} }`).made.node.listen;
   assert.deepEqual(listen(""), ["*:53"]);
   assert.deepEqual(listen("listen => any, dns_port => 5353"), ["*:5353"]);
@@ -32,7 +32,7 @@ test("a listener for the PROXY protocol does not become a plain one", (t) => {
   ]);
 });
 
-test("without an address that can be converted only this machine gets answers", (t) => {
+test("without a convertible address the server listens on loopback only", (t) => {
   const { made } = convertGdnsd(
     t,
     "options => { listen => { 127.0.0.1:54 => { tcp_proxy => true } } }",
@@ -40,7 +40,7 @@ test("without an address that can be converted only this machine gets answers", 
   assert.deepEqual(made.node.listen, ["127.0.0.1:53"]);
 });
 
-test("options with a twin, and those without", (t) => {
+test("options with an equivalent are converted, and the others get a note", (t) => {
   const text = `options => {
   nsid_ascii => fra1, chaos_response => none, disable_cookies => true, tcp_timeout => 20
   max_edns_response => 1400, max_edns_response_v6 => 1232

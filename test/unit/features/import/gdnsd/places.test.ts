@@ -26,7 +26,7 @@ const france = database([
 ]);
 const cyprus = `${continentOf("CY")}/CY`;
 
-test("keys count in any case", () => {
+test("keys are case-insensitive", () => {
   const text = "na => b, Eu => { fr => { bre => b, PARIS => b } }, as => { cy => a }";
   const { rows, notes } = places(text, france);
   const b = ["b"];
@@ -36,7 +36,7 @@ test("keys count in any case", () => {
   assert.deepEqual(places("na => { us => { tx => b } }").rows["NA/US/TX"], b);
 });
 
-test("continents and countries with their defaults", () => {
+test("continents and countries are converted with their defaults", () => {
   const text = "default => b, EU => { default => a, DE => [ b, a ] }, NA => { US => a }, AF => []";
   assert.deepEqual(places(text).rows, {
     default: ["b"],
@@ -48,7 +48,7 @@ test("continents and countries with their defaults", () => {
   assert.deepEqual(places("").rows, { default: ["a", "b"] });
 });
 
-test("a key below a country is found at any depth, and that of the region goes first", () => {
+test("a key below a country is found at any depth, and a region takes precedence", () => {
   const city = places("EU => { FR => { Paris => b } }", france);
   assert.deepEqual(city.rows, { default: ["a", "b"], "EU/FR/IDF/Paris": ["b"] });
   const both = places("EU => { FR => { IDF => a, Paris => b } }", france);
@@ -80,7 +80,7 @@ test("without records a short key is a region, and others are reported", () => {
   ]);
 });
 
-test("a city is written as a location may be, whatever spaces it had", () => {
+test("a city name becomes a valid location, whatever spaces it had", () => {
   const { rows } = places('NA => { US => { CA => { "San  Jose " => b, " " => a } } }');
   assert.deepEqual(rows, { default: ["a", "b"], "NA/US/CA/San Jose": ["b"] });
 });

@@ -12,7 +12,7 @@ function geo(t: TestContext, dcmap: string, records: string, map = "", others = 
 
 const PLAIN = "a => 192.0.2.1, b => 192.0.2.2";
 
-test("a policy for each TTL, and one for all records that agree", (t) => {
+test("each TTL gets its own policy, and records that agree share one", (t) => {
   const records = "x 300 DYNA geoip!r\ny 300 DYNA geoip!r\nz 600/30 DYNA geoip!r\nv DYNA geoip!r\n";
   const { made } = geo(t, PLAIN, records);
   assert.deepEqual(made.zones["a.example"].steer, { x: "r", y: "r", z: "r-600", v: "r-60" });
@@ -34,7 +34,7 @@ test("G1: rows are fenced, and both families come from one datacenter", (t) => {
   assert.equal(policies.r.families, "together");
 });
 
-test("G2: addresses or names, whichever more rows begin with", (t) => {
+test("G2: a mixed resource keeps addresses or CNAMEs, whichever more rows begin with", (t) => {
   const spare = geo(t, "a => 192.0.2.1, b => b.example.net.", "r DYNC geoip!r\n");
   assert.equal(spare.made.policies.r.pool, "r-a");
   assert.deepEqual(spare.notes, [
@@ -45,7 +45,7 @@ test("G2: addresses or names, whichever more rows begin with", (t) => {
   assert.match(names.notes.join(), /geoip!r: 192\.0\.2\.2 left out/);
 });
 
-test("G3: clients without an answer there get none here", (t) => {
+test("G3: clients that get no answer from gdnsd get none after the import", (t) => {
   const { made, notes } = geo(t, PLAIN, "r DYNA geoip!r\n", "map => { AF => [], AN => [] }");
   assert.deepEqual(
     [made.policies.r.match.AF, made.pools["no-answer"], notes],

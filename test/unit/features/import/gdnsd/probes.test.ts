@@ -14,7 +14,7 @@ function pools(t: Parameters<typeof convertGdnsd>[0], types: string, ...lists: r
   return convertGdnsd(t, config, lists.map((_, i) => `r${i} 300 DYNA multifo!r${i}\n`).join(""));
 }
 
-test("connections and requests, with gdnsd's defaults", (t) => {
+test("TCP and HTTP service types become probes with gdnsd's defaults", (t) => {
   const types = `tcp => { plugin => tcp_connect, port => 25 }
 web => { plugin => http_status, vhost => www.example.org, url_path => /ok, ok_codes => [ 200, 301 ]
   port => 8080, interval => 4, timeout => 1, up_thresh => 3, down_thresh => 2 }
@@ -43,7 +43,7 @@ plain => { plugin => http_status }`;
   assert.deepEqual(notes, []);
 });
 
-test("what is always up has no probe, and what is always down no new clients", (t) => {
+test("a service that is always up has no probe, and one that is always down gets no new clients", (t) => {
   const types =
     "s => { plugin => static, state => DOWN }, n => { plugin => null }, u => { plugin => static }";
   const { made } = pools(t, types, "up", "down", "s", "n", "u", "none");
@@ -54,7 +54,7 @@ test("what is always up has no probe, and what is always down no new clients", (
   assert.equal(made.probes, undefined);
 });
 
-test("programs and files become probes, and what Azimuth does not have is reported", (t) => {
+test("programs and files become probes, and unsupported service types are reported", (t) => {
   const types = `cmd => { plugin => extmon, direct => true, cmd => [ /bin/ping, "%%ITEM%%" ] }
 file => { plugin => extfile, file => /x, def_down => true }
 tcp => { plugin => tcp_connect, port => 25, up_thresh => 200
@@ -81,7 +81,7 @@ spare => { plugin => tcp_connect, port => 26 }`;
   }
 });
 
-test("what gdnsd would refuse is refused with its line", (t) => {
+test("a service type that gdnsd would refuse is refused with its line", (t) => {
   for (const [types, list, message] of [
     ["a => {}", "a", "config:2: service type a has no plugin"],
     ["a => { plugin => ping }", "a", "config:2: service type a: there is no plugin ping"],
@@ -93,7 +93,7 @@ test("what gdnsd would refuse is refused with its line", (t) => {
   }
 });
 
-test("a name becomes an id that is free", () => {
+test("a name becomes an unused id", () => {
   assert.equal(freeId("prod_www", new Map()), "prod_www");
   assert.equal(freeId("prod www/é", new Map()), "prod-www");
   assert.equal(freeId("a", new Map([["a", 1]])), "a-2");

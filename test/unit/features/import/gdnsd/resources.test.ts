@@ -20,7 +20,7 @@ const addresses = (made: { pools: Record<string, { endpoints: object }> }, pool:
     ({ v4, target }) => v4 ?? target,
   );
 
-test("each form of a datacenter", (t) => {
+test("each form of a datacenter becomes a pool", (t) => {
   const { made, pools } = meta(
     t,
     `r => { datacenters => [ a, b, c, d, e ], dcmap => {
@@ -36,7 +36,7 @@ test("each form of a datacenter", (t) => {
   assert.equal(made.pools["w-d"].endpoints.x.pop, "d");
 });
 
-test("a resource that names another becomes a policy that does; skip_first leaves out the first", (t) => {
+test("a nested resource becomes a nested policy, and skip_first leaves out the first datacenter", (t) => {
   const inner = "i => { datacenters => [ x, y ], dcmap => { x => 192.0.2.1, y => 192.0.2.2 } }";
   const chain = "datacenters => [ a, b ], dcmap => { a => %metafo!i, b => 192.0.2.3 }";
   const { policies } = meta(t, `${inner} r => { ${chain} }`).made;
@@ -51,7 +51,7 @@ test("a resource that names another becomes a policy that does; skip_first leave
   assert.deepEqual(meta(t, `${inner} r => { ${chain} }`, "", "metafo!r/a").pools, ["i-x", "i-y"]);
 });
 
-test("more resources in each other than policies may be are written into the last policy", (t) => {
+test("resources nested deeper than policies allow are flattened into the last policy", (t) => {
   const tower = Array.from({ length: 12 }, (_, i) => {
     const next = i === 11 ? "192.0.2.1" : `%metafo!r${i + 1}`;
     return `r${i} => { datacenters => [ a, b ], dcmap => { a => ${next}, b => 192.0.2.${100 + i} } }`;
@@ -62,7 +62,7 @@ test("more resources in each other than policies may be are written into the las
   assert.deepEqual(loadConfigText("/x.yaml", text, { defaultCountryFile: "/x" }).faults, []);
 });
 
-test("keys around a datacenter are its own, addresses too", (t) => {
+test("a datacenter inherits the keys around it, including addresses", (t) => {
   const text =
     "r => { datacenters => a, plugin => weighted, z => [ 192.0.2.9, 2 ], dcmap => { a => { x => [ 192.0.2.1, 1 ] } } }";
   const { made } = meta(t, text);

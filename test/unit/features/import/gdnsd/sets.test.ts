@@ -41,7 +41,7 @@ test("addresses of both families with one label are one endpoint, if nothing els
   assert.deepEqual([made.pools.r.probes, made.pools["r-2"].probes], [["web"], undefined]);
 });
 
-test("weighted: one, each for itself, names", (t) => {
+test("weighted is converted in its single, multi and CNAME forms", (t) => {
   const rows = "a => [ 192.0.2.1, 30 ], b => [ 192.0.2.2, 10 ]";
   const single = one(t, "weighted", `{ ${rows} }`);
   assert.equal(single.policy.picker, "random");
@@ -94,7 +94,7 @@ test("simplefo is two pools in their order", (t) => {
   assert.equal(made.pools["r-secondary"].endpoints.secondary.v4, "192.0.2.2");
 });
 
-test("static and null", (t) => {
+test("static and null become pools with fixed addresses", (t) => {
   assert.deepEqual(one(t, "static", "2001:DB8::1").endpoints["1"], {
     pop: "anywhere",
     v6: "2001:db8::1",

@@ -87,7 +87,7 @@ test("near datacenters share a stage, and the probes that all of them have", () 
   assert.equal(draft.notes.length, 2);
 });
 
-test("one address by weight wins over all, since it gives the least", () => {
+test("merged stages pick one address by weight if any stage does, as that is the most restrictive", () => {
   const of = (...stages: Stage[]) => choiceOf(stages);
   assert.equal(of(stage("a", "all", 2), stage("b", "each", 2), stage("c", "one", 2)), "one");
   assert.equal(of(stage("a", "all", 2), stage("b", "each", 2)), "each");

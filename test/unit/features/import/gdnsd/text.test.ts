@@ -16,7 +16,7 @@ function plain(value: Value): unknown {
 
 const read = (text: string, files = none) => plain(vscfText("/c/config", text, files));
 
-test("hashes, arrays, both arrows, commas or none, comments", () => {
+test("hashes, arrays, both arrows, optional commas and comments are parsed", () => {
   const text = `; one comment
 a => { b = 1, "c d" => [ x y, [ z ] ] } # another
 e={f=>[]g=>{}}`;
@@ -86,7 +86,7 @@ test("an error is reported with its line", () => {
   }
 });
 
-test("depth, circles and length are no danger", () => {
+test("deep nesting, include cycles and long input are handled safely", () => {
   assert.throws(() => read("a => {".repeat(100_000)), /more than 64 nested hashes/);
   assert.throws(() => read(`a => ${"[".repeat(100_000)}`), /more than 64 nested arrays/);
   assert.throws(() => read("a => $include{config}", () => ({ text: "a => $include{config}" })), {

@@ -96,14 +96,14 @@ $ORIGIN quux.@Z\nasdf A 192.0.2.3\n$include "deeper"\n`,
   assert.match(text!, /x MX 1 m\.a\.example\.\n/);
 });
 
-test("limits of addresses, which earlier versions had, are reported", () => {
+test("address limits from earlier gdnsd versions are reported", () => {
   const { notes, text } = zone(`$TTL 60\n${HEAD}$ADDR_LIMIT_V4 2\n`);
   assert.match(notes[0]!.text, /^\$ADDR_LIMIT_V4 2 is not mapped/);
   assert.equal(notes[0]!.at.line, 4);
   assert.doesNotMatch(text!, /ADDR_LIMIT/);
 });
 
-test("an unreadable entry is reported with its line, and a circle ends", () => {
+test("an unreadable entry is reported with its line, and an include cycle does not loop", () => {
   for (const [text, message] of [
     ["$INCLUDE none\n", "/z/none: no such file or folder"],
     ["$INCLUDE\n", "$INCLUDE needs a file"],

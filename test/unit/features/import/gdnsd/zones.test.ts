@@ -6,7 +6,7 @@ import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 const ZONE = "$TTL 60\n@ SOA ns1 mail 1 2 3 4 5\n@ NS ns1\nns1 A 127.0.0.1\n";
 
-test("names of files, folders among them, and a file that is no zone", (t) => {
+test("file names become zone names, and folders, hidden files and invalid names are skipped", (t) => {
   const { made, notes } = convertGdnsd(t, "", "", {
     "zones/Example.ORG.": ZONE,
     "zones/0@26.2.0.192.in-addr.arpa": ZONE,
@@ -30,7 +30,7 @@ test("names of files, folders among them, and a file that is no zone", (t) => {
   ]);
 });
 
-test("owners are short where they cannot be mistaken, and new texts stand beside", (t) => {
+test("owners are relative where that is unambiguous, and rewritten zones get new files", (t) => {
   const config = "plugins => { multifo => { r => 192.0.2.1 } }";
   const names = ["@", "www", "*", "x.corp", "example"].map((name) => `${name} DYNA multifo!r\n`);
   const { made, zones } = convertGdnsd(t, config, names.join(""));

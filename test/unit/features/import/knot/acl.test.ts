@@ -59,7 +59,7 @@ function access(action: Exclude<KnotAction, "update">, acls: string, ...ids: rea
   return { rows, notes: names.draft.notes.map(({ text }) => text) };
 }
 
-test("each address with each key; without addresses the keys, without both anybody", () => {
+test("a rule pairs each address with each key; without addresses keys suffice, without both all pass", () => {
   const transfer = "action: transfer";
   const two = access("transfer", rule("address: [ 10.0.0.0/8, ::1 ]", "key: [ k1, k2 ]", transfer));
   assert.deepEqual(two.rows, [
@@ -91,7 +91,7 @@ test("never wider: a setting that cannot be expressed gives nothing, and a note"
   assert.match(access("transfer", rule(transfer), "q").notes[0]!, /acl q does not exist/);
 });
 
-test("servers: by their names, in groups, with all their addresses", () => {
+test("servers are resolved by name and by group, with all their addresses", () => {
   const names = namesOf(rule("remote: all", "action: transfer"));
   assert.deepEqual(serversOf(names, item("all", "one")), ["one", "two"]);
   assert.deepEqual(
@@ -116,7 +116,7 @@ test("servers: by their names, in groups, with all their addresses", () => {
   ]);
 });
 
-test("a condition without a counterpart here leaves a rule out, one that is not known as well", () => {
+test("a rule with an unsupported or unknown condition is left out", () => {
   const transfer = "action: Transfer";
   for (const [line, told] of [
     ["cert-key: [ c2VjcmV0 ]", /acl r is left out: Azimuth cannot require cert-key/],
@@ -137,7 +137,7 @@ test("a condition without a counterpart here leaves a rule out, one that is not 
   assert.deepEqual(access("transfer", denied, "no", "r").rows, []);
 });
 
-test("a remote that must show a certificate may do nothing, one with tls only over TLS", () => {
+test("a remote that needs a certificate gets no access, and one with tls gets access only over TLS", () => {
   const names = namesOf(rule("remote: [ safe, pinned ]", "action: transfer"));
   const pinned = "remote:\n  - id: pinned\n    address: 192.0.2.4\n    cert-key: c2VjcmV0\n";
   const [section] = knotSections("/k.conf", () => ({ text: pinned }));

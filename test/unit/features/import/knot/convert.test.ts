@@ -118,7 +118,7 @@ function write(t: Parameters<typeof createFolder>[0]) {
   return { ...made, file: made.write("knot.conf", MAIN) };
 }
 
-test("zones, keys, servers and rules of a knot.conf", (t) => {
+test("zones, keys, servers and rules of a knot.conf are converted", (t) => {
   const made = write(t);
   const { yaml, notes } = importConfig("knot", made.file);
   const keyed = (prefix: string) => ({ prefix, key: "k1" });
@@ -215,7 +215,7 @@ test("a generated catalog keeps its members and their groups", (t) => {
 const knotc = findDaemon("knotc");
 const noKnotc = knotc === null && "no knotc here: scripts/install-peers.sh";
 
-test("the sample is one that Knot takes", { skip: noKnotc }, (t) => {
+test("Knot accepts the sample", { skip: noKnotc }, (t) => {
   const { file } = write(t);
   const { status, stderr } = spawnSync(knotc!, ["-c", file, "conf-check"], { encoding: "utf8" });
   assert.equal(status, 0, stderr);
@@ -233,12 +233,14 @@ test("a file that is no knot.conf is reported with its line, and gives nothing",
 
 const DEBIAN = "/etc/knot/knot.conf";
 
-test("the knot.conf of Debian", { skip: !existsSync(DEBIAN) && `no ${DEBIAN}` }, () => {
+test("Debian's default knot.conf is imported", {
+  skip: !existsSync(DEBIAN) && `no ${DEBIAN}`,
+}, () => {
   const { yaml } = importConfig("knot", DEBIAN);
   assert.deepEqual(Object.keys(parse(yaml!).zones), []);
 });
 
-test("a folder that an include leads to is passed by", (t) => {
+test("a folder that an include matches is skipped", (t) => {
   const { write, folder } = createFolder(t);
   mkdirSync(join(folder, "conf.d/old"), { recursive: true });
   write("conf.d/a.conf", "zone:\n  - domain: a.example\n");

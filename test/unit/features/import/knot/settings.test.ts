@@ -40,7 +40,7 @@ zone:
     master: hidden
 `;
 
-test("knotc takes the sample", (t) => assertTaken(t, "knotc", KNOT));
+test("knotc accepts the sample", (t) => assertTaken(t, "knotc", KNOT));
 
 test("the settings of Knot are kept, with the modules that are in use", (t) => {
   const { settings, remotes, zones, told } = convert(t, "knot", KNOT);

@@ -16,7 +16,7 @@ function sections(text: string, more: Readonly<Record<string, string>> = {}) {
   );
 }
 
-test("sections, blocks, lists, repeated keys, quotes and comments", () => {
+test("sections, blocks, lists, repeated keys, quotes and comments are parsed", () => {
   const text = `# a comment
 server:
     listen: 127.0.0.1@5353   # port
@@ -59,7 +59,7 @@ acl:
   ]);
 });
 
-test("of a key that stands several times the last value holds", () => {
+test("the last value of a repeated key wins", () => {
   const [section] = knotSections(
     "/k.conf",
     read({ "/k.conf": "zone:\n - file: a\n   file: %s\n" }),
@@ -68,7 +68,7 @@ test("of a key that stands several times the last value holds", () => {
   assert.equal(lastOf(section!.blocks[0]!, "storage"), "");
 });
 
-test("an include stands where it is written", () => {
+test("an include is expanded in place", () => {
   const text = "key:\n  - id: k\ninclude: more.conf\nzone:\n  - domain: b\n";
   const more = { "/more.conf": "zone:\n  - domain: a\n" };
   assert.deepEqual(

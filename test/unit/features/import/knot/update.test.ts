@@ -44,7 +44,7 @@ test("rights from one address are not given to another", () => {
   assert.match(other.told, /acl r1 is limited to the addresses of acl r0/);
 });
 
-test("what cannot be expressed is reported, and allows less", () => {
+test("a rule that cannot be expressed is reported, and the result allows less", () => {
   const cases: readonly [readonly string[], RegExp][] = [
     [["deny: on; address: 192.0.2.1", "key: k"], /applies to all addresses/],
     [["deny: on; update-type: ODD", "key: k"], /denies all updates: update-type ODD/],

@@ -60,7 +60,7 @@ zone:
   provide-xfr: 192.0.2.1-192.0.2.9 NOKEY
 `;
 
-test("zones, keys, servers and rules of an nsd.conf", (t) => {
+test("zones, keys, servers and rules of an nsd.conf are converted", (t) => {
   const { folder, write } = createFolder(t);
   mkdirSync(join(folder, "more"));
   const file = write("nsd.conf", MAIN.replace("ZONES", folder));
@@ -109,7 +109,7 @@ test("zones, keys, servers and rules of an nsd.conf", (t) => {
 const checkconf = findDaemon("nsd-checkconf");
 const noCheckconf = checkconf === null && "no nsd-checkconf here: scripts/install-peers.sh";
 
-test("the sample is one that NSD takes", { skip: noCheckconf }, (t) => {
+test("NSD accepts the sample", { skip: noCheckconf }, (t) => {
   const { folder, write } = createFolder(t);
   mkdirSync(join(folder, "more"));
   const file = write("nsd.conf", MAIN.replace("ZONES", folder).replace("more/", `${folder}/more/`));
@@ -137,14 +137,14 @@ test("a file that is no nsd.conf is reported with its line, and gives nothing", 
   }
 });
 
-test("the nsd.conf of Debian", {
+test("Debian's default nsd.conf is imported", {
   skip: !existsSync("/etc/nsd/nsd.conf") && "no /etc/nsd/nsd.conf here",
 }, () => {
   const { yaml } = importConfig("nsd", "/etc/nsd/nsd.conf");
   assert.deepEqual(parse(yaml!), { node: { listen: ["*:53"] }, zones: {} });
 });
 
-test("a catalog: its members' pattern for all, every other one with primaries a group", (t) => {
+test("a catalog's member pattern is the default, and other patterns with primaries become groups", (t) => {
   const { write: put } = createFolder(t);
   const source = `pattern:
   name: common
@@ -196,7 +196,7 @@ function imported(t: TestContext, text: string) {
   return { ...parse(yaml!), told: notes.map((one) => `${one.line} ${one.text}`).join("\n") };
 }
 
-test("short names of algorithms, and none, are those of the long ones", (t) => {
+test("short or missing algorithm names map to the full names", (t) => {
   const key = (name: string, more: string) => `key: name: ${name} ${more} secret: "${SECRET}"\n`;
   const text = key("a", "algorithm: SHA512") + key("b", "") + key("c", "algorithm: sha224");
   const { keys, told } = imported(t, text);
@@ -207,7 +207,7 @@ test("short names of algorithms, and none, are those of the long ones", (t) => {
   assert.match(told, /3 key c is left out: hmac-sha224/);
 });
 
-test("an include takes braces, and passes folders by", (t) => {
+test("an include expands braces, and skips folders", (t) => {
   const { write, folder } = createFolder(t);
   for (const name of ["a", "b", "c"]) {
     write(`${name}.zones`, `zone: name: ${name}.example zonefile: x\n`);
@@ -265,7 +265,7 @@ test("a family that NSD does not serve is not listened on", (t) => {
   assert.deepEqual(listen("  do-ip4: no\n  do-ip6: no\n"), ["127.0.0.1:53"]);
 });
 
-test("a rule without a word on its key allows no client", (t) => {
+test("a rule that gives neither a key nor NOKEY allows no client", (t) => {
   const text = "zone:\n  name: a.example\n  zonefile: x\n  provide-xfr: 10.0.0.1\n";
   const { zones, told } = imported(t, text);
   assert.equal(zones["a.example"].allowTransfer, undefined);

@@ -32,7 +32,7 @@ zone:
   outgoing-interface: 192.0.2.53
 `;
 
-test("nsd-checkconf takes the sample", (t) => assertTaken(t, "nsd-checkconf", NSD));
+test("nsd-checkconf accepts the sample", (t) => assertTaken(t, "nsd-checkconf", NSD));
 
 test("the settings of NSD are kept", (t) => {
   const { settings, remotes, told } = convert(t, "nsd", NSD);

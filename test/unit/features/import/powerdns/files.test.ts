@@ -55,7 +55,7 @@ const zoneOf = (scripts: Readonly<Record<string, string>>) => ({
       .join(""),
 });
 
-test("E1: tiers follow from what a script does, and a standby is in the last", async (t) => {
+test("E1: tiers are derived from the behaviour of a script, and a standby is in the last tier", async (t) => {
   const scripts = {
     first: "ifportup(80, {'192.0.2.1', '192.0.2.2'}, {selector='all', backupSelector='all'})[1]",
     chain: `;include('sites') local up = ifportup(80, main, {backupSelector='empty'})" "if #up > 0 then return up end return '192.0.2.9'`,
@@ -116,7 +116,7 @@ test("a name that combines networks with places or AS numbers is not called exac
   assert.match(err, /Names in them: 3 approximated, 0 lost/);
 });
 
-test("S1 to S3, N1: a script that cannot be evaluated is a lost name with its reason", async (t) => {
+test("S1 to S3, N1: a name whose script cannot be evaluated is reported as lost, with the reason", async (t) => {
   const cases = [
     ["io.open('x')", /it uses io/],
     ["os.time()", /it uses os/],
@@ -211,7 +211,7 @@ test("secondaries, signed zones and keys come from named.conf and its database",
   assert.deepEqual([code, err.includes("secret")], [1, false]);
 });
 
-test("a file of another kind, or one that is cut, gives no configuration", async (t) => {
+test("a truncated file, or one of another kind, gives no configuration", async (t) => {
   const geo = "launch=geoip\ngeoip-zones-file=g.yaml\n";
   for (const [files, reason] of [
     [{ "pdns.conf": "" }, /launches no backend/],

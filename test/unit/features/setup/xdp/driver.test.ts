@@ -14,7 +14,7 @@ const listChannels = (max: number, used: number): string =>
     )
     .join("");
 
-test("a card that uses more than half of its queues is told how many to use", () => {
+test("a card that uses more than half of its queues gets advice on how many to use", () => {
   assert.match(findQueues("eth0", listChannels(8, 8))!, /`ethtool -L eth0 combined 4`/);
   assert.equal(findQueues("eth0", listChannels(8, 4)), null);
   assert.equal(findQueues("eth0", listChannels(1, 1)), null);

@@ -57,7 +57,7 @@ test("changes of one name on two servers conflict, and are prepared again", asyn
   ]);
 });
 
-test("a change sees rows that its table lacks, and is not confirmed before it is served", async (t) => {
+test("a change sees rows that are not in the table yet, and is confirmed only once it is served", async (t) => {
   const { shared, a, b } = await pair(t, ["x A 192.0.2.1"]);
   await a.update("gone 9 TXT a");
   await until("b has it", () => b.serial() === 2);
@@ -76,7 +76,7 @@ test("a change sees rows that its table lacks, and is not confirmed before it is
   assert.deepEqual(shared.rows(), ["x.example.org. A"], "what came and went leaves no row");
 });
 
-test("C2: a change that finds nothing to do asks whether its store is up to date", async (t) => {
+test("C2: a change without effect checks that its store is up to date", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { zone: { file: "", isFromStore: true } });
   const create = (...lines: string[]) =>
@@ -103,7 +103,7 @@ test("a store that cannot be written refuses the change, and takes the next one"
   assert.equal((await server.put("x TXT a")).serial, 2);
 });
 
-test("dry runs, other rows, the SOA, and sets that are given twice", async (t) => {
+test("a commit handles dry runs, extra rows and SOA changes, and refuses duplicate RRsets", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: ["x TXT old"] });
   const { diff } = await server.commit({ sets: setsOf("x TXT new"), dryRun: true });
@@ -127,7 +127,7 @@ test("dry runs, other rows, the SOA, and sets that are given twice", async (t) =
   assert.deepEqual([server.serial(), shared.rows()], [101, ["example.org. SOA"]]);
 });
 
-test("a server that lacks the revision in force says so", async (t) => {
+test("a server that lacks the active revision reports this", async (t) => {
   const { shared, a } = await pair(t);
   const also = {
     base: shared.reader.head().version,
@@ -145,7 +145,7 @@ test("a server that lacks the revision in force says so", async (t) => {
   assert.match((await a.put("x TXT a")).reason, /has not loaded the revision in force/);
 });
 
-test("a strict zone is checked as a whole, with the changes before", async (t) => {
+test("a strict zone is checked as a whole, including earlier changes", async (t) => {
   const server = await startServer(t, createSharedStore(t), { zone: { strict: true } });
   const [, good] = await Promise.all([
     server.put("m CNAME example.net."),

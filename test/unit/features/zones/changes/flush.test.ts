@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { createSharedStore, startServer } from "../../../../support/zones/record-servers.ts";
 
-test("F1: a flush that ends after the file is written keeps records and serial", async (t) => {
+test("F1: a flush that is interrupted after writing the file keeps records and serial", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: ["a TXT a", "b TXT b"] });
   await server.update("a 0 ANY TXT", "c 9 TXT c");

@@ -17,7 +17,7 @@ test("the deletion of a name is refused for the type that the key may not change
   );
 });
 
-test("a name outside of the zone is left to NOTZONE, and prerequisites alone need some right", () => {
+test("a name outside the zone gets NOTZONE, and an update with only prerequisites needs some right", () => {
   assert.equal(whyDenied(key, "example.org.", change("example.net", Type.A), view), null);
   assert.equal(whyDenied(key, "example.org.", [], view), null);
   assert.match(whyDenied(key, "example.net.", [], view)!, /no rights in the zone example.net/);

@@ -7,7 +7,7 @@ import { createFirstNames } from "../../../../../src/features/zones/records/firs
 const apex = nameFromText("z.")!;
 const SORTED = ["@", "2", "9.2", "10.2", "10", "*", "0/25", "a", "z.a", "a\\000", "a\\.b", "b"];
 
-test("any page is in order, in whatever order its names come", () => {
+test("every page is sorted, whatever the input order of its names", () => {
   const names = SORTED.map((one) => nameFromText(one, apex)!);
   for (const [at, from] of names.entries()) {
     for (const step of [1, 5, 11]) {

@@ -10,7 +10,7 @@ import {
 } from "../../../../../src/runtime/dataplane/saved/history.ts";
 import { createFolder } from "../../../../support/control.ts";
 
-test("the table of a time is found, and the oldest go when there are too many", (t) => {
+test("the table for a given time is found, and the oldest are deleted when there are too many", (t) => {
   const { folder, write } = createFolder(t);
   const save = (secs: number, octetsMax = 1000): void => {
     const file = write(`${secs}.new`, new Uint8Array(300));
@@ -31,7 +31,7 @@ test("the table of a time is found, and the oldest go when there are too many", 
   assert.equal(earlierTables(folder).length, 3);
 });
 
-test("earlier tables go before they fill the disk", (t) => {
+test("earlier tables are deleted before they fill the disk", (t) => {
   const { folder, write } = createFolder(t);
   const { bavail, bsize } = statfsSync(folder);
   for (const secs of [1_800_000_000, 1_800_000_100, 1_800_000_200]) {

@@ -9,7 +9,7 @@ import { currentRoot } from "../../../../../src/serving/table/publish.ts";
 import { createFolder } from "../../../../support/control.ts";
 import { loaded, saved } from "../../../../support/table/saved.ts";
 
-test("what was saved is in force after loading, with its zones", async (t) => {
+test("a saved table is active after loading, with its zones", async (t) => {
   const { folder } = createFolder(t);
   const { octets } = await saved(folder);
   const { memory, ...rest } = loaded(folder);
@@ -24,7 +24,7 @@ test("without a file there is no table and no fault", (t) => {
   assert.deepEqual(readTable(createMemory(16), folder), { header: null, faults: [] });
 });
 
-test("any octet that differs, and any cut, is found; the memories stay empty", async (t) => {
+test("any changed octet and any truncation is detected, and the memories stay empty", async (t) => {
   const { folder } = createFolder(t);
   const { file } = await saved(folder);
   const sound = readFileSync(file);

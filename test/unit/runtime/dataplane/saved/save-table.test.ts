@@ -22,7 +22,7 @@ import { createFolder } from "../../../../support/control.ts";
 import { zoneText } from "../../../../support/daemon.ts";
 import { loaded, published, saved } from "../../../../support/table/saved.ts";
 
-test("a table is one file, complete; without a table there is none", async (t) => {
+test("a table is saved as one complete file, and no file is written without a table", async (t) => {
   const { folder } = createFolder(t);
   const { file, octets } = await saved(folder);
   assert.equal(readFileSync(file).length, octets);
@@ -61,7 +61,7 @@ function largeZone(t: TestContext) {
   return { folder, file, edited };
 }
 
-test("publications go on during a save; what is saved is the table at its beginning", async (t) => {
+test("publications continue during a save, which writes the table as it was at the start", async (t) => {
   const { folder, file, edited } = largeZone(t);
   const publisher = published(file, TABLE_MIB);
   const digest = digestText(publisher.image.directory!.digest);
@@ -91,7 +91,7 @@ test("publications go on during a save; what is saved is the table at its beginn
   assert.equal(digestText(createPublisher(memory).image.directory!.digest), digest);
 });
 
-test("a disk that takes nothing is said, and the last good file stays", async (t) => {
+test("a disk that refuses writes is reported, and the last good file stays", async (t) => {
   const { folder, file } = largeZone(t);
   const { file: target } = await saved(folder);
   const before = readFileSync(target);

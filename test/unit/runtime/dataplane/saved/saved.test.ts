@@ -16,7 +16,7 @@ import { currentEpoch, currentRoot } from "../../../../../src/serving/table/publ
 import { createFolder } from "../../../../support/control.ts";
 import { saved } from "../../../../support/table/saved.ts";
 
-test("what is read is in force when it is published, with its age; it can be taken back", async (t) => {
+test("a loaded table becomes active when published, keeps its age, and can be withdrawn", async (t) => {
   const { folder } = createFolder(t);
   await saved(folder);
   const memory = createMemory(16);
@@ -34,7 +34,7 @@ test("what is read is in force when it is published, with its age; it can be tak
   assert.deepEqual(readTable(memory, folder), { header: null, faults: [] });
 });
 
-test("what a save left that was cut off is swept, and nothing else", async (t) => {
+test("only the leftovers of an interrupted save are deleted", async (t) => {
   const { folder, write } = createFolder(t);
   await saved(folder);
   const before = readdirSync(folder);

@@ -35,6 +35,10 @@ import { zoneText } from "../../../../support/daemon.ts";
 import { createPrng, nextRandom } from "../../../../support/prng.ts";
 import { loaded } from "../../../../support/table/saved.ts";
 
+/**
+ * Builds a publisher and its table file, with helpers that publish changes and compare the file
+ * with the active table.
+ */
 function setUp(t: TestContext) {
   const { folder, write } = createFolder(t);
   const publisher = createPublisher(createMemory(16));
@@ -75,7 +79,7 @@ function setUp(t: TestContext) {
   return { folder, file, publisher, table, change, zone, steer, isSaved };
 }
 
-test("after any changes the file has the table in force", async (t) => {
+test("after any changes the file holds the active table", async (t) => {
   const { publisher, table, change, zone, steer, isSaved } = setUp(t);
   const random = createPrng(11);
   const below = (count: number) => nextRandom(random) % count;
@@ -129,7 +133,7 @@ test("after any changes the file has the table in force", async (t) => {
   assert.ok(appended > 140, `${appended}`);
 });
 
-test("an edit beside many zones writes a small part of what they take", async (t) => {
+test("an edit among many zones writes only a small fraction of their size", async (t) => {
   const { table, change, zone, isSaved } = setUp(t);
   change({ put: Array.from({ length: 500 }, (_, i) => zone(`z${i}`, 20)) });
   const whole = await table.replace(1);
@@ -139,7 +143,7 @@ test("an edit beside many zones writes a small part of what they take", async (t
   assert.ok(isSaved());
 });
 
-test("T1: nothing is appended to a file that somebody has removed or replaced", async (t) => {
+test("T1: nothing is appended to a file that was removed or replaced", async (t) => {
   const { file, table, change, zone } = setUp(t);
   change({ put: [zone("a")] });
   assert.equal(await table.append(1), 0, "nothing was saved yet");

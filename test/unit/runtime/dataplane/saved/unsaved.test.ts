@@ -12,7 +12,7 @@ import { PLAN_ROW_SIZE } from "../../../../../src/serving/table/plans.ts";
 
 const OUTLINE = { used: 200, planRows: 10 };
 
-test("only what is still in use is saved, and neighbouring rows as one range", () => {
+test("only ranges still in use are saved, and neighbouring rows as one range", () => {
   const unsaved = createUnsaved(false);
   noteSegments(unsaved, [{ ref: 64, size: 100 }], []);
   noteSegments(unsaved, [{ ref: 256, size: 40 }], [{ ref: 64, size: 100 }]);

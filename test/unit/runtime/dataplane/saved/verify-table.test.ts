@@ -8,7 +8,7 @@ import { verifyTable } from "../../../../../src/runtime/dataplane/saved/verify-t
 import { createFolder } from "../../../../support/control.ts";
 import { saved } from "../../../../support/table/saved.ts";
 
-test("what a digest cannot know is found by the proof", async (t) => {
+test("verification finds an inconsistent table that the digest cannot detect", async (t) => {
   const { folder } = createFolder(t);
   await saved(folder);
   const memory = createMemory(16);

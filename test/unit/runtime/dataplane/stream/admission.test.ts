@@ -27,7 +27,7 @@ function admission(prefixV4: number, prefixV6: number) {
   };
 }
 
-test("a client and its network have so many places each, and no more", () => {
+test("a client and its network each have a limit on connections", () => {
   const { enter, leave } = admission(24, 48);
   assert.deepEqual(["192.0.2.1", "192.0.2.1", "192.0.2.1"].map(enter), [true, true, false]);
   assert.deepEqual(["192.0.2.2", "192.0.2.3", "192.0.3.1"].map(enter), [true, false, true]);
@@ -38,7 +38,7 @@ test("a client and its network have so many places each, and no more", () => {
   assert.equal(enter("2001:db8:1::1"), true);
 });
 
-test("a network need not end with an octet; families are not mixed up", () => {
+test("a network prefix need not end on an octet boundary, and families are kept apart", () => {
   const { enter } = admission(20, 128);
   const all = ["10.0.16.1", "10.0.31.1", "10.0.20.1", "10.0.32.1", "10.0.18.1"];
   assert.deepEqual(all.map(enter), [true, true, true, true, false]);

@@ -42,7 +42,7 @@ function inRecords(message: Uint8Array, sizes: readonly number[]): Uint8Array {
   return Uint8Array.from(out);
 }
 
-test("the hello of a real client is whole with its last octet, and not before", async () => {
+test("a real ClientHello is complete with its last octet, and not before", async () => {
   const hello = await realHello("dns.example");
   for (let size = 0; size < hello.length; size += 1) {
     assert.equal(isHelloWhole(hello.subarray(0, size)), false, `${size} of ${hello.length}`);
@@ -50,7 +50,7 @@ test("the hello of a real client is whole with its last octet, and not before", 
   assert.equal(isHelloWhole(hello), true);
 });
 
-test("also in as many records as one likes", async () => {
+test("a ClientHello may be split into any number of records", async () => {
   const message = (await realHello("dns.example")).subarray(5);
   const sizes = fc.array(fc.integer({ min: 1, max: 600 }), { maxLength: 12 });
   fc.assert(
@@ -62,7 +62,7 @@ test("also in as many records as one likes", async () => {
   );
 });
 
-test("what cannot become one is not waited for, and the wait has an end", () => {
+test("data that cannot become a ClientHello is not waited for, and the wait is bounded", () => {
   for (const text of ["GET / HTTP/1.1\r\n", "\u0000\u001d\u0000\u0001"]) {
     assert.equal(isHelloWhole(new TextEncoder().encode(text)), true);
   }

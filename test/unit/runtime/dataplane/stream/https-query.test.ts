@@ -11,7 +11,7 @@ import {
 const head = (method: string, target: string, contentType = "") =>
   readHead({ method, target, contentType }, "/q");
 
-test("any message comes back from its URI, among other parameters", () => {
+test("any message is decoded from its URI, also among other parameters", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 12, maxLength: 600 }), (octets) => {
       const text = Buffer.from(octets).toString("base64url");
@@ -24,7 +24,7 @@ test("any message comes back from its URI, among other parameters", () => {
   );
 });
 
-test("no target and no type make it throw", () => {
+test("parsing a request never throws, whatever its target and content type", () => {
   fc.assert(
     fc.property(fc.string(), fc.string(), fc.string(), (method, target, type) => {
       head(method, target, type);
@@ -46,7 +46,7 @@ test("RFC 9112 §3.2.2: a target may be the whole URI", () => {
   }
 });
 
-test("a body is a message if its size is one", () => {
+test("a body is accepted if its size is valid for a DNS message", () => {
   const kinds = [11, 12, 65_535, 65_536].map((size) => readBody(new Uint8Array(size)));
   assert.deepEqual(
     kinds.map((one) => (one.kind === "refused" ? one.status : one.kind)),

@@ -18,7 +18,7 @@ function v2(command: number, family: number, ...rest: readonly number[]): Uint8A
 const V4 = [192, 0, 2, 1, 198, 51, 100, 7, 0x9c, 0x40, 0, 53];
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-test("§2.2: addresses of both families, TLVs passed over, data behind left alone", () => {
+test("§2.2: addresses of both families are read, TLVs are skipped, and following data is untouched", () => {
   const plain = readProxyHeader(Uint8Array.of(...v2(0x21, 0x11, ...V4), 1, 2, 3));
   assert.ok(plain.kind === "header" && plain.client !== null);
   assert.equal(plain.size, 28);
@@ -47,7 +47,7 @@ test("an IPv4 client of a balancer's IPv6 socket is an IPv4 client", () => {
   }
 });
 
-test("§2.2: LOCAL and families without an address speak for the sender itself", () => {
+test("§2.2: LOCAL and families without an address make the sender the client", () => {
   const headers = [v2(0x20, 0), v2(0x20, 0x11, ...V4), v2(0x21, 0), v2(0x21, 0x31, ...V4)];
   for (const header of headers) {
     assert.deepEqual(readProxyHeader(header), {
@@ -58,7 +58,7 @@ test("§2.2: LOCAL and families without an address speak for the sender itself",
   }
 });
 
-test("§2.2: a header is as long as 16 bits can say, and of LOCAL nothing is looked at", () => {
+test("§2.2: a header may have any 16-bit length, and the content of LOCAL is ignored", () => {
   const tlv = new Array<number>(65_535 - V4.length).fill(7);
   const long = v2(0x21, 0x11, ...V4, ...tlv);
   const read = readProxyHeader(long);
@@ -67,7 +67,7 @@ test("§2.2: a header is as long as 16 bits can say, and of LOCAL nothing is loo
   assert.equal(readProxyHeader(v2(0x20, 0xf7, 1, 2)).kind, "header");
 });
 
-test("§2.2: other versions, unknown commands, lengths that cannot be", () => {
+test("§2.2: other versions, unknown commands and impossible lengths are rejected", () => {
   const wrong = [
     v2(0x11, 0x11, ...V4),
     v2(0x22, 0x11, ...V4),
@@ -83,7 +83,7 @@ test("§2.2: other versions, unknown commands, lengths that cannot be", () => {
   for (const one of wrong) assert.equal(readProxyHeader(one).kind, "malformed", String(one));
 });
 
-test("§2.1: lines of version 1", () => {
+test("§2.1: version 1 lines are parsed", () => {
   const line = octets("PROXY TCP4 192.0.2.1 198.51.100.7 40000 53\r\nxx");
   const read = readProxyHeader(line);
   assert.ok(read.kind === "header" && read.size === line.length - 2);
@@ -105,7 +105,7 @@ test("§2.1: lines of version 1", () => {
   }
 });
 
-test("X2: every prefix of a header is MORE, whatever stands behind it the same header", () => {
+test("X2: every prefix of a header gives MORE, and trailing data does not change the header", () => {
   const sound = [
     v2(0x21, 0x11, ...V4, 4, 0, 1, 9),
     v2(0x20, 0),

@@ -70,7 +70,7 @@ function openTls({ host, port }: BoundAddress, ca: string, options: ConnectionOp
   return collect(connectTls({ host, port, ca, servername: "dns.test", ...options }));
 }
 
-test("a new connection is refused before anything; a neighbour in the same /24 is served", async (t) => {
+test("a client over its time limit is refused on connect, and a neighbour in its /24 is served", async (t) => {
   const thread = await start(t);
   await thread.exhaust(SELF);
   const refused = await openStream(thread.tcp[0]!);
@@ -87,7 +87,7 @@ test("a new connection is refused before anything; a neighbour in the same /24 i
   assert.equal(thread.counted(COUNTER_QUERIES_TCP), 1);
 });
 
-test("a connection that stands is closed with its next query; settings change it at once", async (t) => {
+test("an open connection is closed at its next query, and new settings apply at once", async (t) => {
   const thread = await start(t);
   const stream = await openStream(thread.tcp[0]!);
   stream.socket.write(query(1));
@@ -104,7 +104,7 @@ test("a connection that stands is closed with its next query; settings change it
   assert.equal(thread.counted(COUNTER_QUERIES_TCP), 2);
 });
 
-test("a dry run serves and counts, and so is served who is on the list", async (t) => {
+test("a dry run serves and counts, and a client on the allow list is served too", async (t) => {
   const thread = await start(t, { ...ON, streamMode: 1 });
   await thread.exhaust(SELF);
   const dry = await openStream(thread.tcp[0]!);
@@ -129,7 +129,7 @@ test("a dry run serves and counts, and so is served who is on the list", async (
   assert.equal(charged[3], charged[0], "who is on the list does not");
 });
 
-test("a handshake is not begun for who has had its time since it connected", {
+test("no handshake starts for a client that has used up its time since it connected", {
   skip,
 }, async (t) => {
   const { thread, ca } = await startTls(t);
@@ -200,7 +200,9 @@ test("the signature of a handshake is charged, in however many pieces the hello 
   }
 });
 
-test("who leaves before its hello is whole is a handshake that failed", { skip }, async (t) => {
+test("a client that leaves before its ClientHello is complete counts as a failed handshake", {
+  skip,
+}, async (t) => {
   const { thread } = await startTls(t);
   const { host, port } = thread.tls[0]!;
   const socket = connectTcp({ host, port });
@@ -249,7 +251,7 @@ test("HTTPS: the connection is closed, over HTTP/2 and HTTP/1.1", { skip }, asyn
   assert.equal(thread.counted(COUNTER_QUERIES_HTTPS), 3);
 });
 
-test("behind a balancer the client of the header pays, not the balancer", async (t) => {
+test("behind a balancer the client in the header is charged, not the balancer", async (t) => {
   const streams = { listenProxy: [LOOPBACK], proxyAllow: prefixes("127.0.0.0/8") };
   const thread = await start(t, ON, streams);
   const from = (last: number): Buffer =>
@@ -270,7 +272,7 @@ test("behind a balancer the client of the header pays, not the balancer", async 
   assert.equal(thread.counted(COUNTER_TCP_LIMITED), 2);
 });
 
-test("a transfer under way ends first: what is asked meanwhile waits, then the end", async (t) => {
+test("a running transfer finishes while new queries wait, and then the connection closes", async (t) => {
   const thread = await start(t);
   let send: (last: boolean) => void = () => {};
   thread.takeSlow((asked, reply) => {

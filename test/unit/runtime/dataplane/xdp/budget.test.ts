@@ -62,7 +62,7 @@ for (const reportSteps of [1, 8]) {
   });
 }
 
-test("a configured rate holds at once, and none without priority", () => {
+test("a configured rate applies at once, and no rate applies without priority", () => {
   const { words, offer, intervalNs } = createCard();
   writePriority(words, true, 1000);
   offer(1, STEP_SECS);
@@ -72,7 +72,7 @@ test("a configured rate holds at once, and none without priority", () => {
   assert.equal(intervalNs(), 0);
 });
 
-test("frames that a driver counts twice are lost once", (t) => {
+test("frames that a driver counts twice are counted as lost once", (t) => {
   const { folder, write } = createFolder(t);
   write("eth0/statistics/rx_missed_errors", "7\n");
   write("eth0/statistics/rx_fifo_errors", "7\n");

@@ -28,7 +28,7 @@ function createSet(results: (string | number)[], earlier: readonly XdpLink[] = [
   return { set: new LinkSet(program, "native", earlier), calls };
 }
 
-test("K1: a link is entered, and only a dead one is replaced", () => {
+test("K1: a link is recorded, and only a dead one is replaced", () => {
   const earlier = [20, 99, 22].map((descriptor, i) => {
     return { interfaceIndex: 4 + i, mode: "native", descriptor } as const;
   });

@@ -92,7 +92,7 @@ function sumOfAddresses(frame: Uint8Array): readonly number[] {
   return [sum >> 8, sum & 0xff];
 }
 
-test("a query to an open door is answered", { skip }, () => {
+test("a query to a listening address is answered", { skip }, () => {
   for (const client of [V4, V6]) {
     const out = new Uint8Array(2048);
     const { size, action } = world!.program.run(queryFrame(client, query), out);
@@ -111,7 +111,9 @@ test("a query to an open door is answered", { skip }, () => {
   assert.ok(isAnswered(padded));
 });
 
-test("what is for others, or no plain datagram, goes on as it came", { skip }, () => {
+test("frames for other hosts, and anything but plain datagrams, are passed on unchanged", {
+  skip,
+}, () => {
   const v4 = queryFrame(V4, query);
   const v6 = queryFrame(V6, query);
   const stranger = addressFromText("192.0.2.99")!;
@@ -139,14 +141,16 @@ test("what is for others, or no plain datagram, goes on as it came", { skip }, (
     assert.equal(isAnswered(frame), false, story);
 });
 
-test("sources that nobody can be answered at are left to the system", { skip }, () => {
+test("queries from source addresses that cannot be answered are left to the system", {
+  skip,
+}, () => {
   const bad = ["0.0.0.0", "127.0.0.1", "224.0.0.1", "255.255.255.255", "192.0.2.53"];
   for (const text of [...bad, "::", "::1", "ff02::1", "2001:db8:53::53"]) {
     assert.equal(isAnswered(queryFrame(addressFromText(text)!, query)), false, text);
   }
 });
 
-test("what is passed is counted by its reason", { skip }, () => {
+test("passed frames are counted by reason", { skip }, () => {
   const ask = (name: string, type: string, more = {}): Uint8Array =>
     queryFrame(V4, composeQuery({ name, type, ...more }));
   const version = { code: 19, data: new Uint8Array(0) };
@@ -188,7 +192,7 @@ test("what is passed is counted by its reason", { skip }, () => {
   }
 });
 
-test("the zone of the last name is only taken for names of its own", { skip }, () => {
+test("the zone of the previous query is reused only for names in that zone", { skip }, () => {
   const names = ["www", "www.deep", "deep", "www", "no.deep", "no.shallow", "ns1", ""];
   const all = names.map((name) => `${name === "" ? "" : `${name}.`}example.org.`);
   for (const name of [...all, "www.example.net.", ...all.reverse(), "example.net.", "net."]) {
@@ -197,7 +201,7 @@ test("the zone of the last name is only taken for names of its own", { skip }, (
   }
 });
 
-test("names of forwarded zones are left to the sockets, and what is ours beside them is not", {
+test("names in forwarded zones are left to the sockets, and our own names beside them are not", {
   skip,
 }, () => {
   const { settings } = world!.memory;
@@ -221,7 +225,7 @@ test("names of forwarded zones are left to the sockets, and what is ours beside 
   writeSettings(settings, settingsOff);
 });
 
-test("what EDNS would have to say is left to the sockets", { skip }, () => {
+test("EDNS queries whose answers need extra options are left to the sockets", { skip }, () => {
   const { settings } = world!.memory;
   const plain = queryFrame(V4, query);
   const edns = queryFrame(V4, composeQuery({ name: "www.example.org.", type: "A", edns: {} }));
@@ -237,7 +241,7 @@ test("what EDNS would have to say is left to the sockets", { skip }, () => {
   assert.deepEqual(are(), [true, true]);
 });
 
-test("an answer is as long as asker and interface can take", { skip }, () => {
+test("the size of an answer is limited by both the client and the interface", { skip }, () => {
   const sizeFor = (answerMax: number, payload: number): number | null => {
     world!.setNetwork({
       interfaces: NETWORK.interfaces.map((link) => ({ ...link, mtu: answerMax + 28 })),
@@ -255,7 +259,7 @@ test("an answer is as long as asker and interface can take", { skip }, () => {
   assert.equal(sizeFor(whole, 1232), whole);
 });
 
-test("over its budget it drops unknown clients, then cookies, and never regulars", {
+test("over budget, the program drops unknown clients, then those with cookies, and never regulars", {
   skip,
 }, (t) => {
   const { memory, program, counters, outcomes } = world!;
@@ -302,7 +306,7 @@ test("over its budget it drops unknown clients, then cookies, and never regulars
   assert.deepEqual(counts, [1000, 128, 372 + 1500 + 372 + 457]);
 });
 
-test("it takes one sample in each step of the clock", { skip }, () => {
+test("the program takes one sample per clock step", { skip }, () => {
   const read = followSamples(world!.memory.overload, 0);
   const missing = composeQuery({ name: "no.example.org.", type: "A" });
   for (const [client, message, clockMs] of [

@@ -85,16 +85,16 @@ function explore(order: readonly Step[]): number {
   );
 }
 
-test("R1: no run reads what was freed", () => {
+test("R1: no run of the program reads freed memory", () => {
   assert.ok(explore(["epoch", "wait", "observed"]) > 1000);
 });
 
-test("R1 is needed: observed before the wait is caught, and so is an epoch read after it", () => {
+test("R1 is needed: the model fails if observed is set before the wait, or the epoch is read after it", () => {
   assert.throws(() => explore(["epoch", "observed", "wait"]), /was freed/);
   assert.throws(() => explore(["wait", "epoch", "observed"]), /was freed/);
 });
 
-test("the code takes its steps in that order, and leaves the program in its links", async () => {
+test("the code follows the order of the model, and leaves the program attached to its links", async () => {
   const control = new Int32Array(new SharedArrayBuffer(CONTROL_MEMORY_SIZE));
   initControl(control);
   publishRoot(control, 64 as Ref);

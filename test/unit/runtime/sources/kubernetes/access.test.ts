@@ -28,7 +28,7 @@ users: [{ name: u, user: { tokenFile: token } }]`,
   await assert.rejects(get(""), /there is no current-context/);
 });
 
-test("what is wrong or not supported is named, and not quoted", async (t) => {
+test("an invalid or unsupported setting is named, but not quoted", async (t) => {
   const file = newFolder(t);
   const get = (text: string) =>
     createAccess(kubernetesLookup({ kubeconfig: file("c", text), context: "" }), signal).get();

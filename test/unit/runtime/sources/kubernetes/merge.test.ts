@@ -25,7 +25,7 @@ test("the slices of both families make one target, which goes with the last of t
   assert.equal(merger.size(), 0);
 });
 
-test("a Pod that is ready wins over the ending one of the same name", () => {
+test("a ready Pod wins over a terminating one of the same name", () => {
   const { set } = world();
   const conditions = { ready: false, serving: true, terminating: true };
   assert.equal(set("s1", { a: { addresses: ["192.0.2.1"], conditions } })["a"]!.phase, "leaving");

@@ -75,7 +75,7 @@ test("a balancer has a target for each address or name, and one for two families
   assert.match(ofService([], "ClusterIP").warning!, /not of the type LoadBalancer/);
 });
 
-test("Pods and Nodes are followed only for a label of theirs", () => {
+test("Pods and Nodes are watched only if one of their labels is needed", () => {
   const lookup = kubernetesLookup({ labels: ["node:size", "pod"] });
   assert.deepEqual([ownersOf("pod", lookup), ownersOf("node", lookup)?.resource], [null, "nodes"]);
 });

@@ -34,7 +34,7 @@ async function run(t: TestContext, list: Handler, more = {}) {
 }
 
 describe("Kubernetes", { concurrency: true }, () => {
-  test("K1: a list counts with its last page, and begins anew if that has expired", async (t) => {
+  test("K1: a list takes effect with its last page, and restarts if that has expired", async (t) => {
     let lists = 0;
     const { seen } = await run(t, ({ searchParams }, response) => {
       if (searchParams.get("continue") !== "next") {
@@ -51,7 +51,7 @@ describe("Kubernetes", { concurrency: true }, () => {
     assert.deepEqual(seen.history, ["a2 b"]);
   });
 
-  test("K2: a watch goes on from its bookmark; after 410 as event or status there is a list", async (t) => {
+  test("K2: a watch resumes from its bookmark, and a 410 event or status causes a new list", async (t) => {
     let lists = 0;
     const { seen, watch } = await run(t, (_url, response) => {
       lists += 1;
@@ -70,7 +70,7 @@ describe("Kubernetes", { concurrency: true }, () => {
     assert.deepEqual(seen.history, ["a"]);
   });
 
-  test("K3, S2: a refused watch names the right, and fails until a watch begins", async (t) => {
+  test("K3, S2: a refused watch names the missing permission, and fails until a watch starts", async (t) => {
     const { seen, watch } = await run(t, (_url, response) =>
       response.end(page([slice("s", { a: "192.0.2.1" })])),
     );
@@ -86,7 +86,7 @@ describe("Kubernetes", { concurrency: true }, () => {
     await seen.has("a");
   });
 
-  test("S3: an endpoint that moves between slices stays, and one that is gone goes", async (t) => {
+  test("S3: an endpoint that moves between slices stays, and a deleted one is removed", async (t) => {
     const { seen, watch } = await run(t, (_url, response) =>
       response.end(page([slice("s1", { a: "192.0.2.1", b: "192.0.2.2" })])),
     );

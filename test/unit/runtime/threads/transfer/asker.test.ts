@@ -26,7 +26,7 @@ function asked(host: string, signedWith: TsigKey | null, transport = TRANSPORT_T
   return { key: signedWith, job: { request: { client, family, transport } } } as unknown as Asked;
 }
 
-test("an address has as many octets as its family, a key the id of the configuration", () => {
+test("an address has the length of its family, and a key has its configured id", () => {
   const four = asked("192.0.2.1", key("on-the.wire."));
   assert.deepEqual(askerOf(context, four), {
     address: Uint8Array.of(192, 0, 2, 1),
@@ -41,7 +41,7 @@ test("an address has as many octets as its family, a key the id of the configura
   assert.equal(askerOf(context, asked("192.0.2.1", key("another."))).key, null);
 });
 
-test("rules of the configuration are asked with all that they say", () => {
+test("an access rule matches only if all its conditions hold", () => {
   const rules = [{ prefix: "192.0.2.0/24", key: "mine", tls: false }];
   assert.equal(mayAsk(context, rules, asked("192.0.2.9", key("on-the.wire."))), true);
   assert.equal(mayAsk(context, rules, asked("192.0.3.9", key("on-the.wire."))), false);

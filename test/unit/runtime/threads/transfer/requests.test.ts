@@ -14,7 +14,7 @@ import {
 } from "../../../../../src/runtime/threads/transfer/requests.ts";
 import { parse } from "../../../../support/daemon-client.ts";
 
-test("each kind of request has its handler, and its room", async () => {
+test("each kind of request goes to its handler, with its size limit", async () => {
   const seen: [string, number][] = [];
   const handler =
     (name: string): Handler =>
@@ -65,7 +65,7 @@ test("each kind of request has its handler, and its room", async () => {
   ]);
 });
 
-test("a refusal repeats the question, and says why only to who speaks EDNS", () => {
+test("a refusal repeats the question, and gives a reason only to EDNS clients", () => {
   const query = { name: "eXample.org.", type: "AXFR", id: 99, rd: true };
   const plain = parse(refusal(parse(composeQuery(query)), null, Rcode.REFUSED, 18));
   assert.equal(plain.id, 99);
@@ -79,7 +79,7 @@ test("a refusal repeats the question, and says why only to who speaks EDNS", () 
   assert.ok(edns.dnssecOk);
 });
 
-test("what cannot be read gets the header back, and the question if that can be read", () => {
+test("a malformed request gets its header back, and its question if that is readable", () => {
   const query = composeQuery({ name: "example.org.", type: "AXFR", id: 99, opcode: 4 });
   const whole = parse(replyTo(query, Rcode.NOTAUTH));
   assert.equal(whole.opcode, 4);

@@ -29,7 +29,7 @@ function serve(t: TestContext, handle: SlowHandler): { reader: MessagePort; got:
   return { reader: port1, got };
 }
 
-test("a handler goes on as its client reads, four replies ahead", async (t) => {
+test("a handler stays at most four replies ahead of its client", async (t) => {
   let sent = 0;
   const { reader, got } = serve(t, async (job) => {
     for (let i = 1; i <= 20; i += 1) {
@@ -54,7 +54,7 @@ test("a handler goes on as its client reads, four replies ahead", async (t) => {
   );
 });
 
-test("a client that goes wakes its handler, which is told so; others go on", async (t) => {
+test("a disconnecting client wakes and notifies its handler, and other handlers continue", async (t) => {
   const ends = new Map<number, boolean>();
   const { reader, got } = serve(t, async (job) => {
     let there = true;
@@ -74,7 +74,7 @@ test("a client that goes wakes its handler, which is told so; others go on", asy
   await until("with the reader all are gone", () => ends.size === 2);
 });
 
-test("who throws, or forgets the last word, has it said for him, once", async (t) => {
+test("a handler that throws or omits its last reply gets exactly one final reply sent for it", async (t) => {
   const { reader, got } = serve(t, async (job) => {
     const { id } = job.request;
     if (id === 1) throw new Error("broken");

@@ -25,21 +25,21 @@ async function submit(sizes: readonly number[], failure: Error) {
   return { batches, made: results.map(({ status }) => status === "fulfilled") };
 }
 
-test("small transactions go together, and one that is too large fails alone", async () => {
+test("small transactions are batched, and an oversized one fails alone", async () => {
   assert.deepEqual(await submit([1, 1, 2_000_000, 1], new TooLarge()), {
     batches: [2, 1, 1],
     made: [true, true, false, true],
   });
 });
 
-test("any other failure is also that of the transactions that wait", async () => {
+test("any other failure also fails the waiting transactions", async () => {
   assert.deepEqual(await submit([2_000_000, 1], new Error("no leader")), {
     batches: [1],
     made: [false, false],
   });
 });
 
-test("a change of the steering gets longer than one of a zone, since it may bring a map", async (t) => {
+test("a steering change gets more time than a zone change, since it may bring a map", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const log = createStoreLog("ns1", { served: async () => [] });
   const ofZone = log.served({ version: 1, scopes: ["zone example.org."] });

@@ -18,7 +18,7 @@ function setUp() {
   return { block, watch: createTableWatch(block, 3) };
 }
 
-test("while it holds an epoch, nothing of it may be reused, whatever is published", () => {
+test("memory of an epoch that the watch holds is not reused, whatever is published", () => {
   const { block, watch } = setUp();
   publishRoot(block, 64 as Ref);
   const seen: [number, number][] = [];
@@ -44,7 +44,7 @@ test("while it holds an epoch, nothing of it may be reused, whatever is publishe
   ]);
 });
 
-test("what is published while it compares is compared the next time", () => {
+test("a publication during a comparison is compared the next time", () => {
   const { block, watch } = setUp();
   publishRoot(block, 64 as Ref);
   watch.advance(() => {});
@@ -56,7 +56,7 @@ test("what is published while it compares is compared the next time", () => {
   assert.deepEqual(seen, [[128, 192]]);
 });
 
-test("who holds nothing is asleep but while it reads, and begins anew", () => {
+test("a watch that holds nothing is offline except while reading, and starts afresh", () => {
   const { block, watch } = setUp();
   watch.advance(() => assert.fail("there is no table"));
   assert.equal(observedBy(block, 3), OFFLINE);

@@ -55,7 +55,7 @@ for (const chain of chains) {
     assert.ok(fresh.length >= 1 && fresh.length <= 2, `${fresh.length} are new`);
   });
 
-  test(`what is replaced is retired, what is equal keeps its place ${title}`, () => {
+  test(`replaced segments are retired, and unchanged ones stay in place ${title}`, () => {
     const image = newImage(1 << 23);
     const first = applied(image, {
       revision: 1,

@@ -24,7 +24,7 @@ function placed(ref: number, fill: number): PlacedSegment {
   return { ref: ref as Ref, size: 32, digest: new Uint8Array(16).fill(fill) };
 }
 
-test("I1: a zone header's digest does not see where the shards lie, but what they are", () => {
+test("I1: a zone header's digest depends on the content of the shards, not their location", () => {
   const one = buildZoneHeader(header, digest);
   assert.deepEqual(buildZoneHeader({ ...header, shardRefs: [320] }, digest).digest, one.digest);
   const others = [
@@ -38,7 +38,7 @@ test("I1: a zone header's digest does not see where the shards lie, but what the
   }
 });
 
-test("I1 and K1: an index shard sees neither places nor the order of its zones", () => {
+test("I1 and K1: an index shard's digest ignores the locations and the order of its zones", () => {
   const views = viewsOf(new Uint8Array(8192));
   const hashes = Array.from({ length: 50 }, (_, i) => nameHashOf(name(`z${i}.`)));
   const headersAt = (first: number) =>
@@ -55,7 +55,7 @@ test("I1 and K1: an index shard sees neither places nor the order of its zones",
   assert.notEqual(buildIndexShard(views, { hashes: [], headers: [] }, digest), null);
 });
 
-test("D2: a directory's digest does not see plan rows and revision, but everything else", () => {
+test("D2: a directory's digest covers everything but plan rows and revision", () => {
   const input = {
     revision: 7,
     zoneCount: 1,

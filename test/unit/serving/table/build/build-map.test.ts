@@ -77,7 +77,7 @@ test("M1, M2: every address finds the network that it lies in", () => {
   );
 });
 
-test("names, regions and places", () => {
+test("a built map stores its names, regions and coordinates", () => {
   const [first, second] = regions("a", "b");
   const map = {
     ...worldMap(),
@@ -95,7 +95,7 @@ test("names, regions and places", () => {
   assert.deepEqual([...views.u32.subarray(row + 4, row + 6)], [DEGREES_UNKNOWN, DEGREES_UNKNOWN]);
 });
 
-test("microdegrees", () => {
+test("coordinates are encoded as microdegrees, with a marker for none", () => {
   assert.equal(microdegrees(null), 0x7fffffff);
   assert.equal(microdegrees(-0.000001), 0xffffffff);
   assert.equal(microdegrees(180), 180e6);

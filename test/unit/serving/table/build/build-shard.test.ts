@@ -24,7 +24,7 @@ function inputOf(text: string) {
 const hosts = (count: number): string =>
   Array.from({ length: count }, (_, i) => `h${i} 60 A 192.0.2.${i % 250}\n`).join("");
 
-test("memory that is given is used, and left when it does not suffice", () => {
+test("a supplied buffer is used if it is large enough, and the result is the same without it", () => {
   const input = inputOf(hosts(600));
   const draft = prepareZone(input) as ZoneDraft;
   const pieces = [dealNodes(input.zone, input.index, draft, 0, draft.nodes.count)];
@@ -39,7 +39,7 @@ test("memory that is given is used, and left when it does not suffice", () => {
   assert.ok(large.some((octet) => octet !== 0));
 });
 
-test("a shard by itself is the shard of a zone that has one", () => {
+test("a shard built alone equals the shard of a single-shard zone", () => {
   const input = inputOf(hosts(100));
   const shard = buildShard(input, gatherNodes(input.zone, input.index, []));
   assert.ok(!("key" in shard));

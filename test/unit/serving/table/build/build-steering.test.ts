@@ -19,7 +19,7 @@ import {
 const maps = [builtMap("z"), builtMap("geo", halvesMap())];
 const policies = [policy("p2", "geo"), policy("p1", "z", { client: "resolver" })];
 
-test("G1: numbers are those of the sorted ids", () => {
+test("G1: numbers follow the sorted order of the ids", () => {
   const built = builtSteering(policies, maps);
   assert.deepEqual(
     [...built.policyIndex],
@@ -61,7 +61,7 @@ test("G2: a seed depends on the id alone", () => {
   assert.equal(hashSeed("abc", digest), 0xbf1678ba);
 });
 
-test("references that lead nowhere are faults, all of them", () => {
+test("every dangling reference is a fault", () => {
   const state = {
     ...steeringState([policy("p", "nomap")]),
     pools: [{ id: "w", endpoints: [endpoint("x", { pop: "nopop", v4: "::1" })], probes: [] }],
@@ -78,13 +78,13 @@ test("references that lead nowhere are faults, all of them", () => {
   );
 });
 
-test("more endpoints than a number can name are refused", () => {
+test("more endpoints than can be numbered are refused", () => {
   const endpoints = Array.from({ length: 65_536 }, (_, i) => endpoint(`e${i}`));
   const state = { ...steeringState([]), pools: [{ id: "w", endpoints, probes: [] }] };
   assert.equal(buildSteering(state, maps, digest).faults[0]?.key, "TABLE_TOO_MANY");
 });
 
-test("no policies are a table too", () => {
+test("a table can be built without policies", () => {
   const built = builtSteering([], []);
   assert.equal(built.policyRows.length, 0);
 });

@@ -66,7 +66,7 @@ test("B2: shards are sound and hold the owners of their bits", () => {
   }
 });
 
-test("an edit of one owner changes one shard, and only that one is given", () => {
+test("an edit of one owner changes one shard, and only that one is returned", () => {
   const before = builtZone("example.org.", apexText() + hosts(2000));
   const text = (apexText() + hosts(2000)).replace("h7 60 A 192.0.2.7\n", "h7 60 A 192.0.2.8\n");
   const after = builtZone("example.org.", text, [], before.shards.digests);
@@ -83,7 +83,7 @@ test("an edit of one owner changes one shard, and only that one is given", () =>
   assert.deepEqual(shardOctets(after.shards, expected), given);
 });
 
-test("B3: another policy's number is no matter for the shards", () => {
+test("B3: the number of another policy does not affect the shards", () => {
   const text = apexText() + hosts(3);
   const one = builtZone("example.org.", text, [["w.example.org.", "A", "m"]]);
   const other = builtZone("example.org.", text, [["w.example.org.", "A", "z"]]);
@@ -99,7 +99,7 @@ function refused(text: string): string {
   return `${built.faults[0]!.key} ${built.faults[0]!.place.line}`;
 }
 
-test("what cannot be built is a fault with its place", () => {
+test("a zone that cannot be built gives a fault with its position", () => {
   assert.equal(refused("@ 60 NS ns1\n"), "TABLE_NO_SOA 0");
   assert.equal(refused("www 60 A 192.0.2.1\n"), "TABLE_NO_SOA 0");
   const types = Array.from({ length: 256 }, (_, i) => `t 60 TYPE${i + 1000} \\# 0\n`).join("");
@@ -108,13 +108,13 @@ test("what cannot be built is a fault with its place", () => {
   assert.equal(refused(apexText() + texts).split(" ")[0], "TABLE_RRSET_TOO_LARGE");
 });
 
-test("a hundred thousand owners", () => {
+test("a zone with 100,000 owners is built into 512 shards", () => {
   const zone = builtZone("example.org.", apexText() + hosts(100_000));
   assert.equal(zone.ownerCount, 100_001);
   assert.equal(zone.shardBits, 9);
 });
 
-test("owners that were made to collide are refused with TABLE_HASH_FLOOD, and cost no time", () => {
+test("deliberately colliding owners are refused quickly with TABLE_HASH_FLOOD", () => {
   const apex = name("example.org.");
   const labels = collidingLabels(nameHash(apex, 0, apex.length), PROBE_MAX + 1);
   assert.equal(new Set(labels).size, PROBE_MAX + 1);

@@ -10,7 +10,7 @@ import {
 } from "../../../../../src/serving/table/build/name-ends.ts";
 import { name } from "../../../../support/table/tables.ts";
 
-test("an equal name is found, letter for letter but for its tail", () => {
+test("names are matched case-sensitively, except for their tail", () => {
   const octets = Buffer.concat([name("Ns.Example.ORG."), name("Ns.example.org.")]);
   const size = octets.length / 2;
   const ends = createNameEnds();
@@ -23,7 +23,7 @@ test("an equal name is found, letter for letter but for its tail", () => {
   assert.equal(placeOfEnd(tailed, octets, size, size, 0), -1);
 });
 
-test("what no pointer can name is forgotten, and so is what is too much", () => {
+test("offsets out of pointer range, and names beyond the capacity, are not remembered", () => {
   const ends = createNameEnds();
   rememberEnd(ends, 0, 5, 0, PLACE_MAX + 1);
   assert.equal(ends.count, 0);
@@ -31,7 +31,7 @@ test("what no pointer can name is forgotten, and so is what is too much", () => 
   assert.equal(ends.count, ends.at.length);
 });
 
-test("a name is read on over several pointers, to the owner, the apex or the root", () => {
+test("a name is followed over several pointers, to the owner, the apex or the root", () => {
   // Behind 12 octets of a head: a │ to the owner; b │ to a; c, root.
   const template = new Uint8Array(30);
   template.set([1, 0x61, 0xc0, 1, 1, 0x62, 0xc0, 12, 1, 0x63, 0, 0xc0, 20, 0xc0, 0], 12);

@@ -19,7 +19,7 @@ import {
 } from "../../../../../src/serving/table/build/writer.ts";
 import { digest } from "../../../../support/table/tables.ts";
 
-test("what is written stays while the memory grows, and what is skipped is zero", () => {
+test("written data survives growth of the memory, and skipped octets are zero", () => {
   const w = createWriter(1);
   const at = skip(w, 8);
   put8(w, at, 1);
@@ -54,7 +54,7 @@ test("a sealed segment knows its kind, length and digest", () => {
   assert.deepEqual(octets.subarray(layout.SEGMENT_DIGEST, layout.SEGMENT_DIGEST + 16), value);
 });
 
-test("bits for a mean of at most 256", () => {
+test("bitsFor gives the fewest bits that keep the mean at 256 or less", () => {
   const counts = [0, 1, 256, 257, 512, 513, 1_000_000];
   assert.deepEqual(
     counts.map((count) => bitsFor(count, 256)),

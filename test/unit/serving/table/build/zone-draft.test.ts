@@ -26,7 +26,7 @@ const STEERED: SteeredText[] = [
   ["h1.example.org.", "AAAA", "q"],
 ];
 
-test("D2: pieces and ranges of any size give the zone that is built at once", () => {
+test("D2: pieces and ranges of any size give the same zone as a build in one pass", () => {
   fc.assert(
     fc.property(
       fc.infiniteStream(fc.nat()),

@@ -30,7 +30,7 @@ function nodesOf(text: string, steered: readonly SteeredText[] = []): Record<str
   return out;
 }
 
-test("owners, what lies between them and the apex, and what is steered", () => {
+test("owners, empty non-terminals and steered names become nodes", () => {
   assert.deepEqual(nodesOf("a.b.c 60 A 192.0.2.1\n", [["x.c.example.org.", "A", "p"]]), {
     "example.org.": "APEX",
     "a.b.c.example.org.": "",
@@ -40,7 +40,7 @@ test("owners, what lies between them and the apex, and what is steered", () => {
   });
 });
 
-test("cuts, DNAMEs and what they hide", () => {
+test("zone cuts and DNAMEs are flagged, and so are the names that they occlude", () => {
   const text = `sub 60 NS ns.sub
 ns.sub 60 A 192.0.2.1
 x.y.sub 60 A 192.0.2.2

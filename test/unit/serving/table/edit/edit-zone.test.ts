@@ -149,7 +149,7 @@ test("X3: any owner and type may change, and the zone is the one that would have
   assert.ok(plain > 20 * whole, `${plain} edits were made, ${whole} were not`);
 });
 
-test("X3: what updates mostly do never needs the whole zone", () => {
+test("X3: typical updates never need a rebuild of the whole zone", () => {
   const soa = "@ SOA ns hostmaster 1 7200 1800 259200 120";
   const base = ["$TTL 300", soa, "@ NS ns", "ns A 192.0.2.1"];
   for (const lines of [
@@ -188,7 +188,7 @@ const edit = (from: string, to: string) => {
   return edited(LINES, text, STEERED)?.zone ?? null;
 };
 
-test("plain edits are made, and only the touched shard is given", () => {
+test("plain edits succeed, and only the touched shard is returned", () => {
   const zone = edit("h A 192.0.2.1", "h A 192.0.2.9\nh TXT new\nnew A 192.0.2.8\nl.new A ::0");
   assert.equal(zone, null);
   const more = edit("h A 192.0.2.1", "h A 192.0.2.9\nh TXT new\nnew A 192.0.2.8\nl.new TXT x");

@@ -22,7 +22,7 @@ function spliced(before: readonly string[], dropped: readonly string[], added: r
   return spliceShard({ ...input, added: shardOf(added) })?.octets ?? null;
 }
 
-test("P1: nodes come, go and change their size, and the shard is the one that would be built", () => {
+test("P1: adding, removing and resizing nodes gives the same shard as a fresh build", () => {
   const kept = Array.from({ length: 40 }, (_, i) => `h${i} MX ${i} h${i + 1}`);
   const added = ["new A 192.0.2.1", "grown TXT longer than before", "grown AAAA 2001:db8::1"];
   assert.deepEqual(

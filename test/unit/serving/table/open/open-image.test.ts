@@ -25,7 +25,7 @@ function memories() {
   return { header, views, plans };
 }
 
-test("F2: what the digest passes is opened like any table, and plans like any plans", () => {
+test("F2: an image with a valid digest is still verified like any table, and so are its plans", () => {
   const { header, views, plans } = memories();
   assert.deepEqual(loadImage(header, views, plans, digest), []);
   assert.deepEqual(verifyImage(header, views, plans), []);
@@ -38,7 +38,7 @@ test("F2: what the digest passes is opened like any table, and plans like any pl
   assert.ok(verifyImage(header, views, plans).length > 0);
 });
 
-test("F1: the digest is asked first, and the size of the memories before it", () => {
+test("F1: the size of the memories is checked first, then the digest", () => {
   const { header, views, plans } = memories();
   views.u8[header.root + 40]! ^= 1;
   assert.equal(loadImage(header, views, plans, digest)[0]?.key, "TABLE_IMAGE");

@@ -37,7 +37,7 @@ function soundRows(): Int32Array {
   return words;
 }
 
-test("sound rows, and a table without policies", () => {
+test("valid plan rows are accepted, and so is a table without policies", () => {
   assert.equal(openPlans(image.views, root, soundRows()), null);
   const plain = soundTable("plain");
   assert.equal(openPlans(plain.views, plain.directory!.ref, new Int32Array(0)), null);

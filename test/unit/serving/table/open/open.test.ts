@@ -23,7 +23,7 @@ for (const row of brokenRows.filter((one) => one.opener === "open")) {
   });
 }
 
-test("a flipped bit anywhere in a segment is seen by the digests", () => {
+test("a flipped bit anywhere in a segment is detected by the digests", () => {
   const image = soundTable("plain");
   const root = image.directory!.ref;
   for (const { ref, size } of liveExtents(image)) {
@@ -36,7 +36,7 @@ test("a flipped bit anywhere in a segment is seen by the digests", () => {
   }
 });
 
-test("octets that are well-formed but not those of the digest are TABLE_DIGEST", () => {
+test("well-formed octets that do not match the digest give TABLE_DIGEST", () => {
   const image = soundTable("plain");
   const root = image.directory!.ref;
   // Its own octets are free to be anything, so only the comparison can tell.
@@ -48,7 +48,7 @@ test("octets that are well-formed but not those of the digest are TABLE_DIGEST",
   );
 });
 
-test("a segment that is reached twice is refused, and so is one that lies on another", () => {
+test("a segment that is reached twice is refused, and so is one that overlaps another", () => {
   const image = newImage();
   applied(image, { revision: 1, maps: [builtMap("a"), builtMap("b")] });
   const { u32 } = image.views;
@@ -73,7 +73,7 @@ test("maps in another order than that of their ids are refused", () => {
   assert.match(openTable(image.views, root)[0]!.detail, /sorted/);
 });
 
-test("each segment opens alone; nonsense does not", () => {
+test("each segment can be opened alone, and garbage cannot", () => {
   const image = soundTable("steered");
   for (const { ref } of liveExtents(image)) assert.equal(openSegment(image.views, ref), null);
   const inside = image.directory!.ref + 16;

@@ -30,7 +30,7 @@ test("reads are relative to the part", () => {
   assert.equal(octet(part, 27), 4);
 });
 
-test("a list lies behind the head, aligned, inside", () => {
+test("a list must be aligned, after the header and inside the part", () => {
   const part = partOf();
   assert.ok(holds(part, 24, 10, 4));
   assert.ok(holds(part, 64, 0, 4));
@@ -53,7 +53,7 @@ test("a text must be whole", () => {
   assert.ok(!holdsText(partOf(255, 255, 255, 255), 24));
 });
 
-test("names and labels", () => {
+test("a name must be complete, uncompressed and in lower case, and labels must stay in bounds", () => {
   assert.ok(holdsName(partOf(...label("ab"), ...label("c"), 0), 24, 6));
   assert.ok(holdsName(partOf(0), 24, 1));
   assert.ok(!holdsName(partOf(...label("ab"), ...label("c"), 0), 24, 7), "octets after the root");

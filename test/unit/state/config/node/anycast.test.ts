@@ -27,7 +27,7 @@ test("anycast prefixes are announced through a daemon; without one there is noth
   assert.deepEqual(load(BIRD, '"*:53"').keys, []);
 });
 
-test("what would never be announced, or never withdrawn, is an error", () => {
+test("a prefix that would never be announced, or never withdrawn, is an error", () => {
   const missing = ["prefixes: [198.51.100.0/24]", "through: gobgp", "through: bird, prefixes: []"];
   for (const text of missing) assert.equal(load(text).keys[0], "CONFIG_KEY_MISSING", text);
   assert.deepEqual(load(`${BIRD}, through: command`.replace("through: bird, ", "")).keys, [

@@ -33,7 +33,7 @@ test("a cluster has an address for each server, and files of this machine", () =
   assert.equal(listenText(elsewhere.cluster!.listen), "[::]:99");
 });
 
-test("without servers there is no cluster; with half of it there is an error", () => {
+test("without servers there is no cluster, and an incomplete cluster section is an error", () => {
   assert.deepEqual(load("profile: wan"), { cluster: null, etcd: null, keys: [] });
   assert.deepEqual(load(FILES).keys, ["CONFIG_KEY_MISSING"]);
   assert.deepEqual(load('servers: { ns1: "192.0.2.1:53" }').keys, ["CONFIG_KEY_MISSING"]);
@@ -62,7 +62,7 @@ test("an etcd needs only its endpoints", () => {
   assert.deepEqual(load(both).keys, ["CONFIG_VALUE"]);
 });
 
-test("a server speaks for all regions, or for those that there are", () => {
+test("a server speaks for all regions, or for listed regions that exist", () => {
   const servers = `servers: { ns1: "192.0.2.1:53" }, ${FILES}`;
   assert.equal(load(servers).cluster?.speaksFor, undefined);
   const { cluster, keys } = load(`${servers}, speaksFor: [EU, NA/US]`);
@@ -74,7 +74,7 @@ test("a server speaks for all regions, or for those that there are", () => {
   assert.deepEqual(load("speaksFor: [EU]").keys, ["CONFIG_KEY_MISSING"]);
 });
 
-test("servers may have host names, and one that has listens on all addresses", () => {
+test("servers may have host names, and such a server listens on all addresses", () => {
   const { cluster } = load(`servers: { ns1: "NS1.example.net:53", ns2: "ns2.:54" }, ${FILES}`);
   assert.deepEqual(
     cluster?.servers.map(({ address }) => listenText(address)),

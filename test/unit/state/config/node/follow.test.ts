@@ -30,7 +30,7 @@ test("a server follows others by name, with certificates of this machine", () =>
   assert.equal(load(`${NS1}, ${FILES}`).follows!.listen, null);
 });
 
-test("half of it is an error, and so is a part in two clusters", () => {
+test("incomplete follow settings are an error, and so is being both a member and a follower", () => {
   assert.deepEqual(load(NS1).keys, ["CONFIG_KEY_MISSING"]);
   assert.deepEqual(load(`follow: { ns1: "*:5301" }, ${FILES}`).keys, ["CONFIG_LISTEN"]);
   assert.deepEqual(load(`follow: { edge1: "192.0.2.1:1" }, ${FILES}`).keys, ["CONFIG_REFERENCE"]);
@@ -40,7 +40,7 @@ test("half of it is an error, and so is a part in two clusters", () => {
   assert.deepEqual(load('relays: { edge2: "192.0.2.2:1" }').keys, ["CONFIG_VALUE"]);
 });
 
-test("what has no effect there, and its own address among the relays, is found", () => {
+test("options without effect on a follower, and its own address among the relays, are reported", () => {
   assert.deepEqual(load(`${NS1}, speaksFor: [EU], ${FILES}`).keys, ["CONFIG_NO_EFFECT"]);
   const relay = (address: string, listen: string) =>
     load(`${NS1}, relays: { edge2: "${address}" }, listen: "${listen}", ${FILES}`).keys;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rateLimitFields } from "../../../../../src/state/config/node/schema-limits.ts";
 
-test("nothing is limited unless it is asked for", () => {
+test("nothing is rate-limited by default", () => {
   const { mode, requestMode, requestAction, streamMode } = rateLimitFields.parse({});
   assert.deepEqual([mode, requestMode, requestAction], ["off", "off", "truncate"]);
   assert.equal(streamMode, "off");

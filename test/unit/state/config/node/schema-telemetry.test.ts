@@ -2,7 +2,7 @@
 import { test } from "node:test";
 import { expectMarked } from "../../../../support/marked-config.ts";
 
-test("dnstap goes to one receiver, at a whole address", () => {
+test("dnstap goes to one receiver, which needs a complete address", () => {
   const dnstap = (text: string) => expectMarked(`node: { dnstap: ${text} }`);
   dnstap("{ address: '[2001:db8::1]:6000', sample: 1 }");
   dnstap("{ address: <CONFIG_LISTEN>'*:6000' }");
@@ -10,7 +10,7 @@ test("dnstap goes to one receiver, at a whole address", () => {
   dnstap("<CONFIG_KEYS_EXCLUSIVE>{ socket: tap, address: '192.0.2.1:6000' }");
 });
 
-test("a webhook has a URL of the web, without a password in it", () => {
+test("a webhook needs an HTTP or HTTPS URL without a password", () => {
   const webhook = (text: string) => expectMarked(`node: { webhooks: { a: ${text} } }`);
   webhook("{ url: 'https://ops.example.org/in?team=dns' }");
   webhook("{ url: <CONFIG_VALUE>ops.example.org }");

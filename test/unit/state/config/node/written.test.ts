@@ -29,7 +29,7 @@ const FORMS = {
   "an anchor before it": `probes: { p: { kind: http, headers: { x-a: &s my state } } }\nnode:\n  state: *s\n  ${LISTEN}\nzones: {}\n`,
 };
 
-test("the state folder is that of the loader, in every form of the file", (t) => {
+test("the state folder found matches the loader's, in every form of the file", (t) => {
   const { folder, write } = createFolder(t);
   for (const [form, text] of Object.entries(FORMS)) {
     const file = write("azimuth.yaml", text);
@@ -51,7 +51,7 @@ test("an error in another section hides neither state folder nor addresses", (t)
   }
 });
 
-test("a slip in the keys that name the state folder does not hide it", (t) => {
+test("a typo in the keys that name the state folder does not hide it", (t) => {
   const { folder, write } = createFolder(t);
   for (const [form, text] of Object.entries(FORMS)) {
     for (const typo of [text.replace("node", "nod"), text.replace(/(?<!# )state("?:)/, "stat$1")]) {
@@ -76,7 +76,7 @@ test("the state folder is found beside an error in the section itself", (t) => {
   assert.equal(stateFolderOf(`${folder}/wide`), "/var/lib/x");
 });
 
-test("every form is split into the section and what a cluster shares", () => {
+test("every form is split into the node section and the part that a cluster shares", () => {
   const read = (text: string) => JSON.parse(JSON.stringify(parseYaml("", Buffer.from(text)).value));
   const usedLater = `node: { state: &s my state }\npops: { a: { labels: { x: *s } } }\n`;
   for (const text of [...Object.values(FORMS), usedLater]) {

@@ -53,7 +53,7 @@ for (const [what, file, rows, fates] of CASES) {
 const overriddenBy = (...given: Parameters<typeof judgeRows>) =>
   [...judgeRows(...given)].filter(isOverride).map(overrideText);
 
-test("TTL and data are merged apart, also for rows of version 0.3.0", () => {
+test("TTL and data are merged separately, also for rows of version 0.3.0", () => {
   const a = (ttl: number, last: number): string => `a ${ttl} A 192.0.2.${last}`;
   const cases = [
     [a(77, 1), a(77, 2), a(60, 1), a(60, 2), ""],

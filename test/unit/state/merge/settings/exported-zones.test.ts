@@ -43,7 +43,7 @@ test("an exported zone returns with earlier files, and ends with an edit of the 
   assert.equal(settleHome(first, APEX, removed).exported, undefined);
 });
 
-test("a zone that only a rollback has removed is the API's again with a copy of its export", () => {
+test("a zone removed only by a rollback belongs to the API again with a copy of its export", () => {
   const second = files(2, { strict: true });
   const exported = settleHome(second, APEX, taken);
   const removed = settleHome({ ...files(1, null), restores: 2 }, APEX, exported);
@@ -51,7 +51,7 @@ test("a zone that only a rollback has removed is the API's again with a copy of 
   assert.equal(settleHome(files(3, {}), APEX, removed).exported, undefined);
 });
 
-test("its settings are merged by field", () => {
+test("the settings of an exported zone are merged by field", () => {
   const ours = { catalogGroups: ["ours"] };
   const edit = [{ strict: true }, { strict: true, ...ours }] as const;
   const row = { ...taken, exported: withEdit(first, first.zones[0]!, taken.exported!, edit) };
@@ -73,7 +73,7 @@ test("a deleted zone can be written into the files again once they have dropped 
   assert.ok(zoneOfFiles(first, APEX, settleHome(files(1, null), APEX, row)));
 });
 
-test("a deleted zone stays deleted on the way back and forward", () => {
+test("a deleted zone stays deleted through a rollback and a roll forward", () => {
   const row: ZoneHome = { settings: null, deletedUntil: 1 };
   const back = settleHome(files(0, null), APEX, row);
   assert.equal(zoneOfFiles(first, APEX, back), undefined);
@@ -83,7 +83,7 @@ test("a deleted zone stays deleted on the way back and forward", () => {
   assert.equal(zoneOfFiles({ ...first, restores: 1 }, APEX, dropped), undefined);
 });
 
-test("settings that the API has changed since the export stay on the way back and forward", () => {
+test("settings changed by API since the export survive a rollback and a roll forward", () => {
   const edit = [{ strict: true }, { strict: true, catalogGroups: ["ours"] }] as const;
   const row = { ...taken, exported: withEdit(first, first.zones[0]!, taken.exported!, edit) };
   const back = settleHome<ZoneHome>(files(0, null), APEX, row);
@@ -193,7 +193,7 @@ test("a rule of the files that names a remote is shown by that name", () => {
   ]);
 });
 
-test("a setting outlasts a rollback to files that happen to have it, and the way back", () => {
+test("a setting survives a rollback to files that happen to have it, and the roll forward", () => {
   const [theirs, ours] = [{ allowTransfer: ["any"] }, { allowTransfer: ["192.0.2.4"] }];
   const edited = files(1, theirs);
   let row = {
@@ -205,7 +205,7 @@ test("a setting outlasts a rollback to files that happen to have it, and the way
   assert.deepEqual(changedFields(row.exported), ["allowTransfer"]);
 });
 
-test("primaries that the files have set go with a rollback, also after another change", () => {
+test("primaries set by the files are reverted by a rollback, even after another change", () => {
   const remotes = { old: { addresses: ["192.0.2.8"] }, next: { addresses: ["192.0.2.9"] } };
   const shown = { primaries: ["next"] };
   const { state } = loadFiles({ remotes, zones: { [APEX]: shown } });

@@ -45,7 +45,7 @@ function play([before, after], steps) {
   });
 }
 
-test("a copy outlasts its rollback, and its edits come and go", () => {
+test("a copy survives its rollback, and its edits are reverted and reapplied", () => {
   const steps = [{ back: 0 }, { isEdit: true }, { back: 2 }, { back: 3 }, { back: 1 }, { back: 2 }];
   assert.deepEqual(play([0, 0], steps), [COPIED, COPIED, EDITED, COPIED, COPIED, EDITED]);
 });

@@ -14,7 +14,7 @@ function withVideo(policy: object) {
   return world;
 }
 
-test("overrides give the state of a file that says the same", () => {
+test("overrides give the same state as an equivalent file", () => {
   const world = createWorld();
   const records = { TXT: ['"at fra"'] };
   world.change(

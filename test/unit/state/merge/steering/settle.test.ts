@@ -13,7 +13,7 @@ const weighs = (id: string, weight: number) => ({
 });
 const a = (weight?: number) => ({ pop: "fra", v4: "192.0.2.1", ...(weight && { weight }) });
 
-test("an edit overrides only the resource that it changes, and for good", () => {
+test("an edit permanently overrides only the resource that it changes", () => {
   const world = createWorld();
   world.change(changeOf(A, { set: { weight: 5 } }));
   assert.deepEqual(world.edit(weighs("b", 7)).overridden, []);
@@ -30,7 +30,7 @@ test("an edit overrides only the resource that it changes, and for good", () => 
   );
 });
 
-test("files that say the same end an override silently", () => {
+test("files that agree with an override end it silently", () => {
   const world = createWorld();
   world.change(changeOf(A, { set: { weight: 5 } }));
   assert.deepEqual([world.edit(weighs("a", 5)).overridden, world.overrides.rows.size], [[], 0]);
@@ -61,7 +61,7 @@ test("a row of a later revision is neither served nor removed", () => {
   assert.deepEqual([rows.size, updates.size, early], [0, 0, [A]]);
 });
 
-test("a change during a rollout is later than the staged revision, but not than a rollback", () => {
+test("a change during a rollout is ordered after the staged revision, but not after a rollback", () => {
   const world = createWorld({}, 1);
   world.staged = { revision: 2, files: viewOfFiles(loadFiles(weighs("a", 7)).state) };
   world.change(changeOf(A, { set: { weight: 5 } }));
@@ -75,7 +75,7 @@ test("a change during a rollout is later than the staged revision, but not than 
 const endpoints = (rows: object) => ({ pools: { edge: { endpoints: rows } } });
 const MOVED = { v4: "192.0.2.9" };
 
-test("a weight is not the address, and a server with the older revision keeps its own", () => {
+test("weight and address are merged separately, and a server with the older revision keeps its own", () => {
   const world = createWorld({}, 1);
   const old = world.files;
   world.change(changeOf(A, { set: { weight: 5 } }));
@@ -157,7 +157,7 @@ test("a rollback past an export brings back what later files have taken back", (
 });
 
 for (const revision of [undefined, 1]) {
-  test(`seen-is-no-edit: back past an export and forward ${revision ? "in a cluster" : "on one server"}`, () => {
+  test(`seen-is-no-edit: changes survive rolling back past an export and forward ${revision ? "in a cluster" : "on one server"}`, () => {
     const world = createWorld({}, revision);
     const [D, E, POOL, NAME] = [
       "endpoints edge d",
@@ -236,7 +236,7 @@ for (const revision of [undefined, 1]) {
     assert.deepEqual(reset.value(D), d);
   });
 
-  test(`a deletion in the second export outlasts the way back past both ${where}`, () => {
+  test(`a deletion in the second export survives a rollback past both exports ${where}`, () => {
     const world = withoutPool();
     world.edit({}, 2);
     world.edit({}, 0);
@@ -335,7 +335,7 @@ test("a rollback does not delete a pool again that the API has changed since", (
   assert.deepEqual(world.value(C), { pop: "fra", ...MOVED });
 });
 
-test("a change that cannot go into the staged revision says so", () => {
+test("a change that cannot go into the staged revision reports this", () => {
   const dual = endpoints({ a: { v6: "2001:db8::1" } });
   const warningsOf = (staged: object, key: string, set: object): string => {
     const world = createWorld(dual, 1);

@@ -11,6 +11,10 @@ const KEY = "endpoints edge a";
 const VALUES = { weight: (n) => n, v4: (n) => `192.0.2.${n}`, v6: (n) => `2001:db8::${n}` };
 const filesOf = (a) => ({ pools: { edge: { endpoints: { a } } } });
 
+/**
+ * Plays a seeded random history of API changes, edits, exports and rollbacks of one endpoint, and
+ * checks its fields.
+ */
 function play(seed: number): void {
   const prng = createPrng(seed);
   const pick = (list) => list[nextRandom(prng) % list.length];

@@ -11,7 +11,7 @@ const NOW = Date.UTC(2026, 11, 20, 12);
 const read = (asked: LoadQuery, page: unknown, headerAge: number | null = null) =>
   readFigures(asked, typeof page === "string" ? page : JSON.stringify(page), NOW, headerAge);
 
-test("the report of an agent: a number, its capacity, its time, a drain", () => {
+test("an agent's report gives load, capacity, time and drain", () => {
   const report = {
     at: NOW - 300,
     draining: true,
@@ -31,7 +31,7 @@ test("the report of an agent: a number, its capacity, its time, a drain", () => 
   assert.equal(read(query("agent", "cpu"), "<html>"), "the page is not JSON");
 });
 
-test("JSON: a path, also through lists and keys with dots", () => {
+test("JSON: a value is found by its path, also through lists and keys with dots", () => {
   const page = {
     connections: { active: 7, text: "7", list: [1], nothing: null, yes: true },
     pools: [{ busy: 3 }, { busy: 4 }],
@@ -57,7 +57,7 @@ test("JSON: a path, also through lists and keys with dots", () => {
   assert.deepEqual(both, { load: 7, capacity: 3, ageMs: 2000, draining: false });
 });
 
-test("Prometheus: load and capacity by their selectors, and the time that they claim", () => {
+test("Prometheus: load and capacity are found by their selectors, with their timestamp", () => {
   const page = 'busy{pool="a"} 5\nbusy{pool="b"} 6\nslots 40\nold 1 1395066363000\n';
   assert.deepEqual(read(query("prometheus", 'busy{pool="b"}', "slots"), page), {
     ...{ load: 6, capacity: 40, ageMs: null, draining: false },

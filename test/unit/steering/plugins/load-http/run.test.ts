@@ -38,7 +38,7 @@ test("the numbers come with the result, over one connection", async (t) => {
   assert.deepEqual(seen, Array(2).fill("/load Bearer token-of-a identity"));
 });
 
-test("what is no report gives a reason and no numbers", async (t) => {
+test("an invalid report gives a reason and no numbers", async (t) => {
   const ask = start(t);
   const reasonOf = async (answer: RequestListener) => {
     const result = await ask(await serveHttp(t, answer));
@@ -70,7 +70,7 @@ test("an endpoint that stalls or is gone ends with its deadline", async (t) => {
   assert.equal((await ask(await deadPort())).reason, "connection refused");
 });
 
-test("without its token nothing is asked", async (t) => {
+test("no request is sent if the token is missing", async (t) => {
   const port = await serveHttp(t, () => assert.fail("it was asked"));
   const ask = start(t, () => new Error("the file does not contain a token"));
   const { abstained, reason } = await ask(port, { tokenFile: "a" });

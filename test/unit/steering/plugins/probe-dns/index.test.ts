@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { probeDns } from "../../../../../src/steering/plugins/probe-dns/index.ts";
 import { assertReadme } from "../readme.ts";
 
-test("its README names each option, and its examples are probes of its kind", () => {
+test("the plug-in's README names each option, and its examples are valid probes of its kind", () => {
   assert.equal(probeDns.kinds[0], "dns");
   assertReadme(probeDns);
 });

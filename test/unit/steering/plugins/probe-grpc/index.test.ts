@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { probeGrpc } from "../../../../../src/steering/plugins/probe-grpc/index.ts";
 import { assertReadme } from "../readme.ts";
 
-test("its README names each option, and its examples are probes of its kinds", () => {
+test("the plug-in's README names each option, and its examples are valid probes of its kinds", () => {
   assert.deepEqual(probeGrpc.kinds, ["grpc", "grpcs"]);
   assertReadme(probeGrpc);
 });

@@ -31,7 +31,7 @@ test("responses of another implementation are read", () => {
   }
 });
 
-test("unknown fields are passed over, broken messages are none", () => {
+test("unknown fields are skipped, and broken messages are rejected", () => {
   const serving = [0x08, 1];
   const decode = (octets: number[], flag = 0) => decodeResponse(framed(Buffer.from(octets), flag));
   assert.equal(decode([0x12, 2, 8, 2, ...serving]), "SERVING", "a text");
@@ -47,7 +47,7 @@ test("unknown fields are passed over, broken messages are none", () => {
   assert.equal(decodeResponse(framed(Buffer.from(serving)).subarray(0, 6)), null);
 });
 
-test("no octets make it throw or run on", () => {
+test("no input makes the parser throw or loop", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (octets) => {
       decodeResponse(framed(Buffer.from(octets)));

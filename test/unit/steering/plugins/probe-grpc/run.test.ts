@@ -91,7 +91,7 @@ test("a server without health checks fails", async (t) => {
   );
 });
 
-test("grpcs: over TLS, with a certificate that is looked at", { skip }, async (t) => {
+test("grpcs: the probe uses TLS and verifies the certificate", { skip }, async (t) => {
   const pem = newCertificate("grpc.example");
   const ca = createFolder(t).write("ca.pem", pem.certificate);
   const { port } = await serveGrpc(t, new HealthImplementation({ "": "SERVING" }), pem);
@@ -107,7 +107,7 @@ test("grpcs: over TLS, with a certificate that is looked at", { skip }, async (t
   assert.deepEqual([old.passed, old.reason], [false, "the port speaks TLS, but not this protocol"]);
 });
 
-test("a connection is kept, and one that goes away is no failure", async (t) => {
+test("a connection is reused, and its closing is not a failure", async (t) => {
   const health = new HealthImplementation({ "": "SERVING" });
   const { port, server } = await serveGrpc(t, health);
   const { run } = startProbe(t, probeGrpc);
@@ -120,7 +120,7 @@ test("a connection is kept, and one that goes away is no failure", async (t) => 
   assert.deepEqual([after.passed, after.reason], [true, "SERVING"]);
 });
 
-test("a request that meets the end of its connection goes on over a new one", async (t) => {
+test("a request on a closing connection is retried on a new one", async (t) => {
   let requests = 0;
   const serving = Buffer.from([0, 0, 0, 0, 2, 8, 1]);
   const { port, sessions } = await serveHttp2(t, (stream) => {
@@ -160,7 +160,7 @@ test("the authority is what an HTTP probe sends as Host", async (t) => {
   ]);
 });
 
-test("what is no gRPC fails with a reason", async (t) => {
+test("a server that is not gRPC fails with a reason", async (t) => {
   const { run } = startProbe(t, probeGrpc);
   const ask = async (port: number, timeoutMs = 3000) => {
     const { passed, reason } = await run(target(port, { ...settings, timeoutMs }));

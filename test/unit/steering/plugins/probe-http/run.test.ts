@@ -43,7 +43,7 @@ test("the request follows the probe's settings, and an accepted status passes", 
   );
 });
 
-test("IPv6, with the address as Host", async (t) => {
+test("an IPv6 endpoint is probed with its address as Host", async (t) => {
   let host = "";
   const answer = (request: IncomingMessage, response: { end(): void }) => {
     host = request.headers.host ?? "";
@@ -85,7 +85,7 @@ test("statuses decide, and redirects are not followed", async (t) => {
   assert.equal(requests, 7);
 });
 
-test("a refused HEAD names the way out", async (t) => {
+test("a refused HEAD request is reported with a remedy", async (t) => {
   let status = 0;
   const port = await serveHttp(t, (_, response) => void response.writeHead(status).end());
   const { run } = startProbe(t, probeHttp);
@@ -119,7 +119,7 @@ async function serveCounting(t: TestContext, mood: { status: number }) {
 /** Resolves when what was read of the last answer has led to whatever it leads to. */
 const settled = () => new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
 
-test("a connection is used for so many requests, then a new one is opened", async (t) => {
+test("a connection is reused for a limited number of requests, then a new one is opened", async (t) => {
   const server = await serveCounting(t, { status: 200 });
   const { run } = startProbe(t, probeHttp);
   const asked = target(server.port, { method: "GET", requestsPerConnection: 3 });
@@ -273,7 +273,7 @@ test("a dead port, no HTTP, a closed connection and a bad path all fail with a r
   assert.deepEqual([bad.passed, bad.reason], [false, "ERR_UNESCAPED_CHARACTERS"]);
 });
 
-test("https: the certificate must be trusted and for the host, unless it is not looked at", {
+test("https: the certificate must be trusted and match the host, unless verification is off", {
   skip,
 }, async (t) => {
   const pem = newCertificate("www.example.org");
@@ -339,7 +339,7 @@ test("https: a host that is only the common name is refused, as browsers do", {
   }
 });
 
-test("https: an expired certificate fails, and its end is known", { skip }, async (t) => {
+test("https: an expired certificate fails, and its expiry is reported", { skip }, async (t) => {
   const pem = newExpiredCertificate("www.example.org");
   const ca = createFolder(t).write("ca.pem", pem.certificate);
   const port = await serveHttp(t, (_, response) => void response.end(), "127.0.0.1", pem);
@@ -365,7 +365,7 @@ test("https: a reused connection still reports the expiry of its certificate", {
   assert.deepEqual(second.certificate, first.certificate);
 });
 
-test("https: without its authorities the prober cannot probe, and reports that", {
+test("https: without its CAs the prober cannot probe, and reports that", {
   skip,
 }, async (t) => {
   const result = await ask(t, target(1, { kind: "https", ca: "/nowhere/ca.pem" }));
@@ -402,7 +402,7 @@ test("large headers and bare line feeds pass; what the parser refuses has a reas
   }
 });
 
-test("headers are sent, and secrets as their files have them at the moment", async (t) => {
+test("headers are sent, and secrets have the current content of their files", async (t) => {
   const { folder } = createFolder(t);
   const seen: string[] = [];
   const port = await serveHttp(t, ({ headers }, response) => {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { probeIcmp } from "../../../../../src/steering/plugins/probe-icmp/index.ts";
 import { assertReadme } from "../readme.ts";
 
-test("its README names each option, and its examples are probes of its kind", () => {
+test("the plug-in's README names each option, and its examples are valid probes of its kind", () => {
   assert.equal(probeIcmp.kinds[0], "icmp");
   assertReadme(probeIcmp);
 });

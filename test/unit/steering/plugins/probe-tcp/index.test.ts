@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { probeTcp } from "../../../../../src/steering/plugins/probe-tcp/index.ts";
 import { assertReadme } from "../readme.ts";
 
-test("its README names each option, and its examples are probes of its kind", () => {
+test("the plug-in's README names each option, and its examples are valid probes of its kind", () => {
   assert.equal(probeTcp.kinds[0], "tcp");
   assertReadme(probeTcp);
 });

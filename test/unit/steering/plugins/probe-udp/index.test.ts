@@ -7,7 +7,7 @@ import { probeUdp } from "../../../../../src/steering/plugins/probe-udp/index.ts
 import { assertReadme } from "../readme.ts";
 import { deadPort, serveUdp, startProbe, target } from "../servers.ts";
 
-test("its README names each option, and its examples are probes of its kind", () => {
+test("the plug-in's README names each option, and its examples are valid probes of its kind", () => {
   assert.equal(probeUdp.kinds[0], "udp");
   assertReadme(probeUdp);
 });

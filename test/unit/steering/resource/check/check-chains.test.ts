@@ -15,7 +15,7 @@ test("a policy can name others, in any place of its lists", () => {
   assert.deepEqual(details, []);
 });
 
-test("what is named exists, and a policy among pools is not taken for one of them", () => {
+test("a named policy must exist, and a policy in a list of pools is not mistaken for a pool", () => {
   const details = expectPolicies(`policies:
   europe: { pool: eu }
   www: { pools: [<CONFIG_REFERENCE>europe, <CONFIG_REFERENCE>policy:erope, policy:europe, <CONFIG_POOL_TWICE>policy:europe] }`);
@@ -23,7 +23,7 @@ test("what is named exists, and a policy among pools is not taken for one of the
   assert.match(details.join("\n"), /there is no policy "erope"; did you mean europe\?/);
 });
 
-test("policies that lead back to themselves are refused, once for each circle", () => {
+test("circular policies are refused, once for each cycle", () => {
   const details = expectPolicies(`policies:
   a: { match: { EU: [eu, <CONFIG_POLICY_CHAIN>policy:b], default: eu } }
   b: { pools: [policy:c, policy:a] }
@@ -36,7 +36,7 @@ test("policies that lead back to themselves are refused, once for each circle", 
   ]);
 });
 
-test("policies that are combined have one map, and are no deeper than people can follow", () => {
+test("nested policies must share one map, and their depth is limited", () => {
   const maps = "maps: { world: { country: default, default: EU }, other: { default: EU } }";
   const [detail] = expectPolicies(
     `policies:

@@ -27,7 +27,7 @@ function context() {
   return createContext(decoded, raw, placeOf);
 }
 
-test("findings stand at the value or at the key of a path", () => {
+test("findings point to the value or the key of a path", () => {
   const checks = context();
   add(checks, "CONFIG_VALUE", ["a", 0], "one");
   addAtKey(checks, "CONFIG_VALUE", ["a"], "two");
@@ -37,7 +37,7 @@ test("findings stand at the value or at the key of a path", () => {
   );
 });
 
-test("what exists can be referred to, even if it is broken", () => {
+test("an existing resource can be referred to, even if it is broken", () => {
   const checks = context();
   assert.ok(refer(checks, "pops", "fra", ["p"]));
   assert.ok(refer(checks, "pops", "iad", ["p"]));

@@ -6,7 +6,7 @@ import { CONFIG, createFolder, desiredState } from "../../../../support/control.
 
 const withFirst = (fields: string): string => CONFIG.replace("v4: 192.0.2.1", fields);
 
-test("a host stands beside addresses of other endpoints, but not of its own, and not in a circle", async (t) => {
+test("a host may be mixed with address endpoints, but may not have its own addresses or form a cycle", async (t) => {
   const { write, folder } = createFolder(t);
   const rows = [
     ["host: lb.example.net", ["CONFIG_NOT_LOOKED_UP"]],

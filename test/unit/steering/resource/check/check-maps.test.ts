@@ -12,7 +12,7 @@ test("the default is a location", () => {
   map("default: EU/DE");
 });
 
-test("a network belongs to one rule; nested ones are none's fault", () => {
+test("a network belongs to one rule, and nested networks are allowed", () => {
   map(
     "default: EU, networks: { a: { prefixes: [10.0.0.0/8] }, b: { prefixes: [10.1.0.0/16, <CONFIG_NETWORK_TWICE>10.0.0.0/8] } }",
   );
@@ -49,7 +49,7 @@ test("rules are at a location or a POP", () => {
   assert.match(details.join(), /neither a location nor a POP; did you mean fra\?/);
 });
 
-test("a country of a POP is one of ISO 3166-1; a code in use elsewhere stands for what is meant", () => {
+test("a POP's country must be in ISO 3166-1, and a common unofficial code maps to its country", () => {
   const pop = (country: string) =>
     expectMarked(`pops: { lhr: { latitude: 51.5, longitude: -0.5, country: ${country} } }`).join();
   assert.match(pop("<CONFIG_COUNTRY_UNKNOWN>UK"), /"UK" is not a country code; did you mean GB\?/);
@@ -71,6 +71,6 @@ test("a country of a POP is one of ISO 3166-1; a code in use elsewhere stands fo
   );
 });
 
-test("a POP is not called like a continent", () => {
+test("a POP may not be named like a continent", () => {
   expectMarked("pops: { <CONFIG_VALUE>EU: { latitude: 1, longitude: 2 } }");
 });

@@ -8,7 +8,7 @@ function policy(text: string, maps?: string): string[] {
   return expectMarked(configWith(maps === undefined ? sections : { ...sections, maps }));
 }
 
-test("map and pools exist", () => {
+test("the map and the pools of a policy must exist", () => {
   policy("map: <CONFIG_REFERENCE>wrld, pool: eu");
   policy("match: { EU: [eu, <CONFIG_REFERENCE>uss], default: us }");
   policy("match: { EU: <CONFIG_REFERENCE>ue, default: us }");
@@ -67,12 +67,12 @@ function steer(pool: string, steered: string, pools = POOLS): string[] {
   );
 }
 
-test("the policy of a steered name exists", () => {
+test("the policy of a steered name must exist", () => {
   steer("[eu]", "<CONFIG_REFERENCE>wwww");
   steer("[eu]", "{ policy: <CONFIG_REFERENCE>wwww }");
 });
 
-test("addresses come from addresses, a CNAME from targets", () => {
+test("address types need endpoints with addresses, and a CNAME needs targets", () => {
   steer("[eu, us]", "<CONFIG_STEER_KIND>www");
   steer("[eu, us]", "{ policy: www, types: <CONFIG_STEER_KIND>[A] }");
   steer("[eu, us]", "{ policy: www, types: <CONFIG_STEER_KIND>[CNAME] }");
@@ -80,7 +80,7 @@ test("addresses come from addresses, a CNAME from targets", () => {
   steer("[eu]", "{ policy: www, types: [A] }");
 });
 
-test("records come from endpoints, each of which has them", () => {
+test("every endpoint must have records of the steered type", () => {
   const pools = `pools:
   eu: { endpoints: { e1: { pop: fra, v4: 192.0.2.1, records: { SRV: 0 0 1 a.b., TXT: a } } } }
   us: { endpoints: { u1: { pop: iad, records: { TXT: b } } } }`;
@@ -96,11 +96,11 @@ test("records come from endpoints, each of which has them", () => {
   ]);
 });
 
-test("a CNAME stands alone", () => {
+test("a steered CNAME cannot be combined with other types", () => {
   steer("[us]", "{ policy: www, types: <CONFIG_STEER_CNAME>[A, CNAME] }");
 });
 
-test("an asked family without an address is a warning, a default one is not", () => {
+test("a family without addresses is a warning if it is listed explicitly, but not by default", () => {
   steer("[eu]", "www");
   const details = steer("[eu]", "{ policy: www, types: <CONFIG_STEER_NO_ADDRESS>[A, AAAA] }");
   assert.match(details.join(), /has an answer for AAAA/);

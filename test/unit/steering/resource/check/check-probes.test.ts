@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { configWith, expectMarked } from "../../../../support/marked-config.ts";
 
-test("TLS where the port has none, and none where it has, is a warning at the port", () => {
+test("TLS on a plain port, and no TLS on a TLS port, are warnings at the port", () => {
   const details = expectMarked(
     configWith({
       probes: `probes:
@@ -20,7 +20,7 @@ test("TLS where the port has none, and none where it has, is a warning at the po
   assert.equal(detail, "probe web has port 443 and does not use TLS; did you mean kind: https?");
 });
 
-test("so is the port of an endpoint, for each probe of its pool that it does not fit", () => {
+test("an endpoint's port is a warning for each probe of its pool whose TLS setting does not fit", () => {
   expectMarked(
     configWith({
       probes: "probes: { web: { kind: http }, tcp: { kind: tcp } }",

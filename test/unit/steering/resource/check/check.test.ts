@@ -34,7 +34,7 @@ test("pools have endpoints, and endpoints have something to answer with", () => 
   );
 });
 
-test("a delay of failures without probes is a warning", () => {
+test("a failover delay without probes is a warning", () => {
   const [detail] = expectMarked(
     configWith({
       pools: `pools:
@@ -54,7 +54,7 @@ test("attempts that outlast the interval are a warning at the probe", () => {
   expectMarked(configWith({ probes: "probes: { web: { kind: http, intervalMs: 1500 } }" }));
 });
 
-test("what nothing uses is a warning at its key", () => {
+test("an unused resource is a warning at its key", () => {
   const details = expectMarked(
     configWith({
       probes: "probes: { web: { kind: http }, <CONFIG_UNUSED>old: { kind: tcp } }",
@@ -104,7 +104,7 @@ test("nothing is called unused while a broken resource might use it", () => {
   );
 });
 
-test("plan rows are policies times regions; a limit has its number, exceeded or near", () => {
+test("plan rows are policies times regions, and a limit that is near or exceeded is reported", () => {
   const www = desiredState("/", CONFIG).policies[0]!;
   const policies = Array.from({ length: 1600 }, (_, i) => ({
     ...www,

@@ -33,7 +33,7 @@ const brief = ({ transfer, strict }: MemberTemplate) => {
   return [primaries, notify, allowTransfer.length, allowNotify.length, strict];
 };
 
-test("true: members are served as the catalog is, and are no catalogs", () => {
+test("with catalog: true, members get the catalog's settings, and are not catalogs themselves", () => {
   const { members, groups } = sound(`zoneDefaults: { allowNotify: [q] }
 zones: { c.example: { primaries: [p], catalog: true, notify: [q], allowTransfer: [any], strict: true } }
 `);

@@ -11,7 +11,7 @@ function load(text: string) {
   return { zones: value?.state.zones ?? [], told: faults.map((one) => `${one.key} ${one.detail}`) };
 }
 
-test("upstreams with and without ports; by default private clients alone", () => {
+test("upstreams may have ports, and only private clients are allowed by default", () => {
   const { zones, told } = load(
     'zones: { Corp.example: { forward: [10.0.0.1, "10.0.0.2:5353", "[fd00::1]:53"] } }\n',
   );
@@ -35,7 +35,7 @@ test("a list of clients takes the place of the default", () => {
   assert.deepEqual(zones[0]!.forward!.allow, [{ prefix: "192.0.2.0/24", key: null, tls: false }]);
 });
 
-test("a forwarded zone has nothing else; a list of clients alone does nothing", () => {
+test("a forwarded zone allows no other settings, and a list of clients alone has no effect", () => {
   const both = load("zones: { a.example: { forward: [10.0.0.1], file: a.zone, strict: true } }\n");
   assert.deepEqual(both.told, [
     "CONFIG_KEYS_EXCLUSIVE a forwarded zone has no records of its own, so it cannot have file",

@@ -22,7 +22,7 @@ sources:
   ]);
 });
 
-test("keys that do not fit each other are found where they stand", () => {
+test("conflicting keys are reported at their position", () => {
   const sources = `sources:
   glob: { pop: fra, file: <CONFIG_VALUE>"*/a.json" }
   scheme: { pop: fra, consul: { service: web, address: <CONFIG_VALUE>"localhost:8500" } }

@@ -24,7 +24,7 @@ test("a load has its defaults, and absolute paths", (t) => {
   assert.deepEqual([page!.ca, page!.tokenFile], [`${folder}/ca.pem`, `${folder}/token`]);
 });
 
-test("keys that do not fit each other are found where they stand", () => {
+test("conflicting keys are reported at their position", () => {
   const details = expectMarked(
     configWith({
       probes: `probes: { web: { kind: http } }

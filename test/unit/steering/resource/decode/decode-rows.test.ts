@@ -19,7 +19,7 @@ test("statuses are ranges, single codes included", () => {
   ]);
 });
 
-test("a range that ends before it begins is none", () => {
+test("a range that ends before it begins is refused", () => {
   expectMarked(
     configWith({
       probes: "probes: { web: { kind: http, statuses: [200, <CONFIG_VALUE>399-300] } }",
@@ -27,7 +27,7 @@ test("a range that ends before it begins is none", () => {
   );
 });
 
-test("a probe has the keys of its kind alone", () => {
+test("a probe accepts only the keys of its kind", () => {
   const other: Readonly<Record<string, string>> = {
     tcp: "path: <CONFIG_KEYS_EXCLUSIVE>/x, requestsPerConnection: <CONFIG_KEYS_EXCLUSIVE>1",
     http: "verify: <CONFIG_KEYS_EXCLUSIVE>true, service: <CONFIG_KEYS_EXCLUSIVE>a",
@@ -58,28 +58,28 @@ test("the port follows from the kind", () => {
   );
 });
 
-test("a host takes the form that goes over the wire, or is a fault at its place", () => {
+test("a host is converted to its wire form, or is a fault at its position", () => {
   const web = (host: string) => `probes: { web: { kind: https, host: ${host} } }`;
   const form = "xn--bcher-kva.example:8443";
   assert.equal(stateOf({ probes: web('"Bücher.example.:8443"') }).probes[0]?.host, form);
   expectMarked(configWith({ probes: web('<CONFIG_VALUE>"www example"') }));
 });
 
-test("an expected text asks for the body", () => {
+test("an expected text makes the probe request the body", () => {
   const web = (fields: string) => `probes: { web: { kind: http, ${fields} } }`;
   assert.equal(stateOf({ probes: web("expect: ok") }).probes[0]?.method, "GET");
   assert.equal(stateOf({ probes: web("path: /x") }).probes[0]?.method, "HEAD");
   expectMarked(configWith({ probes: web("expect: ok, method: <CONFIG_KEYS_EXCLUSIVE>HEAD") }));
 });
 
-test("authorities are a path from the folder of the file, and for certificates that are looked at", () => {
+test("a CA path is relative to the file's folder, and needs certificate verification", () => {
   const web = (fields: string) => `probes: { web: { kind: https, host: a.example, ${fields} } }`;
   assert.equal(stateOf({ probes: web("ca: own/ca.pem") }).probes[0]?.ca, "/etc/azimuth/own/ca.pem");
   assert.equal(stateOf({ probes: web("verify: true") }).probes[0]?.ca, "");
   expectMarked(configWith({ probes: web("verify: false, ca: <CONFIG_KEYS_EXCLUSIVE>ca.pem") }));
 });
 
-test("addresses and targets take their one form", () => {
+test("addresses and targets are normalized", () => {
   const state = stateOf({
     pools: `pools:
   eu: { probes: [web], endpoints: { e1: { pop: fra, v4: 192.0.2.1, v6: "2001:DB8:0::1" } } }
@@ -90,7 +90,7 @@ test("addresses and targets take their one form", () => {
   assert.equal(canonicalName("A\\.b.Org"), "a\\.b.org.");
 });
 
-test("databases: the one that comes along, or a path from the folder of the file", () => {
+test("a database is the bundled one, or a path relative to the file's folder", () => {
   const one = stateOf({}).maps[0];
   assert.deepEqual([one?.countryFile, one?.cityFile], ["/usr/share/country.mmdb", ""]);
   const two = stateOf({ maps: "maps: { world: { city: geo/c.mmdb, asn: /a.mmdb, default: EU } }" });
@@ -113,7 +113,7 @@ test("country and city exclude each other; asns need a database", () => {
   );
 });
 
-test("AS numbers may have their letters", () => {
+test("AS numbers may have the prefix AS", () => {
   const state = stateOf({
     maps: "maps: { world: { country: default, asn: a.mmdb, default: EU, asns: { a: { asns: [64500, AS64501] } } } }",
   });
@@ -140,7 +140,7 @@ test("rows of a policy are sorted, one id is a list of one", () => {
   ]);
 });
 
-test("pool and pools are a row default", () => {
+test("pool and pools are short forms of the default row", () => {
   const one = stateOf({ policies: "policies: { www: { match: { EU: us }, pool: eu } }" });
   assert.deepEqual(one.policies[0]?.match.at(-1), { location: "default", pools: ["eu"] });
   const two = stateOf({ policies: "policies: { www: { pools: [us, eu] } }" });
@@ -164,7 +164,7 @@ test("the map may be left out only if there is one", () => {
   );
 });
 
-test("a preset is a scorer with an allocator, each of which may be another one", () => {
+test("a preset is a scorer and an allocator, and either can be overridden", () => {
   const partsOf = (text: string) => {
     const { scorer, allocator } = stateOf({ policies: `policies: { www: { pool: eu, ${text} } }` })
       .policies[0]!;

@@ -55,7 +55,7 @@ zones: {}
   assert.deepEqual([b!.validitySecs, b!.renewSecs], [30, 5]);
 });
 
-test("unknown policies, and times that do not fit, are reported where they stand", () => {
+test("unknown policies and inconsistent times are reported at their position", () => {
   expectMarked(`
 signing:
   late: { validityDays: 3, renewDays: <CONFIG_VALUE>3 }

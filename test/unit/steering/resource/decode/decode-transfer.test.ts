@@ -26,7 +26,7 @@ remotes:
   ns2: { addresses: [198.51.100.1], tls: { hostname: ns2.example.org., ca: ca.pem } }
 `;
 
-test("keys and remotes in full form", () => {
+test("keys and remotes are decoded from their full form", () => {
   const { value, faults } = load(`${COMMON}zones: { a.example: { file: a } }\n`);
   assert.deepEqual(faults, []);
   assert.deepEqual(value!.state.keys, [
@@ -69,7 +69,7 @@ zones:
   assert.deepEqual(value!.state.zones[0]!.transfer.primaries, ["ns1", "ns2"]);
 });
 
-test("access lists: every short form, and remotes by their addresses and keys", () => {
+test("access lists accept every short form, and expand remotes to their addresses and keys", () => {
   const { value, faults } = load(`${COMMON}zones:
   a.example:
     file: a
@@ -104,7 +104,7 @@ zones:
   assert.deepEqual([b!.notify, b!.allowTransfer], [[], []]);
 });
 
-test("references that lead nowhere, each at its place and with what was meant", () => {
+test("each dangling reference is reported at its position, with a suggestion", () => {
   const found = faultsOf(`${COMMON}  ns3: { addresses: [192.0.2.3], key: xfr.exmple }
 zoneDefaults: { notify: [ns9] }
 zones:
@@ -127,7 +127,7 @@ zones:
   );
 });
 
-test("what excludes each other", () => {
+test("mutually exclusive keys, and updates open to everyone, are errors", () => {
   const found = faultsOf(`${COMMON}zones:
   a.example: { file: a, primaries: [ns1] }
   b.example: { primaries: [ns1], allowUpdate: [{ key: other }] }
@@ -157,7 +157,7 @@ test("no fault shows a secret, whatever is wrong with it", () => {
   assert.match(neither[0]!, /^CONFIG_KEYS_EXCLUSIVE/);
 });
 
-test("a secret that is no base64, and one that is easily guessed", () => {
+test("a secret that is not base64, or is easily guessed, is reported", () => {
   const keysOf = (secret: string): string[] =>
     load(`keys: { k: { secret: ${secret} } }\nzones: { a.example: { file: a } }\n`).faults.map(
       (one) => one.key,

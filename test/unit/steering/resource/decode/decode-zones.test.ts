@@ -38,7 +38,7 @@ function decode(
   });
 }
 
-test("owners are absolute: relative, with a final dot, @, wildcard", () => {
+test("relative owners, owners with a final dot, @ and wildcards become absolute names", () => {
   const { zones, faults } = decode({
     "Example.ORG": { file: "z", steer: { WWW: "p", "@": "p", "*": "p", "a.b.example.org.": "p" } },
   });
@@ -128,7 +128,7 @@ test("an owner that ends in the zone's name is absolute without a final dot", ()
   );
 });
 
-test("zones stand once, have a name and a file", () => {
+test("each zone must be unique, and have a valid name and a file", () => {
   expectMarked("zones: { a.example: { file: a }, <CONFIG_ZONE_TWICE>A.example.: { file: a } }");
   expectMarked("zones: { <CONFIG_ZONE_NO_FILE>a.example: {} }");
   expectMarked("zones: { <CONFIG_NAME>a..b: { file: a } }");
@@ -146,7 +146,7 @@ test("steered names lie in their zone, and each type has one policy", () => {
   steer("www: www, <CONFIG_NAME>a..b: www");
 });
 
-test("a type that stands twice in its list is one type", () => {
+test("a type that is listed twice counts once", () => {
   const { value } = loadText(
     configWith({
       zones:
@@ -156,7 +156,7 @@ test("a type that stands twice in its list is one type", () => {
   assert.deepEqual(value?.state.zones[0]?.steered[0]?.types, ["A", "AAAA"]);
 });
 
-test("one type may stand without brackets", () => {
+test("a single type may be written without brackets", () => {
   const steer = (types: string) =>
     configWith({
       zones: `zones: { example.org: { file: z, steer: { www: { types: ${types}, policy: www } } } }`,

@@ -88,7 +88,7 @@ test("a zone with only a file is decoded the same, whatever precedes it", () => 
   assert.deepEqual(zonesOf({ ...rows, ...more }), together);
 });
 
-test("an empty section is a section of nothing", () => {
+test("an empty section gives no resources", () => {
   const { decoded, faults } = decodeState({ pools: null }, options);
   assert.deepEqual(faults, []);
   assert.deepEqual(decoded.state.pools, []);
@@ -112,7 +112,7 @@ test("ids are checked at the key", () => {
   );
 });
 
-test("one broken resource hides neither the others' faults nor itself", () => {
+test("a broken resource is reported, and does not hide the faults of others", () => {
   expectMarked(
     configWith({
       pops: "pops: { fra: { latitude: <CONFIG_RANGE>91, longitude: 8 }, iad: { latitude: 39, longitude: -77 } }",
@@ -129,7 +129,7 @@ test("a map without a default has a fault of its own", () => {
   );
 });
 
-test("a mistyped key is one fault: that the right one is missing only follows from it", () => {
+test("a mistyped key is one fault, and the correct key is not also reported as missing", () => {
   const only = (sections: Readonly<Record<string, string>>) => {
     const [detail, ...more] = expectMarked(configWith(sections));
     assert.match(detail!, /did you mean \w+\?$/);
@@ -151,12 +151,12 @@ test("a value of the wrong form is reported with the right one", () => {
   assert.match(expectMarked(configWith({ policies })).join(), /did you mean EU\/DE\?$/);
 });
 
-test("a value of a missing place is missing where its mapping stands", () => {
+test("a missing key is reported at the position of its mapping", () => {
   expectMarked("pops:\n  <CONFIG_KEY_MISSING>fra:\n    latitude: 50");
   expectMarked("pops: { fra: <CONFIG_KEY_MISSING>{ latitude: 50 } }");
 });
 
-test("R1: no value whatever makes it throw", () => {
+test("R1: decoding never throws, whatever the value", () => {
   const keys = fc.constantFrom(...Object.keys(raw), "x", "__proto__");
   fc.assert(
     fc.property(fc.dictionary(keys, fc.jsonValue({ maxDepth: 4 })), (value) => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { loadFields, loadPathOf } from "../../../../../src/steering/resource/schema/schema-load.ts";
 
-test("a load needs the name of its number alone", () => {
+test("a load needs only the name of its value", () => {
   assert.deepEqual(loadFields.parse({ load: "requests" }), {
     ...{ format: "agent", load: "requests", rate: false, port: 8080, host: "" },
     ...{ tls: false, verify: true, intervalMs: 5000 },
@@ -12,7 +12,7 @@ test("a load needs the name of its number alone", () => {
   assert.equal(loadFields.safeParse({ load: "" }).success, false);
 });
 
-test("metrics have the path that exporters have, other reports that of the agent", () => {
+test("the default path is that of exporters for metrics, and that of the agent for other reports", () => {
   assert.deepEqual((["agent", "json", "prometheus"] as const).map(loadPathOf), [
     "/load",
     "/load",

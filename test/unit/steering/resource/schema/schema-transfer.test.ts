@@ -7,7 +7,7 @@ import {
   zoneDefaultsFields,
 } from "../../../../../src/steering/resource/schema/schema-transfer.ts";
 
-test("a remote has an address that is one", () => {
+test("a remote needs a valid address", () => {
   assert.ok(remoteFields.safeParse({ addresses: ["192.0.2.1:53"] }).success);
   for (const addresses of [[], ["ns1.example.org"], ["192.0.2.1:0"]]) {
     assert.ok(!remoteFields.safeParse({ addresses }).success, String(addresses));

@@ -16,7 +16,7 @@ function decode(written: object) {
   return { probe, details: faults.map(({ detail }) => detail).join("\n") };
 }
 
-test("these kinds have defaults of their own", () => {
+test("the probe kinds for external verdicts have their own defaults", () => {
   const { probe, details } = decode({ kind: "file", file: "v", fall: 2 });
   assert.deepEqual([probe.rise, probe.fall, probe.retries, details], [1, 2, 0, ""]);
   assert.deepEqual(probe.file, { path: "/etc/v", written: "v" });

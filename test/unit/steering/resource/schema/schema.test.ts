@@ -37,11 +37,11 @@ test("a policy has the defaults of the founding paper", () => {
   });
 });
 
-test("half of a nested mapping keeps the other default", () => {
+test("a partly given nested mapping keeps its other default", () => {
   assert.deepEqual(policyFields.parse({ sticky: { v4: 16 } }).sticky, { v4: 16, v6: 56 });
 });
 
-test("a probe asks every 3 s, waits 500 ms, and tries three times", () => {
+test("by default a probe runs every 3 s, waits 500 ms, and tries three times", () => {
   const probe = probeFields.parse({ kind: "http" });
   assert.deepEqual(
     [probe.intervalMs, probe.timeoutMs, probe.retries, probe.rise, probe.fall, probe.method],
@@ -58,7 +58,7 @@ test("every row refuses keys that it does not know", () => {
   }
 });
 
-test("every section and every field has its meaning", () => {
+test("every section and every field has a description", () => {
   assert.deepEqual(Object.keys(sectionDocs), Object.keys(sections));
   for (const fields of [popFields, probeFields, poolFields, endpointFields, zoneFields]) {
     for (const [key, field] of Object.entries(fields.shape)) {

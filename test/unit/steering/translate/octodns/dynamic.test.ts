@@ -13,7 +13,7 @@ const pools = {
 const read = (...rules: readonly object[]) => readDynamic(dynamicContent("A", pools, rules));
 const LAST = { pool: "c" };
 
-test("a rule gets its fallbacks, and at last the pool of all other clients", () => {
+test("a rule gets its fallbacks, and finally the default pool", () => {
   const record = read({ pool: "a", geos: ["NA-US-CA", "EU"], subnets: ["10.0.0.0/8"] }, LAST);
   assert.ok(typeof record !== "string", record as string);
   assert.deepEqual(record.rules, [
