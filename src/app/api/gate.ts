@@ -99,6 +99,10 @@ export function createGate(options: GateOptions): Gate {
   const isLocal = isLoopbackAddress(address);
   const requests = createPace({ rate: requestsPerSecond, size: () => 2 * requestsPerSecond() });
   const guesses = createPace({ rate: () => 1 / GUESSES.secs, size: () => GUESSES.atOnce });
+  const listener: Listener = { credentials, isLocal, isOpen, guesses };
+
+  const refuseLocalOrigin = (request: Knock, { publicOrigin }: AccessRules): Reply | null =>
+    refuseStranger(request, address, publicOrigin) ?? refuseMistaken(request, socketPath);
 
   return (request) => {
     const { peer } = request;
@@ -110,39 +114,56 @@ export function createGate(options: GateOptions): Gate {
     }
 
     const wrongOrigin = isLocal
-      ? (refuseStranger(request, address, rules.publicOrigin) ??
-        refuseMistaken(request, socketPath))
+      ? refuseLocalOrigin(request, rules)
       : refuseOrigin(request, rules.publicOrigin);
     if (wrongOrigin !== null) return refuse("origin", wrongOrigin);
 
     const tooLarge = refuseBody(request);
     if (tooLarge !== null) return refuse("body", tooLarge);
 
-    const signedIn = credentials.ofSession?.(request);
-    const proof = signedIn ? { ...request, signedIn } : request;
-    const caller = identify(proof, credentials, isLocal ? rules : null);
-    const hasToken = (request.authorization ?? request.apiKey) !== undefined;
-    const isPublic = request.openAs !== undefined && isOpen(request.openAs);
-
-    if (!isLocal && hasToken) {
-      const wait = guesses.wait(peer);
-      const isLongValidToken =
-        "role" in caller && (tokenIn(request, credentials) ?? "").length >= LONG_TOKEN;
-      if (wait > 0 && !isLongValidToken)
-        return refuse("token", tooManyReply("Too many wrong tokens.", wait));
-    }
-
-    if (!("role" in caller)) {
-      // A local proxy may send a password of its own with each request.
-      const mayIgnoreToken = isLocal && request.openAs === "sign-in";
-      if (isPublic && (!hasToken || mayIgnoreToken)) return ANONYMOUS_CALLER;
-      if (caller.isGuess) guesses.take(peer);
-      const reply = askForCredentials(request, caller.detail, rules);
-      return refuse(caller.isGuess ? "token" : "credentials", reply);
-    }
-
-    return authorize(request, caller, rules, isPublic);
+    return admitCaller(listener, request, rules);
   };
+}
+
+interface Listener {
+  readonly credentials: Credentials;
+  readonly isLocal: boolean;
+  readonly isOpen: (what: OpenKind) => boolean;
+  /** The limit on wrong tokens. */
+  readonly guesses: ReturnType<typeof createPace>;
+}
+
+/** Identifies the caller, limits wrong tokens (T1), and then authorizes the request. */
+function admitCaller(
+  { credentials, isLocal, isOpen, guesses }: Listener,
+  request: Knock,
+  rules: AccessRules,
+): Caller | Refused {
+  const { peer } = request;
+  const signedIn = credentials.ofSession?.(request);
+  const proof = signedIn ? { ...request, signedIn } : request;
+  const caller = identify(proof, credentials, isLocal ? rules : null);
+  const hasToken = (request.authorization ?? request.apiKey) !== undefined;
+  const isPublic = request.openAs !== undefined && isOpen(request.openAs);
+
+  if (!isLocal && hasToken) {
+    const wait = guesses.wait(peer);
+    const isLongValidToken =
+      "role" in caller && (tokenIn(request, credentials) ?? "").length >= LONG_TOKEN;
+    if (wait > 0 && !isLongValidToken)
+      return refuse("token", tooManyReply("Too many wrong tokens.", wait));
+  }
+
+  if (!("role" in caller)) {
+    // A local proxy may send a password of its own with each request.
+    const mayIgnoreToken = isLocal && request.openAs === "sign-in";
+    if (isPublic && (!hasToken || mayIgnoreToken)) return ANONYMOUS_CALLER;
+    if (caller.isGuess) guesses.take(peer);
+    const reply = askForCredentials(request, caller.detail, rules);
+    return refuse(caller.isGuess ? "token" : "credentials", reply);
+  }
+
+  return authorize(request, caller, rules, isPublic);
 }
 
 /** Checks the rights and the role of an identified caller. `isPublic`: the route is open to all. */
