@@ -18,6 +18,7 @@ import type { ExplainDocument } from "../../state/documents/documents.ts";
 
 type Steering = NonNullable<ExplainDocument["steering"]>;
 type Candidate = Steering["candidates"][number];
+type Site = Steering["sites"][number];
 
 const REFLECTED_ROWS = [
   ["policy", cell("none: a REFLECT record shows the addresses of the query")],
@@ -257,28 +258,7 @@ function formatPopTable({ sites }: Steering, colour: boolean): string {
   const shown = sites.slice(0, lastServing + 1 + SITES_BEHIND);
   const hasLatency = shown.some(({ latencyMs }) => latencyMs !== undefined);
 
-  const rows = shown.map((site) => {
-    const { living, endpoints, distanceKm, serves } = site;
-    const upCount = living === endpoints ? `all ${endpoints}` : `${living} of ${endpoints}`;
-    const health = `${upCount} ${site.status ?? "up"}`;
-    const by = site.policy === undefined ? "" : `policy ${site.policy}`;
-    const leftOut = site.leftOut === true ? "left out by the policy's option skip" : "";
-    const seenBy = site.unreached === true ? " (seen by browsers)" : "";
-    const downHere = site.downHere === true ? `down for this region${seenBy}` : "";
-    const rest = [site.standby ? "standby" : "", site.otherRow ? "last resort" : ""];
-    const passed = site.belowMinUpRatio === true ? "its pool is below minUpRatio" : "";
-    const marks = [by, leftOut, passed, downHere, ...rest];
-
-    return [
-      cell(serves ? "*" : living === 0 ? "-" : " ", serves ? "good" : "warn"),
-      cell(site.pop ?? "all POPs", serves ? "bold" : "plain"),
-      cell(site.pool),
-      cell(distanceKm === null ? "by weight" : `${distanceKm} km`),
-      ...(hasLatency ? [cell(latencyText(site))] : []),
-      cell(health, living === 0 ? "bad" : living < endpoints ? "warn" : "plain"),
-      cell([serves ? "serves" : "", ...marks].filter((mark) => mark !== "").join(", ")),
-    ];
-  });
+  const rows = shown.map((site) => buildPopRow(site, hasLatency));
 
   const text = tableText(
     [
@@ -297,7 +277,41 @@ function formatPopTable({ sites }: Steering, colour: boolean): string {
   return more > 0 ? `${text}  and ${more} more after them\n` : text;
 }
 
-function latencyText({ latencyMs, latencyBy }: Steering["sites"][number]): string {
+function buildPopRow(site: Site, hasLatency: boolean): Cell[] {
+  const { living, distanceKm, serves } = site;
+  const idleMark = living === 0 ? "-" : " ";
+  return [
+    serves ? cell("*", "good") : cell(idleMark, "warn"),
+    cell(site.pop ?? "all POPs", serves ? "bold" : "plain"),
+    cell(site.pool),
+    cell(distanceKm === null ? "by weight" : `${distanceKm} km`),
+    ...(hasLatency ? [cell(latencyText(site))] : []),
+    buildHealthCell(site),
+    cell(listPopNotes(site).join(", ")),
+  ];
+}
+
+function buildHealthCell({ living, endpoints, status }: Site): Cell {
+  const upCount = living === endpoints ? `all ${endpoints}` : `${living} of ${endpoints}`;
+  const health = `${upCount} ${status ?? "up"}`;
+  if (living === 0) return cell(health, "bad");
+  return cell(health, living < endpoints ? "warn" : "plain");
+}
+
+function listPopNotes(site: Site): string[] {
+  const seenBy = site.unreached === true ? " (seen by browsers)" : "";
+  return [
+    site.serves ? "serves" : "",
+    site.policy === undefined ? "" : `policy ${site.policy}`,
+    site.leftOut === true ? "left out by the policy's option skip" : "",
+    site.belowMinUpRatio === true ? "its pool is below minUpRatio" : "",
+    site.downHere === true ? `down for this region${seenBy}` : "",
+    site.standby ? "standby" : "",
+    site.otherRow ? "last resort" : "",
+  ].filter((note) => note !== "");
+}
+
+function latencyText({ latencyMs, latencyBy }: Site): string {
   if (latencyMs === undefined) return "-";
   return `${latencyMs} ms, by ${latencyBy}`;
 }
