@@ -18,7 +18,7 @@ import { createEtcdReplica, type EtcdReplica } from "../store/etcd-replica.ts";
 import { storeStanding } from "../store/replica.ts";
 import { createEtcdSurveys } from "../survey/etcd.ts";
 import type { ChangeService } from "../thread/changes.ts";
-import { createClusterClock } from "../thread/clock.ts";
+import { type ClusterClock, createClusterClock } from "../thread/clock.ts";
 import type { Figures } from "../thread/figures.ts";
 import { createNotifier, createTurns } from "../thread/notifier.ts";
 import {
@@ -41,7 +41,7 @@ import {
   staysText,
 } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
-import { createVantageBoard } from "../thread/vantages.ts";
+import { createVantageBoard, type VantageBoard } from "../thread/vantages.ts";
 import { createEtcdClient, type EtcdClient } from "./client.ts";
 import { type EtcdSession, openEtcdSession } from "./session.ts";
 import { createEtcdState, type EtcdState, isRemoved, removedText } from "./state.ts";
@@ -115,15 +115,8 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
   const clock = createClusterClock(client.time, post, log);
 
   const { publish } = cluster;
-  const listOtherFollowers = async (): Promise<readonly FollowerLists[]> =>
-    [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
-  const publishingParts = {
-    ...context,
-    stateFolder: data.stateFolder,
-    name,
-    clock,
-    others: listOtherFollowers,
-  };
+  const statuses = () => session.statuses;
+  const publishingParts = buildPublishingParts(data, context, clock, statuses);
   const servers = asBulkPort(context.bulk, (server) => session.statuses.has(server));
   const publishing =
     publish && (await publishByEtcd(publishingParts, publish, isConnected, servers));
@@ -132,7 +125,6 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
   const awaitRows = async () => (storeFile.isShared() ? replica.confirm() : undefined);
   const notifier = createNotifier(store, publishing?.announce(post) ?? post, post, awaitRows);
   const inTurn = createTurns();
-  const statuses = () => session.statuses;
   const onFull = (error: Error): void => session.fail(error);
   const stateParts = { name, client, prefix, store, notifier, inTurn, log, statuses, onFull };
   const state = createEtcdState(stateParts);
@@ -144,14 +136,7 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
     store: storeStanding(context.storeFile),
   });
 
-  const vantages = createVantageBoard({
-    count: () => listServers(session.servers, state).length,
-    statuses,
-    // Probe results are written as part of the status, so nothing is sent here.
-    sendAll: () => {},
-    notify: (all) => post({ kind: "vantages", vantages: all }),
-  });
-
+  const vantages = openVantageBoard(() => session, state, post);
   const services = createServices(data, context, state, {
     clock,
     notifier,
@@ -170,15 +155,9 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
     status: () => {
       const measurements = { vantage: vantages.own(), stage: services.rollout.own() };
       const subscribers = followers?.() ?? null;
-      return {
-        ...ownStatus(),
-        id: name,
-        isMember: true,
-        answersSurveys: true,
-        ...measurements,
-        subscribers,
-        listen: publish?.listen ?? null,
-      };
+      const identity = { id: name, isMember: true, answersSurveys: true } as const;
+      const listen = publish?.listen ?? null;
+      return { ...ownStatus(), ...identity, ...measurements, subscribers, listen };
     },
     onNote: context.onLoadNote,
     onSurvey: surveys.take,
@@ -195,6 +174,28 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
 
   const parts = { services, state, session, vantages, publishing, replica, vault, surveys };
   return { ...parts, onServed, served: ownStatus };
+}
+
+function buildPublishingParts(
+  { name, stateFolder }: EtcdThreadData,
+  context: ThreadContext,
+  clock: ClusterClock,
+  statuses: () => EtcdSession["statuses"],
+) {
+  const listOtherFollowers = async (): Promise<readonly FollowerLists[]> =>
+    [...statuses().values()].flatMap(({ subscribers }) => subscribers ?? []);
+  return { ...context, stateFolder, name, clock, others: listOtherFollowers };
+}
+
+/** `session` is a function, because the session is opened after the board. */
+function openVantageBoard(session: () => EtcdSession, state: EtcdState, post: Post): VantageBoard {
+  return createVantageBoard({
+    count: () => listServers(session().servers, state).length,
+    statuses: () => session().statuses,
+    // Probe results are written as part of the status, so nothing is sent here.
+    sendAll: () => {},
+    notify: (all) => post({ kind: "vantages", vantages: all }),
+  });
 }
 
 /** Logs that the session with etcd has failed, or that one has begun (`text` is ""). */
