@@ -343,17 +343,23 @@ function settleAwaited(state: IntakeState): void {
     if (isNotOffered && state.specOf(apex) === null && !loop.received.isSigned(apex))
       loop.received.markUnsigned(apex);
 
-    // Give the zone a fault if it is overdue (T2). The first specific reason stays; only the
-    // general one, NOT_ARRIVED, may be replaced.
-    if (goal.hasCause) continue;
-    const reason = findFaultReason(goal, trouble, state.now());
-    if (reason === "" || reason === goal.reason) continue;
-
-    goal.reason = reason;
-    goal.hasCause = goal.isSaved || trouble !== "";
-    const missing = fault("DNSSEC_NOT_RECEIVED", NOWHERE, `zone ${apex}: ${reason}`);
-    loop.received.settle(apex, [goal.hasCause ? missing : { ...missing, isLate: true }]);
+    faultIfOverdue(state, apex, goal, trouble);
   }
+}
+
+/**
+ * Gives the zone a fault if it is overdue (T2). The first specific reason stays; only the general
+ * one, NOT_ARRIVED, may be replaced.
+ */
+function faultIfOverdue(state: IntakeState, apex: string, goal: Awaited, trouble: string): void {
+  if (goal.hasCause) return;
+  const reason = findFaultReason(goal, trouble, state.now());
+  if (reason === "" || reason === goal.reason) return;
+
+  goal.reason = reason;
+  goal.hasCause = goal.isSaved || trouble !== "";
+  const missing = fault("DNSSEC_NOT_RECEIVED", NOWHERE, `zone ${apex}: ${reason}`);
+  state.loop.received.settle(apex, [goal.hasCause ? missing : { ...missing, isLate: true }]);
 }
 
 /** Returns why an awaited zone gets a fault (T2); "" while it may still wait. */
