@@ -164,34 +164,76 @@ export async function runBackend(
 
   const handlers = { ...loadHandlers, passOn: passing.handle, onEarlier: earlier.ranWith };
   const backend: Backend = await open({ ...context, ...handlers, surveys });
+  const bulkPost = openMemberBulkPost(data, backend);
+  opened.resolve(backend);
+
+  const ended = Promise.withResolvers<Recovery | null>();
+  const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
+  const answer = createOperatorHandler(backend, context, earlier, ended.resolve);
+  const closeOperators = await listenToOperators(socket, answer, backend.lacksPort);
+
+  const stopTimer = startPolling(backend, context, withLoadBoard);
+
+  post({ kind: "ready", figures: board.shared });
+  onCommand((command) => {
+    if (command.kind === "stop") ended.resolve(null);
+    else dispatchCommand(command, backend, proposals, withLoadBoard);
+  });
+
+  const recovery = await ended.promise;
+  stopTimer();
+  backend.publishing?.close();
+  bulkPost.close();
+  passing.close();
+  surveys.close();
+  await closeOperators();
+  await backend.close(recovery !== null);
+  await storeFile.close();
+  return recovery;
+}
+
+type WithLoadBoard = (act: (board: LoadBoard) => void) => void;
+
+/** Opens the exchange of signed zones, copies of secondary zones and databases with other servers. */
+function openMemberBulkPost(data: RaftData, backend: Backend) {
   const zones = openMemberPost(data, backend.signers);
   const isCutOff = (): boolean =>
     backend.signers.statuses().size === 0 && backend.document().members.length !== 1;
   const copies = openMemberCopies(data, askInTurn(backend.signers), isCutOff);
-  const bulkPost = openBulkPost(stateFolder, zones, copies, askInTurn(backend.signers));
-  opened.resolve(backend);
+  return openBulkPost(data.stateFolder, zones, copies, askInTurn(backend.signers));
+}
 
-  const ended = Promise.withResolvers<Recovery | null>();
-  const { replica, vantages, publishing, forced, rollout } = backend;
-
-  // Requests of operators. The API audits its own requests, and marks them with `isAudited`.
-  const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
+/** Answers and audits the requests of operators. The API audits its own, and marks them with `isAudited`. */
+function createOperatorHandler(
+  backend: Backend,
+  { proposals, post }: Pick<ThreadContext, "proposals" | "post">,
+  earlier: EarlierServers,
+  recover: (recovery: Recovery) => void,
+): (request: unknown) => Promise<unknown> {
   const carryOut = async (request: OperatorQuestion): Promise<unknown> => {
     const question = await addRollbackFiles(backend.changes, request);
     if (question.kind === "change") await proposals.prepare(question);
-    return answerOperator(backend, earlier, question, ended.resolve);
+    return answerOperator(backend, earlier, question, recover);
   };
   const record = (entry: AuditDocument): void => post({ kind: "cluster-audited", entry });
-  const answer = async (request: unknown): Promise<unknown> => {
+
+  return async (request: unknown): Promise<unknown> => {
     const { isAudited, ...question } = request as OperatorQuestion & { readonly isAudited?: true };
     if (isAudited) return carryOut(question);
     return answerAndAudit(question, () => carryOut(question), record);
   };
-  const closeOperators = await listenToOperators(socket, answer, backend.lacksPort);
+}
 
-  // The timer.
+/** Starts the periodic work of the thread. Returns the function that stops it. */
+function startPolling(
+  backend: Backend,
+  { store, storeFile, board, post }: Pick<ThreadContext, "store" | "storeFile" | "board" | "post">,
+  withLoadBoard: WithLoadBoard,
+): () => void {
+  const { replica, vantages, publishing, forced, rollout } = backend;
   const pollSerials = watchFollowerSerials(() => publishing?.followers() ?? [], post);
-  const stopTimer = backend.startTimer(() => {
+
+  return backend.startTimer(() => {
     board.write({
       ...backend.poll(),
       ...storeFigures(storeFile, replica.serving),
@@ -206,32 +248,24 @@ export async function runBackend(
     rollout.poll();
     pollSerials();
   });
+}
 
-  // Commands of the main thread.
-  post({ kind: "ready", figures: board.shared });
-  onCommand((command) => {
-    if (command.kind === "stop") ended.resolve(null);
-    else if (command.kind === "revision-prepared") proposals.take(command);
-    else if (command.kind === "promotion-reviewed") proposals.take(command);
-    else if (command.kind === "vantage") vantages.change(command.report);
-    else if (command.kind === "load-update")
-      withLoadBoard((loadBoard) => loadBoard.change(command));
-    else if (command.kind === "beliefs") publishing?.change(command.beliefs);
-    else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
-    else if (command.kind === "store-progress") replica.serving.progressed(command.progress);
-    else rollout.take(command);
-  });
-
-  const recovery = await ended.promise;
-  stopTimer();
-  publishing?.close();
-  bulkPost.close();
-  passing.close();
-  surveys.close();
-  await closeOperators();
-  await backend.close(recovery !== null);
-  await storeFile.close();
-  return recovery;
+/** Passes a command of the main thread to the service that handles it. */
+function dispatchCommand(
+  command: Exclude<RaftCommand, { readonly kind: "stop" }>,
+  backend: Backend,
+  proposals: Proposals,
+  withLoadBoard: WithLoadBoard,
+): void {
+  const { replica, vantages, publishing, rollout } = backend;
+  if (command.kind === "revision-prepared") proposals.take(command);
+  else if (command.kind === "promotion-reviewed") proposals.take(command);
+  else if (command.kind === "vantage") vantages.change(command.report);
+  else if (command.kind === "load-update") withLoadBoard((loadBoard) => loadBoard.change(command));
+  else if (command.kind === "beliefs") publishing?.change(command.beliefs);
+  else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
+  else if (command.kind === "store-progress") replica.serving.progressed(command.progress);
+  else rollout.take(command);
 }
 
 /**
