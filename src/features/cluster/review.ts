@@ -71,37 +71,63 @@ async function showReview(
   context: ClusterContext,
   revisions: Revisions,
   preview: Preview,
-  { force, keepAddresses, staged, isCheckPartial }: ReviewOptions,
+  options: ReviewOptions,
   printed: readonly Fault[],
 ): Promise<Verdict> {
-  const { terminal, json } = context;
-  const warn = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
-  const refuse = (why: string): null => {
-    warn(`nothing was changed${why}`);
-    return null;
-  };
-
-  const hasFailed = typeof preview === "string";
-  const review = hasFailed ? null : preview;
+  const review = typeof preview === "string" ? null : preview;
   if (review === null)
     warn(
+      context,
       `the effects of the new files could not be checked: ${preview ?? "the server has an earlier version"}`,
     );
-  const { overridden = [], broken = [], harms = [] } = review ?? {};
 
   const lossesOrFailure = review?.losses ?? (await findLossesLocally(context, revisions));
+  printFindings(context, review, lossesOrFailure, printed);
+  return decideVerdict(context, preview, lossesOrFailure, options);
+}
+
+/** The names that lose addresses. A string is the reason why they are unknown. */
+type Losses = readonly string[] | string;
+
+function printFindings(
+  context: ClusterContext,
+  review: PreviewDocument | null,
+  lossesOrFailure: Losses,
+  printed: readonly Fault[],
+): void {
+  const { terminal, json } = context;
+  const { overridden = [], broken = [], harms = [] } = review ?? {};
   const areLossesUnknown = typeof lossesOrFailure === "string";
   const losses = areLossesUnknown ? [] : lossesOrFailure;
 
-  for (const line of dropPrintedFindings(review?.findings ?? [], printed)) warn(line);
+  for (const line of dropPrintedFindings(review?.findings ?? [], printed)) warn(context, line);
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     const print = json ? terminal.err : terminal.out;
     print(`The files override changes made at run time:\n${lines}`);
   }
-  if (areLossesUnknown) warn(`cannot tell whether names lose addresses: ${lossesOrFailure}`);
-  for (const line of losses) warn(`warning: after this change, ${line}`);
-  for (const line of [...harms, ...broken]) if (!losses.includes(line)) warn(`warning: ${line}`);
+  if (areLossesUnknown)
+    warn(context, `cannot tell whether names lose addresses: ${lossesOrFailure}`);
+  for (const line of losses) warn(context, `warning: after this change, ${line}`);
+  for (const line of [...harms, ...broken])
+    if (!losses.includes(line)) warn(context, `warning: ${line}`);
+}
+
+/** Decides whether the change may be made, and prints the reason of a refusal. */
+function decideVerdict(
+  context: ClusterContext,
+  preview: Preview,
+  losses: Losses,
+  { force, keepAddresses, staged, isCheckPartial }: ReviewOptions,
+): Verdict {
+  const refuse = (why: string): null => {
+    warn(context, `nothing was changed${why}`);
+    return null;
+  };
+  const hasFailed = typeof preview === "string";
+  const review = hasFailed ? null : preview;
+  const { broken = [] } = review ?? {};
+  const areLossesUnknown = typeof losses === "string";
 
   if (areLossesUnknown && keepAddresses)
     return refuse(", because --keep-addresses cannot be checked");
@@ -114,11 +140,16 @@ async function showReview(
       ", because the server lacks a secret, database or option that the files need. Add it there, or use --force",
     );
   }
-  if (losses.length > 0 && (keepAddresses || staged))
+  const hasLosses = !areLossesUnknown && losses.length > 0;
+  if (hasLosses && (keepAddresses || staged))
     return refuse(", because names would lose addresses. If this is intended, use --force");
   if (broken.length > 0)
     return refuse(", because of the warnings above. To proceed anyway, use --force");
   return {};
+}
+
+function warn({ terminal }: ClusterContext, line: string): void {
+  terminal.err(`azimuth: ${printable(line)}\n`);
 }
 
 /**
@@ -170,9 +201,7 @@ async function requestPreview(
   context: ClusterContext,
   { before, after, read }: Revisions,
 ): Promise<Preview> {
-  const changes = [...treeChanges(new Map(before), new Map(after))];
-  const files = changes.flatMap(([path, digest]) => (digest === null ? [] : { path, digest }));
-  const removed = changes.flatMap(([path, digest]) => (digest === null ? path : []));
+  const { files, removed } = listChangedFiles(before, after);
   const readers = await context.actions.readers();
 
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
@@ -194,4 +223,11 @@ async function requestPreview(
     }
   }
   return "the server keeps reporting files as missing after they were sent";
+}
+
+function listChangedFiles(before: Revisions["before"], after: Revisions["after"]) {
+  const changes = [...treeChanges(new Map(before), new Map(after))];
+  const files = changes.flatMap(([path, digest]) => (digest === null ? [] : { path, digest }));
+  const removed = changes.flatMap(([path, digest]) => (digest === null ? path : []));
+  return { files, removed };
 }

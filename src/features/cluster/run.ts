@@ -24,6 +24,7 @@ import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { type Distrust } from "../../state/config/bounds.ts";
 import { revisionBefore } from "../../state/revision/changes.ts";
 import type {
+  ChangeResult,
   ClusterDocument,
   ClusterMember,
   RevisionFiles,
@@ -381,8 +382,7 @@ async function propose(
     terminal.out(`Revision ${revision}, which ${percent} % of the clients have, is withdrawn.\n`);
   }
   if (!isChange && ends === null) {
-    if (context.json) terminal.out(jsonText({ revision: before.revision, changed: false }));
-    else terminal.out(`Nothing changes: revision ${base} has the same files.\n`);
+    printUnchanged(context, before, `Nothing changes: revision ${base} has the same files.`);
     // A second attempt must not hide that a server has refused the first.
     return dryRun ? exitCodes.GOOD : watch(context, base);
   }
@@ -404,33 +404,15 @@ async function propose(
   const author = terminal.user();
   if (ends !== null) await ask(context, { kind: "move", percent: 0, author, reason });
   if (!isChange) {
-    if (context.json) terminal.out(jsonText({ revision: before.revision, changed: false }));
-    else terminal.out(`Revision ${base} is in force for all clients.\n`);
+    printUnchanged(context, before, `Revision ${base} is in force for all clients.`);
     return watch(context, base);
   }
 
-  const onServers = new Set(before.files.map(([, digest]) => digest));
-  const newContents = [...contents]
-    .filter(([digest]) => !onServers.has(digest))
-    .map(([, octets]) => octets);
-  const request = {
-    kind: "change",
-    base,
-    author,
-    reason,
-    files,
-    contents: newContents,
-    staged,
-  } as const;
-  const result = await ask(context, { ...request, ...verdict });
-  if (result.kind === "busy") {
-    terminal.err(`azimuth: ${busyText(result.revision, result.percent)}\n`);
-    return exitCodes.NEGATIVE;
-  }
-  if (result.kind === "conflict") {
-    terminal.err(
-      `azimuth: nothing was changed, because revision ${result.current} was made meanwhile. \`azimuth diff ${base} ${result.current}\` shows it; then apply again\n`,
-    );
+  const newContents = listNewContents(before, next);
+  const request = { kind: "change", base, author, reason, files } as const;
+  const result = await ask(context, { ...request, contents: newContents, staged, ...verdict });
+  if (result.kind === "busy" || result.kind === "conflict") {
+    terminal.err(`azimuth: ${describeRefusedChange(result, base)}\n`);
     return exitCodes.NEGATIVE;
   }
 
@@ -438,6 +420,29 @@ async function propose(
   if (context.json) terminal.out(jsonText({ revision: result.revision, changed: true }));
   else terminal.out(`Revision ${number} is agreed on.\n`);
   return staged === undefined ? watch(context, number) : watchFirstStage(context, number);
+}
+
+/** Reports that no revision was made. `line` is for output that is not JSON. */
+function printUnchanged(
+  { terminal, json }: ClusterContext,
+  { revision }: RevisionFiles,
+  line: string,
+): void {
+  terminal.out(json ? jsonText({ revision, changed: false }) : `${line}\n`);
+}
+
+/** Lists the contents that the servers do not have yet. */
+function listNewContents(before: RevisionFiles, { contents }: Proposal): Uint8Array[] {
+  const onServers = new Set(before.files.map(([, digest]) => digest));
+  return [...contents].filter(([digest]) => !onServers.has(digest)).map(([, octets]) => octets);
+}
+
+function describeRefusedChange(
+  result: Extract<ChangeResult, { readonly kind: "busy" | "conflict" }>,
+  base: number,
+): string {
+  if (result.kind === "busy") return busyText(result.revision, result.percent);
+  return `nothing was changed, because revision ${result.current} was made meanwhile. \`azimuth diff ${base} ${result.current}\` shows it; then apply again`;
 }
 
 /**

@@ -18,7 +18,7 @@ import { reasonOf } from "../../../base/common/reason.ts";
 import { withChanges } from "../../../base/common/sorted-list.ts";
 import { treeDigest } from "../../../cluster/thread/files.ts";
 import { addEnds, zonesAfter } from "../../../reconciler/compile/next-zone.ts";
-import { presentTree } from "../../../reconciler/compile/revision-files.ts";
+import { type NextConfig, presentTree } from "../../../reconciler/compile/revision-files.ts";
 import {
   type NextSignedZone,
   type NextZone,
@@ -98,6 +98,8 @@ export interface Previewer extends Host {
 /** The state of the files, with the zones that the API has added or deleted. */
 type WithApi = ReturnType<Host["storedZones"]["preview"]>;
 type States = readonly [before: DesiredState, after: DesiredState];
+type ZoneFilesJob = Omit<RevisionZonesJob, "stateFolder" | "served" | "bounds">;
+type Comparison = ReturnType<typeof compareStates>;
 
 const NO_FINDINGS: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
 /** Lines in each list of the result. The rest is only counted. */
@@ -164,40 +166,11 @@ async function reviewRevision(
   // Merge the new files with the changes by API. An exported zone that they lack returns to the API, with its names.
   await turn();
   const effects = next && (await services.previewRevision(next));
-  const changed = changedZones(host, changes, next);
-  const stored = next && host.storedZones.preview(next.state);
-  const withApi = stored?.state ?? null;
-  const steering: States | null =
-    withApi && (effects?.steering ?? [host.storedZones.preview(loaded.state).state, withApi]);
-
-  // Compare all zones that are served, before and after.
-  const before = host.loop.core.desired;
-  const after = stored ? addApiZones(host, stored, effects?.steering?.[1]) : before;
-  const zoneDifferences = zoneChanges(before, after);
-  const lostAliases = lostTargets(before, zoneDifferences, () => services.aliasTargets().keys());
-  const owners = steering ? ownersToKnow(...steering) : [];
-  const resteered = zoneDifferences.put.filter(
-    ({ apex, steered }) => !sameNames(zoneAt(before, apex)?.steered ?? [], steered),
-  );
+  const comparison = compareStates(host, changes, loaded.state, next, effects?.steering);
+  const { stored, steering } = comparison;
 
   // Read the zone files that change.
-  const zones = await reviewZoneFiles(host, {
-    changes,
-    zones: listNextZones(
-      host,
-      [
-        ...keepServedZones(changed, before, after),
-        ...reconfiguredZones(host, changed, next, after),
-      ],
-      [withApi ?? before, after],
-      steering,
-      [...owners, ...lostAliases.owners],
-    ),
-    owners,
-    steering: new Map(resteered.map(({ apex, steered }) => [apex, { steered }])),
-    unknown: unknownZones(before, zoneDifferences),
-    signed: listSignedZones(host, changed, after, next?.paths),
-  });
+  const zones = await reviewZoneFiles(host, buildZoneFilesJob(host, changes, comparison));
   if (zones.missing.length > 0) return { ...NO_FINDINGS, missing: zones.missing };
 
   // Collect the harms.
@@ -205,22 +178,24 @@ async function reviewRevision(
   const composed: States | null = steering && [compose(steering[0]), compose(steering[1])];
   const stale = composed ? findStaleSecondaries(host, composed, zones.edited) : [];
   const zoneList = next && (await reviewZoneList(host, next, stored!, steering![1]));
-  const harms = [...zones.rejected, ...(zoneList?.harms ?? []), ...stale, ...zones.harms];
-  if (next) harms.push(...staleExport(host.store.reader, loaded.state, next.state));
+  const zoneHarms = [...zones.rejected, ...(zoneList?.harms ?? []), ...stale, ...zones.harms];
+  const exportHarms = next ? staleExport(host.store.reader, loaded.state, next.state) : [];
 
-  const typesAfter = createTypeLookup(host, withApi ?? before, zones);
+  const typesAfter = createTypeLookup(host, comparison.withApi ?? comparison.before, zones);
   const { losses, followed } = findAddressLosses(host, composed, typesAfter, zones);
-  const files: States = [loaded.state, next?.state ?? loaded.state];
-  const isInStore = (apex: string): boolean => host.storedZones.rowOf(apex) !== undefined;
-  const ignored = isRollback ? null : reviewIgnoredZones(changed, files, after, isInStore);
+  const ignored = isRollback ? null : findIgnoredZones(host, loaded.state, comparison);
   const { unusable = [], warnings: lackingFiles = [] } = next
     ? reviewServerFiles(host, next, nextFiles)
     : {};
-  harms.push(...followed, ...rollback.harms, ...(ignored?.harms ?? []), ...unusable);
-
-  addEffects(zones.aliases, lostAliases.effects(typesAfter));
-  const isServedAfter = (apex: string): boolean => zoneAt(after, apex) !== undefined;
-  const strandedAliases = reviewAliases(host, zones.aliases, isServedAfter);
+  const strandedAliases = findStrandedAliases(host, comparison, zones, typesAfter);
+  const harms = [
+    ...zoneHarms,
+    ...exportHarms,
+    ...followed,
+    ...rollback.harms,
+    ...(ignored?.harms ?? []),
+    ...unusable,
+  ];
 
   // A harm either needs `force` or is a warning. The other findings are always warnings.
   const needsForce = loaded.node.requireForce ? [...harms, ...losses] : [];
@@ -236,17 +211,109 @@ async function reviewRevision(
     ...(steering ? warnOfForcedStates(steering, host.loop.core.forced) : []),
   ];
 
-  const { recordTypes: typesBefore } = servedNames(host.memory);
   const overridden = [
-    ...findLostRows(host, changed, withApi),
-    ...steeredAwayRows(host.store.reader, before, zoneDifferences.put, typesBefore),
+    ...findOverriddenRows(host, comparison),
     ...(effects?.overridden ?? []),
     ...zones.overridden,
   ];
+  const broken = [...needsForce, ...(effects?.broken ?? [])];
+  return buildPreviewDocument({ overridden, broken, warnings, losses, unusable }, zones);
+}
+
+/**
+ * Compares the server before and after the revision. `mergedSteering` has both states with the steering of the API,
+ * if a service has merged them.
+ */
+function compareStates(
+  host: Host,
+  changes: TreeChanges,
+  files: DesiredState,
+  next: NextConfig | null,
+  mergedSteering: States | undefined,
+) {
+  const changed = changedZones(host, changes, next);
+  const stored = next && host.storedZones.preview(next.state);
+  const withApi = stored?.state ?? null;
+  const steering: States | null =
+    withApi && (mergedSteering ?? [host.storedZones.preview(files).state, withApi]);
+
+  // Compare all zones that are served, before and after.
+  const before = host.loop.core.desired;
+  const after = stored ? addApiZones(host, stored, mergedSteering?.[1]) : before;
+  const zoneDifferences = zoneChanges(before, after);
+  const lostAliases = lostTargets(before, zoneDifferences, () =>
+    host.services.aliasTargets().keys(),
+  );
+  const owners = steering ? ownersToKnow(...steering) : [];
+  const resteered = zoneDifferences.put.filter(
+    ({ apex, steered }) => !sameNames(zoneAt(before, apex)?.steered ?? [], steered),
+  );
+
+  const states = { next, stored, withApi, steering, before, after };
+  return { ...states, changed, zoneDifferences, lostAliases, owners, resteered };
+}
+
+function buildZoneFilesJob(host: Host, changes: TreeChanges, comparison: Comparison): ZoneFilesJob {
+  const { next, withApi, steering, before, after } = comparison;
+  const { changed, zoneDifferences, lostAliases, owners, resteered } = comparison;
+  const zonesToRead = [
+    ...keepServedZones(changed, before, after),
+    ...reconfiguredZones(host, changed, next, after),
+  ];
+  const allOwners = [...owners, ...lostAliases.owners];
 
   return {
+    changes,
+    zones: listNextZones(host, zonesToRead, [withApi ?? before, after], steering, allOwners),
+    owners,
+    steering: new Map(resteered.map(({ apex, steered }) => [apex, { steered }])),
+    unknown: unknownZones(before, zoneDifferences),
+    signed: listSignedZones(host, changed, after, next?.paths),
+  };
+}
+
+function findIgnoredZones(host: Host, present: DesiredState, { changed, next, after }: Comparison) {
+  const files: States = [present, next?.state ?? present];
+  const isInStore = (apex: string): boolean => host.storedZones.rowOf(apex) !== undefined;
+  return reviewIgnoredZones(changed, files, after, isInStore);
+}
+
+/** Adds the lost targets to `zones.aliases`, and returns the warnings about all affected aliases. */
+function findStrandedAliases(
+  host: Host,
+  { lostAliases, after }: Comparison,
+  zones: RevisionZones,
+  typesAfter: RecordTypes,
+) {
+  addEffects(zones.aliases, lostAliases.effects(typesAfter));
+  const isServedAfter = (apex: string): boolean => zoneAt(after, apex) !== undefined;
+  return reviewAliases(host, zones.aliases, isServedAfter);
+}
+
+/** Finds the records changed at run time whose zone loses its file, or whose name becomes steered. */
+function findOverriddenRows(
+  host: Host,
+  { changed, withApi, before, zoneDifferences }: Comparison,
+): string[] {
+  const { recordTypes: typesBefore } = servedNames(host.memory);
+  return [
+    ...findLostRows(host, changed, withApi),
+    ...steeredAwayRows(host.store.reader, before, zoneDifferences.put, typesBefore),
+  ];
+}
+
+type Findings = Record<
+  "overridden" | "broken" | "warnings" | "losses" | "unusable",
+  readonly string[]
+>;
+
+function buildPreviewDocument(
+  { overridden, broken, warnings, losses, unusable }: Findings,
+  zones: RevisionZones,
+): PreviewDocument {
+  return {
     overridden: limitLines(overridden),
-    broken: limitLines([...needsForce, ...(effects?.broken ?? [])]),
+    broken: limitLines(broken),
     ...(warnings.length > 0 && { harms: limitLines(warnings) }),
     losses: limitLines(losses),
     ...(zones.rejected.length > 0 && { rejected: limitLines(zones.rejected) }),
@@ -364,10 +431,7 @@ function listSignedZones(
 }
 
 /** Starts a thread only if there is a zone to read. Otherwise the served table has all that is needed. */
-async function reviewZoneFiles(
-  host: Host,
-  job: Omit<RevisionZonesJob, "stateFolder" | "served" | "bounds">,
-): Promise<RevisionZones> {
+async function reviewZoneFiles(host: Host, job: ZoneFilesJob): Promise<RevisionZones> {
   if (job.zones.length + job.signed.length > 0) {
     const bounds = createRevisionBounds(host.configuration.state.loaded);
     return reviewInThread(host, "revisionZones", { ...job, bounds });

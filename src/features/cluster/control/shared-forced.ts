@@ -245,7 +245,7 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
 
     const plan = forced.plan(request);
     if ("refusal" in plan) return plan;
-    const { subject, subjects } = plan;
+    const { subjects } = plan;
 
     const newStates = isEnd(request)
       ? []
@@ -261,18 +261,10 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
     const refusal = request.force ? null : findRefusalElsewhere(context, others, plan, newStates);
     if (refusal !== null) return refusal;
 
-    const [first, ...more] = isEnd(request)
-      ? subjects.map((name) => ({ subject: name, state: null }))
-      : newStates.map((state) => ({ subject: subjectText(state), state: common.toCluster(state) }));
+    const changes = listStateChanges(context, request, subjects, newStates);
     common.author = isEnd(request) ? request.author : "";
     try {
-      const changeReply = await ask({
-        kind: "forced",
-        subject: subject === "all" ? null : first!.subject,
-        state: first!.state,
-        ...(more.length > 0 && { more }),
-        base: list.index,
-      });
+      const changeReply = await ask(buildForcedQuestion(plan, changes, list.index));
       if (changeReply.kind !== "answer") return orderAlone(context, request, changeReply.detail);
 
       const outcome = changeReply.value as ClusterAnswers["forced"];
@@ -288,6 +280,40 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
   return refuse(
     "nothing was changed, because it conflicted with other changes in the cluster: try again",
   );
+}
+
+/** A null `state` ends the state of the subject. */
+interface StateChange {
+  readonly subject: string;
+  readonly state: ForcedState | null;
+}
+
+function listStateChanges(
+  { common }: Context,
+  request: ForcedRequest,
+  subjects: Subjects,
+  newStates: States,
+): StateChange[] {
+  if (isEnd(request)) return subjects.map((subject) => ({ subject, state: null }));
+  return newStates.map((state) => ({
+    subject: subjectText(state),
+    state: common.toCluster(state),
+  }));
+}
+
+/** `base` is the index of the list against which the changes were checked. */
+function buildForcedQuestion(
+  { subject }: ForcedPlan,
+  [first, ...more]: readonly StateChange[],
+  base: number,
+): ClusterQuestion {
+  return {
+    kind: "forced",
+    subject: subject === "all" ? null : first!.subject,
+    state: first!.state,
+    ...(more.length > 0 && { more }),
+    base,
+  };
 }
 
 type Others = ClusterAnswers["forced-list"]["others"];

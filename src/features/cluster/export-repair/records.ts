@@ -51,6 +51,30 @@ interface FileVersion {
   readonly path: string;
 }
 
+/** The history of a zone while it is rebuilt. Both maps are by the key of the RRset. */
+interface RecordHistory {
+  readonly lacks: Parameters<typeof decodeTaken>[2];
+  /** The encoded changes that the store has already. */
+  readonly stored: ReadonlyMap<string, string>;
+  readonly taken: Map<string, Taken[]>;
+  readonly ttls: Set<number>;
+  readonly addDoubt: AddDoubt;
+}
+
+/** The step from one version of the file to the next. */
+interface FileStep {
+  readonly before: ScannedFile | undefined;
+  readonly after: ScannedFile;
+  readonly origin: {
+    readonly serial: number;
+    readonly replaced: number | null;
+    readonly version: number;
+  };
+  readonly isExported: boolean;
+  /** The digest of the revision that made the step. */
+  readonly digest: Ancestor["digest"];
+}
+
 /**
  * Returns the rows to write, or null while the zone's rows belong to another file than the one in
  * force.
@@ -71,8 +95,7 @@ export async function recordRows(
   const past = readZonePast(reader, scope, { digest });
   const lacks = past.known?.lacks ?? [];
   const stored = new Map(Array.from(past.taken(), ({ key, text }) => [key, text]));
-  const taken = new Map<string, Taken[]>();
-  const ttls = new Set<number>();
+  const history: RecordHistory = { lacks, stored, taken: new Map(), ttls: new Set(), addDoubt };
 
   // A scan is undefined before the first version, and null if the file cannot be scanned.
   let after: ScannedFile | null | undefined;
@@ -91,30 +114,41 @@ export async function recordRows(
     // rows of the zone are candidates.
     const isExact = version === newest && version.revision.number === head.file.revision;
     const since = isExact ? head.fileVersion - 1 : deletedAt(reader, apex);
+    const step = { before, after, origin, isExported, digest: version.revision.digest };
     for (const key of reader.keysBetween(scope, RRSET_KEYS, since)) {
-      const base = findRRsetOrEmpty(before, key);
-      const row = { ...findRRsetOrEmpty(after, key), base: baseOf(base) };
-      if (!isChange(row)) continue;
-
-      const takenChanges = taken.get(key) ?? decodeTaken(key, stored.get(key) ?? null, lacks);
-      const isRecorded = takenChanges.some(
-        ({ serial }) => serial === null || !serialNewer(origin.serial, serial),
-      );
-      if (isRecorded && (isExported || stored.has(key))) continue;
-
-      addDoubt(version.revision.digest, isExported ? "kept" : "reverted", rrsetText(row));
-      if (!isExported) continue;
-      taken.set(key, [...takenChanges, { ...origin, row }]);
-      ttls.add(base.ttl);
+      noteRRsetChange(history, step, key);
     }
   }
 
+  const { taken, ttls } = history;
   return [
     putKnownFile(scope, past, digest, lacks),
     ...putApplied(reader, scope, zoneExportOf(last.octetsOf(newest.path))),
     ...putTtls(reader, scope, ttls),
     ...Array.from(taken, ([key, changes]) => putTaken(scope, key, encodeTaken(changes, lacks))),
   ];
+}
+
+/** If the step changes the RRset, notes a doubt. For an export it also records the change as taken up. */
+function noteRRsetChange(
+  { lacks, stored, taken, ttls, addDoubt }: RecordHistory,
+  { before, after, origin, isExported, digest }: FileStep,
+  key: string,
+): void {
+  const base = findRRsetOrEmpty(before, key);
+  const row = { ...findRRsetOrEmpty(after, key), base: baseOf(base) };
+  if (!isChange(row)) return;
+
+  const takenChanges = taken.get(key) ?? decodeTaken(key, stored.get(key) ?? null, lacks);
+  const isRecorded = takenChanges.some(
+    ({ serial }) => serial === null || !serialNewer(origin.serial, serial),
+  );
+  if (isRecorded && (isExported || stored.has(key))) return;
+
+  addDoubt(digest, isExported ? "kept" : "reverted", rrsetText(row));
+  if (!isExported) return;
+  taken.set(key, [...takenChanges, { ...origin, row }]);
+  ttls.add(base.ttl);
 }
 
 /**

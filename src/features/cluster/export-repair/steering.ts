@@ -48,47 +48,77 @@ export async function exportedSteering(
   { revisions, revision, upTo }: SteeringJob,
   addDoubt: AddDoubt,
 ): Promise<Put[]> {
-  // A revision that was once rolled back counts as an edit, because the API may since have deleted
-  // what that rollback restored.
-  const wasRolledBack = ({ number }: Ancestor): boolean =>
-    revisions.some(
-      (row) => row.number > number && (firstWithFiles(revisions, row.tree) ?? number) < number,
-    );
-
   const files = reader.hasDeleted(STEERING_SCOPE, "", 0) && (await loadView(last, revision));
   if (!files) return [];
 
   const overrides = readOverrides(reader);
   const keyTexts = reader.keysBetween(STEERING_SCOPE, "", 0);
-  const rows = new Map<string, Override>();
+  const history: SteeringHistory = { files, stored: overrides.rows, rows: new Map(), addDoubt };
 
   for (const ancestor of configurations(last)) {
     if (ancestor.number >= revision || ancestor.number > upTo || !ancestor.parent()) continue;
-    const isExported = !wasRolledBack(ancestor) && (await isEarlierExport(reader, ancestor));
+    const isExported =
+      !wasRolledBack(revisions, ancestor) && (await isEarlierExport(reader, ancestor));
     const [before, after] = [await loadView(ancestor.parent()!), await loadView(ancestor)];
     if (!before || !after) continue;
 
-    const origin = { exportNumber: after.state.exportNumber ?? 0, revision: ancestor.number };
-    for (const keyText of keyTexts) {
-      const key = keyOf(keyText);
-      if (!resourceKinds.includes(key.kind)) continue;
-      const value = rowValueIn(after, key);
-      if (isSame(value, rowValueIn(before, key))) continue;
-
-      const { taken = [], ...row } =
-        rows.get(keyText) ?? findOrCreateRow(files, keyText, overrides.rows.get(keyText));
-      if (taken.some((later) => (later.revision ?? 0) <= ancestor.number)) continue;
-
-      addDoubt(ancestor.digest, isExported ? "kept" : "reverted", resourceText(key));
-      if (!isExported) continue;
-      rows.set(keyText, {
-        ...row,
-        taken: [{ ...origin, base: baseOf(before, key, value), value }, ...taken],
-      });
-    }
+    const step = { ancestor, before, after, isExported };
+    for (const keyText of keyTexts) noteResourceChange(history, step, keyText);
   }
 
-  return steeringWrites(overrides, rows, overrides.copies);
+  return steeringWrites(overrides, history.rows, overrides.copies);
+}
+
+/**
+ * A revision that was once rolled back counts as an edit, because the API may since have deleted
+ * what that rollback restored.
+ */
+function wasRolledBack(revisions: readonly HistoryRow[], { number }: Ancestor): boolean {
+  return revisions.some(
+    (row) => row.number > number && (firstWithFiles(revisions, row.tree) ?? number) < number,
+  );
+}
+
+interface SteeringHistory {
+  /** The files in force. */
+  readonly files: View;
+  readonly stored: ReturnType<typeof readOverrides>["rows"];
+  /** The rebuilt rows. */
+  readonly rows: Map<string, Override>;
+  readonly addDoubt: AddDoubt;
+}
+
+/** The step from the parent of `ancestor` to `ancestor`. */
+interface RevisionStep {
+  readonly ancestor: Ancestor;
+  readonly before: View;
+  readonly after: View;
+  readonly isExported: boolean;
+}
+
+/** If the step changes the resource, notes a doubt. For an export it also extends the row's `taken` list. */
+function noteResourceChange(
+  { files, stored, rows, addDoubt }: SteeringHistory,
+  { ancestor, before, after, isExported }: RevisionStep,
+  keyText: string,
+): void {
+  const key = keyOf(keyText);
+  if (!resourceKinds.includes(key.kind)) return;
+  const value = rowValueIn(after, key);
+  if (isSame(value, rowValueIn(before, key))) return;
+
+  const { taken = [], ...row } =
+    rows.get(keyText) ?? findOrCreateRow(files, keyText, stored.get(keyText));
+  if (taken.some((later) => (later.revision ?? 0) <= ancestor.number)) return;
+
+  addDoubt(ancestor.digest, isExported ? "kept" : "reverted", resourceText(key));
+  if (!isExported) return;
+
+  const origin = { exportNumber: after.state.exportNumber ?? 0, revision: ancestor.number };
+  rows.set(keyText, {
+    ...row,
+    taken: [{ ...origin, base: baseOf(before, key, value), value }, ...taken],
+  });
 }
 
 async function loadView(ancestor: Ancestor, revision = ancestor.number): Promise<View | null> {
