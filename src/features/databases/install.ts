@@ -308,13 +308,8 @@ async function checkAndInstall(
         writer.commit();
       }
 
-      const now = Date.now();
       const state = isRefused ? "refused" : "updated";
-      const checkResult = { lookedAt: now, error: "", failures: 0, seen: sha256Of(offered) };
-      const baseNote =
-        version === null ? { ...readNote(file), by: undefined } : { ...checkResult, version };
-      if (!isRefused || version !== null)
-        tryWriteNote(database, { ...baseNote, state, detail, since: now });
+      noteOutcome(database, offered, version, { state, detail });
       return { result: state, detail, report };
     } finally {
       writer.discard();
@@ -322,6 +317,21 @@ async function checkAndInstall(
   } catch (error) {
     return reportFailure(database, reasonOf(error), skipsNote);
   }
+}
+
+/** Records what became of a version. A refused file of an operator leaves the note as it is. */
+function noteOutcome(
+  database: DatabaseConfig,
+  offered: Uint8Array,
+  version: Version | null,
+  { state, detail }: Pick<DatabaseNote, "state" | "detail">,
+): void {
+  const now = Date.now();
+  const checkResult = { lookedAt: now, error: "", failures: 0, seen: sha256Of(offered) };
+  const baseNote =
+    version === null ? { ...readNote(database.file), by: undefined } : { ...checkResult, version };
+  if (state !== "refused" || version !== null)
+    tryWriteNote(database, { ...baseNote, state, detail, since: now });
 }
 
 function hasOctets(file: string, octets: Uint8Array): boolean {
