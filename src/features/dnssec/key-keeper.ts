@@ -108,7 +108,7 @@ async function syncZoneKeys(
   options: KeyKeeperOptions,
   apexes: readonly string[],
 ): Promise<Map<string, string>> {
-  const { stateFolder, reader, sharing, inTurn } = options;
+  const { stateFolder, sharing, inTurn } = options;
   const failed = new Map<string, string>();
   // Runs `work`, and records its error as the failure of `zones`.
   const attempt = (zones: readonly { readonly apex: string }[], work: () => Promise<unknown>) =>
@@ -116,26 +116,10 @@ async function syncZoneKeys(
       for (const { apex } of zones) if (!failed.has(apex)) failed.set(apex, reasonOf(error));
     });
 
-  const missing: ZoneKey[] = [];
-  const unshared: ZoneKeyPair[] = [];
-  const rows: Row[] = [];
-  for (const apex of apexes) {
-    await attempt([{ apex }], async () => {
-      const row = decodeRow(apex, readKeyOctets(reader, apex));
-      if (row !== null) rows.push(row);
-      for (const key of row?.keys ?? []) {
-        const pkcs8OrFault = readKey(stateFolder, apex, key.id);
-        if (!("key" in pkcs8OrFault)) {
-          if (sharing?.isShared({ apex, key }) === false)
-            unshared.push({ apex, key, pkcs8: pkcs8OrFault });
-        } else if (pkcs8OrFault.key === "DNSSEC_KEY_MISSING" && sharing) {
-          missing.push({ apex, key });
-        } else {
-          failed.set(apex, pkcs8OrFault.detail);
-        }
-      }
-    });
-  }
+  const survey: KeySurvey = { rows: [], missing: [], unshared: [], failed };
+  for (const apex of apexes)
+    await attempt([{ apex }], async () => surveyZoneKeys(options, apex, survey));
+  const { rows, missing, unshared } = survey;
 
   if (missing.length > 0) {
     await attempt(missing, async () => {
@@ -151,6 +135,40 @@ async function syncZoneKeys(
   for (const row of rows) await attempt([row], () => updateStateCopy(options, row));
   if (unshared.length > 0) await attempt(unshared, () => sharing!.share(unshared));
   return failed;
+}
+
+/** The findings about the key files of a batch of zones. */
+interface KeySurvey {
+  readonly rows: Row[];
+  /** The keys to fetch from the cluster. */
+  readonly missing: ZoneKey[];
+  /** The keys that the cluster lacks. */
+  readonly unshared: ZoneKeyPair[];
+  /** The reason of each failure, by apex. */
+  readonly failed: Map<string, string>;
+}
+
+/** Reads the row and the key files of a zone, and adds the findings to `survey`. */
+function surveyZoneKeys(
+  { stateFolder, reader, sharing }: KeyKeeperOptions,
+  apex: string,
+  survey: KeySurvey,
+): void {
+  const row = decodeRow(apex, readKeyOctets(reader, apex));
+  if (row === null) return;
+  survey.rows.push(row);
+
+  for (const key of row.keys) {
+    const pkcs8OrFault = readKey(stateFolder, apex, key.id);
+    if (!("key" in pkcs8OrFault)) {
+      if (sharing?.isShared({ apex, key }) === false)
+        survey.unshared.push({ apex, key, pkcs8: pkcs8OrFault });
+    } else if (pkcs8OrFault.key === "DNSSEC_KEY_MISSING" && sharing) {
+      survey.missing.push({ apex, key });
+    } else {
+      survey.failed.set(apex, pkcs8OrFault.detail);
+    }
+  }
 }
 
 const NO_COPY =

@@ -98,28 +98,20 @@ function decideOrder(sources: OrderSources, waits: KeyWaits, zone: Zone): Signin
   const isOurs = state !== null || sources.isSigned(apex);
   if (!isOurs && !wantsSigning(zone)) return PLAIN;
 
-  const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
-  const comesFromOtherSigner = policy?.awaitsImport || policy?.replacesSignatures;
   const isOff =
     isKeyState(state) && state.phase === "off" && (state.isHandedOver || !wantsSigning(zone));
   // The signatures of the primary are already dropped, so the zone would be served without any.
-  if (isOff && policy?.replacesSignatures) return { kind: "blocked", fault: notImported(apex) };
+  if (isOff && findSigningPolicy(zone)?.replacesSignatures)
+    return { kind: "blocked", fault: notImported(apex) };
 
   // O5: a server without keys depends on its signer, unless signing is off.
   if (!isOff && !keyring.isSigner()) {
-    if (isOurs || comesFromOtherSigner || !sources.isUnsignedThere(apex)) return RECEIVE;
+    if (isOurs || comesFromOtherSigner(zone) || !sources.isUnsignedThere(apex)) return RECEIVE;
     // A signer does not report whether it knows a new member of a catalog, so this server waits for the keys too.
     return sources.isMember(apex) && waits.waitOr(zone, PLAIN) === WAIT ? RECEIVE : PLAIN;
   }
 
-  // A zone with a key state is signed by it (O1), and waits if its keys are being fetched (O4).
-  if (isKeyState(state)) {
-    const order = makeSignOrder(sources, apex, state);
-    const isFetchingKeys = order.kind === "blocked" && order.fault.key === "DNSSEC_KEY_AWAITED";
-    if (isFetchingKeys) return waits.waitOr(zone, order);
-    waits.forget(apex);
-    return order;
-  }
+  if (isKeyState(state)) return decideByKeyState(sources, waits, zone, state);
 
   // A zone with our signatures or an unreadable state is never served unsigned (O2).
   if (isOurs) {
@@ -129,16 +121,47 @@ function decideOrder(sources: OrderSources, waits: KeyWaits, zone: Zone): Signin
     };
   }
 
-  // A zone that was never signed waits for its first keys (O3).
-  const obstacle = stepper.obstacleOf(apex);
-  let withoutKeys = PLAIN;
-  if (comesFromOtherSigner) {
-    const reason = obstacle ?? (policy?.awaitsImport ? notImported(apex) : createNoKeysFault(apex));
-    withoutKeys = { kind: "blocked", fault: reason };
-  }
-  const order = obstacle === null ? waits.waitOr(zone, withoutKeys) : withoutKeys;
-  if (obstacle !== null || comesFromOtherSigner) waits.stopExpecting(apex);
+  return decideFirstSigning(sources, waits, zone);
+}
+
+/** A zone with a key state is signed by it (O1), and waits if its keys are being fetched (O4). */
+function decideByKeyState(
+  sources: OrderSources,
+  waits: KeyWaits,
+  zone: Zone,
+  state: KeyState,
+): SigningOrder {
+  const order = makeSignOrder(sources, zone.apex, state);
+  const isFetchingKeys = order.kind === "blocked" && order.fault.key === "DNSSEC_KEY_AWAITED";
+  if (isFetchingKeys) return waits.waitOr(zone, order);
+  waits.forget(zone.apex);
   return order;
+}
+
+/** A zone that was never signed waits for its first keys (O3). */
+function decideFirstSigning({ stepper }: OrderSources, waits: KeyWaits, zone: Zone): SigningOrder {
+  const obstacle = stepper.obstacleOf(zone.apex);
+  const withoutKeys = decideWithoutKeys(zone, obstacle);
+  const order = obstacle === null ? waits.waitOr(zone, withoutKeys) : withoutKeys;
+  if (obstacle !== null || comesFromOtherSigner(zone)) waits.stopExpecting(zone.apex);
+  return order;
+}
+
+/** A zone without keys is served unsigned, unless another signer has signed it so far. */
+function decideWithoutKeys(zone: Zone, obstacle: Fault | null): SigningOrder {
+  if (!comesFromOtherSigner(zone)) return PLAIN;
+
+  const { apex } = zone;
+  const awaitsImport = findSigningPolicy(zone)?.awaitsImport;
+  const reason = obstacle ?? (awaitsImport ? notImported(apex) : createNoKeysFault(apex));
+  return { kind: "blocked", fault: reason };
+}
+
+const findSigningPolicy = ({ dnssec }: Zone) => (typeof dnssec === "object" ? dnssec : null);
+
+function comesFromOtherSigner(zone: Zone): boolean {
+  const policy = findSigningPolicy(zone);
+  return Boolean(policy?.awaitsImport || policy?.replacesSignatures);
 }
 
 /** Tracks the zones that wait for keys, with the two time limits of O3 and O6. */
