@@ -35,6 +35,7 @@ import { resumeEndpoints, waitingOf } from "../../steering/planning/delays.ts";
 import {
   configuredDrains,
   expireForced,
+  type ForcedTable,
   forcedFor,
   forcedTable,
   forcedText,
@@ -53,6 +54,7 @@ import {
 import { warnOfOtherEndpoints, warnOfOtherFamily } from "../../steering/planning/machines.ts";
 import { type Preview, previewForced } from "../../steering/planning/preview.ts";
 import { served } from "../../steering/planning/state.ts";
+import type { IndexedEndpoint } from "../../steering/rules/endpoints.ts";
 import { completeDryRun, listEndpointsUnder } from "./dry-run.ts";
 import { warnOfSecondaries } from "./secondaries.ts";
 import { forcedSymptoms } from "./symptoms.ts";
@@ -596,27 +598,43 @@ function describeOtherStates(
   const ordered = new Set(listSubjects(decision).map(subjectText));
   const orderedState = states.find((state) => ordered.has(subjectText(state)))?.state;
 
+  const counts = countGoverningStates(table, covered, ordered);
+  const isSingle = subject.scope === "endpoint" && machine === undefined;
+  const lines = [...counts].map(([governing, count]) => {
+    const affected = isSingle ? name : `${count} of ${covered.length} endpoints of ${name}`;
+    const verbForCount = count === 1 ? "is" : "are";
+    const verb = dryRun ? "would be" : verbForCount;
+    return `${affected} ${verb} ${describeGoverningState(governing, orderedState)}`;
+  });
+
+  const more = lines.length - OTHERS_MAX;
+  return more > 0 ? [...lines.slice(0, OTHERS_MAX), `and ${more} more such states`] : lines;
+}
+
+/** Counts the endpoints that each state governs, except for the states of the `ordered` subjects. */
+function countGoverningStates(
+  table: ForcedTable,
+  covered: readonly IndexedEndpoint[],
+  ordered: ReadonlySet<string>,
+): Map<ForcedState, number> {
   const counts = new Map<ForcedState, number>();
   for (const endpoint of covered) {
     const governing = forcedFor(table, endpoint);
     if (governing === null || ordered.has(subjectText(governing))) continue;
     counts.set(governing, (counts.get(governing) ?? 0) + 1);
   }
+  return counts;
+}
 
-  const lines = [...counts].map(([governing, count]) => {
-    const isSingle = subject.scope === "endpoint" && machine === undefined;
-    const affected = isSingle ? name : `${count} of ${covered.length} endpoints of ${name}`;
-    const verbForCount = count === 1 ? "is" : "are";
-    const verb = dryRun ? "would be" : verbForCount;
-    const cause = governing.state === "draining" ? "drain" : "forced state";
-    // "1 of 4 endpoints is draining" would suggest that the other three are not.
-    if (governing.state === orderedState)
-      return `${affected} ${verb} also under the ${cause} of ${subjectText(governing)}`;
-    return `${affected} ${verb} ${governing.state}, because of the ${cause} of ${subjectText(governing)}`;
-  });
-
-  const more = lines.length - OTHERS_MAX;
-  return more > 0 ? [...lines.slice(0, OTHERS_MAX), `and ${more} more such states`] : lines;
+function describeGoverningState(
+  governing: ForcedState,
+  orderedState: ForcedState["state"] | undefined,
+): string {
+  const cause = governing.state === "draining" ? "drain" : "forced state";
+  // "1 of 4 endpoints is draining" would suggest that the other three are not.
+  if (governing.state === orderedState)
+    return `also under the ${cause} of ${subjectText(governing)}`;
+  return `${governing.state}, because of the ${cause} of ${subjectText(governing)}`;
 }
 
 /** Names, in one line, the drains in the configuration, which no command can end. */

@@ -333,27 +333,36 @@ function formatNotUp(endpoints: readonly EndpointStatus[], colour: boolean): str
   const pops = Map.groupBy(endpoints, ({ pop }) => pop);
   for (const row of endpoints) {
     const { endpoint, status, forced, pop } = row;
-    if (forced !== null) {
-      const { subject } = forced;
-      const size = subject === endpoint ? "" : `, ${countText(forced.endpoints, "endpoint")}`;
-      const why = `${forced.state} (${whyText(forced)})${size}`;
-      rows.set(subject, [cell(subject, "bold"), cell(why, state(forced.state).style)]);
-    } else if (status !== "up") {
-      const popEndpoints = pops.get(pop)!;
-      const isWhole =
-        popEndpoints.length > 1 &&
-        popEndpoints.every((other) => other.forced === null && other.status === status);
-      const subject = isWhole ? `pop:${pop}` : endpoint;
-      if (rows.has(subject)) continue;
-      const why = describeReasons(isWhole ? popEndpoints : [row]);
-      const size = isWhole ? `, all ${popEndpoints.length} endpoints` : "";
-      const text = `${status}${why === "" ? "" : ` (${why})`}${size}`;
-      rows.set(subject, [cell(subject, "bold"), cell(text, state(status).style)]);
-    }
+    if (forced !== null) rows.set(forced.subject, buildForcedRow(forced, endpoint));
+    if (forced !== null || status === "up") continue;
+
+    const popEndpoints = pops.get(pop)!;
+    const isWhole =
+      popEndpoints.length > 1 &&
+      popEndpoints.every((other) => other.forced === null && other.status === status);
+    const subject = isWhole ? `pop:${pop}` : endpoint;
+    if (!rows.has(subject))
+      rows.set(subject, buildNotUpRow(subject, isWhole ? popEndpoints : [row]));
   }
 
   if (rows.size === 0) return "";
   return `\n${tableText([{ heading: "SUBJECT" }, { heading: "STATUS" }], [...rows.values()], colour)}`;
+}
+
+function buildForcedRow(forced: ForcedStatus, endpoint: string): Cell[] {
+  const { subject } = forced;
+  const size = subject === endpoint ? "" : `, ${countText(forced.endpoints, "endpoint")}`;
+  const why = `${forced.state} (${whyText(forced)})${size}`;
+  return [cell(subject, "bold"), cell(why, state(forced.state).style)];
+}
+
+/** `endpoints` is one endpoint, or all of a POP if they have the same status. */
+function buildNotUpRow(subject: string, endpoints: readonly EndpointStatus[]): Cell[] {
+  const { status } = endpoints[0]!;
+  const why = describeReasons(endpoints);
+  const size = endpoints.length > 1 ? `, all ${endpoints.length} endpoints` : "";
+  const text = `${status}${why === "" ? "" : ` (${why})`}${size}`;
+  return [cell(subject, "bold"), cell(text, state(status).style)];
 }
 
 /**
@@ -389,10 +398,6 @@ function describeProbe({ probe = "", host }: EndpointStatus["addresses"][number]
 export function endpointsText(endpoints: readonly EndpointStatus[], colour: boolean): string {
   if (endpoints.length === 0) return "There are no endpoints.\n";
 
-  const listProbes = (endpoint: EndpointStatus) => [
-    ...endpoint.addresses,
-    ...(endpoint.observed ?? []),
-  ];
   const allProbes = endpoints.flatMap(listProbes);
   const hasTls = allProbes.some((probe) => probe.certificateExpiresAt);
   // The column of probe names is left out if it would be the same in every line.
@@ -400,32 +405,9 @@ export function endpointsText(endpoints: readonly EndpointStatus[], colour: bool
     new Set(allProbes.map(describeProbe)).size > 1 ||
     endpoints.some((endpoint) => endpoint.observed);
 
-  const rows = endpoints.flatMap((endpoint) => {
-    const head = [cell(endpoint.endpoint, "bold"), cell(endpoint.pop), state(endpoint.status)];
-    // The endpoint's name is shown only beside its first address.
-    const addresses = listProbes(endpoint).map((probe, i) => [
-      cell(probe.address),
-      ...(showsProbeNames
-        ? [cell(describeProbe(probe) + (i < endpoint.addresses.length ? "" : " (observes)"))]
-        : []),
-      state(probe.status),
-      cell(probe.rttMs === null ? "-" : probe.rttMs.toFixed(1)),
-      cell(probe.since ?? "-"),
-      ...(hasTls ? [cell(probe.certificateExpiresAt?.slice(0, 10) ?? "-")] : []),
-      cell(probe.reason),
-    ]);
-
-    const blank = [cell(""), cell(""), cell("")];
-    const { host, memberOf, unresolved } = endpoint;
-    if (unresolved !== undefined) {
-      const dashes = Array.from({ length: hasTls ? 5 : 4 }, () => cell("-"));
-      return [[...head, ...dashes, cell(unresolved, "warn")]];
-    }
-    // The addresses of a host name follow as separate endpoints, its members.
-    if (host !== undefined && memberOf === undefined) return [[...head, cell(host)]];
-    if (addresses.length === 0) return [head];
-    return addresses.map((cells, i) => [...(i === 0 ? head : blank), ...cells]);
-  });
+  const rows = endpoints.flatMap((endpoint) =>
+    buildEndpointRows(endpoint, { hasTls, showsProbeNames }),
+  );
 
   return tableText(
     [
@@ -443,4 +425,49 @@ export function endpointsText(endpoints: readonly EndpointStatus[], colour: bool
     rows,
     colour,
   );
+}
+
+/** The optional columns of the table of endpoints. */
+interface ProbeColumns {
+  readonly hasTls: boolean;
+  readonly showsProbeNames: boolean;
+}
+
+function listProbes(endpoint: EndpointStatus) {
+  return [...endpoint.addresses, ...(endpoint.observed ?? [])];
+}
+
+function buildEndpointRows(endpoint: EndpointStatus, columns: ProbeColumns): Cell[][] {
+  const head = [cell(endpoint.endpoint, "bold"), cell(endpoint.pop), state(endpoint.status)];
+  const addresses = buildProbeCells(endpoint, columns);
+
+  const { host, memberOf, unresolved } = endpoint;
+  if (unresolved !== undefined) {
+    const dashes = Array.from({ length: columns.hasTls ? 5 : 4 }, () => cell("-"));
+    return [[...head, ...dashes, cell(unresolved, "warn")]];
+  }
+  // The addresses of a host name follow as separate endpoints, its members.
+  if (host !== undefined && memberOf === undefined) return [[...head, cell(host)]];
+  if (addresses.length === 0) return [head];
+
+  // The endpoint's name is shown only beside its first address.
+  const blank = [cell(""), cell(""), cell("")];
+  return addresses.map((cells, i) => [...(i === 0 ? head : blank), ...cells]);
+}
+
+function buildProbeCells(
+  endpoint: EndpointStatus,
+  { hasTls, showsProbeNames }: ProbeColumns,
+): Cell[][] {
+  return listProbes(endpoint).map((probe, i) => [
+    cell(probe.address),
+    ...(showsProbeNames
+      ? [cell(describeProbe(probe) + (i < endpoint.addresses.length ? "" : " (observes)"))]
+      : []),
+    state(probe.status),
+    cell(probe.rttMs === null ? "-" : probe.rttMs.toFixed(1)),
+    cell(probe.since ?? "-"),
+    ...(hasTls ? [cell(probe.certificateExpiresAt?.slice(0, 10) ?? "-")] : []),
+    cell(probe.reason),
+  ]);
 }
