@@ -238,6 +238,19 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
   finishRound(schedule, target.key);
   if (!schedule.slots.has(target.key)) return;
 
+  queueResult(state, mark, result, controls, failedWithControls);
+}
+
+/** Queues the last result of a round for the next post, as a reading (R5) or as an outcome. */
+function queueResult(
+  state: State,
+  mark: AttemptMark,
+  result: ProbeResult,
+  controls: Controls | null,
+  failedWithControls: boolean,
+): void {
+  const { options, ways } = state;
+  const { target } = mark;
   const { figures = null } = result;
   const at = options.now();
   if (state.outcomes.length + state.readings.length === 0) {
