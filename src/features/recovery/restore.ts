@@ -154,13 +154,38 @@ async function inspectArchive(archive: string, options: RestoreOptions) {
   if (configMember === undefined) throw new BadArchive("it has no configuration");
   const octets = await readMember(archive, configMember);
   const stateFolder = resolve(dirname(config), stateOption(configMember.path, octets));
-  const folders = { config: dirname(config), state: stateFolder, outside: "/" };
 
+  const backup = { manifest, members, configMember };
+  const { targets, skipped } = chooseTargets(backup, stateFolder, options);
+  const placement: Placement = {
+    stateFolder,
+    targets,
+    digests: manifest.digests,
+    folders: manifest.folders ?? {},
+  };
+  return { manifest, placement, skipped, text: textOf(octets) };
+}
+
+interface CheckedBackup {
+  readonly manifest: Manifest;
+  readonly members: readonly Member[];
+  readonly configMember: Member;
+}
+
+/** Returns the path of each member to write, and a warning for each that is skipped for a reason. */
+function chooseTargets(
+  { manifest, members, configMember }: CheckedBackup,
+  stateFolder: string,
+  options: RestoreOptions,
+) {
+  const { config } = options;
+  const folders = { config: dirname(config), state: stateFolder, outside: "/" };
   const hasAudit = namesIn(stateFolder).some(isAuditLog);
   const targets = new Map<string, string>();
   const placed = new Set<string>();
   const optional = new Set(manifest.optional);
   const skipped: string[] = [];
+
   for (const member of members) {
     const { area, path } = member;
     const name = memberName(member);
@@ -179,14 +204,7 @@ async function inspectArchive(archive: string, options: RestoreOptions) {
     if (reason === "") targets.set(name, file);
     else skipped.push(`${file} is not restored: ${reason}`);
   }
-
-  const placement: Placement = {
-    stateFolder,
-    targets,
-    digests: manifest.digests,
-    folders: manifest.folders ?? {},
-  };
-  return { manifest, placement, skipped, text: textOf(octets) };
+  return { targets, skipped };
 }
 
 function findReasonToSkip(

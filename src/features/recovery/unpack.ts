@@ -70,20 +70,6 @@ export async function unpack(
   const moves: Move[] = [];
   let owner: Owner | null = null;
 
-  // Creates the missing folders above a file, with the rights that the backup has recorded.
-  const makeParents = (name: string, file: string): void => {
-    const folder = dirname(file);
-    if (existsSync(folder)) return;
-
-    makeParents(dirname(name), folder);
-    const rights = folder === KEYS_FOLDER ? KEYS_FOLDER_RIGHTS : folders[dirname(name)];
-    makeFolder(folder, rights ? 0o700 : 0o755);
-    if (rights === undefined) return;
-    const { uid, gid, mode } = translateOwner(rights, owner, presentOwner);
-    if (isRoot()) chownSync(folder, uid, gid);
-    chmodSync(folder, mode | 0o700);
-  };
-
   rmSync(aside, { recursive: true, force: true });
   try {
     const manifest = await readArchive(archive, async (member, content) => {
@@ -97,12 +83,13 @@ export async function unpack(
       const isState = member.area === "state";
       const from = isState ? join(aside, member.path) : `${to}.${ASIDE}`;
       if (isState) owner ??= member;
+      const toLocalRights = (rights: Rights): Rights => translateOwner(rights, owner, presentOwner);
       const isCredential = name.startsWith(`outside${CREDENTIALS}`);
       if (isState) makeFolder(dirname(from), 0o700);
-      else makeParents(isCredential ? "" : name, from);
+      else makeParents(isCredential ? "" : name, from, folders, toLocalRights);
 
       moves.push({ name, from, to });
-      const rights = isCredential ? KEY_FILE_RIGHTS : translateOwner(member, owner, presentOwner);
+      const rights = isCredential ? KEY_FILE_RIGHTS : toLocalRights(member);
       await writeMember(from, rights, content);
     }).catch((error) => {
       if (error instanceof BadArchive) throw error;
@@ -117,6 +104,25 @@ export async function unpack(
     for (const { from } of moves) rmSync(from, { force: true });
     rmSync(aside, { recursive: true, force: true });
   }
+}
+
+/** Creates the missing folders above a file, with the rights that the backup has recorded. */
+function makeParents(
+  name: string,
+  file: string,
+  folders: Placement["folders"],
+  toLocalRights: (rights: Rights) => Rights,
+): void {
+  const folder = dirname(file);
+  if (existsSync(folder)) return;
+
+  makeParents(dirname(name), folder, folders, toLocalRights);
+  const rights = folder === KEYS_FOLDER ? KEYS_FOLDER_RIGHTS : folders[dirname(name)];
+  makeFolder(folder, rights ? 0o700 : 0o755);
+  if (rights === undefined) return;
+  const { uid, gid, mode } = toLocalRights(rights);
+  if (isRoot()) chownSync(folder, uid, gid);
+  chmodSync(folder, mode | 0o700);
 }
 
 /**
