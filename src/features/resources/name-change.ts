@@ -11,9 +11,9 @@ import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import type { NameRequest, NameResult } from "../../state/documents/schema-steered-name.ts";
 import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
-import { valueIn } from "../../steering/resource/overlay/view.ts";
+import { type Sections, valueIn } from "../../steering/resource/overlay/view.ts";
 import { openGazetteer } from "./gazetteer.ts";
-import { changesOf, sharePool, wishOf } from "./name-plan.ts";
+import { changesOf, sharePool, type Wish, wishOf } from "./name-plan.ts";
 import { findPoolsWith } from "./pools.ts";
 import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
 
@@ -55,25 +55,36 @@ export async function steerName(
     const result = resultOf(outcome);
     if ("status" in result) return result;
 
-    const { continents = [], destinations = [] } = ("report" in outcome && outcome.report) || {};
-    const { sharedPool, copiedPolicy } = spec;
-    const addresses = spec.addresses.map(({ address }) => address);
-    const offeredPools = sharedPool === undefined ? findPoolsWith(sections, addresses) : [];
+    const report = ("report" in outcome && outcome.report) || {};
     return jsonReply({
       ...result,
       name: key.id,
       policy,
-      probe: spec.probe?.url ?? "",
-      addresses: spec.addresses,
-      continents,
-      destinations,
-      ...(sharedPool !== undefined && { sharedPool }),
-      ...(copiedPolicy !== undefined && { copiedPolicy }),
-      ...(offeredPools.length > 0 && { offeredPools }),
+      ...describeSteering(spec, sections, report),
       ...(!dryRun && findChange(resources.store.reader, key)),
     } satisfies NameResult);
   }
   return problemReply(503, "Too many concurrent changes: try again.");
+}
+
+/** Returns the fields of the reply that describe how the new name is steered. */
+function describeSteering(
+  spec: Wish,
+  sections: Sections,
+  { continents = [], destinations = [] }: Partial<Pick<NameResult, "continents" | "destinations">>,
+) {
+  const { sharedPool, copiedPolicy } = spec;
+  const addresses = spec.addresses.map(({ address }) => address);
+  const offeredPools = sharedPool === undefined ? findPoolsWith(sections, addresses) : [];
+  return {
+    probe: spec.probe?.url ?? "",
+    addresses: spec.addresses,
+    continents,
+    destinations,
+    ...(sharedPool !== undefined && { sharedPool }),
+    ...(copiedPolicy !== undefined && { copiedPolicy }),
+    ...(offeredPools.length > 0 && { offeredPools }),
+  };
 }
 
 /**

@@ -52,28 +52,10 @@ export async function runAction(
   if (action === "show")
     return id === undefined ? runList(call, `kind=${kind}`) : showResource(call, kind!, id);
 
-  const { file, ifMatch, probe, pool, prune } = call.options;
-  const hasFields = file !== undefined || pairs.some((word) => word!.includes("="));
-  // With addresses instead of fields, these verbs change several resources in one step.
-  if (fixedKind === "names" && action === "add") {
-    if (!hasFields) return runSteer(call, id!, pairs as string[]);
-    if (probe !== undefined)
-      return {
-        misuse: "--probe can be used only with addresses, not with key=value fields or --file",
-      };
-    if (pool !== undefined)
-      return { misuse: "--pool cannot be used with key=value fields or --file" };
-  }
-  if (fixedKind === "endpoints" && action === "add" && !hasFields && !id!.includes("/"))
-    return runAddMachine(call, id!, pairs as string[]);
-  if (fixedKind === "endpoints" && action === "remove" && normaliseAddress(id!) !== null) {
-    if (ifMatch !== undefined)
-      return {
-        misuse: "--if-match cannot be used with an address: name one endpoint, as pool/endpoint",
-      };
-    return runRemoveMachine(call, id!);
-  }
+  const addressOutcome = runAddressForm(call, action, fixedKind, id!, pairs as string[]);
+  if (addressOutcome !== null) return addressOutcome;
 
+  const { file, ifMatch, prune } = call.options;
   // The quotes of an ETag are restored, since a shell removes them.
   const target = { kind, id, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
   if (action === "remove" && prune) return runPrune(call, PATH, { ...target, delete: true });
@@ -93,6 +75,41 @@ export async function runAction(
   const value = pairs.length === 0 ? base.value : mergePatch(base.value, patch);
   if (action === "add") return sendChanges(call, [{ ...target, value, ifNoneMatch: "*" }], "Added");
   return sendChanges(call, [{ ...target, value }]);
+}
+
+/**
+ * With addresses instead of fields, some verbs change several resources in one step. Returns null
+ * if the call is about one resource.
+ */
+function runAddressForm(
+  call: ChangeCall,
+  action: Action,
+  fixedKind: ResourceKind | null,
+  id: string,
+  pairs: string[],
+): Outcome | Promise<Outcome> | null {
+  const { file, ifMatch, probe, pool } = call.options;
+  const hasFields = file !== undefined || pairs.some((word) => word.includes("="));
+
+  if (fixedKind === "names" && action === "add") {
+    if (!hasFields) return runSteer(call, id, pairs);
+    if (probe !== undefined)
+      return {
+        misuse: "--probe can be used only with addresses, not with key=value fields or --file",
+      };
+    if (pool !== undefined)
+      return { misuse: "--pool cannot be used with key=value fields or --file" };
+  }
+  if (fixedKind === "endpoints" && action === "add" && !hasFields && !id.includes("/"))
+    return runAddMachine(call, id, pairs);
+  if (fixedKind === "endpoints" && action === "remove" && normaliseAddress(id) !== null) {
+    if (ifMatch !== undefined)
+      return {
+        misuse: "--if-match cannot be used with an address: name one endpoint, as pool/endpoint",
+      };
+    return runRemoveMachine(call, id);
+  }
+  return null;
 }
 
 /** Parses the `key=value` arguments into a JSON merge patch. A string is the usage error. */
