@@ -90,23 +90,8 @@ async function moveServer(
   const unnotified = await listUnnotifiedFollowers(site);
   await restart(call, site);
 
-  const obstacle = !cluster
-    ? ""
-    : await waitFor(async () => {
-        const trouble = await findTrouble(site);
-        return (
-          trouble ||
-          (isMoving(stateFolder, name) ? "the cluster has not confirmed the new address" : "")
-        );
-      });
-  if (obstacle !== "") {
-    const remedy = plan.isVoter
-      ? `Open TCP ${address} to the other voters, or repeat this command with another address`
-      : "See `azimuth fleet`";
-    throw new Error(
-      `${name} has the new address, but is not connected to its cluster (${obstacle}), and keeps trying. ${remedy}`,
-    );
-  }
+  const obstacle = cluster ? await waitFor(() => findMoveObstacle(site)) : "";
+  if (obstacle !== "") throw new Error(describeUnconnectedMove(name, plan, obstacle));
 
   const lost = await waitFor(() => findUnconnected(site, notified));
   if (lost !== "")
@@ -124,6 +109,21 @@ async function moveServer(
   print(`${name} has moved to ${plan.isVoter ? address : plan.address.address}.`);
   if (cluster && ("etcd" in cluster ? cluster.publish : cluster.listen))
     print(`If another server still uses the old address, run this there: ${redirect}`);
+}
+
+/** Returns why the cluster does not use the new address yet, or "" if it does. */
+async function findMoveObstacle(site: Installation): Promise<string> {
+  const { name, stateFolder } = site.loaded.node;
+  const trouble = await findTrouble(site);
+  if (trouble) return trouble;
+  return isMoving(stateFolder, name) ? "the cluster has not confirmed the new address" : "";
+}
+
+function describeUnconnectedMove(name: string, plan: Renumbering, obstacle: string): string {
+  const remedy = plan.isVoter
+    ? `Open TCP ${listenText(plan.address)} to the other voters, or repeat this command with another address`
+    : "See `azimuth fleet`";
+  return `${name} has the new address, but is not connected to its cluster (${obstacle}), and keeps trying. ${remedy}`;
 }
 
 /**

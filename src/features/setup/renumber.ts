@@ -63,18 +63,9 @@ export async function planRenumbering(
   const entry = ["cluster", "servers", name];
   const [advertised] = editor.list(entry);
   const [bound] = editor.list(CLUSTER_LISTEN);
+  const isVoter = advertised !== undefined;
   const former = advertised ?? bound;
-  if (former === undefined && hasPort(newAddress))
-    throw new Error(
-      `${name} does not listen for other servers of a cluster, so a port has no use: give the address without a port`,
-    );
-
-  const formerPort = splitAddress(former ?? "").port;
-  const address = lastAddress(voterAddress(newAddress, formerPort))!;
-  if (UNREACHABLE.test(address.address))
-    throw new Error(
-      `${newAddress} is a multicast, broadcast or link-local address: choose another`,
-    );
+  const { address, formerPort } = parseNewAddress(name, newAddress, former);
 
   const isOwn = await isOwnAddress(address.address);
   if (!isOwn)
@@ -96,30 +87,46 @@ export async function planRenumbering(
     previousHost !== undefined &&
     previousHost !== address.address &&
     !(await isOwnAddress(previousHost));
-  const names = editor.list(API_NAMES);
-  if (isAbandoned && names.includes(previousHost))
-    editor.set(
-      API_NAMES,
-      names.filter((host) => host !== previousHost),
-    );
+  if (isAbandoned) removeApiName(editor, previousHost);
 
-  if (advertised !== undefined) editor.set(entry, listenText(address));
+  if (isVoter) editor.set(entry, listenText(address));
   else if (!isOwn && hasPublicCertificate(editor)) editor.add(API_NAMES, [address.address]);
 
   // An operator who has written the wildcard may have followers that call other addresses of the machine.
   const isForNat = bound === `*:${formerPort}` && (isSetUpByCommand(editor) || from !== undefined);
-  if (advertised !== undefined && isOwn && isAbandoned && isForNat)
-    editor.set(CLUSTER_LISTEN, undefined);
+  if (isVoter && isOwn && isAbandoned && isForNat) editor.set(CLUSTER_LISTEN, undefined);
 
-  moveClusterListener(editor, address, { formerPort, isOwn, isVoter: advertised !== undefined });
+  moveClusterListener(editor, address, { formerPort, isOwn, isVoter });
 
   return {
     text: editor.text(),
     lines: editor.lines,
     address,
-    isVoter: advertised !== undefined,
+    isVoter,
     abandoned: isAbandoned ? previousHost : undefined,
   };
+}
+
+/** Throws if the server cannot use the address. Without a port, it gets that of the `former` one. */
+function parseNewAddress(name: string, newAddress: string, former: string | undefined) {
+  if (former === undefined && hasPort(newAddress))
+    throw new Error(
+      `${name} does not listen for other servers of a cluster, so a port has no use: give the address without a port`,
+    );
+
+  const formerPort = splitAddress(former ?? "").port;
+  const address = lastAddress(voterAddress(newAddress, formerPort))!;
+  if (UNREACHABLE.test(address.address))
+    throw new Error(
+      `${newAddress} is a multicast, broadcast or link-local address: choose another`,
+    );
+  return { address, formerPort };
+}
+
+function removeApiName(editor: NodeEditor, host: string): void {
+  const names = editor.list(API_NAMES);
+  const otherNames = names.filter((name) => name !== host);
+  if (names.includes(host)) editor.set(API_NAMES, otherNames);
 }
 
 /** Adapts `node.cluster.listen` to the new address. `isOwn` is false for an address in front of NAT. */
