@@ -45,14 +45,7 @@ function* listHealthSymptoms(core: CoreView): Generator<Symptom> {
 
   for (const [i, { id, pop, parent }] of shownEndpoints(endpoints).entries()) {
     if (parent !== undefined) continue;
-    const health = pops.get(pop.id) ?? {
-      total: 0,
-      living: 0,
-      isDownAnswered: false,
-      isUnreplaced: false,
-      down: [],
-    };
-    pops.set(pop.id, health);
+    const health = getOrCompute(pops, pop.id, createPopHealth);
     health.total += 1;
     endpointCount += 1;
 
@@ -67,9 +60,7 @@ function* listHealthSymptoms(core: CoreView): Generator<Symptom> {
     if (status === "down") health.down.push({ id, reason });
     else if (status === "unknown") unknownCount += 1;
     else if (status === "degraded") {
-      const failedFamilies =
-        (v4 === "down" ? endpointFlags.V4 : 0) | (v6 === "down" ? endpointFlags.V6 : 0);
-      const effect = describeEffect(isAnswered(id, failedFamilies), unreplaced.has(id));
+      const effect = describeEffect(isAnswered(id, findFailedFamilies(v4, v6)), unreplaced.has(id));
       yield { kind: "endpoint-degraded", subject: id, details, effect };
     } else if (status === "draining" && !isLiving) {
       // An endpoint that serves although it waits is reported as a symptom of its policy.
@@ -83,6 +74,15 @@ function* listHealthSymptoms(core: CoreView): Generator<Symptom> {
 
   const figures = { count: unknownCount, total: endpointCount };
   if (unknownCount > 0) yield { kind: "endpoints-unknown", subject: "", details: [], figures };
+}
+
+function createPopHealth(): PopHealth {
+  return { total: 0, living: 0, isDownAnswered: false, isUnreplaced: false, down: [] };
+}
+
+/** Returns the address families whose status is "down", as `endpointFlags`. */
+function findFailedFamilies(v4: string | null | undefined, v6: string | null | undefined): number {
+  return (v4 === "down" ? endpointFlags.V4 : 0) | (v6 === "down" ? endpointFlags.V6 : 0);
 }
 
 /**
