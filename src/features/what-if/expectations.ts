@@ -130,16 +130,12 @@ function readTestFile(file: string): z.infer<typeof fileShape> | Refusal {
 
 /** Checks one entry of `expect` against the trial, the configuration as compiled without a server. */
 async function checkExpectation(trial: Trial, expected: Expectation): Promise<TestResult> {
-  const { name, client, down, from, type, at } = expected;
+  const { client, down, from, at } = expected;
   const what = describeExpectation(expected);
   const fail = (why: string): TestResult => ({ what, why });
 
-  const owner = nameToText(nameFromText(name)!).toLowerCase();
-  const rows = trial.names.filter((row) => type === undefined || row.types.includes(type));
-  const steered = findSteered(rows, owner);
-  // A name under a wildcard may have records of its own.
-  if (steered === undefined || trial.select(steered, null, type) === null)
-    return fail("the name is not steered");
+  const steered = findExpectedName(trial, expected);
+  if (steered === null) return fail("the name is not steered");
 
   const site = SITE_CLIENT.exec(client);
   if (site !== null && !asksSite(trial, steered)) {
@@ -160,11 +156,31 @@ async function checkExpectation(trial: Trial, expected: Expectation): Promise<Te
   const refused = await trial.setScene(down);
   if (refused !== null) return fail(refused.refusal);
 
+  return { what, why: findWrongAnswers(trial, steered, addresses, expected) };
+}
+
+/** Returns the steered name that answers for the expected name and type; null if there is none. */
+function findExpectedName(trial: Trial, { name, type }: Expectation): AskedName | null {
+  const owner = nameToText(nameFromText(name)!).toLowerCase();
+  const rows = trial.names.filter((row) => type === undefined || row.types.includes(type));
+  const steered = findSteered(rows, owner);
+  // A name under a wildcard may have records of its own.
+  if (steered === undefined || trial.select(steered, null, type) === null) return null;
+  return steered;
+}
+
+/** Describes how the answers to these clients differ from `from`; null if they do not. */
+function findWrongAnswers(
+  trial: Trial,
+  steered: AskedName,
+  addresses: readonly (Uint8Array | null)[],
+  { from, type }: Expectation,
+): string | null {
   const index = trial.compiled.core.endpoints;
   const unexpected = new Set<string>();
   for (const address of addresses) {
     const endpoints = trial.select(steered, address, type)?.endpoints ?? [];
-    if (endpoints.length === 0) return fail("no endpoint is in the answer");
+    if (endpoints.length === 0) return "no endpoint is in the answer";
 
     for (const id of endpoints) {
       const endpoint = index.endpoints[index.at.get(id)!]!;
@@ -173,10 +189,10 @@ async function checkExpectation(trial: Trial, expected: Expectation): Promise<Te
       if (!names.some((word) => from.includes(word))) unexpected.add(id);
     }
   }
-  if (unexpected.size === 0) return { what, why: null };
+  if (unexpected.size === 0) return null;
 
   const answersHave = addresses.length > 1 ? "some answers have" : "the answer has";
-  return fail(`${answersHave} ${[...unexpected].sort().join(", ")}`);
+  return `${answersHave} ${[...unexpected].sort().join(", ")}`;
 }
 
 function describeExpectation({ name, client, down, from, at }: Expectation): string {
