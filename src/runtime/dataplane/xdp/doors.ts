@@ -79,12 +79,7 @@ const isMartian = (prefix: Prefix): boolean => MARTIANS.some((net) => prefix.sta
  */
 export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
   const planner = new ReplyPlanner(network, settings);
-  const localAddresses = new PrefixTable<true>();
-  for (const { kind, to } of network.routes) if (kind === "local") localAddresses.set(to, true);
-  const addresses = settings.listen
-    .map(({ host, port }) => ({ address: parseRoutePrefix(host.split("%")[0]!), port }))
-    .filter(({ address }) => !isMartian(address) && localAddresses.find(address))
-    .map((socket) => ({ ...socket, source: classifySource(network, socket.address) }));
+  const addresses = listLocalAddresses(network, settings);
 
   const doors: Door[] = [];
   const tables = new Map<string, Replies>();
@@ -92,10 +87,7 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
     const place = settings.interfaces.indexOf(card.name);
     if (place < 0) continue;
 
-    // In native mode, a frame to a bond has the index of its port.
-    const ports = network.interfaces.filter(
-      ({ master, name }) => master === card.index && !settings.interfaces.includes(name),
-    );
+    const ports = listPorts(network, settings, card);
     const uppers = listStackedInterfaces(network.interfaces, card);
     for (const { address, port, source } of addresses) {
       const entrances = uppers.map((upper) => {
@@ -111,6 +103,27 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
     }
   }
   return { doors, tables, unconfirmed: [...planner.unconfirmed.values()] };
+}
+
+/** Lists the listen addresses that this machine has, each with its class as a source of replies. */
+function listLocalAddresses(network: Network, settings: DoorSettings) {
+  const localAddresses = new PrefixTable<true>();
+  for (const { kind, to } of network.routes) if (kind === "local") localAddresses.set(to, true);
+
+  return settings.listen
+    .map(({ host, port }) => ({ address: parseRoutePrefix(host.split("%")[0]!), port }))
+    .filter(({ address }) => !isMartian(address) && localAddresses.find(address))
+    .map((socket) => ({ ...socket, source: classifySource(network, socket.address) }));
+}
+
+/**
+ * Lists the ports of a bond that are not configured themselves. In native mode, a frame to a bond
+ * has the index of its port.
+ */
+function listPorts(network: Network, settings: DoorSettings, card: Interface): Interface[] {
+  return network.interfaces.filter(
+    ({ master, name }) => master === card.index && !settings.interfaces.includes(name),
+  );
 }
 
 /** Lists `card` and all interfaces above it. The loop also visits the entries that it appends. */
