@@ -125,17 +125,27 @@ export function* readEdits(
       throw new Refusal(`${path}: has neither records nor comments`);
     }
 
-    const earlierEdit = edits.get(key);
-    edits.set(key, {
-      owner,
-      type,
-      records: records ?? earlierEdit?.records ?? null,
-      // Deleting the last record also deletes the comments.
-      comments: comments ?? (isEmpty(records) ? [] : (earlierEdit?.comments ?? null)),
-      isDeleted: earlierEdit !== undefined,
-    });
+    edits.set(key, mergeEdit(edits.get(key), owner, type, records, comments));
   }
   return [...edits.values()];
+}
+
+/** `earlierEdit` is the deletion of the same RRset, if the request has one before this entry. */
+function mergeEdit(
+  earlierEdit: Edit | undefined,
+  owner: Uint8Array,
+  type: number,
+  records: Records | null,
+  comments: Edit["comments"],
+): Edit {
+  return {
+    owner,
+    type,
+    records: records ?? earlierEdit?.records ?? null,
+    // Deleting the last record also deletes the comments.
+    comments: comments ?? (isEmpty(records) ? [] : (earlierEdit?.comments ?? null)),
+    isDeleted: earlierEdit !== undefined,
+  };
 }
 
 const isEmpty = (records: Records | null): boolean =>
@@ -177,12 +187,7 @@ function* readRecords(rrset: Fields, type: number, path: string): Generator<void
   for (const [index, value] of list.entries()) {
     const recordPath = `${path}.records.${index}`;
     const { content, isDisabled } = readRecordFields(objectAt(value, recordPath), recordPath);
-    if (type === LUA) {
-      const dynamic = readDynamic(content);
-      if (typeof dynamic === "string") throw new Refusal(`${recordPath}.content: ${dynamic}`);
-      if (isDisabled) return { ttl, contents, disabled: [content], rdatas };
-      return { ttl, contents: [content], disabled, rdatas, dynamic };
-    }
+    if (type === LUA) return readDynamicRecord(ttl, content, isDisabled, recordPath);
 
     const rdata = readContent(type, content);
     if (typeof rdata === "string")
@@ -199,6 +204,19 @@ function* readRecords(rrset: Fields, type: number, path: string): Generator<void
     yield;
   }
   return { ttl, contents, disabled, rdatas };
+}
+
+/** Reads the only record of a LUA RRset. */
+function readDynamicRecord(
+  ttl: number,
+  content: string,
+  isDisabled: boolean,
+  path: string,
+): Records {
+  const dynamic = readDynamic(content);
+  if (typeof dynamic === "string") throw new Refusal(`${path}.content: ${dynamic}`);
+  if (isDisabled) return { ttl, contents: [], disabled: [content], rdatas: [] };
+  return { ttl, contents: [content], disabled: [], rdatas: [], dynamic };
 }
 
 /** Returns a key that is equal for equal records. */
