@@ -214,29 +214,21 @@ async function requestCollection<R>(
   query: Readonly<Record<string, string>>,
   read: (response: IncomingMessage) => Promise<R>,
 ): Promise<R> {
-  const { resource, group, hasNamespace, onlyMetadata } = collection;
   const { server, token, tls, namespace: defaultNamespace } = await access.get();
-  const namespace = hasNamespace
+  const namespace = collection.hasNamespace
     ? collection.namespace || lookup.namespace || defaultNamespace
     : "*";
   const url = buildCollectionUrl(server, collection, namespace, query);
 
-  const kind = `PartialObjectMetadata${verb === "list" ? "List" : ""}`;
-  const headers = {
-    ...(token !== "" && { authorization: `Bearer ${token}` }),
-    ...(onlyMetadata && {
-      accept: `application/json;as=${kind};g=meta.k8s.io;v=v1,application/json`,
-    }),
-  };
+  const headers = buildHeaders(collection, verb, token);
   const timeoutMs = lookup.timeoutMs + (verb === "watch" ? lookup.intervalMs : 0);
 
   return exchange({ url, headers, ...tls, timeoutMs, signal }, async (response) => {
-    const { statusCode, headers } = response;
+    const { statusCode } = response;
     if (statusCode === 200) return read(response);
     if (statusCode === 410) throw new ExpiredError();
 
-    const where = namespace === "*" ? "in the whole cluster" : `in the namespace ${namespace}`;
-    const permission = `${verb} ${resource}${group === "" ? "" : `.${group}`} ${where}`;
+    const permission = describePermission(collection, verb, namespace);
     if (statusCode === 401) {
       access.forget();
       throw new Error(
@@ -245,17 +237,49 @@ async function requestCollection<R>(
     }
 
     const message = readStatusMessage(await readRefusal(response));
-    if (statusCode === 403) {
-      const user = quoted(/User "([^"]+)"/.exec(message)?.[1] ?? "the user");
-      throw new ForbiddenError(
-        `Kubernetes refuses (403): ${user} needs permission to ${permission}`,
-      );
-    }
-
-    const detail = message === "" ? "" : `: ${quoted(message)}`;
-    const text = `Kubernetes answered with status ${statusCode} when asked to ${permission}${detail}`;
-    throw new RefusalError(text, headers["retry-after"]);
+    throw createRefusalError(response, message, permission);
   });
+}
+
+function buildHeaders(
+  { onlyMetadata }: Collection<ApiObject, unknown>,
+  verb: "list" | "watch",
+  token: string,
+) {
+  const kind = `PartialObjectMetadata${verb === "list" ? "List" : ""}`;
+  return {
+    ...(token !== "" && { authorization: `Bearer ${token}` }),
+    ...(onlyMetadata && {
+      accept: `application/json;as=${kind};g=meta.k8s.io;v=v1,application/json`,
+    }),
+  };
+}
+
+/** Names the permission that a request needs, such as "list pods in the namespace web". */
+function describePermission(
+  { resource, group }: Collection<ApiObject, unknown>,
+  verb: "list" | "watch",
+  namespace: string,
+): string {
+  const where = namespace === "*" ? "in the whole cluster" : `in the namespace ${namespace}`;
+  return `${verb} ${resource}${group === "" ? "" : `.${group}`} ${where}`;
+}
+
+function createRefusalError(
+  { statusCode, headers }: IncomingMessage,
+  message: string,
+  permission: string,
+): Error {
+  if (statusCode === 403) {
+    const user = quoted(/User "([^"]+)"/.exec(message)?.[1] ?? "the user");
+    return new ForbiddenError(
+      `Kubernetes refuses (403): ${user} needs permission to ${permission}`,
+    );
+  }
+
+  const detail = message === "" ? "" : `: ${quoted(message)}`;
+  const text = `Kubernetes answered with status ${statusCode} when asked to ${permission}${detail}`;
+  return new RefusalError(text, headers["retry-after"]);
 }
 
 /** A `namespace` of "*" addresses the whole cluster. */
