@@ -202,6 +202,53 @@ function decodeOptions(
   resolve: (path: string) => string,
   faults: AgentFault[],
 ): AgentOptions | readonly AgentFault[] {
+  const reader = createOptionReader(entries, resolve, faults);
+  const { readText, readPath, readInteger, readSource, readNamedSources, refuse } = reader;
+
+  const options = {
+    tokenFile: readPath("tokenFile"),
+    drainFile: readPath("drainFile"),
+    certificate: readPath("certificate"),
+    key: readPath("key"),
+    clientCa: readPath("clientCa"),
+    ports: splitWords(readText("ports")).map(Number),
+    interfaces: splitWords(readText("interfaces")),
+    requests: readText("requests") === "" ? null : readSource("requests"),
+    numbers: readNamedSources("number"),
+    capacities: readNamedSources("capacity"),
+    latencies: decodeLatencySource(readText("latencies"), resolve, refuse),
+    intervalMs: readInteger("intervalMs", 500, 60_000),
+    push: decodePush(reader),
+  };
+
+  const isGuarded = options.tokenFile !== "" || options.clientCa !== "";
+  const listenText = readText("listen") || (isGuarded ? "*:8080" : "127.0.0.1:8080");
+  const listen = parseAddress(listenText);
+  if (listen === null) refuse("listen", "must be an address and a port, such as *:8080");
+
+  checkOptions(options, reader);
+
+  const isLoopback = /^(?:127\.|::1$)/.test(listen?.host ?? "");
+  if (options.latencies !== null && !isGuarded && !isLoopback) {
+    refuse(
+      "latencies",
+      "needs tokenFile or clientCa: otherwise anybody could read the networks of your clients",
+    );
+  }
+
+  const fetch = decodeFetch(reader, readInteger("fetchIntervalMs", 1000, 86_400_000));
+  if (faults.length > 0) return faults.sort((a, b) => a.line - b.line);
+  return { ...options, listen: listen!, fetch };
+}
+
+type OptionReader = ReturnType<typeof createOptionReader>;
+
+/** Returns functions that read an option, or its default. They add their errors to `faults`. */
+function createOptionReader(
+  entries: ReadonlyMap<string, Entry>,
+  resolve: (path: string) => string,
+  faults: AgentFault[],
+) {
   const refuse = (key: string, reason: string): void => {
     const line = entries.get(key)?.line ?? 0;
     faults.push({ line, text: `${key}: ${reason}` });
@@ -231,27 +278,14 @@ function decodeOptions(
       }),
     );
 
-  const options = {
-    tokenFile: readPath("tokenFile"),
-    drainFile: readPath("drainFile"),
-    certificate: readPath("certificate"),
-    key: readPath("key"),
-    clientCa: readPath("clientCa"),
-    ports: splitWords(readText("ports")).map(Number),
-    interfaces: splitWords(readText("interfaces")),
-    requests: readText("requests") === "" ? null : readSource("requests"),
-    numbers: readNamedSources("number"),
-    capacities: readNamedSources("capacity"),
-    latencies: decodeLatencySource(readText("latencies"), resolve, refuse),
-    intervalMs: readInteger("intervalMs", 500, 60_000),
-    push: decodePush(readText, readPath, refuse),
-  };
+  return { readText, readPath, readInteger, readSource, readNamedSources, refuse };
+}
 
-  const isGuarded = options.tokenFile !== "" || options.clientCa !== "";
-  const listenText = readText("listen") || (isGuarded ? "*:8080" : "127.0.0.1:8080");
-  const listen = parseAddress(listenText);
-  if (listen === null) refuse("listen", "must be an address and a port, such as *:8080");
-
+/** Refuses invalid ports, incomplete TLS settings, and reserved names of loads. */
+function checkOptions(
+  options: Omit<AgentOptions, "listen" | "fetch">,
+  { refuse }: OptionReader,
+): void {
   if (!options.ports.every(isPort)) refuse("ports", "must be port numbers separated by spaces");
   if ((options.certificate === "") !== (options.key === "")) {
     refuse(
@@ -265,28 +299,10 @@ function decodeOptions(
     if (builtInLoads.some((builtIn) => builtIn === name))
       refuse(`number.${name}`, "this name is reserved for a load that the agent measures itself");
   }
-
-  if (options.latencies !== null && !isGuarded && !/^(?:127\.|::1$)/.test(listen?.host ?? "")) {
-    refuse(
-      "latencies",
-      "needs tokenFile or clientCa: otherwise anybody could read the networks of your clients",
-    );
-  }
-
-  const fetch = decodeFetch(
-    readText,
-    readPath,
-    refuse,
-    readInteger("fetchIntervalMs", 1000, 86_400_000),
-  );
-  if (faults.length > 0) return faults.sort((a, b) => a.line - b.line);
-  return { ...options, listen: listen!, fetch };
 }
 
 function decodeFetch(
-  readText: (key: string) => string,
-  readPath: (key: string) => string,
-  refuse: (key: string, reason: string) => void,
+  { readText, readPath, refuse }: OptionReader,
   intervalMs: number,
 ): FetchOptions | null {
   const url = readText("fetch");
@@ -298,11 +314,7 @@ function decodeFetch(
   return { url, file, intervalMs, check: readText("fetchCheck"), hook: readText("hook") };
 }
 
-function decodePush(
-  readText: (key: string) => string,
-  readPath: (key: string) => string,
-  refuse: (key: string, reason: string) => void,
-): PushOptions | null {
+function decodePush({ readText, readPath, refuse }: OptionReader): PushOptions | null {
   const urls = splitWords(readText("push"));
   if (urls.length === 0) return null;
 
