@@ -104,37 +104,17 @@ export function takeReport(
   nowMs: number,
 ): void {
   const { targets, held, state } = watch;
-  if (guard !== watch.guard) {
-    watch.guard = guard;
-    watch.useless.clear();
-    for (const target of targets.values())
-      if (!isCountable(watch, target)) watch.useless.add(target.id);
-  }
+  if (guard !== watch.guard) changeGuard(watch, guard);
 
   const peak = takeReferenceSize(watch, report, nowMs);
-  let leavingCount = 0;
   const wasHolding = held.size > 0;
-  for (const reported of report.put) {
-    const { id } = reported;
-    const old = targets.get(id);
-    const target = { ...withHistory(reported, old), sinceMs: old?.sinceMs ?? nowMs };
-    const wasUsed = isCounted(watch, id);
-    if (wasUsed && !isInService(target)) leavingCount += 1;
-    if (wasUsed && isInService(target) && !isCountable(watch, target)) held.set(id, target);
-    else storeTarget(watch, id, target);
-  }
+  const leavingCount = takeListedTargets(watch, report, nowMs);
 
   // Targets that announced their end do not count as shrinkage (W5).
   const sizeBeforeReport = peak - leavingCount;
   watch.peaks = watch.peaks.map(({ atMs, size }) => ({ atMs, size: size - leavingCount }));
 
-  const listed = report.isWhole ? new Set(report.put.map(({ id }) => id)) : null;
-  for (const id of listed
-    ? targets.keys().filter((targetId) => !listed.has(targetId))
-    : report.removed) {
-    if (isCounted(watch, id)) held.set(id, null);
-    else storeTarget(watch, id, null);
-  }
+  takeMissingTargets(watch, report);
 
   const { failure: reason, facts = state.facts } = report;
   const failure = reason === null ? undefined : { sinceMs: nowMs, ...state.failure, reason };
@@ -146,6 +126,42 @@ export function takeReport(
   // server held.
   if (report.isWhole || wasHolding || held.size > 0)
     updateHold(watch, sizeBeforeReport, guard?.ratio ?? 0, nowMs);
+}
+
+/** Sets the guard, and finds the targets that do not count under it. */
+function changeGuard(watch: Watch, guard: Guard | null): void {
+  watch.guard = guard;
+  watch.useless.clear();
+  for (const target of watch.targets.values())
+    if (!isCountable(watch, target)) watch.useless.add(target.id);
+}
+
+/**
+ * Stores the listed targets, but holds those that became unusable. Returns how many are leaving.
+ */
+function takeListedTargets(watch: Watch, report: SourceReport, nowMs: number): number {
+  const { targets, held } = watch;
+  let leavingCount = 0;
+  for (const reported of report.put) {
+    const { id } = reported;
+    const old = targets.get(id);
+    const target = { ...withHistory(reported, old), sinceMs: old?.sinceMs ?? nowMs };
+    const wasUsed = isCounted(watch, id);
+    if (wasUsed && !isInService(target)) leavingCount += 1;
+    if (wasUsed && isInService(target) && !isCountable(watch, target)) held.set(id, target);
+    else storeTarget(watch, id, target);
+  }
+  return leavingCount;
+}
+
+/** Holds the targets that the source no longer lists, or removes them if they did not count. */
+function takeMissingTargets(watch: Watch, report: SourceReport): void {
+  const listed = report.isWhole ? new Set(report.put.map(({ id }) => id)) : null;
+  const missing = listed ? watch.targets.keys().filter((id) => !listed.has(id)) : report.removed;
+  for (const id of missing) {
+    if (isCounted(watch, id)) watch.held.set(id, null);
+    else storeTarget(watch, id, null);
+  }
 }
 
 const isCountable = ({ guard }: Watch, target: Target): boolean =>
