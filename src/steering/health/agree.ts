@@ -213,24 +213,16 @@ function createTargetJudge(list: TargetList, vantages: Vantages, now: number) {
       return isUnchanged ? last : { own, track: own, common: null };
     }
 
-    // The vote of a server with another list of targets is still awaited (G3).
-    const others = reports.map(({ digest, statuses }) =>
-      digest === list.digest && statuses[i] !== NOT_LISTED ? statuses[i] : undefined,
-    );
-    const awaited = others.filter((vote) => vote === undefined).length;
-    const votes = [voteOf(own), ...others];
-    const up = votes.filter((vote) => vote === "u").length;
-    const down = votes.filter((vote) => vote === "d").length;
-    if (votes.filter((vote) => vote === "n").length * 2 > servers) {
-      return withoutVerdict(own, last, now);
-    }
+    const votes = [voteOf(own), ...listOtherVotes(reports, list, i)];
+    if (countVotes(votes, "n") * 2 > servers) return withoutVerdict(own, last, now);
 
-    // The last common status stays without a quorum, or while the awaited votes could change the majority.
+    const up = countVotes(votes, "u");
+    const down = countVotes(votes, "d");
     const hasQuorum = (up + down) * 2 > servers;
-    const majority = down > up ? "down" : "up";
-    const isUndecided = down > up ? down <= up + awaited : up < down + awaited;
-    const common =
-      hasQuorum && !isUndecided ? majority : (last?.common ?? (hasQuorum ? majority : null));
+    const lastCommon = last?.common ?? null;
+    const common = hasQuorum
+      ? findMajority(up, down, countVotes(votes, undefined), lastCommon)
+      : lastCommon;
 
     // Without a quorum, this server still takes out what it finds down itself (G2).
     const isOut = own.status === "down" && !own.abstained && !hasQuorum && !isOverruled(last);
@@ -252,6 +244,40 @@ function createTargetJudge(list: TargetList, vantages: Vantages, now: number) {
     const track = buildAgreedTrack(own, last, status, places, reason, now);
     return { own, common, track, ...(places && { places }) };
   };
+}
+
+/**
+ * `undefined` is a vote that is still awaited, because that server has another list of targets
+ * (G3).
+ */
+type Vote = string | undefined;
+
+/** The votes of the other servers on target `i` of the list. */
+function listOtherVotes(reports: Vantages["reports"], list: TargetList, i: number): Vote[] {
+  return reports.map(({ digest, statuses }) =>
+    digest === list.digest && statuses[i] !== NOT_LISTED ? statuses[i] : undefined,
+  );
+}
+
+function countVotes(votes: readonly Vote[], wanted: Vote): number {
+  let count = 0;
+  for (const vote of votes) if (vote === wanted) count += 1;
+  return count;
+}
+
+/**
+ * The status that the majority reports. The last common one stays while awaited votes could change
+ * it.
+ */
+function findMajority(
+  up: number,
+  down: number,
+  awaited: number,
+  lastCommon: AgreedTrack["common"],
+): "up" | "down" {
+  const majority = down > up ? "down" : "up";
+  const isUndecided = down > up ? down <= up + awaited : up < down + awaited;
+  return isUndecided ? (lastCommon ?? majority) : majority;
 }
 
 /** The result if more than half of the servers have no verdict (G5). */

@@ -28,6 +28,22 @@ export interface ProbedWith {
   readonly plan: TargetPlan;
 }
 
+/** The state of the search for what new targets inherit. */
+interface Inheritance {
+  readonly tracks: ReadonlyMap<string, Track>;
+  /** Keys of the new plan that have no track. */
+  readonly newKeys: ReadonlySet<string>;
+  /** All keys of the new plan. */
+  readonly wantedKeys: ReadonlySet<string>;
+  /**
+   * By new key: the track that it inherits (H2). Null where the endpoints that share it differ
+   * (H4).
+   */
+  readonly predecessors: Map<string, Track | null>;
+  /** New keys of probes that were added, and begin as up (H3). */
+  readonly added: Set<string>;
+}
+
 /**
  * Returns initial tracks for those targets of `after` that have none in `tracks` and can inherit a
  * status.
@@ -39,23 +55,20 @@ export function inheritTracks(
   now: number,
 ): ReadonlyMap<string, Track> {
   const newKeys = new Set(after.plan.targets.flatMap(({ key }) => (tracks.has(key) ? [] : [key])));
+  if (newKeys.size === 0) return new Map();
 
-  // Find the endpoints whose targets have changed. Usually there are none: endpoints were only
-  // added and removed.
-  const changed = new Set<string>();
-  for (const [id, next] of newKeys.size === 0 ? [] : after.plan.endpoints) {
-    if ((before.plan.endpoints.get(id) ?? next) !== next) changed.add(id);
-  }
+  // Usually no targets have changed: endpoints were only added and removed.
+  const changed = findChangedEndpoints(before.plan, after.plan);
   if (changed.size === 0) return new Map();
 
-  const wantedKeys = new Set(after.plan.targets.map((target) => target.key));
+  const inheritance: Inheritance = {
+    tracks,
+    newKeys,
+    wantedKeys: new Set(after.plan.targets.map((target) => target.key)),
+    predecessors: new Map(),
+    added: new Set(),
+  };
   const oldEndpoints = endpointsById(before.configuration);
-  /**
-   * By new key: the track that it inherits (H2). Null where the endpoints that share it differ
-   * (H4).
-   */
-  const predecessors = new Map<string, Track | null>();
-  const added = new Set<string>();
   for (const [id, endpoint] of endpointsById(after.configuration)) {
     const oldEndpoint = oldEndpoints.get(id);
     if (oldEndpoint === undefined || !changed.has(id)) continue;
@@ -64,27 +77,49 @@ export function inheritTracks(
     const newTargets = after.plan.endpoints.get(id)!;
     for (const field of listAnswerFields(endpoint)) {
       // The members of a host endpoint have the same targets, and inherit for it.
-      if (
-        oldEndpoint[field] !== endpoint[field] ||
-        (field === "target" && endpoint.host !== undefined)
-      )
-        continue;
-
-      const removedKeys = listFieldKeys(oldTargets, field).filter((key) => !wantedKeys.has(key));
-      const removedTracks = removedKeys.flatMap((key) => tracks.get(key) ?? []);
-      const upAddress = oldTargets.addresses && removedTracks.find(({ status }) => status === "up");
-      const predecessor = upAddress || worstOf(removedTracks);
-      const needsAll = newTargets.upMin === undefined && newTargets.addresses === undefined;
-
-      for (const key of listFieldKeys(newTargets, field)) {
-        if (!newKeys.has(key)) continue;
-        if (removedKeys.length === 0 && needsAll) added.add(key);
-        else if (predecessor !== null)
-          predecessors.set(key, mergePredecessors(predecessors.get(key), predecessor));
-      }
+      const isHostTarget = field === "target" && endpoint.host !== undefined;
+      if (oldEndpoint[field] !== endpoint[field] || isHostTarget) continue;
+      findPredecessors(inheritance, oldTargets, newTargets, field);
     }
   }
 
+  return buildInheritedTracks(inheritance, now);
+}
+
+/** The ids of the endpoints that are in both plans, with different targets. */
+function findChangedEndpoints(before: TargetPlan, after: TargetPlan): ReadonlySet<string> {
+  const changed = new Set<string>();
+  for (const [id, next] of after.endpoints) {
+    if ((before.endpoints.get(id) ?? next) !== next) changed.add(id);
+  }
+  return changed;
+}
+
+/** Records what the new targets of one field of an endpoint inherit from its removed ones. */
+function findPredecessors(
+  { tracks, newKeys, wantedKeys, predecessors, added }: Inheritance,
+  oldTargets: EndpointTargets,
+  newTargets: EndpointTargets,
+  field: AnswerField,
+): void {
+  const removedKeys = listFieldKeys(oldTargets, field).filter((key) => !wantedKeys.has(key));
+  const removedTracks = removedKeys.flatMap((key) => tracks.get(key) ?? []);
+  const upAddress = oldTargets.addresses && removedTracks.find(({ status }) => status === "up");
+  const predecessor = upAddress || worstOf(removedTracks);
+  const needsAll = newTargets.upMin === undefined && newTargets.addresses === undefined;
+
+  for (const key of listFieldKeys(newTargets, field)) {
+    if (!newKeys.has(key)) continue;
+    if (removedKeys.length === 0 && needsAll) added.add(key);
+    else if (predecessor !== null)
+      predecessors.set(key, mergePredecessors(predecessors.get(key), predecessor));
+  }
+}
+
+function buildInheritedTracks(
+  { predecessors, added }: Inheritance,
+  now: number,
+): ReadonlyMap<string, Track> {
   const inherited = new Map<string, Track>();
   for (const [key, track] of predecessors) {
     if (track !== null) inherited.set(key, makeProvisional(track, now));

@@ -45,8 +45,8 @@ export interface LoadPlan {
 export function planLoads(configurations: readonly ProbedConfiguration[]): LoadPlan {
   const targets = new Map<string, ProbeTarget>();
   const endpoints = new Map<string, LoadUse>();
-  if (!configurations.some(({ pools }) => pools.some(({ load }) => load)))
-    return { targets, endpoints };
+  const hasLoads = configurations.some(({ pools }) => pools.some(({ load }) => load));
+  if (!hasLoads) return { targets, endpoints };
 
   const seen = new Set<string>();
   for (const { pools, loads = [] } of new Set(configurations)) {
@@ -59,20 +59,33 @@ export function planLoads(configurations: readonly ProbedConfiguration[]): LoadP
         seen.add(id);
 
         // The load of a host endpoint is that of all its addresses.
-        if (source === undefined || "endpoint" in (endpoint.from ?? {})) continue;
-        const target =
-          source.format === "push" ? createPushTarget(source, id) : findTargets(source)(endpoint);
+        if (source === undefined || isHostAddress(endpoint)) continue;
+
+        const target = findLoadTarget(source, endpoint, id);
         if (target !== null) targets.set(target.key, target);
-        const { capacity = 0, capacities } = endpoint;
-        endpoints.set(id, {
-          key: target?.key ?? null,
-          capacity,
-          ...(capacities && { capacities }),
-        });
+        endpoints.set(id, buildLoadUse(endpoint, target));
       }
     }
   }
   return { targets, endpoints };
+}
+
+const isHostAddress = ({ from }: ProbedEndpoint): boolean => "endpoint" in (from ?? {});
+
+/** Null if the endpoint has no address that could be asked. `id` is `pool/endpoint`. */
+function findLoadTarget(
+  source: LoadSettings,
+  endpoint: ProbedEndpoint,
+  id: string,
+): ProbeTarget | null {
+  return source.format === "push" ? createPushTarget(source, id) : findTargets(source)(endpoint);
+}
+
+function buildLoadUse(
+  { capacity = 0, capacities }: ProbedEndpoint,
+  target: ProbeTarget | null,
+): LoadUse {
+  return { key: target?.key ?? null, capacity, ...(capacities && { capacities }) };
 }
 
 /**

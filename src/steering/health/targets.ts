@@ -94,20 +94,13 @@ export function planTargets(configuration: ProbedConfiguration, before?: TargetP
     const rules = [configuration.probes, pool.probes, pool.probesUpMin];
     for (const endpoint of pool.endpoints) {
       const id = `${pool.id}/${endpoint.id}`;
-      let entry = oldCache?.get(id);
-      if (entry?.endpoint !== endpoint || entry.rules.some((rule, i) => rule !== rules[i])) {
-        const ownTargets = new Map<string, ProbeTarget>();
-        const keys = planEndpointTargets(pool, endpoint, probes, ownTargets);
-        entry = { endpoint, rules, keys, targets: [...ownTargets.values()] };
-      }
+      const cached = oldCache?.get(id);
+      const isCached = cached?.endpoint === endpoint && hasSameRules(cached, rules);
+      const entry = isCached ? cached : buildCacheEntry(pool, endpoint, probes, rules);
 
       cache.set(id, entry);
       endpoints.set(id, entry.keys);
-      for (const target of entry.targets) {
-        // An endpoint of the operator is probed, even if a limited one shares its target.
-        const shared = byKey.get(target.key);
-        if (shared === undefined || shared.isLimited) byKey.set(target.key, target);
-      }
+      addSharedTargets(byKey, entry.targets);
     }
   }
 
@@ -116,6 +109,30 @@ export function planTargets(configuration: ProbedConfiguration, before?: TargetP
   const plan = { targets, observed: sorted.filter(({ probe }) => probe.observe), endpoints };
   cacheByPlan.set(plan, cache);
   return plan;
+}
+
+function hasSameRules(cached: CachedTargets, rules: CachedTargets["rules"]): boolean {
+  return cached.rules.every((rule, i) => rule === rules[i]);
+}
+
+function buildCacheEntry(
+  pool: ProbedPool,
+  endpoint: ProbedEndpoint,
+  probes: ReadonlyMap<string, ProbeSettings>,
+  rules: CachedTargets["rules"],
+): CachedTargets {
+  const ownTargets = new Map<string, ProbeTarget>();
+  const keys = planEndpointTargets(pool, endpoint, probes, ownTargets);
+  return { endpoint, rules, keys, targets: [...ownTargets.values()] };
+}
+
+/** Adds the targets of one endpoint to those of all. */
+function addSharedTargets(byKey: Map<string, ProbeTarget>, targets: readonly ProbeTarget[]): void {
+  for (const target of targets) {
+    // An endpoint of the operator is probed, even if a limited one shares its target.
+    const shared = byKey.get(target.key);
+    if (shared === undefined || shared.isLimited) byKey.set(target.key, target);
+  }
 }
 
 /**

@@ -171,34 +171,65 @@ function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>)
     );
   }
 
-  // An endpoint that served in one family throughout has not returned, and needs no slow start.
-  const up = healths.filter((way) => way.status === "up");
-  const recoveries = up.map((way) => findLastRecovery(way.decisive, tracks));
-  const returnedAt =
-    recoveries.length === 0 ? findLastRecovery(whole, tracks) : recoveries.reduce(earlier);
   const keys = healths.flatMap((way) => way.decisive);
+  const returnedAt = findReturnTime(healths, whole, tracks);
   const recoveredAt = findLastRecovery(keys, tracks);
-
-  let suspect = false;
-  let reason = addresses?.length === 0 ? "its name has no address that can be probed" : "";
-  let upSince = Number.NEGATIVE_INFINITY;
-  for (const key of keys) {
-    const track = tracks.get(key);
-    if (track === undefined) continue;
-    suspect ||= isSuspect(track);
-    if (track.status === "up") upSince = Math.max(upSince, track.since);
-    if (reason === "" && track.status !== "up") reason = track.reason;
-  }
+  const times = { recoveredAt, returnedAt, upSince: findUpSince(keys, tracks) };
+  const suspect = hasSuspectTrack(keys, tracks);
 
   const status = combineFamilies(healths.map((way) => way.status));
   // An unknown family is not reported while the other one is up.
-  if (status === "up") reason = "";
+  const reason = status === "up" ? "" : findFirstReason(targets, keys, tracks);
   const [v4, v6] = [v4Health?.status ?? null, v6Health?.status ?? null];
   const unprobed =
     (isUnprobed(v4Health, tracks) ? endpointFlags.V4 : 0) |
     (isUnprobed(v6Health, tracks) ? endpointFlags.V6 : 0);
-  const times = { recoveredAt, returnedAt, upSince };
   return { status, v4, v6, ...times, suspect, reason, forced: null, ...(unprobed && { unprobed }) };
+}
+
+/**
+ * When the endpoint began to serve again. Null if it served in one family throughout, and needs no
+ * slow start.
+ */
+function findReturnTime(
+  healths: readonly AddressHealth[],
+  whole: readonly string[],
+  tracks: ReadonlyMap<string, Track>,
+): number | null {
+  const up = healths.filter((way) => way.status === "up");
+  const recoveries = up.map((way) => findLastRecovery(way.decisive, tracks));
+  return recoveries.length === 0 ? findLastRecovery(whole, tracks) : recoveries.reduce(earlier);
+}
+
+/** When the last of the healthy targets came up; minus infinity if none is up. */
+function findUpSince(keys: readonly string[], tracks: ReadonlyMap<string, Track>): number {
+  let upSince = Number.NEGATIVE_INFINITY;
+  for (const key of keys) {
+    const track = tracks.get(key);
+    if (track?.status === "up") upSince = Math.max(upSince, track.since);
+  }
+  return upSince;
+}
+
+function hasSuspectTrack(keys: readonly string[], tracks: ReadonlyMap<string, Track>): boolean {
+  return keys.some((key) => {
+    const track = tracks.get(key);
+    return track !== undefined && isSuspect(track);
+  });
+}
+
+/** The reason of the first target that is not up and has one; "" if there is none. */
+function findFirstReason(
+  { addresses }: EndpointTargets,
+  keys: readonly string[],
+  tracks: ReadonlyMap<string, Track>,
+): string {
+  if (addresses?.length === 0) return "its name has no address that can be probed";
+  for (const key of keys) {
+    const track = tracks.get(key);
+    if (track !== undefined && track.status !== "up" && track.reason !== "") return track.reason;
+  }
+  return "";
 }
 
 function isUnprobed(way: AddressHealth | null, tracks: ReadonlyMap<string, Track>): boolean {
