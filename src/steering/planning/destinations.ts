@@ -329,13 +329,7 @@ function findReason(
 ): Reason {
   const { regions } = structure;
   const row = rows[region]!;
-  if (row.state === planStates.ALL_DOWN) {
-    const isUnknown = structure.policy.isPending && row.entries.length === 0;
-    // Endpoints that are forced down are never answered.
-    const { allDown } = structure.policy;
-    const rule = allDown === "all" && row.entries.length === 0 ? "none" : allDown;
-    return { why: "all-down", detail: isUnknown ? PENDING : ALL_DOWN[rule] };
-  }
+  if (row.state === planStates.ALL_DOWN) return describeAllDown(structure.policy, row);
 
   const policy = row.by ?? structure.policy;
   const isShared = row.entries !== plans[region]!.entries;
@@ -351,6 +345,23 @@ function findReason(
   if (full.length > 0) return joinClauses("load", [...passed, ...full]);
   if (passed.length > 0) return joinClauses("failover", passed);
 
+  const ramping = pops.length > 1 ? findRampReason(structure, planned, row) : null;
+  return ramping ?? describeOrder(structure, region, row);
+}
+
+function describeAllDown({ isPending, allDown }: Policy, row: RegionPlan): Reason {
+  const isEmpty = row.entries.length === 0;
+  // Endpoints that are forced down are never answered.
+  const rule = allDown === "all" && isEmpty ? "none" : allDown;
+  return { why: "all-down", detail: isPending && isEmpty ? PENDING : ALL_DOWN[rule] };
+}
+
+/** The reason if a drain or a slow start divides the clients among POPs; otherwise null. */
+function findRampReason(
+  structure: PolicyStructure,
+  planned: PlannedWith,
+  row: RegionPlan,
+): Reason | null {
   // The state of the plan does not show a drain or its end, since these are no trouble. The weights
   // do.
   const partial = row.entries.filter(({ group }) => {
@@ -358,15 +369,19 @@ function findReason(
     return weight < fullWeight;
   });
   const leaving = partial.find(({ group }) => planned.strengths[group]!.leaving);
-  if (leaving !== undefined && pops.length > 1) {
+  if (leaving !== undefined) {
     const { pop, pool } = structure.groups[leaving.group]!;
     const text = `${pop?.id ?? `pool ${pool}`} is being drained`;
     return joinClauses("failover", [{ text, cause: createCause(pop, pool, "draining") }]);
   }
   // The state of the plan cannot show this: it is RECOVERING for as long as the short TTL is held.
-  if (partial.length > 0 && pops.length > 1) return { why: "recovering", detail: "" };
+  return partial.length > 0 ? { why: "recovering", detail: "" } : null;
+}
 
-  const byWeight = policy.order === "weight" || regions[region]!.latitude === null;
+/** The reason if nothing is wrong: the order of the policy decides. */
+function describeOrder(structure: PolicyStructure, region: number, row: RegionPlan): Reason {
+  const policy = row.by ?? structure.policy;
+  const byWeight = policy.order === "weight" || structure.regions[region]!.latitude === null;
   // With rules by region, a nearer POP may be in a pool that these clients do not get.
   const first = policy.match.length > 1 ? row.entries[0] : undefined;
   const pool = first === undefined ? "" : `pool ${structure.groups[first.group]!.pool}`;
@@ -484,8 +499,7 @@ function describePassedOver(
   plan: RegionPlan,
   absent: Absent | undefined,
 ): readonly Clause[] {
-  const { groups, strengths } = planned;
-  const { entries, considered } = plan;
+  const { groups } = planned;
   let unserved = structure.lines[structure.lineOf[region]!]!.families;
   /** By text, because two pools may have the same POP. */
   const passed = new Map<string, Cause>();
@@ -496,30 +510,51 @@ function describePassedOver(
     passed.set(describePassedPool(planned, group), cause);
   }
 
-  for (const group of considered) {
+  for (const group of plan.considered) {
     if (unserved === 0) break;
     if (thin.includes(group)) continue;
 
     const { pop, pool, families } = groups[group]!;
-    // A whole-pool group is considered beside its POPs, and counts as serving if one of these does.
-    const serving = entries.filter((entry) =>
-      pop === null ? groups[entry.group]!.pool === pool : entry.group === group,
-    );
-    const served = serving.reduce((flags, entry) => flags | entry.families, 0);
+    const served = findFamiliesServedBy(planned, plan, group);
     const missing = unserved & families & ~served;
     if (pop !== null || served === 0) unserved &= ~served;
     if (missing === 0) continue;
 
-    const family = missing === families ? "" : `${familyOf(missing)} of `;
-    const here = absent?.has(group) === true ? " for these clients" : "";
-    const state = describeGroupState(strengths[group]!, missing) + here;
-    const text = `${family}${pop?.id ?? `pool ${pool}`} is ${state}`;
+    const text = describePassedGroup(planned, group, missing, absent);
     passed.set(text, createCause(pop, pool, "passed-over"));
   }
 
   const clauses = Array.from(passed, ([text, cause]) => ({ text, cause }));
   if (clauses.length <= NAMED_MAX) return clauses;
   return [...clauses.slice(0, NAMED_MAX), { text: "and others" }];
+}
+
+/** The families that a group serves in the plan. */
+function findFamiliesServedBy(
+  { groups }: PlannedWith,
+  { entries }: RegionPlan,
+  group: number,
+): number {
+  const { pop, pool } = groups[group]!;
+  // A whole-pool group is considered beside its POPs, and counts as serving if one of these does.
+  const serving = entries.filter((entry) =>
+    pop === null ? groups[entry.group]!.pool === pool : entry.group === group,
+  );
+  return serving.reduce((flags, entry) => flags | entry.families, 0);
+}
+
+/** Describes why a group does not serve the `missing` families, such as `IPv6 of fra is down`. */
+function describePassedGroup(
+  { groups, strengths }: PlannedWith,
+  group: number,
+  missing: number,
+  absent: Absent | undefined,
+): string {
+  const { pop, pool, families } = groups[group]!;
+  const family = missing === families ? "" : `${familyOf(missing)} of `;
+  const here = absent?.has(group) === true ? " for these clients" : "";
+  const state = describeGroupState(strengths[group]!, missing) + here;
+  return `${family}${pop?.id ?? `pool ${pool}`} is ${state}`;
 }
 
 function familyOf(flags: number): string {

@@ -115,10 +115,7 @@ export function watchShares(
     // If the planned shares have changed, it is unknown which plan an answer followed, so the step is skipped.
     if (hasSameCells && sameShares(old.wanted, wanted)) addAnswers(old, counts);
 
-    // With thousands of policies all regions are counted together, and most have nothing to compare.
-    const isComparable = wanted.some((shares) => shares !== null);
-    const sums =
-      hasSamePops && old.given.length > 0 ? old : emptySums(isComparable ? pops.length : 0);
+    const sums = hasSamePops && old.given.length > 0 ? old : startSums(wanted, pops.length);
     watch.set(policy, { ...sums, rows, strengths, pops, cells: counts.slice(), wanted });
   });
 }
@@ -146,8 +143,15 @@ const pickersOf = (record: PolicyRecord) => policiesOf(record).map(({ picker }) 
 const isUnweighted = (picker: Policy["picker"]): boolean =>
   picker === "all" || picker === "independent";
 
-function emptySums(pops: number): Pick<Watched, "given" | "expected" | "variance"> {
-  const [given, expected, variance] = [0, 0, 0].map(() => new Float64Array(pops));
+/** Returns sums of zero for each POP, or empty lists if no run of regions can be compared. */
+function startSums(
+  wanted: Watched["wanted"],
+  popCount: number,
+): Pick<Watched, "given" | "expected" | "variance"> {
+  // With thousands of policies all regions are counted together, and most have nothing to compare.
+  const isComparable = wanted.some((shares) => shares !== null);
+  const length = isComparable ? popCount : 0;
+  const [given, expected, variance] = [0, 0, 0].map(() => new Float64Array(length));
   return { given: given!, expected: expected!, variance: variance! };
 }
 
