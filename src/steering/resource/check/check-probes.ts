@@ -86,30 +86,46 @@ function checkOwnSettings(
 export function checkProbeTls(context: CheckContext): void {
   const { probes, loads = [], pools } = context.decoded.state;
   for (const { id, tls, verify, host, ca } of loads) {
-    if (!tls || !verify || host !== "" || ca !== "") continue;
+    const lacksHost = tls && verify && host === "" && ca === "";
+    if (!lacksHost) continue;
     addAtKey(context, "CONFIG_PROBE_HOST", ["loads", id], describeMissingHost(`load ${id}`));
   }
 
   for (const probe of probes) {
     const path = ["probes", probe.id];
     checkPort(probe, probe.port, [...path, "port"], context);
-    if (!hasTls(probe.kind) || !probe.verify || probe.ca !== "") continue;
-    if (probe.host !== "" || probe.sni !== undefined || !mayVerifyByAddress(probe, pools)) continue;
+    if (!lacksHostToVerify(probe, pools)) continue;
     addAtKey(context, "CONFIG_PROBE_HOST", path, describeMissingHost(`probe ${probe.id}`));
   }
 
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
   for (const pool of pools) {
-    for (const endpoint of pool.endpoints) {
-      if (endpoint.probePort === 0) continue;
-      const endpointPath = ["pools", pool.id, "endpoints", endpoint.id];
-      for (const id of probeChoiceOf(pool, endpoint).probes) {
-        const probe = byId.get(id);
-        if (probe === undefined) continue;
-        checkPort(probe, endpoint.probePort, [...endpointPath, "probePort"], context);
-        checkPort(probe, endpoint.probePort, [...endpointPath, "probe", "port"], context);
-      }
-    }
+    for (const endpoint of pool.endpoints) checkEndpointPort(pool, endpoint, byId, context);
+  }
+}
+
+/** Whether the probe verifies a public certificate, and may have no name to compare it with. */
+function lacksHostToVerify(probe: Probe, pools: readonly Pool[]): boolean {
+  const needsPublicCertificate = hasTls(probe.kind) && probe.verify && probe.ca === "";
+  const hasName = probe.host !== "" || probe.sni !== undefined;
+  return needsPublicCertificate && !hasName && mayVerifyByAddress(probe, pools);
+}
+
+/** Checks an endpoint's own port against each of its probes. */
+function checkEndpointPort(
+  pool: Pool,
+  endpoint: Endpoint,
+  byId: Probes,
+  context: CheckContext,
+): void {
+  if (endpoint.probePort === 0) return;
+
+  const path = ["pools", pool.id, "endpoints", endpoint.id];
+  for (const id of probeChoiceOf(pool, endpoint).probes) {
+    const probe = byId.get(id);
+    if (probe === undefined) continue;
+    checkPort(probe, endpoint.probePort, [...path, "probePort"], context);
+    checkPort(probe, endpoint.probePort, [...path, "probe", "port"], context);
   }
 }
 
