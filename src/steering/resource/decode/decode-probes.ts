@@ -41,7 +41,44 @@ function createReporter(path: Path, { placeOf, faults }: Findings): Report {
 }
 
 export function decodeProbe(id: string, fields: ProbeFields, context: ProbeContext): Probe {
-  // `plain` gets the fields that need no decoding.
+  const { kind, sni, headers, trustedHosts, file, maxAgeSecs, otherwise, command } = fields;
+  const facts = findKindFacts(kind);
+  const report = createReporter(["probes", id], context);
+  const isWritten = (key: string) => valueAt(context.raw, ["probes", id, key]) !== undefined;
+
+  checkExclusiveKeys(fields, isWritten, report);
+  const statuses = decodeStatuses(fields.statuses, report);
+  const host = decodeHost(fields, report);
+
+  for (const keys of facts?.needs ?? []) {
+    if (keys.some(isWritten)) continue;
+    report("CONFIG_KEY_MISSING", ["kind"], `a ${kind} probe needs ${keys.join(" or ")}`);
+  }
+
+  const secrets = decodeSecrets(fields, context.resolvePath, report);
+  return {
+    id,
+    ...pickPlainFields(fields),
+    ...decodeVerdictKeys(
+      { kind, file, maxAgeSecs, otherwise, command },
+      { ...context, isWritten, report },
+    ),
+    statuses,
+    host,
+    port: fields.port ?? facts?.port ?? 80,
+    method: findBodyKey(fields) === undefined ? fields.method : "GET",
+    ca: fields.ca === undefined ? "" : context.resolvePath(fields.ca),
+    ...(sni !== undefined && { sni: decodeName(sni, ["sni"], report) }),
+    ...(headers && { headers: decodeHeaders(headers, report) }),
+    ...(secrets.length > 0 && { secrets }),
+    ...(trustedHosts && { trustedHosts: decodePatterns(trustedHosts, report) }),
+    ...decodePluginKeys(fields, report),
+    ...decodeDialogue(fields, report),
+  };
+}
+
+/** The fields that need no decoding. */
+function pickPlainFields(fields: ProbeFields) {
   const { sni, headers, trustedHosts, file, maxAgeSecs, otherwise, command, ...rest } = fields;
   const {
     headerFiles: _files,
@@ -54,19 +91,23 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
   // Keys of plug-ins are removed and added last, decoded, because digests of the probe depend on
   // the order of keys.
   for (const key of Object.keys(ownKeys)) delete plain[key as keyof typeof ownKeys];
+  return plain;
+}
 
-  const { kind, verify, json } = fields;
-  const facts = findKindFacts(kind);
-  const report = createReporter(["probes", id], context);
-  const isWritten = (key: string) => valueAt(context.raw, ["probes", id, key]) !== undefined;
-
+/** Reports keys that the kind of the probe does not have, and keys that contradict each other. */
+function checkExclusiveKeys(
+  fields: ProbeFields,
+  isWritten: (key: string) => boolean,
+  report: Report,
+): void {
+  const { kind, verify } = fields;
   for (const [key, kinds] of Object.entries(PROBE_KEY_KINDS)) {
     if (kinds.includes(kind) || !isWritten(key)) continue;
     report("CONFIG_KEYS_EXCLUSIVE", [key], `a ${kind} probe has no ${key}`);
   }
 
   // A check of the body needs GET.
-  const bodyKey = fields.expect !== "" && hasHeaders(kind) ? "expect" : json && "json";
+  const bodyKey = findBodyKey(fields);
   if (bodyKey !== undefined && fields.method === "HEAD" && isWritten("method")) {
     const detail = `\`${bodyKey}\` needs method GET, because an answer to HEAD has no body`;
     report("CONFIG_KEYS_EXCLUSIVE", ["method"], detail);
@@ -75,41 +116,23 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     const detail = "ca has no effect with verify: false, because the certificate is not verified";
     report("CONFIG_KEYS_EXCLUSIVE", ["ca"], detail);
   }
+}
 
-  const statuses = decodeStatuses(fields.statuses, report);
-  const host = fields.host === "" ? "" : asciiAuthority(fields.host);
-  if (host === null) {
-    // Only a warning for `http`, because release 0.1.0 sent any text as its host. It had no other
-    // kind with a host.
-    const key = kind === "http" ? "CONFIG_PROBE_HOST_FORM" : "CONFIG_VALUE";
-    report(key, ["host"], `${JSON.stringify(fields.host)} is not a host, or host and port`);
-  }
+/** The key that checks the body of an answer; undefined if none does. */
+function findBodyKey({ kind, expect, json }: ProbeFields): "expect" | "json" | undefined {
+  return expect !== "" && hasHeaders(kind) ? "expect" : json && "json";
+}
 
-  for (const keys of facts?.needs ?? []) {
-    if (keys.some(isWritten)) continue;
-    report("CONFIG_KEY_MISSING", ["kind"], `a ${kind} probe needs ${keys.join(" or ")}`);
-  }
+/** Returns the host in ASCII. An invalid one is reported, and returned as written. */
+function decodeHost({ kind, host: written }: ProbeFields, report: Report): string {
+  const host = written === "" ? "" : asciiAuthority(written);
+  if (host !== null) return host;
 
-  const secrets = decodeSecrets(fields, context.resolvePath, report);
-  return {
-    id,
-    ...plain,
-    ...decodeVerdictKeys(
-      { kind, file, maxAgeSecs, otherwise, command },
-      { ...context, isWritten, report },
-    ),
-    statuses,
-    host: host ?? fields.host,
-    port: fields.port ?? facts?.port ?? 80,
-    method: bodyKey === undefined ? fields.method : "GET",
-    ca: fields.ca === undefined ? "" : context.resolvePath(fields.ca),
-    ...(sni !== undefined && { sni: decodeName(sni, ["sni"], report) }),
-    ...(headers && { headers: decodeHeaders(headers, report) }),
-    ...(secrets.length > 0 && { secrets }),
-    ...(trustedHosts && { trustedHosts: decodePatterns(trustedHosts, report) }),
-    ...decodePluginKeys(fields, report),
-    ...decodeDialogue(fields, report),
-  };
+  // Only a warning for `http`, because release 0.1.0 sent any text as its host. It had no other
+  // kind with a host.
+  const key = kind === "http" ? "CONFIG_PROBE_HOST_FORM" : "CONFIG_VALUE";
+  report(key, ["host"], `${JSON.stringify(written)} is not a host, or host and port`);
+  return written;
 }
 
 /**

@@ -126,89 +126,123 @@ function decodeFile(
   return file ?? "";
 }
 
+/** What the rows of `zones` share while they are decoded. */
+interface ZoneDecoding {
+  readonly options: ZoneOptions;
+  readonly defaultDnssec: Dnssec;
+  readonly faults: Fault[];
+  readonly steers: WrittenSteer[];
+  /** The key of each zone's row as written, by apex. */
+  readonly rowKeys: Map<string, string>;
+  /**
+   * Zones without transfer settings of their own share one object, because the state is copied
+   * between threads.
+   */
+  sharedTransfer: ZoneTransfer | null;
+}
+
+/** A row of `zones` with a valid name. */
+interface ZoneRow {
+  readonly apex: string;
+  readonly name: Uint8Array;
+  readonly fields: ZoneFields;
+  readonly path: Path;
+}
+
 /** Zones sorted by apex, each apex once. */
 export function decodeZones(
   rows: ReadonlyMap<string, ZoneFields>,
   options: ZoneOptions,
 ): ZonesDecoded {
-  const { defaults, lists, decodeDnssec } = options;
-  const defaultDnssec = decodeDnssec(defaults, ["zoneDefaults"], {});
-  const faults: Fault[] = [];
-  const steers: WrittenSteer[] = [];
+  const defaultDnssec = options.decodeDnssec(options.defaults, ["zoneDefaults"], {});
+  const decoding: ZoneDecoding = {
+    options,
+    defaultDnssec,
+    faults: [],
+    steers: [],
+    rowKeys: new Map(),
+    sharedTransfer: null,
+  };
+  const { faults, steers, rowKeys } = decoding;
   const folderZones = indexFolderZones(options.foundZones, faults);
-  const zones = new Map<string, Zone>();
-  /** The key of each zone's row as written, by apex. */
-  const rowKeys = new Map<string, string>();
-  // Zones without transfer settings of their own share one object, because the state is copied
-  // between threads.
-  let sharedTransfer: ZoneTransfer | null = null;
 
+  const zones: Zone[] = [];
   for (const [written, fields] of rows) {
-    const path = ["zones", written];
-    const place = (): Place => options.placeOf(path, "key");
-    const name = nameFromText(written);
-    if (name === null) {
-      faults.push(invalidNameFault(written, place()));
-      continue;
-    }
+    const row = claimApex(written, fields, decoding);
+    if (row === null) continue;
 
-    const apex = nameToText(lowerName(name));
-    const earlierKey = rowKeys.get(apex);
-    if (earlierKey !== undefined) {
-      const { line } = options.placeOf(["zones", earlierKey], "key");
-      const detail = `${apex} is already configured at line ${line}`;
-      faults.push(fault("CONFIG_ZONE_TWICE", place(), detail));
-      continue;
-    }
-    rowKeys.set(apex, written);
-
-    const inFolder = folderZones.get(apex);
-    const forwarded = decodeForward(apex, fields, path, inFolder?.file, options);
-    if (forwarded !== null) {
-      zones.set(apex, forwarded);
-      continue;
-    }
-
-    const file = decodeFile(apex, fields, path, inFolder, options, faults);
-    const steered = decodeSteers(apex, name, fields.steer, [...path, "steer"], options, faults);
-    append(steers, steered);
-    const strict = fields.strict ?? defaults.strict ?? false;
-    const dnssec = decodeDnssec(fields, path, defaultDnssec);
-
-    const usesDefaultTransfer =
-      TRANSFER_KEYS.every((key) => fields[key] === undefined) && !fields.catalog;
-    let transfer: ZoneTransfer | null = usesDefaultTransfer ? sharedTransfer : null;
-    if (transfer === null) {
-      const zoneTransfer = decodeTransfer(fields, defaults, lists, path, options.transfer);
-      const base = { transfer: zoneTransfer, strict, ...dnssec };
-      const catalog = decodeCatalog(fields.catalog, base, [...path, "catalog"], options);
-      transfer = { ...zoneTransfer, catalog };
-      if (usesDefaultTransfer) sharedTransfer = transfer;
-    }
-
-    const names = compactNames(steered.map((steer) => steer.steered));
-    // A catalog zone itself is not signed: its `dnssec` is for its members.
-    const signed = transfer.catalog === null ? dnssec : null;
-    const aliases = decodeAliases(name, fields, [...path, "aliases"], options.placeOf, faults);
-    const writtenLists =
-      !usesDefaultTransfer && listsWithRemotes(fields, options.transfer.remoteIds);
-    zones.set(apex, {
-      apex,
-      file,
-      steered: names,
-      transfer,
-      strict,
-      ...signed,
-      ...aliases,
-      ...writtenLists,
-    });
+    const inFolder = folderZones.get(row.apex);
+    const forwarded = decodeForward(row.apex, fields, row.path, inFolder?.file, options);
+    zones.push(forwarded ?? decodeZone(row, inFolder, decoding));
   }
 
-  const all = [
-    ...zones.values(),
-    ...buildFolderOnlyZones(folderZones, rowKeys, defaultDnssec, options),
-  ];
+  const all = [...zones, ...buildFolderOnlyZones(folderZones, rowKeys, defaultDnssec, options)];
   return { zones: all.sort((a, b) => byCode(a.apex, b.apex)), steers, faults };
+}
+
+/**
+ * Parses the key of a row and records its apex. Returns null if it is invalid, or an earlier row
+ * has it.
+ */
+function claimApex(
+  written: string,
+  fields: ZoneFields,
+  { options, faults, rowKeys }: ZoneDecoding,
+): ZoneRow | null {
+  const path = ["zones", written];
+  const name = nameFromText(written);
+  if (name === null) {
+    faults.push(invalidNameFault(written, options.placeOf(path, "key")));
+    return null;
+  }
+
+  const apex = nameToText(lowerName(name));
+  const earlierKey = rowKeys.get(apex);
+  if (earlierKey !== undefined) {
+    const { line } = options.placeOf(["zones", earlierKey], "key");
+    const detail = `${apex} is already configured at line ${line}`;
+    faults.push(fault("CONFIG_ZONE_TWICE", options.placeOf(path, "key"), detail));
+    return null;
+  }
+
+  rowKeys.set(apex, written);
+  return { apex, name, fields, path };
+}
+
+/** Decodes a zone that is not forwarded, and adds its steered names to `decoding`. */
+function decodeZone(row: ZoneRow, inFolder: FoundZone | undefined, decoding: ZoneDecoding): Zone {
+  const { apex, name, fields, path } = row;
+  const { options, faults } = decoding;
+  const file = decodeFile(apex, fields, path, inFolder, options, faults);
+  const steers = decodeSteers(apex, name, fields.steer, [...path, "steer"], options, faults);
+  append(decoding.steers, steers);
+  const strict = fields.strict ?? options.defaults.strict ?? false;
+  const dnssec = options.decodeDnssec(fields, path, decoding.defaultDnssec);
+
+  const usesDefaultTransfer =
+    TRANSFER_KEYS.every((key) => fields[key] === undefined) && !fields.catalog;
+  const shared = usesDefaultTransfer ? decoding.sharedTransfer : null;
+  const transfer = shared ?? decodeTransferWithCatalog(row, strict, dnssec, options);
+  if (usesDefaultTransfer) decoding.sharedTransfer = transfer;
+
+  const steered = compactNames(steers.map((steer) => steer.steered));
+  // A catalog zone itself is not signed: its `dnssec` is for its members.
+  const signed = transfer.catalog === null ? dnssec : null;
+  const aliases = decodeAliases(name, fields, [...path, "aliases"], options.placeOf, faults);
+  const writtenLists = !usesDefaultTransfer && listsWithRemotes(fields, options.transfer.remoteIds);
+  return { apex, file, steered, transfer, strict, ...signed, ...aliases, ...writtenLists };
+}
+
+function decodeTransferWithCatalog(
+  { fields, path }: ZoneRow,
+  strict: boolean,
+  dnssec: Dnssec,
+  options: ZoneOptions,
+): ZoneTransfer {
+  const transfer = decodeTransfer(fields, options.defaults, options.lists, path, options.transfer);
+  const base = { transfer, strict, ...dnssec };
+  const catalog = decodeCatalog(fields.catalog, base, [...path, "catalog"], options);
+  return { ...transfer, catalog };
 }
 
 const NO_NAMES: Zone["steered"] = [];
@@ -391,56 +425,96 @@ function decodeSteers(
 ): WrittenSteer[] {
   const steers: WrittenSteer[] = [];
   const pathsByOwnerAndType = new Map<string, Path>();
-  const entries = Object.entries(rows).flatMap(([written, row]) =>
-    Array.isArray(row)
-      ? row.map((item, i) => ({ written, row: item, at: [...path, written, i] }))
-      : [{ written, row, at: [...path, written] }],
-  );
+  for (const entry of listSteerEntries(rows, path)) {
+    const owner = decodeSteeredOwner(entry, apex, origin, options.placeOf, faults);
+    if (owner === null) continue;
 
-  for (const { written, row, at: entryPath } of entries) {
-    const place = (): Place => options.placeOf(entryPath, "key");
-    const owner = parseOwner(written, origin);
-    if (owner === null) {
-      faults.push(invalidNameFault(written, place()));
-      continue;
-    }
-
-    const ownerText = nameToText(lowerName(owner));
-    if (!isSubdomain(owner, origin)) {
-      faults.push(
-        fault("CONFIG_STEER_OUTSIDE", place(), `${ownerText} is not in the zone ${apex}`),
-      );
-      continue;
-    }
-    if (lacksDot(written, ownerText, apex)) {
-      const detail = `${written} has no final dot, so in the zone ${apex} it means ${ownerText}`;
-      faults.push(fault("CONFIG_STEER_DOT", place(), detail));
-    }
-
-    const isShortForm = typeof row === "string";
-    const fields = isShortForm ? { policy: row, types: DEFAULT_TYPES } : row;
-    const isDefault = isShortForm || valueAt(options.raw, [...entryPath, "types"]) === undefined;
-    const types = isDefault
-      ? DEFAULT_TYPES
-      : [...new Set(fields.types.map((type) => typeText(typeNumber(type))))].sort(byCode);
-
-    for (const type of types) {
-      const key = `${ownerText} ${type}`;
-      const earlierPath = pathsByOwnerAndType.get(key);
-      if (earlierPath === undefined) pathsByOwnerAndType.set(key, entryPath);
-      else {
-        const { line } = options.placeOf(earlierPath, "key");
-        const detail = `${ownerText} ${type} is already steered${line > 0 ? ` at line ${line}` : ""}`;
-        faults.push(fault("CONFIG_STEER_TWICE", place(), detail));
-      }
-    }
-
-    steers.push({
-      zone: apex,
-      steered: { owner: ownerText, types, policy: fields.policy },
-      policyPath: isShortForm ? entryPath : [...entryPath, "policy"],
-      typesPath: isDefault ? null : [...entryPath, "types"],
-    });
+    const steer = buildSteer(entry, apex, owner, options.raw);
+    claimTypes(steer.steered, entry.path, pathsByOwnerAndType, options.placeOf, faults);
+    steers.push(steer);
   }
   return steers.sort((a, b) => byCode(a.steered.owner, b.steered.owner));
+}
+
+type SteerEntry = ReturnType<typeof listSteerEntries>[number];
+
+/** Lists the rows of `steer`. A name with a list has one entry for each element. */
+function listSteerEntries(rows: ZoneFields["steer"], path: Path) {
+  return Object.entries(rows).flatMap(([written, row]) =>
+    Array.isArray(row)
+      ? row.map((item, i) => ({ written, row: item, path: [...path, written, i] }))
+      : [{ written, row, path: [...path, written] }],
+  );
+}
+
+/** Returns the canonical owner; null if it is not a name in the zone. */
+function decodeSteeredOwner(
+  { written, path }: SteerEntry,
+  apex: string,
+  origin: Uint8Array,
+  placeOf: PlaceOf,
+  faults: Fault[],
+): string | null {
+  const name = parseOwner(written, origin);
+  if (name === null) {
+    faults.push(invalidNameFault(written, placeOf(path, "key")));
+    return null;
+  }
+
+  const owner = nameToText(lowerName(name));
+  if (!isSubdomain(name, origin)) {
+    const detail = `${owner} is not in the zone ${apex}`;
+    faults.push(fault("CONFIG_STEER_OUTSIDE", placeOf(path, "key"), detail));
+    return null;
+  }
+  if (lacksDot(written, owner, apex)) {
+    const detail = `${written} has no final dot, so in the zone ${apex} it means ${owner}`;
+    faults.push(fault("CONFIG_STEER_DOT", placeOf(path, "key"), detail));
+  }
+  return owner;
+}
+
+function buildSteer(
+  { row, path }: SteerEntry,
+  apex: string,
+  owner: string,
+  raw: unknown,
+): WrittenSteer {
+  const isShortForm = typeof row === "string";
+  const fields = isShortForm ? { policy: row, types: DEFAULT_TYPES } : row;
+  const isDefault = isShortForm || valueAt(raw, [...path, "types"]) === undefined;
+  const types = isDefault
+    ? DEFAULT_TYPES
+    : [...new Set(fields.types.map((type) => typeText(typeNumber(type))))].sort(byCode);
+
+  return {
+    zone: apex,
+    steered: { owner, types, policy: fields.policy },
+    policyPath: isShortForm ? path : [...path, "policy"],
+    typesPath: isDefault ? null : [...path, "types"],
+  };
+}
+
+/**
+ * Records where each type of the name is steered, and reports those that an earlier entry steers.
+ */
+function claimTypes(
+  { owner, types }: SteeredName,
+  path: Path,
+  pathsByOwnerAndType: Map<string, Path>,
+  placeOf: PlaceOf,
+  faults: Fault[],
+): void {
+  for (const type of types) {
+    const key = `${owner} ${type}`;
+    const earlierPath = pathsByOwnerAndType.get(key);
+    if (earlierPath === undefined) {
+      pathsByOwnerAndType.set(key, path);
+      continue;
+    }
+
+    const { line } = placeOf(earlierPath, "key");
+    const detail = `${owner} ${type} is already steered${line > 0 ? ` at line ${line}` : ""}`;
+    faults.push(fault("CONFIG_STEER_TWICE", placeOf(path, "key"), detail));
+  }
 }

@@ -101,17 +101,62 @@ export function decodeState(
   options: DecodeOptions,
 ): { decoded: Decoded; faults: readonly Fault[] } {
   const faults: Fault[] = [];
-  const { placeOf, resolvePath } = options;
-  const pops = readSection<PopFields>("pops", raw, placeOf, faults);
-  const probes = readSection<ProbeFields>("probes", raw, placeOf, faults);
-  const loads = readSection<LoadFields>("loads", raw, placeOf, faults);
-  const pools = readSection<PoolFields>("pools", raw, placeOf, faults);
-  const maps = readSection<MapFields>("maps", raw, placeOf, faults);
-  const policies = readSection<PolicyFields>("policies", raw, placeOf, faults);
-  const zones = readSection<ZoneFields>("zones", raw, placeOf, faults);
-  const keys = readSection<KeyFields>("keys", raw, placeOf, faults);
-  const remotes = readSection<RemoteFields>("remotes", raw, placeOf, faults);
+  const { placeOf } = options;
+  const checked = readMainSections(raw, placeOf, faults);
+  const { pops, probes, loads, pools, maps, policies, keys, remotes, zones } = checked;
+  const { zoneParts, steers, signing, catalogs } = decodeZoneSections(
+    checked,
+    raw,
+    options,
+    faults,
+  );
 
+  const context = { soleMap: findSoleId(raw["maps"]), ...options, faults, raw };
+  const popRecords = decodePopRecords(pops, placeOf, faults);
+  const sources = readSources(context);
+
+  const state: PlainState = {
+    pops: mapRowsSorted(pops.rows, decodePop),
+    probes: mapRowsSorted(probes.rows, (id, fields) => decodeProbe(id, fields, context)),
+    loads: mapRowsSorted(loads.rows, (id, fields) => decodeLoad(id, fields, context)),
+    ...sources.parts,
+    pools: mapRowsSorted(pools.rows, (id, fields) => decodePool(id, fields, popRecords, context)),
+    ...decodeMapsAndPolicies(maps, policies, context),
+    ...zoneParts,
+    ...readTemplate(raw, placeOf, faults),
+  };
+
+  const allSections = { pops, probes, loads, pools, maps, policies, keys, remotes, signing, zones };
+  const broken = collectBrokenIds({ ...allSections, sources, catalogs });
+  return { decoded: { state, broken, steers }, faults };
+}
+
+function readMainSections(
+  raw: Readonly<Record<string, unknown>>,
+  placeOf: PlaceOf,
+  faults: Fault[],
+) {
+  return {
+    pops: readSection<PopFields>("pops", raw, placeOf, faults),
+    probes: readSection<ProbeFields>("probes", raw, placeOf, faults),
+    loads: readSection<LoadFields>("loads", raw, placeOf, faults),
+    pools: readSection<PoolFields>("pools", raw, placeOf, faults),
+    maps: readSection<MapFields>("maps", raw, placeOf, faults),
+    policies: readSection<PolicyFields>("policies", raw, placeOf, faults),
+    zones: readSection<ZoneFields>("zones", raw, placeOf, faults),
+    keys: readSection<KeyFields>("keys", raw, placeOf, faults),
+    remotes: readSection<RemoteFields>("remotes", raw, placeOf, faults),
+  };
+}
+
+/** Decodes the zones and catalogs, and what they refer to. `zoneParts` go into the state. */
+function decodeZoneSections(
+  { keys, remotes, zones }: ReturnType<typeof readMainSections>,
+  raw: Readonly<Record<string, unknown>>,
+  options: DecodeOptions,
+  faults: Fault[],
+) {
+  const { placeOf, resolvePath } = options;
   const keyRows = mapRowsSorted(keys.rows, (id, fields) =>
     decodeKey(id, fields, { ...options, faults }),
   );
@@ -141,37 +186,29 @@ export function decodeState(
   const produced = readSection<ProducedCatalogFields>("catalogs", raw, placeOf, faults);
   const catalogs = decodeProduced(produced.rows, zonesDecoded.zones, { defaults, lists }, transfer);
 
-  const context = { soleMap: findSoleId(raw["maps"]), ...options, faults, raw };
-  const popRecords = new Map(
-    mapRowsSorted(pops.rows, (id, { records = {} }) => {
-      return [id, decodeRecords(records, ["pops", id, "records"], placeOf, faults)] as const;
-    }),
-  );
-  const sources = readSources(context);
-
-  const state: PlainState = {
-    pops: mapRowsSorted(pops.rows, (id, fields) => {
-      const { active, records: _records, ...plain } = fields;
-      const country = replacementOf(fields.country, fields) ?? fields.country;
-      return { id, ...plain, ...periodOf(active), country };
-    }),
-    probes: mapRowsSorted(probes.rows, (id, fields) => decodeProbe(id, fields, context)),
-    loads: mapRowsSorted(loads.rows, (id, fields) => decodeLoad(id, fields, context)),
-    ...sources.parts,
-    pools: mapRowsSorted(pools.rows, (id, fields) => decodePool(id, fields, popRecords, context)),
-    ...decodeMapsAndPolicies(maps, policies, context),
+  const zoneParts = {
     keys: keyRows,
     remotes: remoteRows,
     ...(signingRows.length > 0 && { signing: signingRows }),
     zones: zonesDecoded.zones,
     ...(catalogs.length === 0 ? {} : { catalogs }),
     ...(Object.keys(defaults).length > 0 && { zoneDefaults: defaults }),
-    ...readTemplate(raw, placeOf, faults),
   };
+  return { zoneParts, steers: zonesDecoded.steers, signing, catalogs: produced };
+}
 
-  const allSections = { pops, probes, loads, pools, maps, policies, keys, remotes, signing, zones };
-  const broken = collectBrokenIds({ ...allSections, sources, catalogs: produced });
-  return { decoded: { state, broken, steers: zonesDecoded.steers }, faults };
+function decodePop(id: string, fields: PopFields): PlainState["pops"][number] {
+  const { active, records: _records, ...plain } = fields;
+  const country = replacementOf(fields.country, fields) ?? fields.country;
+  return { id, ...plain, ...periodOf(active), country };
+}
+
+/** Returns the records of each POP, by its id. */
+function decodePopRecords(pops: Section<PopFields>, placeOf: PlaceOf, faults: Fault[]) {
+  const entries = mapRowsSorted(pops.rows, (id, { records = {} }) => {
+    return [id, decodeRecords(records, ["pops", id, "records"], placeOf, faults)] as const;
+  });
+  return new Map(entries);
 }
 
 function decodeMapsAndPolicies(
@@ -260,11 +297,9 @@ function readSection<T>(
       continue;
     }
 
-    const path = [name, id];
-    const keyFaults = name === "zones" || name === "catalogs" ? [] : checkId(id, path, placeOf);
-    const result = check(sections[name], row, path, placeOf, (issue) =>
-      name === "pops" && issue.path[0] === "country" ? explainCountry(id, row, placeOf) : null,
-    );
+    const keyFaults =
+      name === "zones" || name === "catalogs" ? [] : checkId(id, [name, id], placeOf);
+    const result = checkRowShape(name, id, row, placeOf);
     append(faults, [...keyFaults, ...result.faults]);
 
     if (result.value === null || keyFaults.length > 0) broken.add(id);
@@ -273,6 +308,12 @@ function readSection<T>(
     if (file !== null) fileOnlyRow = result.value;
   }
   return { rows, broken };
+}
+
+function checkRowShape(name: SectionName, id: string, row: unknown, placeOf: PlaceOf) {
+  return check(sections[name], row, [name, id], placeOf, (issue) =>
+    name === "pops" && issue.path[0] === "country" ? explainCountry(id, row, placeOf) : null,
+  );
 }
 
 const PLAIN_PATH = /^[\w./-]{1,255}$/;
