@@ -59,6 +59,13 @@ export interface DueNames {
   readonly faults: readonly Fault[];
 }
 
+/** `DueNames` while they are collected. */
+interface DueLists {
+  readonly steers: WrittenSteer[];
+  readonly shapes: Fault[];
+  readonly faults: Fault[];
+}
+
 interface FileSteers {
   readonly names: SteeredNames;
   /** The sample of these names that is checked. It has only names from the files. */
@@ -115,51 +122,62 @@ export class NameCombiner {
    * Lists the names of the last view that may have findings. Without `passed` it covers all zones.
    */
   listDue({ edited, apiMax }: Checked, passed: PassedChecks | null): DueNames {
-    const view = this.#view!;
     const editedNames = edited.map(keyOf).filter(({ kind }) => kind === "names");
     const editedByZone = Map.groupBy(editedNames, ({ parent }) => parent);
+    const apexes = [...new Set([...this.#takeDueApexes(passed), ...editedByZone.keys()])].sort();
+
+    const due: DueLists = { steers: [], shapes: [], faults: [] };
+    for (const apex of apexes)
+      this.#addApiNames(due, apex, editedByZone.get(apex) ?? [], apiMax, passed);
+    for (const apex of apexes) this.#addFileNames(due, apex, passed);
+    return due;
+  }
+
+  /** Returns the zones that may have names which have not passed, and empties `#due`. */
+  #takeDueApexes(passed: PassedChecks | null): Iterable<string> {
     const isDueSetValid = passed !== null && passed.names === this.#passed;
-    const due = isDueSetValid
+    const apexes = isDueSetValid
       ? this.#due
-      : [...view.names.names.keys(), ...this.#fileSteers.keys()];
-    const apexes = [...new Set([...due, ...editedByZone.keys()])].sort();
+      : [...this.#view!.names.names.keys(), ...this.#fileSteers.keys()];
     this.#passed = passed?.names ?? null;
     this.#due = new Set();
+    return apexes;
+  }
 
-    const steers: WrittenSteer[] = [];
-    const shapes: Fault[] = [];
-    const faults: Fault[] = [];
-    // The names from the API.
-    for (const parent of apexes) {
-      const written = view.names.names.get(parent) ?? [];
-      const hasZone = canSteer(zoneAt(view.state, parent));
-      const pages = written.filter(
-        (page) => !hasZone || !havePassed(passed, page, () => page.values.map(decodeValue)),
-      );
-      if (pages.length > 0) this.#due.add(parent);
+  /** Adds a zone's names from the API that are edited, or have not passed. */
+  #addApiNames(
+    due: DueLists,
+    parent: string,
+    edited: readonly ResourceKey[],
+    apiMax: number,
+    passed: PassedChecks | null,
+  ): void {
+    const view = this.#view!;
+    const written = view.names.names.get(parent) ?? [];
+    const hasZone = canSteer(zoneAt(view.state, parent));
+    const pages = written.filter(
+      (page) => !hasZone || !havePassed(passed, page, () => page.values.map(decodeValue)),
+    );
+    if (pages.length > 0) this.#due.add(parent);
 
-      const listed = groupKeys(pages, apiMax).flatMap(({ keys }) => keys);
-      const editedOwners = (editedByZone.get(parent) ?? []).map(({ id }) => id);
-      for (const id of new Set([...listed, ...editedOwners].sort())) {
-        const [key, value] = [{ kind: "names", parent, id } as const, lookUp(written, id)];
-        if (value === undefined) continue;
-        if (hasZone) append(steers, buildSteers(key, value, shapes));
-        else faults.push(refuseMissingZone(key));
-      }
+    const listed = groupKeys(pages, apiMax).flatMap(({ keys }) => keys);
+    const editedOwners = edited.map(({ id }) => id);
+    for (const id of new Set([...listed, ...editedOwners].sort())) {
+      const [key, value] = [{ kind: "names", parent, id } as const, lookUp(written, id)];
+      if (value === undefined) continue;
+      if (hasZone) append(due.steers, buildSteers(key, value, due.shapes));
+      else due.faults.push(refuseMissingZone(key));
     }
+  }
 
-    // The names from the files.
-    for (const apex of apexes) {
-      const fileSteers = this.#fileSteers.get(apex)?.steers;
-      if (
-        fileSteers === undefined ||
-        havePassed(passed, fileSteers, () => [{ steers: fileSteers, hasFaults: false }])
-      )
-        continue;
-      this.#due.add(apex);
-      append(steers, fileSteers);
-    }
-    return { steers, shapes, faults };
+  /** Adds a zone's names from the files, unless all have passed. */
+  #addFileNames(due: DueLists, apex: string, passed: PassedChecks | null): void {
+    const steers = this.#fileSteers.get(apex)?.steers;
+    if (steers === undefined) return;
+    if (havePassed(passed, steers, () => [{ steers, hasFaults: false }])) return;
+
+    this.#due.add(apex);
+    append(due.steers, steers);
   }
 }
 
