@@ -58,6 +58,37 @@ interface StagedSection<T extends Resource> {
 }
 
 export function withStaged(before: DesiredState, { revision, state, share }: Staged): WithStaged {
+  const { pops, probes, loads, maps, sources, pools, policies } = createStagedSections(
+    before,
+    state,
+    revision,
+  );
+  const changed = takeChangedPolicies(before, state, policies);
+
+  const inForce = before.policies.map((policy) => {
+    const stagedPolicyId = changed.get(policy.id);
+    return stagedPolicyId === undefined
+      ? policy
+      : { ...policy, staged: { policy: stagedPolicyId, share } };
+  });
+
+  return {
+    policies: [...changed.keys()],
+    state: {
+      ...before,
+      pops: mergeAdded(before.pops, pops),
+      pools: mergeAdded(before.pools, pools),
+      probes: mergeAdded(before.probes, probes),
+      loads: mergeAdded(before.loads ?? [], loads),
+      ...(sources.added.length > 0 && { sources: mergeAdded(before.sources ?? [], sources) }),
+      maps: mergeAdded(before.maps, maps),
+      policies: mergeAdded(inForce, policies),
+    },
+  };
+}
+
+/** Creates a section for each kind. Taking a resource also takes those that it refers to. */
+function createStagedSections(before: DesiredState, state: DesiredState, revision: number) {
   const sectionFor = <T extends Resource>(
     kind: Kind,
     adapt: (one: T) => T = (one) => one,
@@ -102,42 +133,32 @@ export function withStaged(before: DesiredState, { revision, state, share }: Sta
   const policies: StagedSection<Policy> = sectionFor("policies", (policy) => ({
     ...policy,
     map: maps.take(policy.map),
-    match: policy.match.map((row) => ({
-      ...row,
-      pools: row.pools.map((entry) => {
-        const policyId = namedPolicy(entry);
-        return policyId === null ? pools.take(entry) : `policy:${policies.take(policyId)}`;
-      }),
-    })),
+    match: policy.match.map((row) => ({ ...row, pools: row.pools.map(takePoolOrPolicy) })),
   }));
+  const takePoolOrPolicy = (entry: string): string => {
+    const policyId = namedPolicy(entry);
+    return policyId === null ? pools.take(entry) : `policy:${policies.take(policyId)}`;
+  };
 
+  return { pops, probes, loads, maps, sources, pools, policies };
+}
+
+/**
+ * Takes the policies that both revisions have. Returns the staged id of each that differs, by its
+ * plain id.
+ */
+function takeChangedPolicies(
+  before: DesiredState,
+  state: DesiredState,
+  policies: StagedSection<Policy>,
+): ReadonlyMap<string, string> {
   const staged = toMapById(state.policies);
   const changed = new Map<string, string>();
   for (const { id } of before.policies) {
     const resultId = staged.has(id) ? policies.take(id) : id;
     if (resultId !== id) changed.set(id, resultId);
   }
-
-  const inForce = before.policies.map((policy) => {
-    const stagedPolicyId = changed.get(policy.id);
-    return stagedPolicyId === undefined
-      ? policy
-      : { ...policy, staged: { policy: stagedPolicyId, share } };
-  });
-
-  return {
-    policies: [...changed.keys()],
-    state: {
-      ...before,
-      pops: mergeAdded(before.pops, pops),
-      pools: mergeAdded(before.pools, pools),
-      probes: mergeAdded(before.probes, probes),
-      loads: mergeAdded(before.loads ?? [], loads),
-      ...(sources.added.length > 0 && { sources: mergeAdded(before.sources ?? [], sources) }),
-      maps: mergeAdded(before.maps, maps),
-      policies: mergeAdded(inForce, policies),
-    },
-  };
+  return changed;
 }
 
 function mergeAdded<T extends Resource>(
