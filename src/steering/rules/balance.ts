@@ -116,6 +116,13 @@ export interface Balance {
   readonly shared: LearnedBalance | null;
 }
 
+/** What all rows of one evaluation have in common. */
+interface Round {
+  readonly input: BalanceInput;
+  readonly rows: Rows;
+  readonly loads: SiteLoads;
+}
+
 /**
  * Computes the balance at this moment. Returns null if there are no load reports and no policy has
  * a scorer. `before` is the previous balance, possibly of other policies. Without it, `earlier` is
@@ -146,10 +153,7 @@ export function balanceClients(
   const previous =
     shared === null || shared === local.shared ? local : adoptSharedEstimate(local, shared, now);
   const { demand } = previous;
-  const rowCount = policies.reduce(
-    (sum, { plans }, i) => sum + (concerned[i] ? plans.length : 0),
-    0,
-  );
+  const rowCount = countConcernedRows(input, concerned);
 
   // Update the demand from the reports, at most once for each interval.
   const sinceMs = now - previous.observedAt;
@@ -160,35 +164,59 @@ export function balanceClients(
   // Fill the sites, and move each row towards the result as fast as its policy allows.
   const filled = fillSites(input, rows, loads, preferences, withAnticipated(demand));
   const sinceMoveMs = Math.min(now - previous.movedAt, BALANCE_STEP_MS);
+  const round: Round = { input, rows, loads };
   const shares = preferences.map((preference, row) => {
     const wanted = filled.get(row) ?? preference;
-    const present = previous.shares[row]!;
-    if (isNear(present, wanted)) return present;
-
-    const rowInfo = rowAt(input, rows, row);
-    const { moveMaxRatio } = rowInfo.by;
-    if (present.length * wanted.length === 0) return wanted;
-    if (moveMaxRatio === undefined && shared === null) return wanted;
-
-    const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
-    const { despite } = policies[rowInfo.policy]!.plans[rowInfo.region]!;
-    const absent = absentAt(rowInfo.structure.regions[rowInfo.region]!, strengths, despite);
-    const isAbsent = (site: number) => absent?.has(rows.groupAt[rowInfo.policy]![site]!) === true;
-    const canServe = (site: number): boolean =>
-      loads.capacity[site]! > 0 && !isLeftOut(site) && !isAbsent(site);
-
-    const maxMove = moveMaxRatio === undefined ? 1 : (moveMaxRatio * sinceMoveMs) / 60_000;
-    const next =
-      moveMaxRatio === undefined ? wanted : moveShares(present, wanted, maxMove, canServe);
-    const prefersPresent = shared !== null && present.every(({ group }) => canServe(group));
-    return prefersPresent && movedPart(present, next) < SHARED_STEP ? present : next;
+    return paceRow(round, row, previous.shares[row]!, wanted, sinceMoveMs, shared);
   });
 
-  const moved = collectMovedRegions(input, rows, loads, shares, local);
+  const moved = collectMovedRegions(round, shares, local);
   const structures = policies.map(({ structure }) => structure);
   const observedAt = isDue ? now : previous.observedAt;
   const inputs = { strengths, capacity: loads.capacity, shared };
   return { rows, structures, demand, rowCount, shares, moved, observedAt, movedAt: now, ...inputs };
+}
+
+function countConcernedRows({ policies }: BalanceInput, concerned: readonly boolean[]): number {
+  return policies.reduce((sum, { plans }, i) => sum + (concerned[i] ? plans.length : 0), 0);
+}
+
+/**
+ * Returns the next shares of a row: as near to `wanted` as its policy and a shared estimate (B5)
+ * allow.
+ */
+function paceRow(
+  round: Round,
+  row: number,
+  present: readonly Share[],
+  wanted: readonly Share[],
+  sinceMoveMs: number,
+  shared: LearnedBalance | null,
+): readonly Share[] {
+  if (isNear(present, wanted)) return present;
+
+  const rowInfo = rowAt(round.input, round.rows, row);
+  const { moveMaxRatio } = rowInfo.by;
+  if (present.length * wanted.length === 0) return wanted;
+  if (moveMaxRatio === undefined && shared === null) return wanted;
+
+  const canServe = createCanServe(round, rowInfo);
+  const next =
+    moveMaxRatio === undefined
+      ? wanted
+      : moveShares(present, wanted, (moveMaxRatio * sinceMoveMs) / 60_000, canServe);
+  const prefersPresent = shared !== null && present.every(({ group }) => canServe(group));
+  return prefersPresent && movedPart(present, next) < SHARED_STEP ? present : next;
+}
+
+/** Returns a test of whether a site has capacity, and is neither left out nor down for the row. */
+function createCanServe({ input, rows, loads }: Round, rowInfo: Row): (site: number) => boolean {
+  const { policy, region, structure } = rowInfo;
+  const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
+  const { despite } = input.policies[policy]!.plans[region]!;
+  const absent = absentAt(structure.regions[region]!, input.strengths, despite);
+  const isAbsent = (site: number) => absent?.has(rows.groupAt[policy]![site]!) === true;
+  return (site) => loads.capacity[site]! > 0 && !isLeftOut(site) && !isAbsent(site);
 }
 
 /** Returns the balance with the demand and shares that another server has estimated (B5). */
@@ -404,72 +432,97 @@ function isNear(a: readonly Share[], b: readonly Share[]): boolean {
 
 /** Builds `Balance.moved` from the shares. Unchanged entries are the same objects as in `old`. */
 function collectMovedRegions(
-  input: BalanceInput,
-  rows: Rows,
-  loads: SiteLoads,
+  round: Round,
   shares: readonly (readonly Share[])[],
   old: Balance,
 ): Balance["moved"] {
   const moved = new Map<string, Map<number, Sharing>>();
+  const findSharing = createSharingFinder(round);
+
+  shares.forEach((rowShares, row) => {
+    if (rowShares.length === 0) return;
+
+    const rowInfo = rowAt(round.input, round.rows, row);
+    const { id } = rowInfo.structure.policy;
+    const before =
+      rowShares === old.shares[row] ? old.moved.get(id)?.get(rowInfo.region) : undefined;
+    const sharing = findSharing(row, rowInfo, rowShares, before);
+    if (sharing === null) return;
+
+    const regions = moved.get(id) ?? new Map<number, Sharing>();
+    moved.set(id, regions);
+    regions.set(rowInfo.region, sharing);
+  });
+
+  return reuseUnchangedPolicies(moved, old);
+}
+
+/**
+ * Returns a function that gives the sharing of a row, or null if the row follows its plan. `before`
+ * is its last sharing if the shares are the same, and is returned if nothing else has changed.
+ */
+function createSharingFinder(round: Round) {
+  const { input, rows, loads } = round;
   const missedBy = createMissed(input, rows);
   // Equal sharings are one object, so that their plans are made once.
   const known = new Map<string, Sharing>();
   const intern = (sharing: Sharing) => getOrCompute(known, JSON.stringify(sharing), () => sharing);
 
-  shares.forEach((rowShares, row) => {
-    if (rowShares.length === 0) return;
-
-    const rowInfo = rowAt(input, rows, row);
-    const { policy, region, structure, by } = rowInfo;
-    const { entries, considered } = input.policies[policy]!.plans[region]!;
-    const planned = entries.filter(({ families }) => families === entries[0]!.families);
-    const site = rows.sites.ofGroup[planned[0]!.group];
-    const scored = isScored(by);
+  return (
+    row: number,
+    rowInfo: Row,
+    rowShares: readonly Share[],
+    before: Sharing | undefined,
+  ): Sharing | null => {
+    const { entries, considered } = input.policies[rowInfo.policy]!.plans[rowInfo.region]!;
+    const scored = isScored(rowInfo.by);
     const trials = chooseTrials(input, rows, loads, rowInfo, rowShares);
-    const isPlanned =
-      trials.length === 0 &&
-      rowShares.length === 1 &&
-      planned.length === 1 &&
-      rowShares[0]!.group === site;
-    if (isPlanned && !scored) return;
+    const isPlanned = hasOnlyPlannedSite(rows, entries, rowShares) && trials.length === 0;
+    if (isPlanned && !scored) return null;
 
-    const groupOf = (site: number): number => rows.groupAt[policy]![site]!;
+    const groupOf = (site: number): number => rows.groupAt[rowInfo.policy]![site]!;
     const missed = missedBy(row, rowShares).map(groupOf);
-    if (isPlanned && considered.length === 1 && missed.length === 0) return;
+    if (isPlanned && considered.length === 1 && missed.length === 0) return null;
 
-    const { id } = structure.policy;
-    const before = rowShares === old.shares[row] ? old.moved.get(id)?.get(region) : undefined;
-    const hasSameMissed = before !== undefined && sameValue(before.missed, missed);
-    const byGroup = (): readonly Share[] =>
-      rowShares.map(({ group, part }) => ({ group: groupOf(group), part }));
-    const regions = moved.get(id) ?? new Map<number, Sharing>();
-    moved.set(id, regions);
-
-    const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
-    const left = entries.flatMap(({ group }) => {
-      const site = rows.sites.ofGroup[group]!;
-      return site >= 0 && isLeftOut(site) ? [group] : [];
-    });
+    const left = listLeftOutGroups(round, rowInfo, entries);
     const instead = scored ? findFamilySubstitutes(input, rows, loads, rowInfo, rowShares) : [];
-
     const isUnchanged =
-      hasSameMissed &&
+      before !== undefined &&
+      sameValue(before.missed, missed) &&
       sameValue([before.left, before.instead, before.trials ?? []], [left, instead, trials]);
-    regions.set(
-      region,
-      isUnchanged
-        ? before
-        : intern({
-            shares: byGroup(),
-            missed,
-            left,
-            instead,
-            scored,
-            ...(trials.length > 0 && { trials }),
-          }),
-    );
-  });
+    if (isUnchanged) return before;
 
+    const shares = rowShares.map(({ group, part }) => ({ group: groupOf(group), part }));
+    return intern({ shares, missed, left, instead, scored, ...(trials.length > 0 && { trials }) });
+  };
+}
+
+/** Whether the plan has one site for its first families, and the shares name only that site. */
+function hasOnlyPlannedSite(
+  { sites }: Rows,
+  entries: readonly RegionEntry[],
+  shares: readonly Share[],
+): boolean {
+  const planned = entries.filter(({ families }) => families === entries[0]!.families);
+  const site = sites.ofGroup[planned[0]!.group];
+  return shares.length === 1 && planned.length === 1 && shares[0]!.group === site;
+}
+
+/** The groups of the plan whose sites the policy leaves out. */
+function listLeftOutGroups(
+  { input, rows, loads }: Round,
+  rowInfo: Row,
+  entries: readonly RegionEntry[],
+): readonly number[] {
+  const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
+  return entries.flatMap(({ group }) => {
+    const site = rows.sites.ofGroup[group]!;
+    return site >= 0 && isLeftOut(site) ? [group] : [];
+  });
+}
+
+/** A policy whose regions all have their old sharings keeps its old map. */
+function reuseUnchangedPolicies(moved: Balance["moved"], old: Balance): Balance["moved"] {
   return new Map(
     [...moved].map(([id, regions]) => {
       const before = old.moved.get(id);

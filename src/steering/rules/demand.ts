@@ -121,9 +121,18 @@ export interface Observation {
 
 /** Updates the demand, in place, from the loads of one moment. */
 export function observeLoad(demand: Demand, observation: Observation): void {
-  const { asked, settling, present, trim } = demand;
-  const { load, shares, stepMs, ttlMs, delayMs } = observation;
+  advanceShares(demand, observation);
+  if (observation.guess !== undefined) weighRegions(demand, observation.guess);
+  estimateNewRegions(demand, observation.load);
+  scaleRegions(demand, observation.load);
+  adjustTrims(demand, observation);
+}
 
+/** Moves the lagging shares, `settling` and `present`, one step towards those in force. */
+function advanceShares(
+  { asked, settling, present }: Demand,
+  { shares, stepMs, ttlMs, delayMs }: Observation,
+): void {
   const reportPace = 1 - Math.exp(-stepMs / delayMs);
   // Smoothing starts with the first report, so that report does not reflect the plans from while
   // POPs were coming up.
@@ -135,11 +144,11 @@ export function observeLoad(demand: Demand, observation: Observation): void {
     const [seen, soon] = [present[region]!, settling[region]!];
     if (seen !== soon) present[region] = isFirst ? soon : interpolateShares(seen, soon, reportPace);
   });
+}
 
-  if (observation.guess !== undefined) weighRegions(demand, observation.guess);
-  estimateNewRegions(demand, load);
-
-  // Scale each region by the ratio of reported to expected load at its groups.
+/** Scales each region by the ratio of reported to expected load at its groups. */
+function scaleRegions(demand: Demand, load: Float64Array): void {
+  const { asked, present } = demand;
   const ratio = computeLoadRatios(demand, load);
   present.forEach((groups, region) => {
     let factor = 0;
@@ -152,8 +161,11 @@ export function observeLoad(demand: Demand, observation: Observation): void {
     }
     if (known > 0) asked[region] = asked[region]! * (1 - known + factor);
   });
+}
 
-  // Attribute the difference that remains to the trims of the groups.
+/** Attributes the difference that remains to the trims of the groups. */
+function adjustTrims(demand: Demand, { load, stepMs, ttlMs, delayMs }: Observation): void {
+  const { trim } = demand;
   const groupTtlMs = computeMeanTtls(demand, ttlMs);
   computeLoadRatios(demand, load).forEach((residualRatio, group) => {
     const gain = (TRIM_GAIN * stepMs) / (groupTtlMs[group]! / 2 + delayMs);

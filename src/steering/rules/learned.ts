@@ -147,7 +147,30 @@ export function passToHeirs(
 
 /** Writes the learned values into a new balance, for the regions and sites that still exist. */
 export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: LearnedBalance): void {
-  const { rows, structures, demand, shares } = balance;
+  const { rows, structures } = balance;
+  const siteOf = takeLearnedSites(balance, learned);
+
+  const byPolicy = Map.groupBy(learned.rows, createIdFinder(rows));
+  structures.forEach(({ policy, regions }, i) => {
+    const policyRows = byPolicy.get(policy.id);
+    if (policyRows === undefined) return;
+
+    const byRegion = Map.groupBy(policyRows, ({ region }) => region);
+    regions.forEach(({ name }, region) => {
+      const regionRows = byRegion.get(name);
+      if (regionRows !== undefined) takeLearnedRegion(balance, i, region, regionRows, siteOf);
+    });
+  });
+}
+
+/** By index into `LearnedBalance.sites`: the site in the new balance; undefined if it is gone. */
+type SiteNumbers = readonly (number | undefined)[];
+
+/** Writes the learned values of the sites, and returns their new numbers. */
+function takeLearnedSites(
+  { rows, demand }: Learner<unknown>,
+  learned: LearnedBalance,
+): SiteNumbers {
   const sites = new Map(rows.sites.sites.map(({ pool, pop }, i) => [`${pool}\n${pop.id}`, i]));
   const siteOf = learned.sites.map(({ pool, pop }) => sites.get(`${pool}\n${pop}`));
   siteOf.forEach((site, old) => {
@@ -157,39 +180,36 @@ export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: Lea
     demand.lead[site] = lead;
     demand.trust[site] = trust;
   });
+  return siteOf;
+}
 
-  const renumberShares = (old: readonly Share[]): readonly Share[] =>
-    old.flatMap(({ group, part }) => {
-      const site = siteOf[group];
-      return site === undefined ? [] : [{ group: site, part }];
-    });
+/** Writes the learned values of one region. `regionRows` is not empty, and is sorted in place. */
+function takeLearnedRegion(
+  { rows, demand, shares }: Learner<(readonly Share[])[]>,
+  policy: number,
+  region: number,
+  regionRows: LearnedRow[],
+  siteOf: SiteNumbers,
+): void {
+  // What was learned before lines were merged has a row for each. The busiest gives the shares.
+  const old = regionRows.sort((a, b) => b.asked - a.asked)[0]!;
+  const row = rows.first[policy]! + region;
+  const carried = renumberShares(old.shares, siteOf);
+  // The policy may have lost a pool that other policies still have.
+  const hasAllSites = carried.every(({ group }) => rows.groupAt[policy]![group]! >= 0);
+  if (hasAllSites && carried.length === old.shares.length) shares[row] = carried;
 
-  const byPolicy = Map.groupBy(learned.rows, createIdFinder(rows));
-  structures.forEach(({ policy, regions }, i) => {
-    const policyRows = byPolicy.get(policy.id);
-    if (policyRows === undefined) return;
+  for (const field of ["asked", "ahead", "clients"] as const)
+    demand[field][row] = regionRows.reduce((sum, learnedRow) => sum + (learnedRow[field] ?? 0), 0);
+  demand.settling[row] =
+    old.settling === undefined ? carried : renumberShares(old.settling, siteOf);
+  demand.present[row] = old.present === undefined ? carried : renumberShares(old.present, siteOf);
+}
 
-    const byRegion = Map.groupBy(policyRows, ({ region }) => region);
-    regions.forEach(({ name }, region) => {
-      // What was learned before lines were merged has a row for each. The busiest gives the shares.
-      const regionRows = byRegion.get(name) ?? [];
-      const [old] = regionRows.sort((a, b) => b.asked - a.asked);
-      if (old === undefined) return;
-
-      const row = rows.first[i]! + region;
-      const carried = renumberShares(old.shares);
-      // The policy may have lost a pool that other policies still have.
-      const hasAllSites = carried.every(({ group }) => rows.groupAt[i]![group]! >= 0);
-      if (hasAllSites && carried.length === old.shares.length) shares[row] = carried;
-
-      for (const field of ["asked", "ahead", "clients"] as const)
-        demand[field][row] = regionRows.reduce(
-          (sum, learnedRow) => sum + (learnedRow[field] ?? 0),
-          0,
-        );
-      demand.settling[row] = old.settling === undefined ? carried : renumberShares(old.settling);
-      demand.present[row] = old.present === undefined ? carried : renumberShares(old.present);
-    });
+function renumberShares(old: readonly Share[], siteOf: SiteNumbers): readonly Share[] {
+  return old.flatMap(({ group, part }) => {
+    const site = siteOf[group];
+    return site === undefined ? [] : [{ group: site, part }];
   });
 }
 

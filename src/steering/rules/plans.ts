@@ -209,19 +209,27 @@ function serveFromSections(
         break;
       }
 
-      const usableGroups = openGroups(search.left, search.structure, section, [section.whole]);
-      const available = search.wanted & findServedFamilies(search, usableGroups, way);
-      if (available !== search.wanted) search.gates.push(section.whole);
-      // If a pool should serve a family and cannot, its trouble counts for the TTL although none of
-      // its groups serves.
-      const lost = search.wanted & section.families & ~available;
-      if (lost !== 0 && way <= ways.unknown) search.considered.push(section.whole);
-
+      const available = examineSection(search, section, way);
       if (available === 0) continue;
       if (together) serveTogether(search, section, way, available);
       else serveApart(search, section, way, available);
     }
   }
+}
+
+/**
+ * Returns the wanted families that the section can serve in this way, and records how the plan
+ * depends on it.
+ */
+function examineSection(search: Search, section: Section, way: number): number {
+  const usableGroups = openGroups(search.left, search.structure, section, [section.whole]);
+  const available = search.wanted & findServedFamilies(search, usableGroups, way);
+  if (available !== search.wanted) search.gates.push(section.whole);
+  // If a pool should serve a family and cannot, its trouble counts for the TTL although none of
+  // its groups serves.
+  const lost = search.wanted & section.families & ~available;
+  if (lost !== 0 && way <= ways.unknown) search.considered.push(section.whole);
+  return available;
 }
 
 /**

@@ -141,42 +141,21 @@ export function strengthOf(
   // Whole milliseconds, so that steps begin exactly when nextStepAt says.
   const clock = Math.floor(now);
 
-  // The way of an endpoint in family number `kind` (0 is IPv4, 1 is IPv6). -1 if it must not answer
-  // in it.
-  const wayOf = (endpoint: number, kind: number): number => {
-    const { status: overallStatus, v4, v6, forced, leaving, lingers = 0 } = facts[endpoint]!;
-    const status = leaving === undefined ? overallStatus : "up";
-    const familyBit = (familiesOf(index.endpoints[endpoint]!.endpoint) >> kind) & 1;
-    if (familyBit !== 0 && ((lingers >> kind) & 1) !== 0) return LINGERING;
-    const way = ways[(kind === 0 ? v4 : kind === 1 ? v6 : null) ?? status];
-    if (familyBit === 0 || (way === ways.down && forced?.state === "down")) return -1;
-    return way === ways.down && !isWorking(v4) && !isWorking(v6) ? DEAD : way;
-  };
-
-  // Find the best way in each family.
-  const bestWays = Array.from({ length: PLAN_FAMILIES }, (_, kind) =>
-    group.endpoints.reduce((way, endpoint) => betterWay(way, wayOf(endpoint, kind)), -1),
-  );
+  const wayOf: WayOf = (endpoint, kind) => findMemberWay(index, facts[endpoint]!, endpoint, kind);
+  const bestWays = findBestWays(group, wayOf);
   const serves = Array.from({ length: WAYS }, (_, way) =>
-    bestWays.reduce(
-      (flags, bestWay, kind) => (Math.floor(bestWay) === way ? flags | (1 << kind) : flags),
-      0,
-    ),
+    selectFamilies(bestWays, (bestWay) => Math.floor(bestWay) === way),
   );
-  const partlyDown = bestWays.reduce(
-    (flags, way, kind) => (way === ways.down ? flags | (1 << kind) : flags),
-    0,
-  );
+  const partlyDown = selectFamilies(bestWays, (way) => way === ways.down);
 
-  // Each member answers in the families in which it has that best way.
+  // Each member answers in the families in which it has the best way.
   let steady = 0;
   let nextStepAt = Number.POSITIVE_INFINITY;
   const undivided = group.endpoints.map((endpoint): MemberShare => {
     const fact = facts[endpoint]!;
-    const answers = bestWays.reduce(
-      (flags, way, kind) =>
-        way >= 0 && wayOf(endpoint, kind) === way ? flags | (1 << kind) : flags,
-      0,
+    const answers = selectFamilies(
+      bestWays,
+      (way, kind) => way >= 0 && wayOf(endpoint, kind) === way,
     );
     const upFamilies = answers & serves[ways.up]!;
     const maxSteps = relief?.[index.endpoints[endpoint]!.parent ?? endpoint] ?? RAMP_STEPS;
@@ -196,6 +175,60 @@ export function strengthOf(
   const absent = findAbsentFamilies(group, index, facts, shares);
   const ttl = findLowestHostTtl(group, index, shares);
   return { shares, serves, partlyDown, steady, ...totals, ...ttl, ...(absent && { absent }) };
+}
+
+type WayOf = (endpoint: number, kind: number) => number;
+
+/**
+ * The way of an endpoint in family number `kind` (0 is IPv4, 1 is IPv6). -1 if it must not answer
+ * in it.
+ */
+function findMemberWay(
+  index: EndpointIndex,
+  fact: EndpointFact,
+  endpoint: number,
+  kind: number,
+): number {
+  const hasFamily = ((familiesOf(index.endpoints[endpoint]!.endpoint) >> kind) & 1) !== 0;
+  if (!hasFamily) return -1;
+
+  const { v4, v6, forced, lingers = 0 } = fact;
+  if (((lingers >> kind) & 1) !== 0) return LINGERING;
+
+  const way = ways[findFamilyStatus(fact, kind)];
+  if (way !== ways.down) return way;
+  if (forced?.state === "down") return -1;
+  return isWorking(v4) || isWorking(v6) ? way : DEAD;
+}
+
+/**
+ * The status in family number `kind`, or else that of the whole endpoint, which is up during a
+ * gradual drain.
+ */
+function findFamilyStatus({ status, v4, v6, leaving }: EndpointFact, kind: number): HealthStatus {
+  const wholeStatus = leaving === undefined ? status : "up";
+  if (kind === 0) return v4 ?? wholeStatus;
+  if (kind === 1) return v6 ?? wholeStatus;
+  return wholeStatus;
+}
+
+/** By family number: the best way of any member; -1 if none answers in it. */
+function findBestWays(group: Group, wayOf: WayOf): readonly number[] {
+  return Array.from({ length: PLAN_FAMILIES }, (_, kind) =>
+    group.endpoints.reduce((way, endpoint) => betterWay(way, wayOf(endpoint, kind)), -1),
+  );
+}
+
+/** The flags of the families whose best way passes the test. */
+function selectFamilies(
+  bestWays: readonly number[],
+  test: (way: number, kind: number) => boolean,
+): number {
+  let flags = 0;
+  for (let kind = 0; kind < bestWays.length; kind += 1) {
+    if (test(bestWays[kind]!, kind)) flags |= 1 << kind;
+  }
+  return flags;
 }
 
 function findLowestHostTtl(
