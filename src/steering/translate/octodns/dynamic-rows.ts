@@ -86,6 +86,21 @@ export function dynamicRows(
     checks: hasProbe ? [OCTODNS] : [],
   });
 
+  const { match, networks } = convertRules(rules, buildPoolSet);
+  const map = buildMap(rules, networks, database);
+  if (typeof map === "string") return map;
+
+  const written = writeRows(id, nameMap(map), match, ttl);
+  const mark = hasProbe && isLimited ? LIMITED_MARK : {};
+  const poolRows = Array.from(written.pools, ([name, row]) => [name, { ...row, ...mark }] as const);
+  return { policy: [id, written.policies.get(id)!], map, pools: poolRows };
+}
+
+/**
+ * Converts the rules to the rows of a policy and the networks of its map. The first rule for a row
+ * wins.
+ */
+function convertRules(rules: DynamicRecord["rules"], buildPoolSet: (name: string) => RecordSet) {
   const match = new Map<string, readonly Tier[]>();
   const networks: Record<string, Row> = {};
   for (const [index, { pools: chain, locations, subnets }] of rules.entries()) {
@@ -97,14 +112,22 @@ export function dynamicRows(
     const tiers = chain.map(buildPoolSet);
     for (const row of rowKeys) if (!match.has(row)) match.set(row, tiers);
   }
+  return { match, networks };
+}
 
+/** Returns the map, or an error message. */
+function buildMap(
+  rules: DynamicRecord["rules"],
+  networks: Readonly<Record<string, Row>>,
+  database: Surroundings["database"],
+): Row | string {
   const locations = rules.flatMap((rule) => rule.locations);
   const province = locations.find((location) => location.split("/").length > 2);
   if (province !== undefined && "country" in database) {
     return `the geo ${province.replaceAll("/", "-")} needs a map with a city database`;
   }
 
-  const map = {
+  return {
     ...(locations.length === 0 ? {} : database),
     ...(province === undefined ? {} : { granularity: "subdivision" }),
     ...(Object.keys(networks).length === 0 ? {} : { networks }),
@@ -112,7 +135,10 @@ export function dynamicRows(
     default:
       ["AN", ...continents.keys()].find((continent) => !locations.includes(continent)) ?? "AN",
   };
+}
 
+/** Writes the policy and its pools, and returns them by id. */
+function writeRows(id: string, mapId: string, match: Map<string, readonly Tier[]>, ttl: number) {
   const written = { pools: new Map<string, Row>(), policies: new Map<string, Row>() };
   // Each row gets the id that it asks for, even if another row has the same content (R1).
   const put: PutRow = (section, [wanted], fields) => {
@@ -120,12 +146,9 @@ export function dynamicRows(
     return wanted!;
   };
 
-  const target = { put, map: nameMap(map), stem: id, differs: () => {} };
+  const target = { put, map: mapId, stem: id, differs: () => {} };
   writePolicy(target, { route: { rows: match }, ttlSecs: ttl, ...TIMES });
-
-  const mark = hasProbe && isLimited ? LIMITED_MARK : {};
-  const poolRows = Array.from(written.pools, ([name, row]) => [name, { ...row, ...mark }] as const);
-  return { policy: [id, written.policies.get(id)!], map, pools: poolRows };
+  return written;
 }
 
 function buildMember(type: DynamicRecord["type"], { value, weight, isDown }: DynamicValue) {
