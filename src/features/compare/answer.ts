@@ -38,45 +38,73 @@ function printRecord({ type, rdata }: ResourceRecord): string {
 }
 
 export function answerOf(message: Message): Answer {
-  const { questions, answers, authorities, edns, rcode, aa } = message;
-  const name = questions[0] && lowerName(questions[0].name);
-  const isForName = ({ owner }: ResourceRecord) =>
-    name !== undefined && equalName(lowerName(owner), name);
-
+  const { answers, authorities, rcode, aa } = message;
+  const isForName = createOwnerTest(message);
   const ownRecords = answers.filter((record) => record.type !== Type.RRSIG && isForName(record));
-  const isReferral = !aa && rcode === Rcode.NOERROR && ownRecords.length === 0;
+  const hasRecords = ownRecords.length > 0;
+  const isReferral = !aa && rcode === Rcode.NOERROR && !hasRecords;
   const shown = isReferral ? listDelegationRecords(message) : ownRecords;
 
-  const soa = authorities.find(({ type, rdata }) => type === Type.SOA && rdata.length >= 22);
-  const ttls = shown.map(({ ttl }) => ttl);
-  if (shown.length === 0 && soa) ttls.push(soa.ttl, get32(soa.rdata, soa.rdata.length - 4));
+  const answer = {
+    status: isReferral && shown.length > 0 ? "referral" : describeStatus(message, hasRecords),
+    records: [...new Set(shown.map(isReferral ? printWithOwner : printRecord))].sort(),
+    ttl: findLowestTtl(message, shown),
+    isSigned: (hasRecords ? answers.filter(isForName) : authorities).some(
+      ({ type }) => type === Type.RRSIG,
+    ),
+    scope: readScope(message),
+    next: findFollowedTarget(message, ownRecords, isForName),
+  };
+  return { ...answer, text: printAnswer(answer) };
+}
 
+type OwnerTest = (record: ResourceRecord) => boolean;
+
+/** Creates a function that tests whether a record belongs to the name of the question. */
+function createOwnerTest({ questions }: Message): OwnerTest {
+  const name = questions[0] && lowerName(questions[0].name);
+  return ({ owner }) => name !== undefined && equalName(lowerName(owner), name);
+}
+
+function describeStatus({ rcode, aa }: Message, hasRecords: boolean): string {
+  const emptyStatus = rcode === Rcode.NOERROR ? "NODATA" : rcodeText(rcode);
+  const word = hasRecords ? "NOERROR" : emptyStatus;
+  const isLame = !aa && (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN);
+  return isLame ? `${word} without AA` : word;
+}
+
+const printWithOwner = (record: ResourceRecord): string =>
+  `${nameToText(lowerName(record.owner))} ${printRecord(record)}`;
+
+const findSoa = ({ authorities }: Message): ResourceRecord | undefined =>
+  authorities.find(({ type, rdata }) => type === Type.SOA && rdata.length >= 22);
+
+/** Returns the lowest TTL of the records, or the negative TTL if there are none. */
+function findLowestTtl(message: Message, records: readonly ResourceRecord[]): number | null {
+  if (records.length > 0) return Math.min(...records.map(({ ttl }) => ttl));
+
+  const soa = findSoa(message);
+  return soa ? Math.min(soa.ttl, get32(soa.rdata, soa.rdata.length - 4)) : null;
+}
+
+function readScope({ edns }: Message): number | null {
   const option = edns?.options.find(({ code }) => code === EdnsOption.ECS);
+  return (option && readClientSubnet(option.data)?.scope) ?? null;
+}
+
+/** Returns the target of the name's CNAME, if the reply shows that the server has followed it. */
+function findFollowedTarget(
+  message: Message,
+  ownRecords: readonly ResourceRecord[],
+  isForName: OwnerTest,
+): string | null {
   const alias = ownRecords.find(
     ({ type, rdata }) => type === Type.CNAME && validRdata(type, rdata),
   );
   const isFollowed =
-    soa !== undefined || answers.some((record) => !isForName(record) && record.type !== Type.DNAME);
-
-  const emptyStatus = rcode === Rcode.NOERROR ? "NODATA" : rcodeText(rcode);
-  const word = ownRecords.length > 0 ? "NOERROR" : emptyStatus;
-  const isLame = !aa && (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN);
-  const printLine = (record: ResourceRecord): string =>
-    isReferral
-      ? `${nameToText(lowerName(record.owner))} ${printRecord(record)}`
-      : printRecord(record);
-
-  const answer = {
-    status: isReferral && shown.length > 0 ? "referral" : `${word}${isLame ? " without AA" : ""}`,
-    records: [...new Set(shown.map(printLine))].sort(),
-    ttl: ttls.length === 0 ? null : Math.min(...ttls),
-    isSigned: (ownRecords.length > 0 ? answers.filter(isForName) : authorities).some(
-      ({ type }) => type === Type.RRSIG,
-    ),
-    scope: (option && readClientSubnet(option.data)?.scope) ?? null,
-    next: alias && isFollowed ? nameToText(lowerName(alias.rdata)) : null,
-  };
-  return { ...answer, text: printAnswer(answer) };
+    findSoa(message) !== undefined ||
+    message.answers.some((record) => !isForName(record) && record.type !== Type.DNAME);
+  return alias && isFollowed ? nameToText(lowerName(alias.rdata)) : null;
 }
 
 /**

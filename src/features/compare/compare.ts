@@ -6,19 +6,19 @@
  */
 import { hasError } from "../../base/common/faults.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
-import { compileAll } from "../../reconciler/offline/compiled.ts";
+import { type Compiled, compileAll } from "../../reconciler/offline/compiled.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { zoneAbove } from "../../steering/resource/changes.ts";
 import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import { type CoveredZones, createZoneTally, isFromHere, listLimits } from "./coverage.ts";
 import { createJudge, type Judge, type Task } from "./judge.ts";
-import { createPlans } from "./plans.ts";
+import { createPlans, type Plans } from "./plans.ts";
 import { describeProgress, estimateDuration } from "./progress.ts";
-import { readQueryFile } from "./query-file.ts";
-import { createTotals, type Finding, readAccepted } from "./report.ts";
-import { createSide } from "./side.ts";
+import { type QueryFile, readQueryFile } from "./query-file.ts";
+import { type Accepts, createTotals, type Finding, readAccepted } from "./report.ts";
+import { createSide, type Side } from "./side.ts";
 import type { Example, Outcome, Question, Verdict } from "./types.ts";
-import { createWorld } from "./world.ts";
+import { createWorld, type World } from "./world.ts";
 import { listZoneQuestions } from "./zone-questions.ts";
 
 export interface CompareRequest {
@@ -63,21 +63,10 @@ export interface CompareReport {
 const QUESTIONS_AT_ONCE = 16;
 
 export async function compare(request: CompareRequest): Promise<CompareReport | Refusal> {
-  const { config, queries, accept, perSecond, onProgress } = request;
-  const accepts = accept === null ? () => false : readAccepted(accept);
-  if (typeof accepts === "string") return { error: accepts };
-
-  const onRead = (part: number) => onProgress(`${Math.floor(100 * part)} % of the file is read`);
-  const file = queries === null ? null : readQueryFile(queries, onRead);
-  if (typeof file === "string") return { error: file };
-
-  const { compiled = null, faults = [] } =
-    config === null ? {} : compileAll(config, { served: true, allUp: true });
-  if (hasError(faults)) return { error: `${config} has errors`, faults };
-
-  const plans = compiled && createPlans(compiled);
-  const world = createWorld(plans?.maps ?? []);
-  if (world === null) return { error: "cannot read the built-in database: install Azimuth again" };
+  const { config, perSecond, onProgress } = request;
+  const inputs = readInputs(request);
+  if ("error" in inputs) return inputs;
+  const { accepts, file, compiled, plans, world } = inputs;
 
   const [oldSide, newSide] = [
     createSide(request.old, perSecond),
@@ -101,35 +90,13 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
     tally.add(question, outcomes);
   });
 
-  const silentSide = [oldSide, newSide].find(({ counts }) => counts.answers === 0);
-  if (silentSide !== undefined)
-    return { error: `${printServer(silentSide.address)} does not answer` };
-
-  // A file may have names of other servers, so a single refusal by both counts as an equal answer.
-  // But if all are refused, the comparison is meaningless.
-  const isAllRefused = [oldSide, newSide].every(({ counts }) => counts.refused === counts.answers);
-  const mayBeOwn = ({ name }: Question): boolean =>
-    compiled === null || zoneAbove(compiled.loaded.state, name) !== undefined;
-  if (file !== null && isAllRefused && questions.some(mayBeOwn))
-    return {
-      error: "both servers refuse every query: ask from an address that may query the zones",
-    };
+  const error = findWhyMeaningless([oldSide, newSide], questions, inputs);
+  if (error !== null) return { error };
 
   if (file?.rare) totals.add(file.rare, [RARE]);
 
-  const toShownExample = (
-    { name, type, subnet, ...answers }: Example,
-    part: number,
-  ): ShownExample => ({
-    name,
-    type: typeText(type),
-    subnet,
-    part,
-    old: answers.old,
-    new: answers.new,
-    dig: buildDigCommand(request.new, name, type, subnet),
-    ...(plans && { explanation: plans.explain(name, type, subnet) }),
-  });
+  const showExample = (example: Example, part: number) =>
+    toShownExample(example, part, request.new, plans);
   const zones = tally.result(listed.flatMap((zone) => (zone.isTransferred ? [] : zone.apex)));
   return {
     old: printServer(request.old),
@@ -137,8 +104,73 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
     questions: questions.length,
     queries: oldSide.counts.queries + newSide.counts.queries,
     zones,
-    ...totals.result(toShownExample, isFromHere(sides)),
+    ...totals.result(showExample, isFromHere(sides)),
     limits: listLimits(sides, zones, file),
+  };
+}
+
+interface Inputs {
+  readonly accepts: Accepts;
+  readonly file: QueryFile | null;
+  readonly compiled: Compiled | null;
+  readonly plans: Plans | null;
+  readonly world: World;
+}
+
+/** Reads the files of the request, and the built-in database. */
+function readInputs({ config, queries, accept, onProgress }: CompareRequest): Inputs | Refusal {
+  const accepts = accept === null ? () => false : readAccepted(accept);
+  if (typeof accepts === "string") return { error: accepts };
+
+  const onRead = (part: number) => onProgress(`${Math.floor(100 * part)} % of the file is read`);
+  const file = queries === null ? null : readQueryFile(queries, onRead);
+  if (typeof file === "string") return { error: file };
+
+  const { compiled = null, faults = [] } =
+    config === null ? {} : compileAll(config, { served: true, allUp: true });
+  if (hasError(faults)) return { error: `${config} has errors`, faults };
+
+  const plans = compiled && createPlans(compiled);
+  const world = createWorld(plans?.maps ?? []);
+  if (world === null) return { error: "cannot read the built-in database: install Azimuth again" };
+
+  return { accepts, file, compiled, plans, world };
+}
+
+/** Returns the reason why the replies allow no comparison, or null if they allow one. */
+function findWhyMeaningless(
+  sides: readonly Side[],
+  questions: readonly Question[],
+  { compiled, file }: Inputs,
+): string | null {
+  const silentSide = sides.find(({ counts }) => counts.answers === 0);
+  if (silentSide !== undefined) return `${printServer(silentSide.address)} does not answer`;
+
+  // A file may have names of other servers, so a single refusal by both counts as an equal answer.
+  // But if all are refused, the comparison is meaningless.
+  const isAllRefused = sides.every(({ counts }) => counts.refused === counts.answers);
+  const mayBeOwn = ({ name }: Question): boolean =>
+    compiled === null || zoneAbove(compiled.loaded.state, name) !== undefined;
+  if (file !== null && isAllRefused && questions.some(mayBeOwn))
+    return "both servers refuse every query: ask from an address that may query the zones";
+  return null;
+}
+
+function toShownExample(
+  { name, type, subnet, ...answers }: Example,
+  part: number,
+  newServer: ServerAddress,
+  plans: Plans | null,
+): ShownExample {
+  return {
+    name,
+    type: typeText(type),
+    subnet,
+    part,
+    old: answers.old,
+    new: answers.new,
+    dig: buildDigCommand(newServer, name, type, subnet),
+    ...(plans && { explanation: plans.explain(name, type, subnet) }),
   };
 }
 

@@ -94,54 +94,83 @@ function* readListedQueries(reader: OctetReader): Generator<Query | null> {
   }
 }
 
+/** The state of a count. */
+interface Counter {
+  /** By type and name. */
+  tallies: Map<string, Tally>;
+  rare: number;
+  skipped: number;
+  /** The number of subnets in all tallies. */
+  subnets: number;
+}
+
 export function countQueries(
   queries: Iterable<Query | null>,
   questionsMax = QUESTIONS_MAX,
 ): QueryFile {
-  let tallies = new Map<string, Tally>();
-  const counts = { rare: 0, skipped: 0, subnets: 0 };
-  const byCount = (): Tally[] => [...tallies.values()].sort((a, b) => b.count - a.count);
-
+  const counter: Counter = { tallies: new Map(), rare: 0, skipped: 0, subnets: 0 };
   for (const query of queries) {
-    const { type = 0, class: kind } = query?.question ?? {};
-    if (query === null || kind !== Class.IN || isMetaType(type) || UNASKED_TYPES.includes(type)) {
-      counts.skipped += 1;
+    if (query === null || !isComparable(query.question)) {
+      counter.skipped += 1;
       continue;
     }
 
-    const name = nameToText(lowerName(query.question.name));
-    const key = `${type} ${name}`;
-    let tally = tallies.get(key);
-    if (tally === undefined) {
-      // When the table is full, its rarer half is dropped and only counted.
-      if (tallies.size === questionsMax) {
-        const sorted = byCount();
-        for (const { count, subnets } of sorted.splice(questionsMax >> 1)) {
-          counts.rare += count;
-          counts.subnets -= subnets.length;
-        }
-        tallies = new Map(sorted.map((kept) => [`${kept.type} ${kept.name}`, kept]));
-      }
-      tally = { name, type, count: 0, subnets: [] };
-      tallies.set(key, tally);
-    }
-
+    const tally = findOrAddTally(counter, query.question, questionsMax);
     tally.count += 1;
-    if (query.client === null) continue;
-    const { subnets } = tally;
-    const hasRoom =
-      subnets.length < (counts.subnets < CLIENTS_MAX.ofAll ? CLIENTS_MAX.ofQuestion : 1);
-    // Reservoir sampling.
-    const index = hasRoom ? subnets.length : Math.floor(Math.random() * tally.count);
-    if (hasRoom) counts.subnets += 1;
-    if (hasRoom || index < subnets.length) subnets[index] = subnetText(query.client, query.bits);
+    if (query.client !== null) sampleClient(counter, tally, query.client, query.bits);
   }
 
-  const questions = byCount().map(({ subnets, ...tally }) => ({
+  const questions = listByCount(counter).map(({ subnets, ...tally }) => ({
     ...tally,
     clients: () => subnetsToClients(subnets),
   }));
-  return { questions, rare: counts.rare, skipped: counts.skipped };
+  return { questions, rare: counter.rare, skipped: counter.skipped };
+}
+
+const isComparable = ({ type, class: kind }: Query["question"]): boolean =>
+  kind === Class.IN && !isMetaType(type) && !UNASKED_TYPES.includes(type);
+
+const listByCount = ({ tallies }: Counter): Tally[] =>
+  [...tallies.values()].sort((a, b) => b.count - a.count);
+
+function findOrAddTally(
+  counter: Counter,
+  question: Query["question"],
+  questionsMax: number,
+): Tally {
+  const name = nameToText(lowerName(question.name));
+  const key = `${question.type} ${name}`;
+  const known = counter.tallies.get(key);
+  if (known !== undefined) return known;
+
+  if (counter.tallies.size === questionsMax) dropRarerHalf(counter);
+  const tally: Tally = { name, type: question.type, count: 0, subnets: [] };
+  counter.tallies.set(key, tally);
+  return tally;
+}
+
+/** Makes room in a full table. The queries of the dropped questions are only counted. */
+function dropRarerHalf(counter: Counter): void {
+  const sorted = listByCount(counter);
+  for (const { count, subnets } of sorted.splice(sorted.length >> 1)) {
+    counter.rare += count;
+    counter.subnets -= subnets.length;
+  }
+  counter.tallies = new Map(sorted.map((kept) => [`${kept.type} ${kept.name}`, kept]));
+}
+
+/** Keeps a fair sample of the clients of a question, by reservoir sampling. */
+function sampleClient(
+  counter: Counter,
+  { subnets, count }: Tally,
+  client: Uint8Array,
+  bits: number,
+): void {
+  const hasRoom =
+    subnets.length < (counter.subnets < CLIENTS_MAX.ofAll ? CLIENTS_MAX.ofQuestion : 1);
+  const index = hasRoom ? subnets.length : Math.floor(Math.random() * count);
+  if (hasRoom) counter.subnets += 1;
+  if (hasRoom || index < subnets.length) subnets[index] = subnetText(client, bits);
 }
 
 const subnetText = (octets: Uint8Array, bits: number): string =>

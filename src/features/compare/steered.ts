@@ -100,32 +100,45 @@ export async function compareSteered(
   for (const sample of samples) {
     const secondSample =
       differenceOf(sample) && (await sampler.draw(clientsOf(sample), sample.length));
-    const [draws, part] = [secondSample ?? sample, partOf(sample)];
-    const difference = secondSample && differenceOf(secondSample);
-    const bothSamples = [...(secondSample ?? []), ...sample];
-    const summary = describeSample(difference === null ? draws : bothSamples);
-    const unexplained =
-      difference === null ? bothSamples.filter((draw) => isImpossible(draw, summary)) : [];
-
-    const regionSample = { ...summary, isAlike: difference === null && unexplained.length === 0 };
-    for (const { region } of clientsOf(sample)) usual.set(region, regionSample);
-    const withOwnPart = (draw: Draw) => ({
-      ...draw,
-      clients: { ...draw.clients, part: part / bothSamples.length },
-    });
-    append(rare, unexplained.slice(0, RARE_MAX).map(withOwnPart));
-
-    if (difference === null) {
-      outcomes.push({ part, cause: null, verdict: draws.every(isSame) ? "equal" : "equivalent" });
-      continue;
-    }
-    outcomes.push(describeDifference(sampler.question, draws, difference, allShares), {
-      part: part * (1 - difference.size),
-      cause: null,
-      verdict: "equivalent",
-    });
+    const judged = judgeSample(sampler.question, sample, secondSample, allShares);
+    for (const { region } of clientsOf(sample)) usual.set(region, judged.usual);
+    append(rare, judged.rare);
+    append(outcomes, judged.outcomes);
   }
   return { outcomes, usual, rare };
+}
+
+/** Judges one sample. `secondSample` is null if the first has shown no difference. */
+function judgeSample(
+  question: Question,
+  sample: readonly Draw[],
+  secondSample: readonly Draw[] | null,
+  allShares: Given,
+): Omit<Measured, "usual"> & { readonly usual: Usual } {
+  const part = partOf(sample);
+  const draws = secondSample ?? sample;
+  const bothSamples = [...(secondSample ?? []), ...sample];
+  const difference = secondSample && differenceOf(secondSample);
+  if (difference !== null) {
+    const usual = { ...describeSample(bothSamples), isAlike: false };
+    const outcomes: Outcome[] = [
+      describeDifference(question, draws, difference, allShares),
+      { part: part * (1 - difference.size), cause: null, verdict: "equivalent" },
+    ];
+    return { outcomes, usual, rare: [] };
+  }
+
+  const summary = describeSample(draws);
+  const unexplained = bothSamples.filter((draw) => isImpossible(draw, summary));
+  const withOwnPart = (draw: Draw) => ({
+    ...draw,
+    clients: { ...draw.clients, part: part / bothSamples.length },
+  });
+  return {
+    outcomes: [{ part, cause: null, verdict: draws.every(isSame) ? "equal" : "equivalent" }],
+    usual: { ...summary, isAlike: unexplained.length === 0 },
+    rare: unexplained.slice(0, RARE_MAX).map(withOwnPart),
+  };
 }
 
 /** Whether the answers differ in a way that no random choice of the new server explains. */

@@ -68,36 +68,46 @@ async function listQuestionsOfZone(
   zone: Zone,
   old: Side,
 ): Promise<ZoneQuestions> {
-  const typesByName = new Map<string, Set<number>>();
-  const add = (name: string, type: number): void => {
-    if (!UNASKED_TYPES.includes(type))
-      typesByName.set(name, (typesByName.get(name) ?? new Set()).add(type));
-  };
+  const typesByName: TypesByName = new Map();
   const addRecord = ({ owner, type }: Pick<TransferRecord, "owner" | "type">): void =>
-    add(nameToText(lowerName(owner)), ASKED_INSTEAD.get(type) ?? type);
+    addType(typesByName, nameToText(lowerName(owner)), ASKED_INSTEAD.get(type) ?? type);
 
-  for (const { owner, types: steeredTypes } of namesIn(zone.steered)) {
-    for (const type of steeredTypes) add(owner.toLowerCase(), typeNumber(type));
+  for (const { owner, types } of namesIn(zone.steered)) {
+    for (const type of types) addType(typesByName, owner.toLowerCase(), typeNumber(type));
   }
 
   const served = sourceZone(memory.table, currentRoot(memory.control), nameFromText(zone.apex)!);
   for (const rrset of served ? zoneRRsets(memory.table, served) : []) addRecord(rrset);
   const isTransferred = await old.transfer(zone.apex, addRecord);
 
+  addCommonQuestions(typesByName, isTransferred);
+  addType(typesByName, zone.apex, Type.SOA);
+  return { apex: zone.apex, questions: typesToQuestions(typesByName), isTransferred };
+}
+
+type TypesByName = Map<string, Set<number>>;
+
+function addType(typesByName: TypesByName, name: string, type: number): void {
+  if (UNASKED_TYPES.includes(type)) return;
+  typesByName.set(name, (typesByName.get(name) ?? new Set()).add(type));
+}
+
+/** Adds the common types to each name, and a name below each NS and DNAME. */
+function addCommonQuestions(typesByName: TypesByName, isTransferred: boolean): void {
   const below = (name: string): string => `${UNUSED}.${name === "." ? "" : name}`;
   // Without a transfer, asking for common types is the only way to find further records of the old
   // server.
   const commonTypes = isTransferred ? [Type.A, Type.AAAA] : [Type.A, Type.AAAA, Type.MX, Type.TXT];
-  for (const [name, nameTypes] of [...typesByName]) {
-    if (!nameTypes.has(Type.CNAME)) for (const type of commonTypes) nameTypes.add(type);
-    if (nameTypes.has(Type.NS) || nameTypes.has(Type.DNAME)) add(below(name), Type.A);
+  for (const [name, types] of [...typesByName]) {
+    if (!types.has(Type.CNAME)) for (const type of commonTypes) types.add(type);
+    if (types.has(Type.NS) || types.has(Type.DNAME)) addType(typesByName, below(name), Type.A);
   }
-  add(zone.apex, Type.SOA);
+}
 
-  const questions = [...typesByName].flatMap(([owner, nameTypes]) => {
+function typesToQuestions(typesByName: TypesByName): readonly Question[] {
+  return [...typesByName].flatMap(([owner, types]) => {
     const name = owner.replace(/^\*\./, `${UNUSED}.`);
     if (nameFromText(name) === null) return [];
-    return [...nameTypes].map((type) => ({ name, type, count: 1, clients: noClients }));
+    return [...types].map((type) => ({ name, type, count: 1, clients: noClients }));
   });
-  return { apex: zone.apex, questions, isTransferred };
 }
