@@ -64,43 +64,55 @@ function listMatchedNetworks(
   const matched: Prefix[] = [];
   const excepted: Prefix[] = [];
   for (const element of list) {
-    const { at } = element;
     const { isNegated, parts } = splitNegation(element);
     const [first = ""] = parts;
-    const acl = lists.acls.get(wordOf(first).toLowerCase());
-    const nestedList = typeof first === "string" ? acl && blockOf(acl) : first;
-
-    if (
-      !isNegated &&
-      nestedList !== undefined &&
-      (acl === undefined || mayEnter(acl, enclosingAcls))
-    ) {
-      const nestedNetworks = listMatchedNetworks(
-        nestedList,
-        lists,
-        unknownNames,
-        acl === undefined ? enclosingAcls : [...enclosingAcls, acl],
-      );
-      for (const network of nestedNetworks) matched.push(...subtractPrefixes(network, excepted));
+    const entry = { at: element.at, parts: [first] };
+    if (isNegated) {
+      // An unreadable exception is skipped. That is safe, because it only makes the blackhole larger.
+      excepted.push(...readNetworks(entry, lists, []));
       continue;
     }
 
-    const scratchDraft = createDraft();
-    const rows =
-      rowsOf({ draft: scratchDraft, lists, at, what: "" }, [{ at, parts: [first] }]) ?? [];
-    const networks = rows.flatMap(({ prefix, key }) => {
-      if (prefix === null) return key === null ? EVERYBODY : [];
-      const network = networkOf(prefix);
-      if (network === null && !isNegated) unknownNames.push(prefix);
-      return network === null ? [] : [prefixOf(network)];
-    });
-
-    // An unreadable exception is skipped. That is safe, because it only makes the blackhole larger.
-    if (isNegated) excepted.push(...networks);
-    else for (const network of networks) matched.push(...subtractPrefixes(network, excepted));
-    if (!isNegated && rows.length === 0 && scratchDraft.notes.length > 0)
-      unknownNames.push(wordOf(first));
+    const networks =
+      listNestedNetworks(first, lists, unknownNames, enclosingAcls) ??
+      readNetworks(entry, lists, unknownNames);
+    for (const network of networks) matched.push(...subtractPrefixes(network, excepted));
   }
 
   return matched;
+}
+
+/** Returns the networks of an inner list or a named ACL; null if there is no list to enter. */
+function listNestedNetworks(
+  first: Statement["parts"][number],
+  lists: BindLists,
+  unknownNames: string[],
+  enclosingAcls: readonly Statement[],
+): readonly Prefix[] | null {
+  const acl = lists.acls.get(wordOf(first).toLowerCase());
+  const nestedList = typeof first === "string" ? acl && blockOf(acl) : first;
+  if (nestedList === undefined) return null;
+  if (acl === undefined) return listMatchedNetworks(nestedList, lists, unknownNames, enclosingAcls);
+  if (!mayEnter(acl, enclosingAcls)) return null;
+  return listMatchedNetworks(nestedList, lists, unknownNames, [...enclosingAcls, acl]);
+}
+
+/** Returns the networks of one element, and adds those that are unknown to `unknownNames`. */
+function readNetworks(
+  entry: Statement,
+  lists: BindLists,
+  unknownNames: string[],
+): readonly Prefix[] {
+  const scratchDraft = createDraft();
+  const rows = rowsOf({ draft: scratchDraft, lists, at: entry.at, what: "" }, [entry]) ?? [];
+  const isUnreadable = rows.length === 0 && scratchDraft.notes.length > 0;
+  if (isUnreadable) unknownNames.push(wordOf(entry.parts[0]));
+
+  return rows.flatMap(({ prefix, key }) => {
+    if (prefix === null) return key === null ? EVERYBODY : [];
+    const network = networkOf(prefix);
+    if (network !== null) return [prefixOf(network)];
+    unknownNames.push(prefix);
+    return [];
+  });
 }

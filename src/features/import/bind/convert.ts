@@ -25,7 +25,7 @@ import {
 } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
 import { nativeFile } from "../powerdns/zone-text.ts";
-import { signedZone } from "../signing.ts";
+import { type FormerSigner, signedZone } from "../signing.ts";
 import { addedZones, noteAddedZones } from "./added-zones.ts";
 import { blackholeOf } from "./blackhole.ts";
 import { CLIENT_KEYS, convertQueryList, findQueryObstacle, isNo } from "./clients.ts";
@@ -46,7 +46,7 @@ import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "
 import { readTls } from "./tls.ts";
 import { policyOf } from "./update-policy.ts";
 import { steerViews } from "./view-zones.ts";
-import { setApart, viewOf } from "./views.ts";
+import { setApart, type View, viewOf } from "./views.ts";
 import { NATIVE, noteJournal, SECONDARY, typeOf, whyUnlike } from "./zone-types.ts";
 
 export function importBind(
@@ -96,79 +96,103 @@ const HANDLED_OPTIONS = new Set([
   ...SOURCE_KEYS,
 ]);
 
+/** A named.conf, with the view that is converted. */
+interface NamedConf {
+  readonly statements: readonly Statement[];
+  readonly options: readonly Statement[];
+  /** The option `directory`, as an absolute path. */
+  readonly base: string;
+  readonly view: View;
+  readonly lists: BindLists;
+}
+
 function fillDraft(draft: Draft, file: string, read: ReadText, wantedView?: string): void {
-  const [statements, folder] = [bindStatements(file, read), folderOf(file)];
-  const indexByName = (...names: string[]) =>
-    new Map(
-      statements
-        .filter((statement) => names.includes(keyword(statement)))
-        .map((statement) => [wordOf(statement.parts[1]).toLowerCase(), statement] as const),
-    );
-  const options = statements
-    .filter((statement) => keyword(statement) === "options")
-    .flatMap(blockOf);
-  const port = wordOf(find([options], "port")?.parts[1]) || "53";
-  const common = { acls: indexByName("acl"), primaries: indexByName(...SERVER_LISTS), port };
-  const base = resolve(folder, wordOf(find([options], "directory")?.parts[1]));
-  const databases = resolve(
-    base,
-    wordOf(find([options], "geoip-directory")?.parts[1]) || GEOIP_FOLDER,
-  );
+  const conf = readConf(draft, file, read, wantedView);
+  const { statements, options, base, view, lists } = conf;
+  const scopes = [view.statements, options];
+  notePeers(draft, lists.peers);
+  noteUnhandled(draft, statements, options, view.statements);
+  noteResolver(draft, scopes);
 
-  const view = viewOf(
-    draft,
-    statements,
-    { ...common, peers: [] },
-    { wanted: wantedView, databases },
-  );
-  const viewStatements = view.statements;
-
-  // If the view has `server` statements, they replace all global ones.
-  const listPeers = (block: readonly Statement[]) =>
-    block.filter((statement) => keyword(statement) === "server");
-  const peers = [viewStatements, statements].map(listPeers).find((block) => block.length > 0) ?? [];
-  const blackhole = blackholeOf(draft, find([options], "blackhole"), { ...common, peers });
-  const tls = readTls(indexByName("tls"), options, base);
-  const lists: BindLists = { ...common, peers, blackhole, tls, audience: view.audience };
-  notePeers(draft, peers);
-
-  noteUnhandled(draft, statements, options, viewStatements);
-  noteResolver(draft, [viewStatements, options]);
-
-  const allStatements = [...statements, ...viewStatements];
-  addKeys(draft, allStatements);
+  addKeys(draft, [...statements, ...view.statements]);
   if (view.apart === undefined) fillListen(draft, options, lists);
   else setApart(draft, view.apart);
-  fillSettings(draft, [viewStatements, options], lists);
+  fillSettings(draft, scopes, lists);
 
-  const added = addedZones(draft, {
-    view: view.name,
-    scopes: [viewStatements, options],
-    base,
-    read,
-  });
+  const zones = listZones(draft, conf, read);
+  for (const zone of zones) addZone(draft, zone, [blockOf(zone), ...scopes], conf);
+
+  const catalogZones = find(scopes, "catalog-zones");
+  if (catalogZones !== null) addCatalogs(draft, catalogZones, scopes, lists);
+
+  const viewSigners = steerViews({ draft, lists, options, base, read }, view, zones);
+  addSigning(draft, conf, zones, viewSigners);
+  noteDefaults(draft, zones, scopes);
+}
+
+/** Parses the file, chooses the view, and collects the lists that other statements refer to. */
+function readConf(draft: Draft, file: string, read: ReadText, wanted?: string): NamedConf {
+  const statements = bindStatements(file, read);
+  const options = filterByKeyword(statements, "options").flatMap(blockOf);
+  const readOption = (key: string): string => wordOf(find([options], key)?.parts[1]);
+  const common = {
+    acls: indexByName(statements, "acl"),
+    primaries: indexByName(statements, ...SERVER_LISTS),
+    port: readOption("port") || "53",
+  };
+  const base = resolve(folderOf(file), readOption("directory"));
+  const databases = resolve(base, readOption("geoip-directory") || GEOIP_FOLDER);
+  const view = viewOf(draft, statements, { ...common, peers: [] }, { wanted, databases });
+
+  // If the view has `server` statements, they replace all global ones.
+  const viewPeers = filterByKeyword(view.statements, "server");
+  const peers = viewPeers.length > 0 ? viewPeers : filterByKeyword(statements, "server");
+  const blackhole = blackholeOf(draft, find([options], "blackhole"), { ...common, peers });
+  const tls = readTls(indexByName(statements, "tls"), options, base);
+  const lists = { ...common, peers, blackhole, tls, audience: view.audience };
+  return { statements, options, base, view, lists };
+}
+
+const filterByKeyword = (statements: readonly Statement[], ...keywords: string[]) =>
+  statements.filter((statement) => keywords.includes(keyword(statement)));
+
+/** Returns the statements with one of the keywords, by lower-case name. */
+function indexByName(statements: readonly Statement[], ...keywords: string[]) {
+  const named = filterByKeyword(statements, ...keywords);
+  return new Map(named.map((statement) => [wordOf(statement.parts[1]).toLowerCase(), statement]));
+}
+
+/** Lists the written and the added zones of the view, and notes those added to other views. */
+function listZones(
+  draft: Draft,
+  { statements, options, base, view }: NamedConf,
+  read: ReadText,
+): readonly Statement[] {
+  const scopes = [view.statements, options];
+  const added = addedZones(draft, { view: view.name, scopes, base, read });
   for (const other of view.others ?? [])
     noteAddedZones(draft, { view: other.name, scopes: [other.statements, options], base, read });
-  const zones = [...allStatements.filter((statement) => keyword(statement) === "zone"), ...added];
-  for (const zone of zones)
-    addZone(draft, zone, [blockOf(zone), viewStatements, options], { lists, base });
+  return [...filterByKeyword([...statements, ...view.statements], "zone"), ...added];
+}
 
-  const catalogZones = find([viewStatements, options], "catalog-zones");
-  if (catalogZones !== null) addCatalogs(draft, catalogZones, [viewStatements, options], lists);
-
-  const signers = steerViews({ draft, lists, options, base, read }, view, zones);
-  const signing = { draft, policies: indexByName("dnssec-policy"), base };
+/** Adds the signing settings to each converted zone that BIND signs. */
+function addSigning(
+  draft: Draft,
+  { statements, options, base, view }: NamedConf,
+  zones: readonly Statement[],
+  viewSigners: ReadonlyMap<string, FormerSigner>,
+): void {
+  const signing = { draft, policies: indexByName(statements, "dnssec-policy"), base };
   for (const zone of zones) {
     const apex = wireName(wordOf(zone.parts[1]));
     const draftZone = draft.zones.get(apex);
     // On a catalog zone, `dnssec` would apply to its members.
     if (draftZone === undefined || draftZone.catalog !== undefined || draftZone.forward) continue;
-    const signer = signerOf(signing, [blockOf(zone), viewStatements, options]) ?? signers.get(apex);
+    const signer =
+      signerOf(signing, [blockOf(zone), view.statements, options]) ?? viewSigners.get(apex);
     if (signer !== undefined)
       draft.zones.set(apex, signedZone(draft, zone.at, apex, signer, draftZone));
   }
-
-  noteDefaults(draft, zones, [viewStatements, options]);
 }
 
 /** Adds a note for each global statement, option and statement of the view that is not converted. */
@@ -200,7 +224,7 @@ const keywordWithValue = (statement: Statement): string =>
   `${keyword(statement)} ${wordOf(statement.parts[1])}`;
 
 function addKeys(draft: Draft, statements: readonly Statement[]): void {
-  for (const key of statements.filter((statement) => keyword(statement) === "key")) {
+  for (const key of filterByKeyword(statements, "key")) {
     const block = blockOf(key);
     const readValue = (name: string) => wordOf(find([block], name)?.parts[1]);
     const [algorithm, secret] = [readValue("algorithm"), readValue("secret")];
@@ -345,10 +369,10 @@ function addZone(
   draft: Draft,
   zone: Statement,
   scopes: readonly (readonly Statement[])[],
-  { lists, base }: { readonly lists: BindLists; readonly base: string },
+  { lists, base }: NamedConf,
 ): void {
   const apex = wireName(wordOf(zone.parts[1]));
-  const leaveOut = (why: string): void => leaveZone(draft, zone.at, apex, why);
+  const context = { draft, lists, at: zone.at, what: apex, scopes };
   const zoneBlock = scopes[0]!;
   const type = typeOf(zoneBlock);
 
@@ -364,7 +388,7 @@ function addZone(
 
   const refusal = whyUnlike(zone, scopes, lists);
   if (refusal !== null) {
-    leaveOut(refusal);
+    leaveZone(draft, zone.at, apex, refusal);
     return;
   }
 
@@ -373,70 +397,92 @@ function addZone(
     noteUnmapped(draft, statement.at, `zone ${apex}: ${keyword(statement)}`);
   }
 
-  const convertAccessList = (name: string): AccessLists | null => {
-    const statement = find(scopes, name);
-    if (statement === null) return null;
-    return accessOf({ draft, lists, at: statement.at, what: `zone ${apex}: ${name}` }, statement);
-  };
+  const rules = convertZoneRules(context, type);
+  const row = SECONDARY.has(type)
+    ? convertSecondary(context, rules)
+    : convertPrimary(context, zone, base, rules);
+  if (typeof row === "string") leaveZone(draft, zone.at, apex, row);
+  else putZone(draft, zone.at, apex, row);
+}
 
-  const alsoNotify =
-    type === NATIVE || sendsNoNotify(scopes, SECONDARY.has(type))
-      ? null
-      : find(scopes, "also-notify");
-  const notify =
-    alsoNotify === null
-      ? []
-      : serversOf({ draft, lists, at: alsoNotify.at, what: apex, scopes }, alsoNotify);
-  const allowTransfer = convertAccessList("allow-transfer") ?? [];
-  const allowNotify = SECONDARY.has(type) ? (convertAccessList("allow-notify") ?? []) : [];
-  const servers = { draft, lists, at: zone.at, what: apex, scopes };
-  const nsNotify = type === NATIVE ? {} : convertNsNotify(servers, SECONDARY.has(type));
+/** The context of a `zone` statement: `what` is the apex, and the first scope is its block. */
+type ZoneContext = ServersContext;
+
+/** Converts the rules for queries, transfers and NOTIFY. */
+function convertZoneRules(context: ZoneContext, type: string): DraftZone {
+  const { draft, lists, what: apex, scopes } = context;
+  const isSecondary = SECONDARY.has(type);
+  const isSilent = type === NATIVE || sendsNoNotify(scopes, isSecondary);
+  const notify = isSilent ? [] : convertServerList(context, find(scopes, "also-notify"));
+  const allowTransfer = convertZoneAccess(context, "allow-transfer");
+  const allowNotify = isSecondary ? convertZoneAccess(context, "allow-notify") : [];
+  const nsNotify = type === NATIVE ? {} : convertNsNotify(context, isSecondary);
   const clients = convertQueryList({ draft, lists, what: `zone ${apex}` }, scopes);
-  const rules = { ...clients, ...zoneRules({ notify, allowTransfer, allowNotify }), ...nsNotify };
+  return { ...clients, ...zoneRules({ notify, allowTransfer, allowNotify }), ...nsNotify };
+}
 
-  if (SECONDARY.has(type)) {
-    const primariesList = find([zoneBlock], "primaries", "masters");
-    const primaries =
-      primariesList === null
-        ? []
-        : serversOf({ draft, lists, at: primariesList.at, what: apex, scopes }, primariesList);
-    if (primaries.length === 0) {
-      leaveOut("none of its primaries could be converted");
-      return;
-    }
+function convertServerList(context: ZoneContext, list: Statement | null): readonly string[] {
+  return list === null ? [] : serversOf({ ...context, at: list.at }, list);
+}
 
-    const allowUpdateForwarding = convertAccessList("allow-update-forwarding") ?? [];
-    putZone(draft, zone.at, apex, { primaries, ...rules, ...zoneRules({ allowUpdateForwarding }) });
-    return;
-  }
+function convertZoneAccess(
+  { draft, lists, what: apex, scopes }: ZoneContext,
+  name: string,
+): AccessLists {
+  const statement = find(scopes, name);
+  if (statement === null) return [];
+  return accessOf({ draft, lists, at: statement.at, what: `zone ${apex}: ${name}` }, statement);
+}
 
+/** Returns the settings of a secondary zone, or the reason why it is left out. */
+function convertSecondary(context: ZoneContext, rules: DraftZone): DraftZone | string {
+  const zoneBlock = context.scopes[0]!;
+  const primaries = convertServerList(context, find([zoneBlock], "primaries", "masters"));
+  if (primaries.length === 0) return "none of its primaries could be converted";
+
+  const allowUpdateForwarding = convertZoneAccess(context, "allow-update-forwarding");
+  return { primaries, ...rules, ...zoneRules({ allowUpdateForwarding }) };
+}
+
+/** Returns the settings of a primary zone, or the reason why it is left out. */
+function convertPrimary(
+  context: ZoneContext,
+  zone: Statement,
+  base: string,
+  rules: DraftZone,
+): DraftZone | string {
+  const { draft, lists, what: apex, scopes } = context;
+  const zoneBlock = scopes[0]!;
   const file = wordOf(find([zoneBlock], "file")?.parts[1]);
-  if (file === "") {
-    leaveOut("it has no file");
-    return;
-  }
+  if (file === "") return "it has no file";
   const path = resolve(base, file);
 
-  const policy = find([zoneBlock], "update-policy");
   // A zone with an `update-policy` ignores `allow-update`.
-  const update = policy === null ? find(scopes, "allow-update") : null;
-  const rulesWithKey = (update === null ? [] : (convertAccessList("allow-update") ?? [])).filter(
-    (row) => {
-      if (typeof row !== "string" && row.key !== undefined) return true;
-      note(draft, update!.at, `zone ${apex}: allow-update: a rule without a key is left out`);
-      return false;
-    },
-  );
+  const policy = find([zoneBlock], "update-policy");
   const allowUpdate =
     policy === null
-      ? rulesWithKey
+      ? convertAllowUpdate(context)
       : convertPolicyToAccess({ draft, lists, at: policy.at, what: apex }, policy);
-  if ((policy ?? update) !== null) noteJournal(draft, base, zone, `zone ${apex}`);
+  const isDynamic = (policy ?? find(scopes, "allow-update")) !== null;
+  if (isDynamic) noteJournal(draft, base, zone, `zone ${apex}`);
 
-  putZone(draft, zone.at, apex, {
-    file: type === NATIVE ? nativeFile(draft, apex, path, base) : path,
+  return {
+    file: typeOf(zoneBlock) === NATIVE ? nativeFile(draft, apex, path, base) : path,
     ...rules,
     ...zoneRules({ allowUpdate }),
+  };
+}
+
+/** Converts the rules of `allow-update` that require a key, and notes the others. */
+function convertAllowUpdate(context: ZoneContext): AccessLists {
+  const { draft, what: apex, scopes } = context;
+  const update = find(scopes, "allow-update");
+  if (update === null) return [];
+
+  return convertZoneAccess(context, "allow-update").filter((row) => {
+    if (typeof row !== "string" && row.key !== undefined) return true;
+    note(draft, update.at, `zone ${apex}: allow-update: a rule without a key is left out`);
+    return false;
   });
 }
 
