@@ -81,11 +81,7 @@ export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
   const { draft } = source;
   const hash = hashOf(value, `map ${name}`);
   const { at, entries } = hash;
-  for (const [key, entry] of entries) {
-    if (KEYS.has(key)) continue;
-    const hint = key.startsWith("geoip") ? ": databases of GeoIP1 cannot be read" : "";
-    note(draft, entry.at, `map ${name}: ${key} is not mapped${hint}`);
-  }
+  noteUnknownKeys(draft, name, hash);
 
   const written = entries.get("datacenters");
   if (written === undefined) throw new ImportError(at, `map ${name} has no datacenters`);
@@ -93,10 +89,10 @@ export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
   const points = readCoordinates(hash, name, datacenters);
   const listOf = createListReader(name, datacenters, points.size > 0);
 
-  const { file, walked } = openDatabase(source, name, entries.get("geoip2_db"));
+  const database = openDatabase(source, name, entries.get("geoip2_db"));
   const defaultDatacenters = points.size > 0 ? AUTO : datacenters;
   const places = hashOf(entries.get("map") ?? emptyHash(at), "map");
-  const rows = rowsOf({ draft, database: walked, listOf }, places, defaultDatacenters);
+  const rows = rowsOf({ draft, database: database.walked, listOf }, places, defaultDatacenters);
   const nets = readNets(source, entries.get("nets"));
   const networks = { ...networksOf({ draft, map: name, rows, listOf }, nets) };
   noteAutoLimit(draft, name, hash, points.size);
@@ -104,6 +100,27 @@ export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
   const id = freeId(name, draft.steering.maps);
   const byResolver = flagOf(entries.get("ignore_ecs"), "ignore_ecs");
   const map: GdnsdMap = { id, at, datacenters, rows, points, byResolver };
+  addMapEntry(draft, name, map, database, networks);
+  return map;
+}
+
+function noteUnknownKeys(draft: Draft, name: string, { entries }: Hash): void {
+  for (const [key, entry] of entries) {
+    if (KEYS.has(key)) continue;
+    const hint = key.startsWith("geoip") ? ": databases of GeoIP1 cannot be read" : "";
+    note(draft, entry.at, `map ${name}: ${key} is not mapped${hint}`);
+  }
+}
+
+/** Adds the entry of the section `maps` that distinguishes the same clients as `map`. */
+function addMapEntry(
+  draft: Draft,
+  name: string,
+  map: GdnsdMap,
+  { file, walked }: ReturnType<typeof openDatabase>,
+  networks: ReturnType<typeof networksOf>,
+): void {
+  const { id, at, rows, points } = map;
   const unknownClientPlace = choosePlaceForUnknown(map);
 
   const byDistance = points.size > 0;
@@ -118,7 +135,6 @@ export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
     ...(Object.keys(allNetworks).length === 0 ? {} : { networks: allNetworks }),
     default: unknownClientPlace,
   });
-  return map;
 }
 
 /**

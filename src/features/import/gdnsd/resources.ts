@@ -20,7 +20,7 @@ import {
   type Stage,
   stagesOf,
 } from "./sets.ts";
-import { EMPTY, joined, linesFrom, nearStages, rowAt } from "./stages.ts";
+import { EMPTY, joined, linesFrom, nearStages, rowAt, type Whole } from "./stages.ts";
 import { emptyHash, flagOf, type Hash, hashOf, textOf, textsOf, type Value } from "./text.ts";
 
 export interface ResourceContext extends SetContext {
@@ -154,63 +154,92 @@ function throwMissingDatacenter({ name, hash }: Meta, datacenter: string): never
  * row of its map).
  */
 function resolveMeta(context: ResourceContext, meta: Meta): Lines {
-  const { plugin, name, hash, scope, around } = meta;
-  const skip = flagOf(
-    hash.entries.get("skip_first") ?? scope.entries.get("skip_first"),
-    "skip_first",
-  );
-
-  const noteContext = { draft: context.draft, name, at: hash.at };
-  const parts = new Map<string, Lines | null>();
-  const resolveOnce = (datacenter: string): Lines | null => {
-    const existing = parts.get(datacenter);
-    if (existing !== undefined) return existing;
-    const resolved = resolveDatacenter(context, meta, datacenter);
-    parts.set(datacenter, resolved);
-    return resolved;
-  };
-
-  const undefinedOk = flagOf(
-    scope.entries.get("undefined_datacenters_ok"),
-    "undefined_datacenters_ok",
-  );
-  const resolveList = (list: readonly string[]): readonly Lines[] =>
-    (skip && list.length > 1 ? list.slice(1) : list).flatMap(
-      (datacenter) =>
-        resolveOnce(datacenter) ?? (undefinedOk ? [] : throwMissingDatacenter(meta, datacenter)),
-    );
+  const { plugin, name, hash } = meta;
+  const resolver = createDatacenterResolver(context, meta);
+  const whole = { draft: context.draft, name, at: hash.at };
 
   if (plugin === "metafo") {
     const written = hash.entries.get("datacenters");
     if (written === undefined)
       throw new ImportError(hash.at, `resource ${name} has no datacenters`);
-    const chain = joined(noteContext, resolveList(textsOf(written, "datacenters")));
+    const chain = joined(whole, resolver.resolveList(textsOf(written, "datacenters")));
     return { ...chain, together: true, at: hash.at };
   }
 
   const value = hash.entries.get("map");
   if (value === undefined) throw new ImportError(hash.at, `resource ${name} has no map`);
   const map = context.mapOf(textOf(value, "map"), value.at);
+  const lines = { map, rows: resolveRows(whole, resolver, map), together: true, at: hash.at };
+  return resolver.skipsFirst ? skipNearest(context, meta, map, lines) : lines;
+}
+
+interface DatacenterResolver {
+  /** The option `skip_first`. */
+  readonly skipsFirst: boolean;
+  /** Returns null for a missing datacenter, if `undefined_datacenters_ok` allows that. */
+  resolveOne(datacenter: string): Lines | null;
+  /** Resolves a list in failover order, and applies `skip_first`. */
+  resolveList(list: readonly string[]): readonly Lines[];
+}
+
+/** Creates a resolver for the datacenters of a resource, which remembers its results. */
+function createDatacenterResolver(context: ResourceContext, meta: Meta): DatacenterResolver {
+  const { hash, scope } = meta;
+  const skipsFirst = flagOf(
+    hash.entries.get("skip_first") ?? scope.entries.get("skip_first"),
+    "skip_first",
+  );
+  const undefinedOk = flagOf(
+    scope.entries.get("undefined_datacenters_ok"),
+    "undefined_datacenters_ok",
+  );
+
+  const resolved = new Map<string, Lines | null>();
+  const resolveOne = (datacenter: string): Lines | null => {
+    if (!resolved.has(datacenter))
+      resolved.set(datacenter, resolveDatacenter(context, meta, datacenter));
+    return (
+      resolved.get(datacenter) ?? (undefinedOk ? null : throwMissingDatacenter(meta, datacenter))
+    );
+  };
+  const resolveList = (list: readonly string[]): readonly Lines[] => {
+    const used = skipsFirst && list.length > 1 ? list.slice(1) : list;
+    return used.flatMap((datacenter) => resolveOne(datacenter) ?? []);
+  };
+  return { skipsFirst, resolveOne, resolveList };
+}
+
+/** Returns the stages of a geoip resource for each row of its map. */
+function resolveRows(whole: Whole, resolver: DatacenterResolver, map: GdnsdMap): Lines["rows"] {
   const rows = [...map.rows].map(([location, list]): [string, readonly Stage[]] => {
     if (!isAuto(list)) {
-      const stages = rowAt(noteContext, resolveList(list), map, location);
+      const stages = rowAt(whole, resolver.resolveList(list), map, location);
       return [location, stages.length === 0 ? [EMPTY] : stages];
     }
+
     const candidates = [...map.points.keys()].flatMap((datacenter): [string, Lines][] => {
-      const resolved =
-        resolveOnce(datacenter) ?? (undefinedOk ? null : throwMissingDatacenter(meta, datacenter));
+      const resolved = resolver.resolveOne(datacenter);
       return resolved === null ? [] : [[datacenter, resolved]];
     });
-    return [location, nearStages(noteContext, candidates, map, location)];
+    return [location, nearStages(whole, candidates, map, location)];
   });
+  return new Map(rows);
+}
 
-  const lines = { map, rows: new Map(rows), together: true, at: hash.at };
+/** Applies `skip_first` to the rows that are ordered by distance, or notes that it cannot. */
+function skipNearest(
+  { draft }: ResourceContext,
+  { name, hash, around }: Meta,
+  map: GdnsdMap,
+  lines: Lines,
+): Lines {
   const distanceRowCount = [...map.rows.values()].filter(isAuto).length;
-  if (!skip || distanceRowCount === 0 || map.points.size === 1) return lines;
+  if (distanceRowCount === 0 || map.points.size === 1) return lines;
   // A policy skips the nearest datacenter in all of its rows, or in none.
   if (distanceRowCount === map.rows.size && around.length === 1) return { ...lines, skip: true };
+
   const text = `skip_first of ${name} is not mapped where datacenters are ordered by distance`;
-  note(context.draft, hash.at, text);
+  note(draft, hash.at, text);
   return lines;
 }
 
