@@ -223,7 +223,33 @@ function addZone(knot: Knot, zone: Block): void {
   const globalModules = templates.get("default")?.items.get("global-module");
   noteMadeAnswers(draft, apex, items, globalModules, knot.proxies);
 
-  const role = lastOf({ items }, "catalog-role").toLowerCase() || "none";
+  const zoneSource = { zone, apex, items, role: readCatalogRole(items) };
+  const signed = convertWithSigning(knot, zoneSource, clients);
+  const converted = signed && knot.steer(apex, items.get("module"), signed);
+  if (converted === null)
+    leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
+  else putByRole(knot, zoneSource, converted);
+}
+
+interface ZoneSource {
+  readonly zone: Block;
+  readonly apex: string;
+  /** The zone's own items, and those that it inherits. */
+  readonly items: Items;
+  /** Its `catalog-role`. */
+  readonly role: string;
+}
+
+const readCatalogRole = (items: Items): string =>
+  lastOf({ items }, "catalog-role").toLowerCase() || "none";
+
+/** Like `convertZone`, but adds `allowQuery` and the signing settings. */
+function convertWithSigning(
+  knot: Knot,
+  { zone, apex, items, role }: ZoneSource,
+  clients: Pick<DraftZone, "allowQuery">,
+): DraftZone | null {
+  const { draft } = knot;
   const isCatalog = role === "generate" || role === "interpret";
   const row = convertZone(knot, apex, items);
   // Knot shows a catalog only to the clients that may transfer it.
@@ -234,35 +260,24 @@ function addZone(knot: Knot, zone: Block): void {
 
   const signer = knot.signerOf({ items });
   if (signer && isCatalog) note(draft, zone.at, `catalog ${apex}: Azimuth does not sign catalogs`);
-  const signed =
-    unsigned && signer && !isCatalog
-      ? signedZone(draft, zone.at, apex, signer, unsigned)
-      : unsigned;
-  const converted = signed && knot.steer(apex, items.get("module"), signed);
-  if (converted === null) {
-    leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
-    return;
-  }
+  if (!unsigned || !signer || isCatalog) return unsigned;
+  return signedZone(draft, zone.at, apex, signer, unsigned);
+}
 
+/** Stores a converted zone as its role in a catalog requires. */
+function putByRole(knot: Knot, { zone, apex, items, role }: ZoneSource, row: DraftZone): void {
+  const put = (fields: DraftZone) => putZone(knot.draft, zone.at, apex, fields);
   if (role === "generate") {
-    knot.generated.set(apex, { at: zone.at, row: converted });
+    knot.generated.set(apex, { at: zone.at, row });
   } else if (role === "member") {
     const catalog = wireName(lastOf({ items }, "catalog-zone"));
     knot.members.set(catalog, (knot.members.get(catalog) ?? new Set<string>()).add(apex));
     const group = lastOf({ items }, "catalog-group");
-    putZone(
-      draft,
-      zone.at,
-      apex,
-      group === "" ? converted : { ...converted, catalogGroups: [group] },
-    );
+    put(group === "" ? row : { ...row, catalogGroups: [group] });
   } else if (role === "interpret") {
-    putZone(draft, zone.at, apex, {
-      ...converted,
-      ...convertCatalogMembers(knot, apex, zone, items),
-    });
+    put({ ...row, ...convertCatalogMembers(knot, apex, zone, items) });
   } else {
-    putZone(draft, zone.at, apex, converted);
+    put(row);
   }
 }
 

@@ -132,8 +132,10 @@ export const hasGap = (view: View): boolean => {
   return wanted.some((part, i) => part !== undefined && wanted.slice(0, i).includes(undefined));
 };
 
+type ViewMatcher = (values: Values) => View | null;
+
 /** Creates a function that returns the most specific view that matches a client's values. */
-function createViewMatcher(views: readonly View[]): (values: Values) => View | null {
+function createViewMatcher(views: readonly View[]): ViewMatcher {
   const depthOf = (wanted: Values): number => wanted.findLastIndex((part) => part !== undefined);
   const bySpecificity = views.map((view) => ({ view, wanted: listRequiredValues(view) }));
   bySpecificity.sort((a, b) => depthOf(a.wanted) - depthOf(b.wanted));
@@ -144,10 +146,10 @@ function createViewMatcher(views: readonly View[]): (values: Values) => View | n
 }
 
 const GRAINS = ["continent", "country", "subdivision", "city"] as const;
+type Grain = (typeof GRAINS)[number];
 
 /** Finds the clients in the mode `geodb`. */
 export function geoClients(database: GeoDatabase, views: readonly View[]): Clients {
-  const { walked, values, depths } = database;
   const matchView = createViewMatcher(views);
   if (database.isByAsn) {
     const numbered = views.filter(({ clients }) => /^\d+$/.test(clients));
@@ -155,11 +157,27 @@ export function geoClients(database: GeoDatabase, views: readonly View[]): Clien
     return { places: new Map([["default", matchView([undefined])]]), networks: new Map(), asns };
   }
 
+  const grains = chooseGrains(database);
+  const places = matchPlaces(database, views, grains, matchView);
+  const networks = listDeviatingNetworks(database, places, grains, matchView);
+  return { places, networks };
+}
+
+/** Returns the levels of places that get rows, the coarsest first. */
+function chooseGrains({ walked, depths }: GeoDatabase): readonly Grain[] {
   const cities = new Set(walked.records.map((record) => pathOfRecord(record, "city")));
   // Countries are needed for continents too, since databases differ in where they put some.
   const finest = Math.max(0, ...depths.filter(Number.isFinite).map((depth) => Math.max(depth, 2)));
-  const grains = GRAINS.slice(0, Math.min(finest, cities.size > CITIES_MAX ? 3 : 4));
+  return GRAINS.slice(0, Math.min(finest, cities.size > CITIES_MAX ? 3 : 4));
+}
 
+/** Finds the view of each place. */
+function matchPlaces(
+  { walked, values, depths }: GeoDatabase,
+  views: readonly View[],
+  grains: readonly Grain[],
+  matchView: ViewMatcher,
+): Clients["places"] {
   const places = new Map<string, View | null>();
   const addPlace = (path: string, placeValues: Values): void => {
     const depth = path.split("/").length;
@@ -189,8 +207,16 @@ export function geoClients(database: GeoDatabase, views: readonly View[]): Clien
     const isNamed = views.some((view) => listRequiredValues(view)[depths.indexOf(2)] === code);
     if (isNamed) addPlace(`${continent}/${code}`, valuesFromCodes(continent, code));
   }
+  return places;
+}
 
-  // List each network whose view differs from the one that its place gives it.
+/** Lists each network whose view differs from the one that its place gives it. */
+function listDeviatingNetworks(
+  { walked, values }: GeoDatabase,
+  places: Clients["places"],
+  grains: readonly Grain[],
+  matchView: ViewMatcher,
+): Clients["networks"] {
   const viewByRecord = values.map(matchView);
   const placeViewByRecord = walked.records.map((record) =>
     grains.length > 0 ? (places.get(pathOfRecord(record, grains.at(-1)!)) ?? null) : null,
@@ -203,5 +229,5 @@ export function geoClients(database: GeoDatabase, views: readonly View[]): Clien
     if (!networks.has(view)) networks.set(view, []);
     networks.get(view)!.push(printPrefix(network()));
   });
-  return { places, networks };
+  return networks;
 }

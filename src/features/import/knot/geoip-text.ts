@@ -50,14 +50,29 @@ export function viewsOf(file: string, text: string, key: string): ReadonlyMap<st
       if (!names.has(name)) names.set(name, []);
       names.get(name)!.push({ at, clients: splitValues(at, rest)[0] ?? "", records });
     } else if (owner !== null && records !== null && dash === undefined) {
-      const type = typeNumber(word.toUpperCase());
-      if (type <= 0) throw new ImportError(at, `${word} is not a record type`);
-      const data = splitValues(at, rest).map((value) => normalizeRdata(at, type, value, owner!));
-      records.set(typeText(type), [...(records.get(typeText(type)) ?? []), ...data]);
+      addRecords(records, at, owner, word, rest);
     } else throw new ImportError(at, `expected a name, or \`- ${key}:\` after one`);
   }
 
-  // Knot ignores a view without records.
+  return dropEmptyViews(names);
+}
+
+/** Adds the records of a line `type: values` to those of a view. */
+function addRecords(
+  records: Map<string, string[]>,
+  at: Place,
+  owner: Uint8Array,
+  typeName: string,
+  values: string,
+): void {
+  const type = typeNumber(typeName.toUpperCase());
+  if (type <= 0) throw new ImportError(at, `${typeName} is not a record type`);
+  const data = splitValues(at, values).map((value) => normalizeRdata(at, type, value, owner));
+  records.set(typeText(type), [...(records.get(typeText(type)) ?? []), ...data]);
+}
+
+/** Drops the views without records, which Knot ignores, and the names that have no other. */
+function dropEmptyViews(names: ReadonlyMap<string, View[]>): ReadonlyMap<string, View[]> {
   const nonEmpty = [...names].map(
     ([name, views]) => [name, views.filter((view) => view.records.size > 0)] as const,
   );
