@@ -192,40 +192,68 @@ const SERVER_KEYS: ReadonlySet<string> = new Set([
 const TLS_KEYS = /^tls-(?:service-(?:key|pem)|(?:auth-)?port)$/;
 const INTERFACE_KEYS: ReadonlySet<string> = new Set(["ip-address", "interface"]);
 
+interface Listener {
+  readonly at: Place;
+  readonly host: string;
+  readonly port: string;
+}
+
 function fillServer(draft: Draft, server: readonly Attribute[]): void {
   const port = readLastValue(server, "port") || "53";
   const specialPorts = findSpecialPorts(server);
-  const tlsListeners: { at: Place; host: string; port: string }[] = [];
-  for (const { at, key, values } of server) {
-    if (INTERFACE_KEYS.has(key)) {
-      const [host = "", listenPort = port] = (values[0] ?? "").split("@");
-      const isAddress = /^[\d.]+$|:/.test(host);
-      const protocol = specialPorts.get(listenPort);
-
-      if (protocol === "TLS" && isAddress) {
-        tlsListeners.push({ at, host, port: listenPort });
-      } else if (protocol !== undefined) {
-        note(draft, at, `${host} port ${listenPort} is left out: add ${protocol} by hand`);
-      } else if (isAddress) {
-        draft.listen.push(host.includes(":") ? `[${host}]:${listenPort}` : `${host}:${listenPort}`);
-      } else {
-        note(draft, at, `${host}: interface names are not mapped: write the address`);
-      }
-      if (values.length > 1) note(draft, at, `${values.slice(1).join(" ")} is not mapped`);
-    } else if (!SERVER_KEYS.has(key) && !SETTING_KEYS.has(key) && !TLS_KEYS.test(key)) {
-      noteUnmapped(draft, at, `server: ${key}`, `${key} ${values[0]}`);
-    }
+  const tlsListeners: Listener[] = [];
+  for (const attribute of server) {
+    const { at, key, values } = attribute;
+    const isMapped = SERVER_KEYS.has(key) || SETTING_KEYS.has(key) || TLS_KEYS.test(key);
+    if (INTERFACE_KEYS.has(key)) addInterface(draft, attribute, port, specialPorts, tlsListeners);
+    else if (!isMapped) noteUnmapped(draft, at, `server: ${key}`, `${key} ${values[0]}`);
   }
 
+  addTlsListeners(draft, server, tlsListeners);
+  if (!server.some(({ key }) => INTERFACE_KEYS.has(key))) addDefaultListener(draft, server, port);
+}
+
+const printListener = (host: string, port: string): string =>
+  host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+
+/** Converts one `ip-address`. One with a TLS port is only collected in `tlsListeners`. */
+function addInterface(
+  draft: Draft,
+  { at, values }: Attribute,
+  defaultPort: string,
+  specialPorts: ReadonlyMap<string, string>,
+  tlsListeners: Listener[],
+): void {
+  const [host = "", port = defaultPort] = (values[0] ?? "").split("@");
+  const isAddress = /^[\d.]+$|:/.test(host);
+  const protocol = specialPorts.get(port);
+
+  if (protocol === "TLS" && isAddress) {
+    tlsListeners.push({ at, host, port });
+  } else if (protocol !== undefined) {
+    note(draft, at, `${host} port ${port} is left out: add ${protocol} by hand`);
+  } else if (isAddress) {
+    draft.listen.push(printListener(host, port));
+  } else {
+    note(draft, at, `${host}: interface names are not mapped: write the address`);
+  }
+  if (values.length > 1) note(draft, at, `${values.slice(1).join(" ")} is not mapped`);
+}
+
+function addTlsListeners(
+  draft: Draft,
+  server: readonly Attribute[],
+  listeners: readonly Listener[],
+): void {
   const files = readServerTls(server, readLastValue(server, "zonesdir") || ZONES_FOLDER);
-  for (const { at, host, port: tlsPort } of tlsListeners) {
-    const address = host.includes(":") ? `[${host}]:${tlsPort}` : `${host}:${tlsPort}`;
-    if (files === null || !addTlsListener(draft, address, files))
-      note(draft, at, `${host} port ${tlsPort} is left out: add TLS by hand`);
+  for (const { at, host, port } of listeners) {
+    if (files === null || !addTlsListener(draft, printListener(host, port), files))
+      note(draft, at, `${host} port ${port} is left out: add TLS by hand`);
   }
+}
 
-  // Without any interface, NSD listens on all addresses of the enabled families.
-  if (server.some(({ key }) => INTERFACE_KEYS.has(key))) return;
+/** Without any interface, NSD listens on all addresses of the enabled families. */
+function addDefaultListener(draft: Draft, server: readonly Attribute[], port: string): void {
   const hasV4 =
     readLastValue(server, "do-ip4") !== "no" && readLastValue(server, "ip6-only") !== "yes";
   const hasV6 =
