@@ -85,123 +85,186 @@ export function classify<T>(
   evaluate: (client: Client) => T,
   keyOf: (result: T) => unknown,
 ): Classes<T> {
-  // The networks and AS numbers that the record has tested so far.
-  const networks = new Map<string, Prefix>();
-  const asns = new Set<number>();
-  const seen = new WeakSet<Question>();
-
-  // Evaluates the record for one client. `depth` is the finest level of place that it tested; 0 for
-  // none.
-  const evaluateFor = (key: string, { codes, network = ALL_V4, asn }: Traits) => {
-    let depth = 0;
-    let asksAsn = false;
-    const ask = (question: Question): string | boolean => {
-      if ("place" in question) {
-        depth = Math.max(depth, question.place + 1);
-        return codes?.()[question.place] || "unknown";
-      }
-
-      if ("asns" in question) {
-        asksAsn = true;
-        for (const number of question.asns) asns.add(number);
-        return question.asns.includes(asn?.() ?? 0);
-      }
-
-      for (const prefix of seen.has(question) ? [] : question.networks) {
-        const named = prefix.length === 0 ? ALL_V6 : prefix;
-        networks.set(printPrefix(named), named);
-      }
-      seen.add(question);
-      return question.networks.some((prefix) => covers(prefix, network));
-    };
-
+  const tested: Tested = { networks: new Map(), asns: new Set(), questions: new WeakSet() };
+  const evaluateFor = (key: string, traits: Traits): Run<T> => {
+    const { ask, asked } = createAsker(tested, traits);
     const result = evaluate({ key, ask });
-    return { result, depth, asksAsn, key: keyOf(result) };
+    return { result, depth: asked.depth, asksAsn: asked.asn, key: keyOf(result) };
   };
 
   // First the places, starting from a client of which nothing is known.
   const defaultRun = evaluateFor("default", {});
   const rows = new Map([["default", defaultRun.result]]);
-  const addPlaces = (parent: Location, parentRun: typeof defaultRun): void => {
-    for (const place of parent.parts) {
-      const isOnOtherContinent = place.codes[0] !== parent.codes[0];
-      if (parentRun.depth < place.codes.length && !isOnOtherContinent) continue;
-      const placeRun = evaluateFor(place.path, { codes: () => place.codes });
-      if (placeRun.key !== parentRun.key) rows.set(place.path, placeRun.result);
-      addPlaces(place, placeRun);
-    }
+  const search: Search<T> = {
+    databases,
+    evaluateFor,
+    tested,
+    defaultRun,
+    rows,
+    networkGroups: createGroups("net", rows),
+    asnGroups: createGroups("asn", rows),
+    differences: new Set(),
   };
-  if (defaultRun.depth > 0) addPlaces(databases().world, defaultRun);
+  if (defaultRun.depth > 0) addPlaces(search, databases().world, defaultRun);
   const hasPlaces = rows.size > 1;
 
-  // Then the AS numbers and networks.
-  const differences = new Set<string>();
-  const groups = {
-    net: createGroups<string, T>("net", rows),
-    asn: createGroups<number, T>("asn", rows),
+  addNetworksAndAsns(search);
+  const files = findDatabaseFiles(search, hasPlaces);
+  const geography = {
+    ...files,
+    networks: search.networkGroups.members,
+    asns: search.asnGroups.members,
   };
+  return { rows, geography, differences: [...search.differences] };
+}
 
-  const addAsn = (number: number): void => {
-    if (databases().files.asn === undefined) return;
-    const asnRun = evaluateFor(`AS${number}`, { asn: () => number });
-    if (asnRun.depth > 0)
-      differences.add(`all clients of AS${number} are treated as having no location`);
-    groups.asn.add(number, `as${number}`, asnRun);
-  };
+/** The networks and AS numbers that the record has tested so far. */
+interface Tested {
+  readonly networks: Map<string, Prefix>;
+  readonly asns: Set<number>;
+  /** The questions whose networks are already in `networks`. */
+  readonly questions: WeakSet<Question>;
+}
 
-  const differsByFamily = (key: string, traits: Traits) => {
-    const v6Run = evaluateFor(`IPv6 ${key}`, { ...traits, network: ALL_V6 });
-    return { depth: v6Run.depth, differs: v6Run.key !== evaluateFor(key, traits).key };
-  };
+/** The evaluation of the record for one client. */
+interface Run<T> {
+  readonly result: T;
+  /** The finest level of place that the record tested; 0 for none. */
+  readonly depth: number;
+  readonly asksAsn: boolean;
+  /** Equal for equal results. */
+  readonly key: unknown;
+}
 
-  const hasIpv6Difference = (parent: Location, testedDepth: number): boolean =>
-    parent.parts.some((place) => {
-      if (testedDepth < place.codes.length) return false;
-      const { depth, differs } = differsByFamily(place.path, { codes: () => place.codes });
-      return differs || hasIpv6Difference(place, depth);
-    });
+/** The state of the search for the classes of one record. */
+interface Search<T> {
+  readonly databases: () => Databases;
+  readonly evaluateFor: (key: string, traits: Traits) => Run<T>;
+  readonly tested: Tested;
+  readonly defaultRun: Run<T>;
+  readonly rows: Map<string, T>;
+  readonly networkGroups: ReturnType<typeof createGroups<string, T>>;
+  readonly asnGroups: ReturnType<typeof createGroups<number, T>>;
+  readonly differences: Set<string>;
+}
 
-  const addNetwork = (text: string, network: Prefix): void => {
-    const networkRun = evaluateFor(text, lookUpTraits(databases, network));
-    const usesAsn = networkRun.asksAsn && databases().files.asn !== undefined;
-    if (network === ALL_V6 && networkRun.key === defaultRun.key) {
-      // A row for IPv6 would hide the rows of places and of AS numbers.
-      const differsForIpv6 =
-        (networkRun.depth > 0 && hasIpv6Difference(databases().world, networkRun.depth)) ||
-        (usesAsn &&
-          [...asns].some(
-            (number) => differsByFamily(`AS${number}`, { asn: () => number }).differs,
-          ));
-      if (differsForIpv6) differences.add("clients with IPv6 get the answers for those with IPv4");
-      return;
+/** Creates the `ask` of a client. It records the questions in `asked` and `tested`. */
+function createAsker(tested: Tested, { codes, network = ALL_V4, asn }: Traits) {
+  const asked = { depth: 0, asn: false };
+  const ask = (question: Question): string | boolean => {
+    if ("place" in question) {
+      asked.depth = Math.max(asked.depth, question.place + 1);
+      return codes?.()[question.place] || "unknown";
     }
 
-    if (!PRIVATE.some((block) => covers(block, network))) {
-      const subject = `all clients in ${text} are treated as being`;
-      if (networkRun.depth > 0) differences.add(`${subject} where its first address is`);
-      if (usesAsn) differences.add(`${subject} in the AS of its first address`);
+    if ("asns" in question) {
+      asked.asn = true;
+      for (const number of question.asns) tested.asns.add(number);
+      return question.asns.includes(asn?.() ?? 0);
     }
-    groups.net.add(text, network === ALL_V6 ? "ipv6" : text, networkRun);
-  };
 
+    for (const prefix of tested.questions.has(question) ? [] : question.networks) {
+      const named = prefix.length === 0 ? ALL_V6 : prefix;
+      tested.networks.set(printPrefix(named), named);
+    }
+    tested.questions.add(question);
+    return question.networks.some((prefix) => covers(prefix, network));
+  };
+  return { ask, asked };
+}
+
+/** Adds a row for each place below `parent` whose result differs from that of the place around it. */
+function addPlaces<T>(search: Search<T>, parent: Location, parentRun: Run<T>): void {
+  for (const place of parent.parts) {
+    const isOnOtherContinent = place.codes[0] !== parent.codes[0];
+    if (parentRun.depth < place.codes.length && !isOnOtherContinent) continue;
+    const placeRun = search.evaluateFor(place.path, { codes: () => place.codes });
+    if (placeRun.key !== parentRun.key) search.rows.set(place.path, placeRun.result);
+    addPlaces(search, place, placeRun);
+  }
+}
+
+function addNetworksAndAsns<T>(search: Search<T>): void {
+  const { networks, asns } = search.tested;
   // Evaluating one class may reveal further networks or AS numbers, so repeat until all are done.
   const done = new Set<string | number>();
   while (done.size < networks.size + asns.size) {
-    for (const [text, network] of networks) if (addIfNew(done, text)) addNetwork(text, network);
-    for (const number of asns) if (addIfNew(done, number)) addAsn(number);
+    for (const [text, network] of networks)
+      if (addIfNew(done, text)) addNetwork(search, text, network);
+    for (const number of asns) if (addIfNew(done, number)) addAsn(search, number);
+  }
+}
+
+function addAsn<T>(search: Search<T>, number: number): void {
+  if (search.databases().files.asn === undefined) return;
+  const asnRun = search.evaluateFor(`AS${number}`, { asn: () => number });
+  if (asnRun.depth > 0)
+    search.differences.add(`all clients of AS${number} are treated as having no location`);
+  search.asnGroups.add(number, `as${number}`, asnRun);
+}
+
+function addNetwork<T>(search: Search<T>, text: string, network: Prefix): void {
+  const { databases, differences } = search;
+  const networkRun = search.evaluateFor(text, lookUpTraits(databases, network));
+  const usesAsn = networkRun.asksAsn && databases().files.asn !== undefined;
+  if (network === ALL_V6 && networkRun.key === search.defaultRun.key) {
+    // A row for IPv6 would hide the rows of places and of AS numbers.
+    const differsForIpv6 =
+      (networkRun.depth > 0 &&
+        hasIpv6PlaceDifference(search, databases().world, networkRun.depth)) ||
+      (usesAsn && hasIpv6AsnDifference(search));
+    if (differsForIpv6) differences.add("clients with IPv6 get the answers for those with IPv4");
+    return;
   }
 
-  const { files, problem } =
-    hasPlaces || asns.size > 0 ? databases() : { files: {}, problem: null };
+  if (!PRIVATE.some((block) => covers(block, network))) {
+    const subject = `all clients in ${text} are treated as being`;
+    if (networkRun.depth > 0) differences.add(`${subject} where its first address is`);
+    if (usesAsn) differences.add(`${subject} in the AS of its first address`);
+  }
+  search.networkGroups.add(text, network === ALL_V6 ? "ipv6" : text, networkRun);
+}
+
+function hasIpv6PlaceDifference<T>(
+  search: Search<T>,
+  parent: Location,
+  testedDepth: number,
+): boolean {
+  return parent.parts.some((place) => {
+    if (testedDepth < place.codes.length) return false;
+    const { depth, differs } = compareFamilies(search, place.path, { codes: () => place.codes });
+    return differs || hasIpv6PlaceDifference(search, place, depth);
+  });
+}
+
+function hasIpv6AsnDifference<T>(search: Search<T>): boolean {
+  return [...search.tested.asns].some(
+    (number) => compareFamilies(search, `AS${number}`, { asn: () => number }).differs,
+  );
+}
+
+/** Evaluates the record for the same client with IPv6 and with IPv4. */
+function compareFamilies<T>({ evaluateFor }: Search<T>, key: string, traits: Traits) {
+  const v6Run = evaluateFor(`IPv6 ${key}`, { ...traits, network: ALL_V6 });
+  return { depth: v6Run.depth, differs: v6Run.key !== evaluateFor(key, traits).key };
+}
+
+/** Returns the database files if the rows need any, and adds a difference for each missing one. */
+function findDatabaseFiles<T>(
+  { databases, tested, differences }: Search<T>,
+  hasPlaces: boolean,
+): Databases["files"] {
+  const hasAsns = tested.asns.size > 0;
+  if (!hasPlaces && !hasAsns) return {};
+
+  const { files, problem } = databases();
   if (problem && hasPlaces && !("database" in files)) {
     differences.add(`its clients are located with the built-in database, since ${problem}`);
   }
-  if (problem && asns.size > 0 && !("asn" in files)) {
+  if (problem && hasAsns && !("asn" in files)) {
     differences.add(`AS numbers have no effect, since ${problem}`);
   }
-
-  const geography = { ...files, networks: groups.net.members, asns: groups.asn.members };
-  return { rows, geography, differences: [...differences] };
+  return files;
 }
 
 /** Adds `value` to the set, and returns whether it was missing. */

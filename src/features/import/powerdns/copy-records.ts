@@ -28,32 +28,11 @@ export function acceptedRRsets(
   const apex = nameFromText(zone.toLowerCase());
   if (apex === null) return null;
 
-  const addNote = (text: string, effect?: Effect): void =>
-    note(source.draft, source.at, `zone ${source.name}: ${text}`, effect);
-  const addressed = addressedNames(rrsets);
-  const findRefusal = (rrset: SentRRset): string | null =>
-    rrset.type === "ALIAS" && isServed(rrset) && addressed.has(rrset.name)
-      ? "the name has addresses of its own"
-      : findParseError(rrset, apex);
-
+  const context = { source, apex, addressed: addressedNames(rrsets) };
   const accepted = rrsets.flatMap((original) => {
     if (SIGNING_TYPES.has(original.type)) return [];
-    if (findRefusal(original) === null) return [original];
-
-    let rrset: SentRRset = { ...original, records: [] };
-    // Try the records one by one, enabled ones first, so that these stay if two records conflict.
-    for (const record of original.records.toSorted(
-      (a, b) => Number(a.disabled) - Number(b.disabled),
-    )) {
-      const next = { ...rrset, records: [...rrset.records, record] };
-      const why = findRefusal(next);
-      if (why === null) rrset = next;
-      else {
-        const isInactive = record.disabled || (original.type === "LUA" && !runsLua(source));
-        const effect = effectOfLeaving(source, apex, { ...original, disabled: isInactive });
-        addNote(`a record of ${original.name} ${original.type} is left out: ${why}`, effect);
-      }
-    }
+    if (findRefusal(context, original) === null) return [original];
+    const rrset = dropRefusedRecords(context, original);
     return rrset.records.length > 0 ? [rrset] : [];
   });
 
@@ -61,12 +40,52 @@ export function acceptedRRsets(
   if (!served.has("SOA")) return null;
   if (served.has("LUA"))
     addNote(
+      source,
       "its dynamic records become policies, so its secondaries are refused until you set `transferSteered: flatten`",
     );
 
   return accepted.map((rrset) =>
     rrset.type === "SOA" && serial ? withSerial(rrset, serial) : rrset,
   );
+}
+
+interface ZoneContext {
+  readonly source: ZoneSource;
+  readonly apex: Uint8Array;
+  /** The names that have an enabled A or AAAA record. */
+  readonly addressed: ReadonlySet<string>;
+}
+
+function addNote({ draft, at, name }: ZoneSource, text: string, effect?: Effect): void {
+  note(draft, at, `zone ${name}: ${text}`, effect);
+}
+
+/** Tries the records one by one, and leaves out each that would be refused, with a note. */
+function dropRefusedRecords(context: ZoneContext, original: SentRRset): SentRRset {
+  const { source, apex } = context;
+  // Enabled records come first, so that these stay if two records conflict.
+  const records = original.records.toSorted((a, b) => Number(a.disabled) - Number(b.disabled));
+
+  let rrset: SentRRset = { ...original, records: [] };
+  for (const record of records) {
+    const next = { ...rrset, records: [...rrset.records, record] };
+    const why = findRefusal(context, next);
+    if (why === null) {
+      rrset = next;
+      continue;
+    }
+
+    const isInactive = record.disabled || (original.type === "LUA" && !runsLua(source));
+    const effect = effectOfLeaving(source, apex, { ...original, disabled: isInactive });
+    addNote(source, `a record of ${original.name} ${original.type} is left out: ${why}`, effect);
+  }
+  return rrset;
+}
+
+/** Returns the reason why the API would refuse the record set, or null. */
+function findRefusal({ apex, addressed }: ZoneContext, rrset: SentRRset): string | null {
+  const isNeedlessAlias = rrset.type === "ALIAS" && isServed(rrset) && addressed.has(rrset.name);
+  return isNeedlessAlias ? "the name has addresses of its own" : findParseError(rrset, apex);
 }
 
 function findParseError(rrset: SentRRset, apex: Uint8Array): string | null {

@@ -142,8 +142,7 @@ async function copyZones(context: CopyContext, report: CopyReport): Promise<void
     entries.flatMap(({ kind, name }) => (kind === "Consumer" ? name : [])),
   );
   for (const entry of entries) {
-    const addNote = (text: string): void =>
-      note(context.draft, context.at, `zone ${wireName(entry.name)}: ${text}`);
+    const addNote = (text: string): void => noteZone(context, entry, text);
     const path = `/zones/${inPath(entry.id)}`;
     const exists = async () => (await sendForRefusal(context, `${path}?rrsets=false`)) === null;
     const existedBefore = await exists();
@@ -172,12 +171,19 @@ async function copyZones(context: CopyContext, report: CopyReport): Promise<void
         : (await sendForRefusal(context, "/zones?rrsets=false", body))?.detail;
     // A zone that waits for its keys is saved, but not served.
     const isCreated = why === undefined || (await exists());
-    if (!isCreated) {
-      const lost = { kind: "lost", zone: wireName(entry.name) } as const;
-      note(context.draft, context.at, `zone ${lost.zone}: it is not copied: ${why}`, lost);
-    } else if (why !== undefined) addNote(why);
+    if (!isCreated) noteNotCopied(context, entry, why);
+    else if (why !== undefined) addNote(why);
     report[isCreated ? "copied" : "failed"] += 1;
   }
+}
+
+function noteZone({ draft, at }: CopyContext, entry: ZoneEntry, text: string): void {
+  note(draft, at, `zone ${wireName(entry.name)}: ${text}`);
+}
+
+function noteNotCopied({ draft, at }: CopyContext, entry: ZoneEntry, why: string): void {
+  const zone = wireName(entry.name);
+  note(draft, at, `zone ${zone}: it is not copied: ${why}`, { kind: "lost", zone });
 }
 
 /**

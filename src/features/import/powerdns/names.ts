@@ -145,30 +145,9 @@ export async function convertName(
   zone: SourceZone,
   name: SourceName,
 ): Promise<ConvertedName> {
-  const converted: ConvertedName = { lines: [], steered: [] };
-  const tryConvert = (what: string, convert: () => void): boolean => {
-    try {
-      convert();
-      return true;
-    } catch (error) {
-      if (!(error instanceof Unconvertible)) throw error;
-      say(converter, zone, name, "lost", `${what} is left out: ${error.message}`);
-      return false;
-    }
-  };
-
-  // The records of each class of clients. The first are those of the default class.
-  const variants: (readonly SourceRecord[])[] = [];
-  tryConvert("it", () => {
-    variants.push(...classify(converter.databases, name.recordsFor, JSON.stringify).rows.values());
-  });
-
-  const hasCname = (records: readonly SourceRecord[]) =>
-    records.some(({ type }) => type === "CNAME");
+  const variants = listVariants(converter, zone, name);
   const { flatFor, ...plain } = name;
-  const isCnameForSome = (): boolean =>
-    variants.some(hasCname) && variants.some((records) => records.length > 0 && !hasCname(records));
-  if (flatFor && isCnameForSome()) {
+  if (flatFor && isCnameForSome(variants)) {
     return convertName(converter, zone, { ...plain, recordsFor: flatFor });
   }
 
@@ -179,49 +158,124 @@ export async function convertName(
   }
 
   const evaluate = hasLua && zone.hasLua ? await converter.evaluator() : null;
-  const isServed = ({ kind }: SourceRecord): boolean => kind !== "lua" || evaluate !== null;
-  const types = new Set(
-    variants.flatMap((records) => records.filter(isServed).map(({ type }) => type)),
+  const converted: ConvertedName = { lines: [], steered: [] };
+  const reflecting: SourceRecord[] = [];
+  const context = { converter, zone, name, variants, hasLua, evaluate, converted, reflecting };
+  const types = listServedTypes(context);
+  for (const type of types) addType(context, type, types.size > 1);
+
+  addReflectLine(converter, zone, name, reflecting, converted);
+  return converted;
+}
+
+/** The records of each class of clients. The first are those of the default class. */
+type Variants = readonly (readonly SourceRecord[])[];
+
+/** The state of the conversion of one name. */
+interface NameContext {
+  readonly converter: Converter;
+  readonly zone: SourceZone;
+  readonly name: SourceName;
+  readonly variants: Variants;
+  readonly hasLua: boolean;
+  /** Null if no script of the name is run. */
+  readonly evaluate: Evaluate | null;
+  readonly converted: ConvertedName;
+  /** The records found so far that return the client's address. */
+  readonly reflecting: SourceRecord[];
+}
+
+/** Runs `convert`. If it throws Unconvertible, notes that `what` is lost and returns false. */
+function tryConvert(
+  { converter, zone, name }: Pick<NameContext, "converter" | "zone" | "name">,
+  what: string,
+  convert: () => void,
+): boolean {
+  try {
+    convert();
+    return true;
+  } catch (error) {
+    if (!(error instanceof Unconvertible)) throw error;
+    say(converter, zone, name, "lost", `${what} is left out: ${error.message}`);
+    return false;
+  }
+}
+
+function listVariants(converter: Converter, zone: SourceZone, name: SourceName): Variants {
+  const variants: (readonly SourceRecord[])[] = [];
+  tryConvert({ converter, zone, name }, "it", () => {
+    variants.push(...classify(converter.databases, name.recordsFor, JSON.stringify).rows.values());
+  });
+  return variants;
+}
+
+/** Whether some clients get a CNAME, and others get other records. */
+function isCnameForSome(variants: Variants): boolean {
+  const hasCname = (records: readonly SourceRecord[]) =>
+    records.some(({ type }) => type === "CNAME");
+  return (
+    variants.some(hasCname) && variants.some((records) => records.length > 0 && !hasCname(records))
   );
+}
+
+const isServed = ({ kind }: SourceRecord, evaluate: Evaluate | null): boolean =>
+  kind !== "lua" || evaluate !== null;
+
+function listServedTypes({
+  converter,
+  zone,
+  name,
+  variants,
+  evaluate,
+}: NameContext): ReadonlySet<string> {
+  const served = variants.flat().filter((record) => isServed(record, evaluate));
+  const types = new Set(served.map(({ type }) => type));
   // A record with the answer type LUA exists only to be included by other scripts.
   if (types.delete("LUA") && types.size === 0) {
     const text =
       "it has only LUA code that other records include, so it gets NXDOMAIN instead of an empty answer";
     say(converter, zone, name, "approximated", text);
   }
+  return types;
+}
 
-  const reflecting: SourceRecord[] = [];
-  for (const type of types) {
-    const filterType = (records: readonly SourceRecord[]) =>
-      records.filter((record) => record.type === type && isServed(record));
-    const isSameForAll =
-      new Set(variants.map((records) => JSON.stringify(filterType(records)))).size === 1;
-    const defaultRecords = filterType(variants[0]!);
-    if (isSameForAll && defaultRecords.length === 1 && isReflecting(defaultRecords[0]!)) {
-      const loss = `${type} is left out: it uses ${defaultRecords[0]!.content}, which cannot be signed in advance`;
-      if (zone.isSigned) say(converter, zone, name, "lost", loss);
-      else reflecting.push(defaultRecords[0]!);
-      continue;
-    }
-
-    const recordsFor = (client: Client) =>
-      filterType(isSameForAll ? variants[0]! : name.recordsFor(client));
-    const conversion = { converter, zone, type, evaluate };
-    const isDone = tryConvert(type, () => {
-      if (type === "CNAME" && types.size > 1) throw new Unconvertible("the name has other records");
-      convertType(conversion, { ...name, recordsFor }, converted);
-    });
-
-    // If a script could not be converted, the plain records beside it are still served.
-    const fixed = defaultRecords.filter(({ kind }) => kind !== "lua");
-    if (isDone || !isSameForAll || !hasLua || type === "CNAME" || fixed.length === 0) continue;
-    tryConvert(type, () =>
-      convertType(conversion, { ...name, recordsFor: () => fixed }, converted),
-    );
+/** Adds one type of the name to `converted` or `reflecting`, or notes why it is lost (N1). */
+function addType(context: NameContext, type: string, hasOtherTypes: boolean): void {
+  const { converter, zone, name, variants, hasLua, evaluate, converted } = context;
+  const filterType = (records: readonly SourceRecord[]) =>
+    records.filter((record) => record.type === type && isServed(record, evaluate));
+  const isSameForAll =
+    new Set(variants.map((records) => JSON.stringify(filterType(records)))).size === 1;
+  const defaultRecords = filterType(variants[0]!);
+  if (isSameForAll && defaultRecords.length === 1 && isReflecting(defaultRecords[0]!)) {
+    addReflecting(context, defaultRecords[0]!);
+    return;
   }
 
-  addReflectLine(converter, zone, name, reflecting, converted);
-  return converted;
+  const recordsFor = (client: Client) =>
+    filterType(isSameForAll ? variants[0]! : name.recordsFor(client));
+  const conversion = { converter, zone, type, evaluate };
+  const isDone = tryConvert(context, type, () => {
+    if (type === "CNAME" && hasOtherTypes) throw new Unconvertible("the name has other records");
+    convertType(conversion, { ...name, recordsFor }, converted);
+  });
+
+  // If a script could not be converted, the plain records beside it are still served.
+  const fixed = defaultRecords.filter(({ kind }) => kind !== "lua");
+  const hasFallback = isSameForAll && hasLua && type !== "CNAME" && fixed.length > 0;
+  if (isDone || !hasFallback) return;
+  tryConvert(context, type, () =>
+    convertType(conversion, { ...name, recordsFor: () => fixed }, converted),
+  );
+}
+
+function addReflecting(
+  { converter, zone, name, reflecting }: NameContext,
+  record: SourceRecord,
+): void {
+  const loss = `${record.type} is left out: it uses ${record.content}, which cannot be signed in advance`;
+  if (zone.isSigned) say(converter, zone, name, "lost", loss);
+  else reflecting.push(record);
 }
 
 /** Joins the records that return the client's address into one REFLECT record, and notes how its TTLs differ. */
@@ -373,7 +427,6 @@ function buildRecordSets(
   outcome: Outcome,
   endsEmpty: boolean,
 ): RecordSet[] {
-  const { type, converter } = conversion;
   const { tiers, ttl: ttlSecs, isHost } = outcome;
   const isLastImplied =
     !endsEmpty && tiers.length > 1 && outlineOf(tiers[0]!) === outlineOf(tiers.at(-1)!);
@@ -381,27 +434,44 @@ function buildRecordSets(
     ({ items }) => items.length > 0,
   );
 
-  return usedTiers.map(({ kind, count, items: listed }, i): RecordSet => {
+  return usedTiers.map((tier, i): RecordSet => {
     // Sorted, because rows may have the same set in different orders, and should share their pool.
-    const items = listed.toSorted((a, b) => (a.value < b.value ? -1 : 1));
-    const isChecked = items.some(({ checks }) => checks !== undefined);
-    const isAmongMany = isChecked && usedTiers.length > 2;
-    const fallbackLabel = i > 0 && !isChecked ? "last-resort" : null;
-    const label = isAmongMany ? items[0]!.value : fallbackLabel;
-    const common = { ttlSecs, ...(label !== null && { label }) };
-    if (kind === "all" && !isHost && !isChecked) {
-      const data = items.map(({ value }) => contentToRdata(type, value));
-      return { ...setOf(type, data), ...common };
-    }
-
-    const members = items.map(({ value, ...rest }): Member => {
-      const site = kind === "nearest" && { site: locateSite(converter.databases(), value) };
-      const data = isHost ? { host: wireName(value) } : memberOf(type, contentToRdata(type, value));
-      return { ...data, ...rest, ...site };
-    });
-    const isNearest = kind === "nearest";
-    return { members, choice: isNearest ? "random" : kind, answers: count, isNearest, ...common };
+    const items = tier.items.toSorted((a, b) => (a.value < b.value ? -1 : 1));
+    const label = chooseLabel(items, i, usedTiers.length);
+    const set = tierToSet(conversion, { ...tier, items }, isHost);
+    return { ...set, ttlSecs, ...(label !== null && { label }) };
   });
+}
+
+const hasChecks = (items: Selection["items"]): boolean =>
+  items.some(({ checks }) => checks !== undefined);
+
+function chooseLabel(
+  items: Selection["items"],
+  tierIndex: number,
+  tierCount: number,
+): string | null {
+  if (hasChecks(items)) return tierCount > 2 ? items[0]!.value : null;
+  return tierIndex > 0 ? "last-resort" : null;
+}
+
+function tierToSet(
+  { type, converter }: Conversion,
+  { kind, count, items }: Selection,
+  isHost: boolean,
+): RecordSet {
+  if (kind === "all" && !isHost && !hasChecks(items)) {
+    const data = items.map(({ value }) => contentToRdata(type, value));
+    return setOf(type, data);
+  }
+
+  const isNearest = kind === "nearest";
+  const members = items.map(({ value, ...rest }): Member => {
+    const site = isNearest && { site: locateSite(converter.databases(), value) };
+    const data = isHost ? { host: wireName(value) } : memberOf(type, contentToRdata(type, value));
+    return { ...data, ...rest, ...site };
+  });
+  return { members, choice: isNearest ? "random" : kind, answers: count, isNearest };
 }
 
 /**

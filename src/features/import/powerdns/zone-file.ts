@@ -44,6 +44,8 @@ export interface ZoneFile {
   readonly steer: Readonly<Record<string, string | object>>;
 }
 
+type RRset = ZoneData["rrsets"][number];
+
 /** Returns null if the zone has no SOA, in which case PowerDNS does not serve it either. */
 export async function convertRecords(
   converter: Converter,
@@ -51,8 +53,8 @@ export async function convertRecords(
   apex: Uint8Array,
   zone: ZoneData,
 ): Promise<ZoneFile | null> {
-  const { draft, at, name: zoneName } = source;
-  const isSoa = ({ name, type, records }: ZoneData["rrsets"][number]): boolean =>
+  const { draft } = source;
+  const isSoa = ({ name, type, records }: RRset): boolean =>
     type === "SOA" &&
     equalName(lowerName(nameFromText(name) ?? ROOT_NAME), apex) &&
     records.some(({ disabled }) => !disabled);
@@ -66,65 +68,102 @@ export async function convertRecords(
   // PowerDNS lists the RRsets in reverse order. The SOA must come first.
   const rrsets = zone.rrsets.toReversed().sort((a, b) => Number(isSoa(b)) - Number(isSoa(a)));
   const addressed = addressedNames(rrsets);
-  const served = rrsets.flatMap(({ name, type, ttl, records }) =>
-    records
-      .filter(({ content, disabled }) => !disabled && !isOfOctoDns(content))
-      .map(({ content }) => ({ at, owner: absolute(name, "."), type, ttl, content })),
-  );
-  const inZone = served.filter(({ owner }) => isSubdomain(nameFromText(owner) ?? ROOT_NAME, apex));
-  const scripts = await convertLuaNames(converter, source, inZone);
+  const scripts = await convertLuaNames(converter, source, listServed(source, apex, rrsets));
 
-  for (const { name, type: typeName, ttl, records, comments } of rrsets) {
-    for (const { account, content } of comments) {
-      lines.push(`; ${JSON.stringify(account === "" ? content : `${account}: ${content}`)}\n`);
-    }
-
-    const owner = lowerName(nameFromText(name) ?? ROOT_NAME);
-    const type = typeNumber(typeName);
-
-    /** Adds one record. Returns the reason if it is left out, and otherwise null. */
-    const addRecord = (content: string): string | null => {
-      if (!isSubdomain(owner, apex)) return "it is not in the zone";
-      if (typeName === "LUA" && isOfOctoDns(content)) {
-        if (scripts.steers(nameToText(owner))) return "the name has other LUA records";
-        return addDynamic(draft, maps!, steer, { apex, owner, ttl, content });
-      }
-
-      if (scripts.replaces({ owner: nameToText(owner), type: typeName })) {
-        lines.push(`; ${JSON.stringify(`${name} ${ttl} ${typeName} ${content}`)}\n`);
-        return null;
-      }
-
-      if (type === Type.ALIAS && addressed.has(name)) return "the name has addresses of its own";
-      if (type <= 0) return "Azimuth does not support this type";
-      if (SIGNING_TYPES.has(typeName)) return "the zone is imported without signatures";
-
-      const parsed = rdataFromText(type, content, ROOT_NAME);
-      if ("error" in parsed) return parsed.error;
-      // With SOA-EDIT, secondaries have seen a different serial from the stored one.
-      const serial = type === Type.SOA ? zone.edited_serial : undefined;
-      const rdata = serial ? soaWithSerial(parsed.rdata, serial) : parsed.rdata;
-      lines.push(linesOf({ owner, type, ttl, rdatas: [rdata] }));
-      return null;
-    };
-
-    for (const { content, disabled } of records) {
-      const why = disabled ? "it is disabled" : addRecord(content);
-      if (why === null) continue;
-
-      lines.push(`; left out: ${JSON.stringify(`${name} ${ttl} ${typeName} ${content}`)}\n`);
-      const what = SIGNING_TYPES.has(typeName)
-        ? `each ${typeName}`
-        : `a record of ${name} ${typeName}`;
-      const effect = effectOfLeaving(source, apex, { name, type: typeName, disabled });
-      note(draft, at, `zone ${zoneName}: ${what} is left out: ${why}`, effect);
-    }
-  }
+  const serial = zone.edited_serial;
+  const output = { source, apex, serial, addressed, scripts, maps, lines, steer };
+  for (const rrset of rrsets) addRRset(output, rrset);
 
   const changed = maps?.finish();
   for (const map of changed?.maps ?? []) draft.steering.maps.set(...map);
   for (const policy of changed?.policies ?? []) draft.steering.policies.set(...policy);
   return { text: [...lines, ...scripts.lines].join(""), steer: { ...scripts.steer, ...steer } };
+}
+
+/** Lists the enabled records in the zone, without those of octoDNS. */
+function listServed({ at }: ZoneSource, apex: Uint8Array, rrsets: readonly RRset[]) {
+  const served = rrsets.flatMap(({ name, type, ttl, records }) =>
+    records
+      .filter(({ content, disabled }) => !disabled && !isOfOctoDns(content))
+      .map(({ content }) => ({ at, owner: absolute(name, "."), type, ttl, content })),
+  );
+  return served.filter(({ owner }) => isSubdomain(nameFromText(owner) ?? ROOT_NAME, apex));
+}
+
+/** The state of the conversion of one zone. Records are added to `lines`, `steer` and `maps`. */
+interface Output {
+  readonly source: ZoneSource;
+  readonly apex: Uint8Array;
+  /** With SOA-EDIT, secondaries have seen this serial instead of the stored one. */
+  readonly serial: ZoneData["edited_serial"];
+  readonly addressed: ReadonlySet<string>;
+  readonly scripts: Awaited<ReturnType<typeof convertLuaNames>>;
+  /** Null if the zone has no LUA record. */
+  readonly maps: SharedMaps | null;
+  readonly lines: string[];
+  readonly steer: Record<string, object>;
+}
+
+function addRRset(output: Output, rrset: RRset): void {
+  for (const { account, content } of rrset.comments) {
+    output.lines.push(`; ${JSON.stringify(account === "" ? content : `${account}: ${content}`)}\n`);
+  }
+
+  const owner = lowerName(nameFromText(rrset.name) ?? ROOT_NAME);
+  const type = typeNumber(rrset.type);
+  for (const { content, disabled } of rrset.records) {
+    const why = disabled ? "it is disabled" : addRecord(output, rrset, owner, type, content);
+    if (why === null) continue;
+
+    output.lines.push(`; left out: ${quoteRecord(rrset, content)}\n`);
+    noteLeftOut(output, rrset, disabled, why);
+  }
+}
+
+/** Adds one record. Returns the reason if it is left out, and otherwise null. */
+function addRecord(
+  output: Output,
+  rrset: RRset,
+  owner: Uint8Array,
+  type: number,
+  content: string,
+): string | null {
+  const { source, apex, serial, addressed, scripts, maps, lines, steer } = output;
+  const { name, type: typeName, ttl } = rrset;
+  if (!isSubdomain(owner, apex)) return "it is not in the zone";
+  if (typeName === "LUA" && isOfOctoDns(content)) {
+    if (scripts.steers(nameToText(owner))) return "the name has other LUA records";
+    return addDynamic(source.draft, maps!, steer, { apex, owner, ttl, content });
+  }
+
+  if (scripts.replaces({ owner: nameToText(owner), type: typeName })) {
+    lines.push(`; ${quoteRecord(rrset, content)}\n`);
+    return null;
+  }
+
+  if (type === Type.ALIAS && addressed.has(name)) return "the name has addresses of its own";
+  if (type <= 0) return "Azimuth does not support this type";
+  if (SIGNING_TYPES.has(typeName)) return "the zone is imported without signatures";
+
+  const parsed = rdataFromText(type, content, ROOT_NAME);
+  if ("error" in parsed) return parsed.error;
+  const rdata = type === Type.SOA && serial ? soaWithSerial(parsed.rdata, serial) : parsed.rdata;
+  lines.push(linesOf({ owner, type, ttl, rdatas: [rdata] }));
+  return null;
+}
+
+const quoteRecord = ({ name, ttl, type }: RRset, content: string): string =>
+  JSON.stringify(`${name} ${ttl} ${type} ${content}`);
+
+function noteLeftOut(
+  { source, apex }: Output,
+  { name, type }: RRset,
+  disabled: boolean,
+  why: string,
+): void {
+  const what = SIGNING_TYPES.has(type) ? `each ${type}` : `a record of ${name} ${type}`;
+  const effect = effectOfLeaving(source, apex, { name, type, disabled });
+  note(source.draft, source.at, `zone ${source.name}: ${what} is left out: ${why}`, effect);
 }
 
 /** Returns the effect on clients of leaving out this record. */

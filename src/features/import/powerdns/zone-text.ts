@@ -209,20 +209,7 @@ function handleRecord(state: State, list: TokenList, { text, at }: WrittenEntry)
   const previous = state.pieces.findLast((piece) => piece.record)?.record;
   if (isBlank && previous !== undefined && previous.at.file !== at.file) state.needsCopy = true;
 
-  let next = isBlank ? 0 : 1;
-  let writtenTtl: number | null = null;
-  for (; next < list.count && /^(?:\d|IN$)/i.test(tokenText(list, next)); next += 1) {
-    if (/^\d/.test(tokenText(list, next))) writtenTtl = Math.max(0, tokenTtl(list, next));
-  }
-
-  const type = next < list.count ? tokenText(list, next).toUpperCase() : "";
-  const words = Array.from({ length: Math.max(0, list.count - next - 1) }, (_, i) => {
-    const word = decoder.decode(
-      list.octets.subarray(list.start[next + 1 + i], list.end[next + 1 + i]),
-    );
-    return list.flags[next + 1 + i]! & TOKEN_QUOTED ? `"${word}"` : word;
-  });
-
+  const { writtenTtl, type, words } = readFields(list, isBlank ? 0 : 1);
   const isUnquotedTxt = type === "TXT" && words.length > 1 && !words.join("").includes('"');
   const content = isUnquotedTxt ? `"${words.join(" ")}"` : words.join(" ");
   const inheritsLastTtl = writtenTtl === null && state.ttl === null;
@@ -236,4 +223,24 @@ function handleRecord(state: State, list: TokenList, { text, at }: WrittenEntry)
   const withTtl = inheritsLastTtl ? text.replace(/^\S*/, (name) => `${name} ${ttl}`) : text;
   const newText = isUnquotedTxt ? `${owner} ${ttl} IN ${type} ${content}\n` : withTtl;
   state.pieces.push({ text: newText, record: { at, owner, origin, type, ttl, content } });
+}
+
+/** Reads the TTL, type and data of a record. `first` is the index of the token after the owner. */
+function readFields(list: TokenList, first: number) {
+  let next = first;
+  let writtenTtl: number | null = null;
+  for (; next < list.count && /^(?:\d|IN$)/i.test(tokenText(list, next)); next += 1) {
+    if (/^\d/.test(tokenText(list, next))) writtenTtl = Math.max(0, tokenTtl(list, next));
+  }
+
+  const type = next < list.count ? tokenText(list, next).toUpperCase() : "";
+  const length = Math.max(0, list.count - next - 1);
+  const words = Array.from({ length }, (_, i) => readWord(list, next + 1 + i));
+  return { writtenTtl, type, words };
+}
+
+/** Returns a token as it is written, with its quotes. */
+function readWord(list: TokenList, index: number): string {
+  const word = decoder.decode(list.octets.subarray(list.start[index], list.end[index]));
+  return list.flags[index]! & TOKEN_QUOTED ? `"${word}"` : word;
 }
