@@ -63,11 +63,6 @@ function* generateExpectations(trial: Trial, desired: DesiredState): Generator<o
   const policies = new Map(desired.policies.map((policy) => [policy.id, policy]));
   const rows = { policies, pools: new Map(desired.pools.map((pool) => [pool.id, pool])) };
   const pops = new Set(desired.pops.map(({ id }) => id));
-  // A pool with the same id as a POP needs the prefix `pool:`.
-  const namePools = (ids: readonly string[]) => {
-    const names = ids.map((id) => (pops.has(id) ? `pool:${id}` : id));
-    return names.length === 1 ? names[0] : names;
-  };
 
   const clients = new Map<string, readonly Region[]>();
   const steered = [...desired.zones].flatMap((zone) => [...namesIn(zone.steered)]);
@@ -86,23 +81,39 @@ function* generateExpectations(trial: Trial, desired: DesiredState): Generator<o
       if (seen.has(JSON.stringify(steps))) continue;
       seen.add(JSON.stringify(steps));
 
-      for (const [i, from] of steps.entries()) {
-        const findFailedPools = () =>
-          steps
-            .slice(0, i)
-            .flat()
-            .filter((pool) => !from.includes(pool));
-        const down = i > 0 && { down: namePools(findFailedPools()) };
-        yield { ...head, client: region.name, ...down, from: namePools(from) };
-      }
+      const subject = { ...head, client: region.name };
+      for (const i of steps.keys()) yield { ...subject, ...expectStep(steps, i, pops) };
 
-      const poolFailover =
-        steps[0]?.length === 1 &&
-        !policy.skip &&
-        expectFailoverInPool(rows.pools.get(steps[0][0]!)!);
-      if (poolFailover) yield { ...head, client: region.name, ...poolFailover };
+      const poolFailover = expectFailoverInFirstStep(rows, policy, steps);
+      if (poolFailover) yield { ...subject, ...poolFailover };
     }
   }
+}
+
+/** Builds the expectation that the pools of one step serve once those before it are down. */
+function expectStep(steps: readonly string[][], index: number, pops: ReadonlySet<string>): object {
+  const from = steps[index]!;
+  if (index === 0) return { from: namePools(from, pops) };
+
+  const earlier = steps.slice(0, index).flat();
+  const down = earlier.filter((pool) => !from.includes(pool));
+  return { down: namePools(down, pops), from: namePools(from, pops) };
+}
+
+/** Names pools for an expectation. One with the same id as a POP needs the prefix `pool:`. */
+function namePools(ids: readonly string[], pops: ReadonlySet<string>) {
+  const names = ids.map((id) => (pops.has(id) ? `pool:${id}` : id));
+  return names.length === 1 ? names[0] : names;
+}
+
+/** Builds the expectation for a failed endpoint, if a single pool serves first. */
+function expectFailoverInFirstStep(
+  rows: Rows,
+  policy: Policy,
+  [first]: readonly string[][],
+): object | null {
+  if (first?.length !== 1 || policy.skip) return null;
+  return expectFailoverInPool(rows.pools.get(first[0]!)!);
 }
 
 /**
