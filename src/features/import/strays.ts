@@ -63,15 +63,30 @@ export function dropStrays(
   if (files.length === 0) return null;
 
   const document = parseDocument(report.yaml!);
-  const rows: Record<string, ZoneRow> = document.toJS().zones;
-  const zones = Object.entries(rows).flatMap(([id, { file }]) =>
-    file === undefined ? [] : { apex: makeAbsolute(id), file },
-  );
-  const byFile = findZonesByFile(zones, files);
+  const { copies, notes } = cleanZones(document, files, written, zonesFolder);
+  if (copies.length === 0) return null;
 
+  const refusals = writeImported(copies).map((refusal) => ({ ...refusal, line: 0 }));
+  if (refusals.length > 0) return { ...report, notes: [...report.notes, ...refusals] };
+  return {
+    ...report,
+    yaml: document.toString({ lineWidth: 0 }),
+    notes: [...report.notes, ...notes],
+    written: [...new Set([...written, ...copies.map(({ path }) => path)])],
+  };
+}
+
+/** Makes a clean copy of each zone that uses one of `files`, and points `document` to it. */
+function cleanZones(
+  document: Document,
+  files: readonly string[],
+  written: readonly string[],
+  zonesFolder: string,
+) {
+  const rows: Record<string, ZoneRow> = document.toJS().zones;
   const notes: ImportNote[] = [];
   const copies: ImportedFile[] = [];
-  for (const zone of new Set(files.flatMap((file) => byFile.get(file) ?? []))) {
+  for (const zone of findZonesUsing(rows, files)) {
     const id = wireName(zone.apex);
     const steered = readSteer(zone.apex, rows[id]!);
     const isOurs = written.includes(zone.file);
@@ -88,16 +103,18 @@ export function dropStrays(
     document.setIn(["zones", id, "file"], path);
     writeSteer(document, id, steered);
   }
-  if (copies.length === 0) return null;
+  return { copies, notes };
+}
 
-  const refusals = writeImported(copies).map((refusal) => ({ ...refusal, line: 0 }));
-  if (refusals.length > 0) return { ...report, notes: [...report.notes, ...refusals] };
-  return {
-    ...report,
-    yaml: document.toString({ lineWidth: 0 }),
-    notes: [...report.notes, ...notes],
-    written: [...new Set([...written, ...copies.map(({ path }) => path)])],
-  };
+function findZonesUsing(
+  rows: Readonly<Record<string, ZoneRow>>,
+  files: readonly string[],
+): ReadonlySet<ZoneFile> {
+  const zones = Object.entries(rows).flatMap(([id, { file }]) =>
+    file === undefined ? [] : { apex: makeAbsolute(id), file },
+  );
+  const byFile = findZonesByFile(zones, files);
+  return new Set(files.flatMap((file) => byFile.get(file) ?? []));
 }
 
 interface SteerEntry {
@@ -189,68 +206,96 @@ const ESSENTIAL_TYPES = ["SOA", "NS", "A", "AAAA", "ALIAS"];
  * them.
  */
 function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly Stray[] {
-  const strays: Stray[] = [];
-  const listSteered = (owner: string) =>
-    steered.get(owner)?.entries.flatMap(({ types }) => types) ?? [];
-
-  // Drops a record set except for its first `kept` records. If none is kept, its steering is
-  // dropped too.
-  const drop = (owner: string, type: string, kind: Stray["kind"], why: string, kept = 0): void => {
-    const set = nodes.get(owner)?.get(type);
-    const data = [...new Set(set?.data)];
-    for (const text of data.slice(kept))
-      strays.push({ owner, record: `${owner} ${type} ${text}`, why, kind });
-    if (kept === 0) nodes.get(owner)?.delete(type);
-    else if (set !== undefined) nodes.get(owner)!.set(type, { ...set, data: data.slice(0, kept) });
-
-    if (kept > 0 || !listSteered(owner).includes(type)) return;
-    const steeredOwner = steered.get(owner)!;
-    steeredOwner.entries = steeredOwner.entries.filter(
-      ({ types }) => ![types].flat().includes(type),
-    );
-    steeredOwner.isChanged = true;
-    strays.push({ owner, record: `the steering of ${owner} ${type}`, why, kind });
-  };
-
-  const listServers = (owner: string) => String(nodes.get(owner)?.get("NS")?.data.toSorted());
-  for (const [owner, node] of nodes) {
-    if (owner === apex || !node.has("SOA")) continue;
-    drop(owner, "SOA", "approximated", "only the apex can have an SOA");
-    // Without their SOA, these NS records would be a delegation that hides the other records of the
-    // name.
-    if (listServers(owner) === listServers(apex))
-      drop(
-        owner,
-        "NS",
-        "approximated",
-        "it repeats the NS records of the apex, and would become a delegation",
-      );
-  }
+  const zone: Cleanup = { nodes, steered, strays: [] };
+  dropInnerSoas(zone, apex);
 
   const { findCover } = createLookup(apex, nodes);
   for (const owner of new Set([...nodes.keys(), ...steered.keys()])) {
-    const listTypes = () => [...(nodes.get(owner)?.keys() ?? []), ...listSteered(owner)];
     const cover = findCover(owner);
-    for (const type of cover === undefined ? [] : ["ALIAS", ...listSteered(owner)])
-      drop(owner, type, "approximated", `the delegation or DNAME at ${cover} hides it`);
-
-    for (const type of SINGLE_TYPES)
-      drop(
-        owner,
-        type,
-        type === "SOA" ? "approximated" : "lost",
-        `a name can have only one ${type}`,
-        1,
-      );
-
-    if (listTypes().some((type) => type === "A" || type === "AAAA"))
-      drop(owner, "ALIAS", "lost", "the name has addresses of its own");
-
-    const others = listTypes().filter((type) => !standsBesideCname(typeNumber(type)));
-    if (!listTypes().includes("CNAME") || others.length === 0) continue;
-    const droppedTypes = others.some((type) => ESSENTIAL_TYPES.includes(type)) ? ["CNAME"] : others;
-    const why = `a CNAME cannot coexist with ${others.join(", ")}`;
-    for (const type of droppedTypes) drop(owner, type, "lost", why);
+    if (cover !== undefined) dropHidden(zone, owner, cover);
+    dropSurplus(zone, owner);
+    if (listTypes(zone, owner).some((type) => type === "A" || type === "AAAA"))
+      dropSet(zone, owner, "ALIAS", "lost", "the name has addresses of its own");
+    resolveCnameConflict(zone, owner);
   }
-  return strays;
+  return zone.strays;
+}
+
+/** A zone that is being cleaned, and the records dropped so far. */
+interface Cleanup {
+  readonly nodes: Nodes;
+  readonly steered: Steered;
+  readonly strays: Stray[];
+}
+
+const listSteeredTypes = ({ steered }: Cleanup, owner: string): readonly string[] =>
+  steered.get(owner)?.entries.flatMap(({ types }) => types) ?? [];
+
+function listTypes(zone: Cleanup, owner: string): readonly string[] {
+  return [...(zone.nodes.get(owner)?.keys() ?? []), ...listSteeredTypes(zone, owner)];
+}
+
+function dropInnerSoas(zone: Cleanup, apex: string): void {
+  const listServers = (owner: string) => String(zone.nodes.get(owner)?.get("NS")?.data.toSorted());
+  for (const [owner, node] of zone.nodes) {
+    if (owner === apex || !node.has("SOA")) continue;
+    dropSet(zone, owner, "SOA", "approximated", "only the apex can have an SOA");
+
+    // Without their SOA, these NS records would be a delegation that hides the other records of the
+    // name.
+    const why = "it repeats the NS records of the apex, and would become a delegation";
+    if (listServers(owner) === listServers(apex)) dropSet(zone, owner, "NS", "approximated", why);
+  }
+}
+
+/** Drops the ALIAS and the steered types of a name that `cover` hides. */
+function dropHidden(zone: Cleanup, owner: string, cover: string): void {
+  for (const type of ["ALIAS", ...listSteeredTypes(zone, owner)])
+    dropSet(zone, owner, type, "approximated", `the delegation or DNAME at ${cover} hides it`);
+}
+
+/** Keeps the first record of each type that a name can have only once. */
+function dropSurplus(zone: Cleanup, owner: string): void {
+  for (const type of SINGLE_TYPES) {
+    const kind = type === "SOA" ? "approximated" : "lost";
+    dropSet(zone, owner, type, kind, `a name can have only one ${type}`, 1);
+  }
+}
+
+/** Drops either the CNAME of a name, or the types that cannot coexist with it. */
+function resolveCnameConflict(zone: Cleanup, owner: string): void {
+  const types = listTypes(zone, owner);
+  const others = types.filter((type) => !standsBesideCname(typeNumber(type)));
+  if (!types.includes("CNAME") || others.length === 0) return;
+
+  const droppedTypes = others.some((type) => ESSENTIAL_TYPES.includes(type)) ? ["CNAME"] : others;
+  const why = `a CNAME cannot coexist with ${others.join(", ")}`;
+  for (const type of droppedTypes) dropSet(zone, owner, type, "lost", why);
+}
+
+/**
+ * Drops a record set except for its first `kept` records. If none is kept, its steering is dropped
+ * too.
+ */
+function dropSet(
+  zone: Cleanup,
+  owner: string,
+  type: string,
+  kind: Stray["kind"],
+  why: string,
+  kept = 0,
+): void {
+  const { nodes, steered, strays } = zone;
+  const set = nodes.get(owner)?.get(type);
+  const data = [...new Set(set?.data)];
+  for (const text of data.slice(kept))
+    strays.push({ owner, record: `${owner} ${type} ${text}`, why, kind });
+  if (kept === 0) nodes.get(owner)?.delete(type);
+  else if (set !== undefined) nodes.get(owner)!.set(type, { ...set, data: data.slice(0, kept) });
+
+  if (kept > 0 || !listSteeredTypes(zone, owner).includes(type)) return;
+  const steeredOwner = steered.get(owner)!;
+  steeredOwner.entries = steeredOwner.entries.filter(({ types }) => ![types].flat().includes(type));
+  steeredOwner.isChanged = true;
+  strays.push({ owner, record: `the steering of ${owner} ${type}`, why, kind });
 }

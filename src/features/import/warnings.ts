@@ -64,11 +64,7 @@ export function noteWarnings(
   warnings: readonly Fault[],
   from?: string,
 ): readonly ImportNote[] {
-  const changing = warnings.filter(({ key }) => {
-    // Azimuth takes the TTL that BIND takes.
-    if (key === "ZONE_TTL_UNSET" && from === "bind") return false;
-    return ZONE_WARNINGS.has(key) || RULE_WARNINGS.has(key) || MAP_WARNINGS.has(key);
-  });
+  const changing = warnings.filter(({ key }) => mayChangeAnswers(key, from));
   if (changing.length === 0) return [];
   const { value: loaded } = loadConfig(config, { defaultCountryFile: defaultCountryFile() });
   if (loaded === null) return [];
@@ -89,15 +85,26 @@ export function noteWarnings(
       key === "ZONE_TTL_UNSET" ? mayGuessSameTtl(ownZones, from) : UNCERTAIN.has(key);
 
     for (const subject of subjects) {
-      const what = subject.name ?? `zone ${subject.zone}`;
-      const verb = isUncertain ? "may change" : "change";
-      const text = `${what}: some answers ${verb}; see the warning ${key} below`;
-      const effect = { kind: "approximated", ...subject } as const;
-      const doubt = isUncertain && { isUncertain };
-      notes.set(text, { file: place.file, line: 0, text, effect, ...doubt });
+      const subjectNote = buildNote(warning, subject, isUncertain);
+      notes.set(subjectNote.text, subjectNote);
     }
   }
   return [...notes.values()];
+}
+
+function mayChangeAnswers(key: FaultKey, from: string | undefined): boolean {
+  // Azimuth takes the TTL that BIND takes.
+  if (key === "ZONE_TTL_UNSET" && from === "bind") return false;
+  return ZONE_WARNINGS.has(key) || RULE_WARNINGS.has(key) || MAP_WARNINGS.has(key);
+}
+
+function buildNote({ key, place }: Fault, subject: Subject, isUncertain: boolean): ImportNote {
+  const what = subject.name ?? `zone ${subject.zone}`;
+  const verb = isUncertain ? "may change" : "change";
+  const text = `${what}: some answers ${verb}; see the warning ${key} below`;
+  const effect = { kind: "approximated", ...subject } as const;
+  const doubt = isUncertain && { isUncertain };
+  return { file: place.file, line: 0, text, effect, ...doubt };
 }
 
 /** Whether the other server may give records without a TTL the same one as Azimuth does. */
