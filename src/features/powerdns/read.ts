@@ -76,8 +76,7 @@ function parseOwnerParameter(text: string): Uint8Array {
 /** Replies with the zone as a master file, wrapped in JSON if the client accepts that. */
 export function exportZone(call: Call): Reply {
   const { zone } = zoneOf(call);
-  const release = reserveCopy(call.host, zone);
-  const file = call.zones.zoneFile(zone) ?? [];
+  const { file, release } = copyZoneFile(call, zone);
   if (!call.request.accept.includes("application/json")) {
     return { ...piecesReply(file, 200, TEXT_MEDIA), release };
   }
@@ -88,6 +87,17 @@ export function exportZone(call: Call): Reply {
     yield '"}\n';
   }
   return { ...piecesReply(pieces()), release };
+}
+
+/** Copies the zone under a reservation, which ends at once if the copy fails. */
+function copyZoneFile({ host, zones }: Call, apex: string) {
+  const release = reserveCopy(host, apex);
+  try {
+    return { file: zones.zoneFile(apex) ?? [], release };
+  } catch (error) {
+    release();
+    throw error;
+  }
 }
 
 const RESULTS_DEFAULT = 100;
