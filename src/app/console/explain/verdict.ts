@@ -73,35 +73,20 @@ function describeClient(region: string): string {
 }
 
 function buildSteeredVerdict(steering: SteeringExplanation, type: string): Verdict {
-  const { candidates, sites, destination, branch, shares = [] } = steering;
+  const { candidates, sites, destination } = steering;
   const client = describeClient(steering.region);
   const pops = [...new Set(candidates.filter(({ picked }) => picked).map(({ pop }) => pop))];
-  const isAllDown = destination?.why === "all-down";
-  if (pops.length === 0) {
-    const why = isAllDown
-      ? destination.detail
-      : `none that is in service has a record of type ${type}`;
-    return {
-      tone: isAllDown ? "bad" : "warn",
-      text: `${client} gets no endpoint, because ${why}.`,
-    };
-  }
+  if (pops.length === 0) return buildNoEndpointVerdict(steering, client, type);
 
   const site = sites.find(({ pop, serves }) => serves && pop === pops[0]);
-  const km = pops.length === 1 ? (site?.distanceKm ?? null) : null;
-  const where = pops.join(" and ") + (km === null ? "" : `, ${kmText(km)} away`);
-  const troubledBranches = shares.filter(({ state, share }) => state !== "up" && share > 0);
-  const branchProblems = troubledBranches.map(({ why }) => why).join("; ");
-  const branchText =
-    branch === undefined
-      ? ""
-      : `, in the branch ${branch}${branchProblems && ` (${branchProblems})`}`;
+  const branchProblems = describeBranchProblems(steering);
+  const where = describePops(pops, site) + describeBranch(steering, branchProblems);
   const reason = destination ? explainDestination(steering, destination, site) : "";
 
   // A full or draining POP keeps some of its clients. For those, its state is the reason for the
   // split, not for going there.
   if (destination && pops.some((pop) => isCause(destination, pop))) {
-    const text = `${client} is split, because ${reason}: ${targetText(destination)}. This client goes to ${where}${branchText}.`;
+    const text = `${client} is split, because ${reason}: ${targetText(destination)}. This client goes to ${where}.`;
     if (destination.pops.length > 1) return { tone: movedTone(destination), text };
   }
 
@@ -109,7 +94,36 @@ function buildSteeredVerdict(steering: SteeringExplanation, type: string): Verdi
   const isSplit = (destination?.pops.length ?? 0) > 1;
   const split = isSplit ? ` The region is split: ${targetText(destination!)}.` : "";
   const tone = (destination && movedTone(destination)) || (branchProblems === "" ? "good" : "warn");
-  return { tone, text: `${client} goes to ${where}${branchText}${because}.${split}` };
+  return { tone, text: `${client} goes to ${where}${because}.${split}` };
+}
+
+function buildNoEndpointVerdict(
+  { destination }: SteeringExplanation,
+  client: string,
+  type: string,
+): Verdict {
+  const isAllDown = destination?.why === "all-down";
+  const why = isAllDown
+    ? destination.detail
+    : `none that is in service has a record of type ${type}`;
+  return { tone: isAllDown ? "bad" : "warn", text: `${client} gets no endpoint, because ${why}.` };
+}
+
+/** Names the chosen POPs. A single one also gets the distance of its `site`. */
+function describePops(pops: readonly string[], site: ExplainedPop | undefined): string {
+  const km = pops.length === 1 ? (site?.distanceKm ?? null) : null;
+  return pops.join(" and ") + (km === null ? "" : `, ${kmText(km)} away`);
+}
+
+/** Explains the branches that have a share of the clients, but are not up. */
+function describeBranchProblems({ shares = [] }: SteeringExplanation): string {
+  const troubledBranches = shares.filter(({ state, share }) => state !== "up" && share > 0);
+  return troubledBranches.map(({ why }) => why).join("; ");
+}
+
+function describeBranch({ branch }: SteeringExplanation, problems: string): string {
+  if (branch === undefined) return "";
+  return `, in the branch ${branch}${problems && ` (${problems})`}`;
 }
 
 /** Rounds to two digits, because the location of a region is not known more exactly. */
