@@ -18,7 +18,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { textOf } from "../../base/common/text.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { readStored } from "../../reconciler/desired/stored-steering.ts";
+import { readStored, type Stored } from "../../reconciler/desired/stored-steering.ts";
 import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { serverIn } from "../../runtime/threads/claim.ts";
@@ -40,7 +40,7 @@ import {
   SHARED_FOLDER,
   SHARED_INCOMPLETE,
 } from "../../state/revision/revision.ts";
-import { HISTORY_SCOPE, pointAt } from "../../state/store/history-rows.ts";
+import { HISTORY_SCOPE, pointAt, type StorePoint } from "../../state/store/history-rows.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import { hasRRsetRows, ZONE_SCOPES } from "../../state/store/zone-rows.ts";
@@ -250,13 +250,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
   // In a cluster the configuration comes from the revision, in the shared folder.
   const hasRevision = loaded.revision !== undefined;
   const folder = hasRevision ? join(stateFolder, SHARED_FOLDER) : dirname(file);
-  const localText = textOf(readConfig(file));
-  const revisionText = hasRevision ? textOf(readConfig(join(folder, SHARED_CONFIG_NAME))) : null;
-  const nodeSection = isCheckout ? "" : nodeText(textOf(readConfig(nodeFile)));
-  const originalText =
-    revisionText === null && nodeFile === file
-      ? localText
-      : nodeSection + (revisionText ?? withoutNode(localText));
+  const originalText = readOriginalText(file, hasRevision ? folder : null, nodeFile);
 
   const { value, faults } = parseYaml(file, Buffer.from(originalText));
   // The parser refuses very long lists of steered names, which a server reads without it.
@@ -286,26 +280,16 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
   const keyWarnings = addKeys(draft, raw, state.keys);
   if (merged !== null) addSteering(draft, merged);
 
+  const resources = countChangedResources(stored);
   // The export gets a new mark, which records the state of the store, only if it contains changes
   // of zones or steering.
-  const resources =
-    merged === null ? 0 : [...merged.rows.values().filter(isChange)].length + merged.held.size;
-  const newMark = {
-    exportNumber: stored.lastExport + 1,
-    exportPoint: point,
-    exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) => resourceText(keyOf(key))),
-  };
-  const mark = hasApiZones || resources > 0 ? newMark : state;
+  const mark = hasApiZones || resources > 0 ? makeExportMark(stored, point) : state;
   const editedText = editYaml(originalText, raw, draft.result());
 
   // A whole export of a single server links its geofeeds instead, like its databases.
   const feeds = isCheckout || hasRevision ? readFeeds(loaded, folder) : [];
   const files = new Map([...zones.files, ...feeds]);
-  const deleted = new Set(stored.deleted);
-  const removed = loaded.state.zones
-    .filter((zone) => deleted.has(zone.apex) && isPrimary(zone))
-    .map((zone) => relative(folder, zone.file))
-    .filter((path) => isInside(path) && !files.has(path));
+  const removed = listDeletedZoneFiles(loaded, stored, folder).filter((path) => !files.has(path));
 
   return {
     text: withExportMark(
@@ -324,6 +308,45 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
       ...keyWarnings,
     ],
   };
+}
+
+/**
+ * Reads the configuration that the export edits, with the section `node` of `nodeFile`.
+ * `revisionFolder` is null if the server has no revision.
+ */
+function readOriginalText(
+  file: string,
+  revisionFolder: string | null,
+  nodeFile: string | null,
+): string {
+  const localText = textOf(readConfig(file));
+  const revisionText =
+    revisionFolder === null ? null : textOf(readConfig(join(revisionFolder, SHARED_CONFIG_NAME)));
+  const nodeSection = nodeFile === null ? "" : nodeText(textOf(readConfig(nodeFile)));
+  if (revisionText === null && nodeFile === file) return localText;
+  return nodeSection + (revisionText ?? withoutNode(localText));
+}
+
+function countChangedResources({ merged }: Stored): number {
+  if (merged === null) return 0;
+  return [...merged.rows.values().filter(isChange)].length + merged.held.size;
+}
+
+function makeExportMark({ lastExport, merged }: Stored, point: StorePoint) {
+  return {
+    exportNumber: lastExport + 1,
+    exportPoint: point,
+    exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) => resourceText(keyOf(key))),
+  };
+}
+
+/** Lists the paths below `folder` of the primary zones that the API has deleted. */
+function listDeletedZoneFiles(loaded: Loaded, stored: Stored, folder: string): string[] {
+  const deleted = new Set(stored.deleted);
+  return loaded.state.zones
+    .filter((zone) => deleted.has(zone.apex) && isPrimary(zone))
+    .map((zone) => relative(folder, zone.file))
+    .filter((path) => isInside(path));
 }
 
 /**

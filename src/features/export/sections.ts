@@ -119,7 +119,15 @@ function settingsToRow(draft: Draft, settings: ZoneSettings, hasUpdates: boolean
 }
 
 /** Writes the merged steering sections, and the changed steered names of each zone. */
-export function addSteering(draft: Draft, { files, view, parts }: Merged): void {
+export function addSteering(draft: Draft, merged: Merged): void {
+  addSteeringSections(draft, merged);
+
+  const names = [...merged.view.names].map(([text, value]) => ({ ...keyOf(text), value }));
+  for (const [apex, zoneNames] of Map.groupBy(names, ({ parent }) => parent))
+    addSteeredNames(draft, apex, zoneNames);
+}
+
+function addSteeringSections(draft: Draft, { files, view, parts }: Merged): void {
   for (const section of writtenSections) {
     if (view.sections[section].size + files.sections[section].size === 0) continue;
     const rows = [...view.sections[section]].map(([id, value]) => {
@@ -133,25 +141,29 @@ export function addSteering(draft: Draft, { files, view, parts }: Merged): void 
     });
     draft.set(section, Object.fromEntries(rows));
   }
+}
 
-  const names = [...view.names].map(([text, value]) => ({ ...keyOf(text), value }));
-  for (const [apex, zoneNames] of Map.groupBy(names, ({ parent }) => parent)) {
-    const steer = new Map<string, unknown>(
-      Object.entries(valueAt(draft.zoneRow(apex), ["steer"]) ?? {}),
-    );
+/** Writes changed names into the field `steer` of their zone. A null value removes its name. */
+function addSteeredNames(
+  draft: Draft,
+  apex: string,
+  zoneNames: readonly { readonly id: string; readonly value: unknown }[],
+): void {
+  const steer = new Map<string, unknown>(
+    Object.entries(valueAt(draft.zoneRow(apex), ["steer"]) ?? {}),
+  );
 
-    const origin = nameFromText(apex)!;
-    // The file may spell one name in several ways. The first spelling is kept.
-    const spellings = Map.groupBy(steer.keys(), (written) => steeredOwnerText(written, origin));
-    for (const { id, value } of zoneNames) {
-      const [written = shortenOwner(id, apex), ...others] = spellings.get(id) ?? [];
-      for (const other of others) steer.delete(other);
-      if (value === null) steer.delete(written);
-      else steer.set(written, isMapping(value) && !("types" in value) ? value["policy"] : value);
-    }
-
-    draft.setZone(apex, { steer: steer.size === 0 ? undefined : Object.fromEntries(steer) });
+  const origin = nameFromText(apex)!;
+  // The file may spell one name in several ways. The first spelling is kept.
+  const spellings = Map.groupBy(steer.keys(), (written) => steeredOwnerText(written, origin));
+  for (const { id, value } of zoneNames) {
+    const [written = shortenOwner(id, apex), ...others] = spellings.get(id) ?? [];
+    for (const other of others) steer.delete(other);
+    if (value === null) steer.delete(written);
+    else steer.set(written, isMapping(value) && !("types" in value) ? value["policy"] : value);
   }
+
+  draft.setZone(apex, { steer: steer.size === 0 ? undefined : Object.fromEntries(steer) });
 }
 
 /**

@@ -75,11 +75,62 @@ export function zoneFiles(
   sources: ZoneSources,
   draft: Draft,
 ): ZoneFiles | Refusal {
-  const { folder, stateFolder, reader } = sources;
-  const findUpdateJournal = updatesFinder(stateFolder);
+  const survey = surveyZones(zones, sources, draft);
   const files = new Map<string, Uint8Array>();
   const warnings: string[] = [];
   let isMerging = false;
+
+  for (const zone of zones) {
+    const { exportPath, copiedTexts } = placeZone(zone, sources.folder, survey, draft);
+    for (const [name, octets] of copiedTexts ?? []) files.set(name, octets);
+    // A copied zone is parsed only if the API has steered names in it, which may conflict with its
+    // records.
+    if (copiedTexts !== null && !steeringIn(zone.steered).some(({ isFromApi }) => isFromApi))
+      continue;
+
+    const read = readChangedZone({
+      ...zone,
+      bounds: sources.bounds,
+      updates: survey.findUpdateJournal(zone),
+      store: { stateFolder: sources.stateFolder },
+    });
+    if (read.zone === null)
+      return { error: `the zone ${zone.apex} has errors`, faults: read.faults.filter(isError) };
+    for (const { key, detail } of read.faults) {
+      if (key === "ZONE_STEERED_LEFT_OUT")
+        warnings.push(
+          `${detail}; remove either the steered name or the records that conflict with it`,
+        );
+    }
+    if (copiedTexts !== null) continue;
+
+    if (hasRowsOfOtherFile(sources.reader, zone, read)) isMerging = true;
+    files.set(exportPath, buildZoneText(sources, zone, read, survey));
+  }
+  return { files, changed: survey.changed.size, isMerging, warnings };
+}
+
+type ReadZone = ReturnType<typeof readChangedZone>;
+
+/** The facts about all zones that decide how each one is exported. */
+interface Survey {
+  readonly findUpdateJournal: ReturnType<typeof updatesFinder>;
+  readonly dropChallenges: (apex: string, rrset: RRset) => RRset;
+  readonly zonesByFile: ReadonlyMap<string, readonly Zone[]>;
+  readonly isInZoneFolder: (zone: Zone) => boolean;
+  /** The zones whose records differ from their files. */
+  readonly changed: ReadonlySet<Zone>;
+  /**
+   * The files in zone folders that are rewritten in place. Other zones may name these files too,
+   * and cannot keep their text then.
+   */
+  readonly rewritten: ReadonlySet<string>;
+}
+
+/** Finds the changed zones and the shared files. It also limits `draft` to local zone folders. */
+function surveyZones(zones: readonly Zone[], sources: ZoneSources, draft: Draft): Survey {
+  const { stateFolder, reader } = sources;
+  const findUpdateJournal = updatesFinder(stateFolder);
 
   const zonesByFile = Map.groupBy(zones, ({ file }) => file);
   const folderFiles = keepLocalZoneFolders(sources, draft);
@@ -95,75 +146,60 @@ export function zoneFiles(
   const changed = new Set(
     zones.filter((zone) => hasChangedRows(zone) || findUpdateJournal(zone) !== null),
   );
-  // The files in zone folders that are rewritten in place. Other zones may name these files too,
-  // and cannot keep their text then.
   const rewritten = new Set([...changed].filter(isInZoneFolder).map(({ file }) => file));
+  return { findUpdateJournal, dropChallenges, zonesByFile, isInZoneFolder, changed, rewritten };
+}
 
-  for (const zone of zones) {
-    const { apex, isFromStore = false } = zone;
-    // Choose the path: the present one if the text is copied or no other zone is affected, or else
-    // a new one.
-    const path = relative(folder, zone.file);
-    const copiedTexts =
-      changed.has(zone) || isFromStore || rewritten.has(zone.file)
-        ? null
-        : readWithIncludes(folder, path);
-    const hasOwnFile = !isFromStore && isInside(path) && zonesByFile.get(zone.file)!.length === 1;
-    const exportPath =
-      copiedTexts !== null || hasOwnFile || isInZoneFolder(zone)
-        ? path
-        : savedFile(EXPORTED_FOLDER, apex);
+/**
+ * Chooses the path of a zone, and enters it in `draft`: the present one if the text is copied or no
+ * other zone is affected, or else a new one. `copiedTexts` is null if the text cannot be kept.
+ */
+function placeZone(zone: Zone, folder: string, survey: Survey, draft: Draft) {
+  const { zonesByFile, isInZoneFolder, changed, rewritten } = survey;
+  const { apex, isFromStore = false } = zone;
+  const path = relative(folder, zone.file);
+  const needsNewText = changed.has(zone) || isFromStore || rewritten.has(zone.file);
+  const copiedTexts = needsNewText ? null : readWithIncludes(folder, path);
 
-    const configuredPath = draft.zoneRow(apex)["file"];
-    const isPathUsable =
-      configuredPath === undefined ? isInZoneFolder(zone) : !isAbsolute(String(configuredPath));
-    if (exportPath !== path || !isPathUsable) draft.setZone(apex, { file: exportPath });
+  const hasOwnFile = !isFromStore && isInside(path) && zonesByFile.get(zone.file)!.length === 1;
+  const keepsPath = copiedTexts !== null || hasOwnFile || isInZoneFolder(zone);
+  const exportPath = keepsPath ? path : savedFile(EXPORTED_FOLDER, apex);
 
-    for (const [name, octets] of copiedTexts ?? []) files.set(name, octets);
-    // A copied zone is parsed only if the API has steered names in it, which may conflict with its
-    // records.
-    if (copiedTexts !== null && !steeringIn(zone.steered).some(({ isFromApi }) => isFromApi))
-      continue;
+  const configuredPath = draft.zoneRow(apex)["file"];
+  const isPathUsable =
+    configuredPath === undefined ? isInZoneFolder(zone) : !isAbsolute(String(configuredPath));
+  if (exportPath !== path || !isPathUsable) draft.setZone(apex, { file: exportPath });
+  return { exportPath, copiedTexts };
+}
 
-    const {
-      zone: parsed,
-      faults,
-      basis,
-      opaqueOwners = new Set<string>(),
-    } = readChangedZone({
-      ...zone,
-      bounds: sources.bounds,
-      updates: findUpdateJournal(zone),
-      store: { stateFolder },
-    });
-    if (parsed === null)
-      return { error: `the zone ${apex} has errors`, faults: faults.filter(isError) };
-    for (const { key, detail } of faults) {
-      if (key === "ZONE_STEERED_LEFT_OUT")
-        warnings.push(
-          `${detail}; remove either the steered name or the records that conflict with it`,
-        );
-    }
-    if (copiedTexts !== null) continue;
+/** Whether the zone's rows in the store belong to another file than the one that was read. */
+function hasRowsOfOtherFile(reader: StoreReader, { apex }: Zone, { basis }: ReadZone): boolean {
+  const stored = readZoneHead(reader, zoneScope(apex)).file;
+  const digest = basis?.file ?? undefined;
+  return stored !== null && digest !== undefined && stored.digest !== digest;
+}
 
-    // Write the zone from its records, without those of ACME challenges.
-    const stored = readZoneHead(reader, zoneScope(apex)).file;
-    const digest = basis?.file ?? undefined;
-    isMerging ||= stored !== null && digest !== undefined && stored.digest !== digest;
+/** Writes a zone that was read without errors from its records, except those of ACME challenges. */
+function buildZoneText(
+  sources: ZoneSources,
+  zone: Zone,
+  read: ReadZone,
+  { dropChallenges }: Survey,
+): Uint8Array {
+  const { basis, opaqueOwners = new Set<string>() } = read;
+  const parsed = read.zone!;
+  const soa = rrsetsAt(parsed, parsed.value.apex).find(({ type }) => type === Type.SOA)!;
+  const allSets = Array.from(rrsetsOf(parsed.value, parsed.index), (rrset) =>
+    dropChallenges(zone.apex, rrset),
+  );
+  const rrsets = allSets.filter(({ rdatas }) => rdatas.length > 0);
+  const pieces = masterFile(
+    soa,
+    rrsets.map((rrset) => withOpaque(rrset, opaqueOwners)),
+  );
 
-    const soa = rrsetsAt(parsed, parsed.value.apex).find(({ type }) => type === Type.SOA)!;
-    const allSets = Array.from(rrsetsOf(parsed.value, parsed.index), (rrset) =>
-      dropChallenges(apex, rrset),
-    );
-    const rrsets = allSets.filter(({ rdatas }) => rdatas.length > 0);
-    const pieces = masterFile(
-      soa,
-      rrsets.map((rrset) => withOpaque(rrset, opaqueOwners)),
-    );
-    const texts = [buildExportLine(sources, zone, digest, dropChallenges), ...pieces];
-    files.set(exportPath, Buffer.concat(texts.map((piece) => Buffer.from(piece))));
-  }
-  return { files, changed: changed.size, isMerging, warnings };
+  const exportLine = buildExportLine(sources, zone, basis?.file ?? undefined, dropChallenges);
+  return Buffer.concat([exportLine, ...pieces].map((piece) => Buffer.from(piece)));
 }
 
 /**
