@@ -76,31 +76,39 @@ export function* extraWrites(
 ): Generator<void, Write[]> {
   const writes: Write[] = [];
   for (const edit of edits) {
-    const { owner, type, records } = edit;
+    const { owner, type } = edit;
     const key: Key = { scope: notesScope(apex), key: extraKey(nameToText(owner), type) };
     const stored = reader?.get(key)?.value ?? null;
     const before = stored === null ? NO_EXTRA : decode(stored);
 
-    const texts =
-      records?.rdatas.flatMap((rdata, i) =>
-        rdataToText(type, rdata) === records.contents[i] ? [] : [records.contents[i]!],
-      ) ?? before.texts;
-
-    const areCommentsHidden =
-      before.comments.length > 0 && !before.isAlone && !before.disabled && !hasRecords(edit);
-    const comments = edit.comments ?? (areCommentsHidden ? [] : before.comments);
-    const isAlone =
-      comments.length > 0 && (records === null ? !hasRecords(edit) : records.contents.length === 0);
-
-    const disabled = records === null ? before.disabled : extractDisabled(records);
-    const json = JSON.stringify({ texts, comments, ...(isAlone && { isAlone }), disabled });
+    const after = applyEdit(before, edit, hasRecords);
+    const json = JSON.stringify(after);
     if (json !== JSON.stringify(before)) {
-      const isEmpty = texts.length + comments.length === 0 && disabled === undefined;
+      const isEmpty =
+        after.texts.length + after.comments.length === 0 && after.disabled === undefined;
       writes.push({ kind: "put", ...key, value: isEmpty ? null : new TextEncoder().encode(json) });
     }
     yield;
   }
   return writes;
+}
+
+/** Returns the extras of an RRset after `edit`, with the fields in their stored order. */
+function applyEdit(before: Extra, edit: Edit, hasRecords: (edit: Edit) => boolean) {
+  const { type, records } = edit;
+  const texts =
+    records?.rdatas.flatMap((rdata, i) =>
+      rdataToText(type, rdata) === records.contents[i] ? [] : [records.contents[i]!],
+    ) ?? before.texts;
+
+  const areCommentsHidden =
+    before.comments.length > 0 && !before.isAlone && !before.disabled && !hasRecords(edit);
+  const comments = edit.comments ?? (areCommentsHidden ? [] : before.comments);
+  const isAlone =
+    comments.length > 0 && (records === null ? !hasRecords(edit) : records.contents.length === 0);
+
+  const disabled = records === null ? before.disabled : extractDisabled(records);
+  return { texts, comments, ...(isAlone && { isAlone }), disabled };
 }
 
 const extractDisabled = ({ ttl, disabled: contents }: Records): Extra["disabled"] =>

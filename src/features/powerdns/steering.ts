@@ -95,7 +95,6 @@ export async function planSteering(
 
   const resources = host.services.get(resourceService);
   const served = steeredIn(host, apex);
-  const changedNames = new Map<string, Steering>();
   const surroundings = { ...(await readSurroundings(resources)), isLimited };
   const ownAddresses = isLimited && surroundings.hasProbe ? listInterfaceAddresses() : null;
   const maps = SharedMaps.ofResources(
@@ -103,70 +102,116 @@ export async function planSteering(
     await resources.list("policies"),
   );
 
-  const changes = new Map<string, ResourceChange>();
-  const putChange = (kind: ResourceChange["kind"], id: string, value: object | null): void =>
-    void changes.set(`${kind} ${id}`, { kind, parent: "", id, value, ifExists: value === null });
-  const targets: SteeringPlan["targets"][number][] = [];
+  const draft: PlanDraft = { apex, maps, changes: new Map(), changedNames: new Map(), targets: [] };
 
-  for (const { owner, records, isDeleted } of dynamics) {
-    const name = nameToText(owner);
+  for (const edit of dynamics) {
+    const name = nameToText(edit.owner);
     const policyId = policyIdOf(apex, name);
-    const { dynamic, ttl, contents } = records!;
-    const before = (changedNames.get(name) ?? namesAt(served, name)).at(-1);
-    const key = { kind: "names", parent: apex, id: name } as const;
+    const { dynamic } = edit.records!;
+    const before = (draft.changedNames.get(name) ?? namesAt(served, name)).at(-1);
 
     // A name that the operator steers is never changed (S1).
     if (before !== undefined && before.policy !== policyId) {
       if (dynamic === undefined) continue;
       throw new Refusal(`${name} is answered by the policy ${before.policy}`);
     }
-
-    // Remove the name's previous dynamic record.
-    if (before !== undefined) {
-      if (dynamic !== undefined && !isDeleted && !before.types.includes(dynamic.type)) {
-        throw new Refusal(`${name} has a dynamic ${before.types[0]} record, and can have no other`);
-      }
-      targets.push(...before.types.map((type) => ({ owner, type: typeNumber(type) })));
-      putChange("policies", policyId, null);
-      maps.remove(policyId);
-      changes.set(`names ${name}`, { ...key, value: null });
-      changedNames.set(name, []);
-    }
     if (before === undefined && dynamic === undefined) continue;
+    if (before !== undefined) removeDynamic(draft, { edit, name, policyId }, before);
 
     // Remove the pools of the old policy. It may also be left from a zone of this name that was
     // deleted by other means.
     const oldPolicy = await resources.read({ kind: "policies", parent: "", id: policyId });
     for (const pool of listPolicyPools(oldPolicy))
-      if (pool.startsWith(`${policyId}.`)) putChange("pools", pool, null);
+      if (pool.startsWith(`${policyId}.`)) putChange(draft, "pools", pool, null);
     if (dynamic === undefined) continue;
 
-    // Add the new record: its pools, its policy and its steered name.
     if (ownAddresses !== null) refuseOwnAddresses(name, dynamic, ownAddresses);
-    const rows = dynamicRows(policyId, dynamic, ttl, surroundings);
-    if (typeof rows === "string") throw new Refusal(`${name}: ${rows}`);
-    for (const pool of rows.pools) putChange("pools", ...pool);
-    maps.put(...rows.policy, rows.map);
-    changes.delete(`policies ${policyId}`);
-    const value = { policy: policyId, types: [dynamic.type] };
-    const note = JSON.stringify({ ttl, content: contents[0] });
-    changes.set(`names ${name}`, { ...key, value, note });
-    changedNames.set(name, [value]);
-    targets.push({ owner, type: typeNumber(dynamic.type) });
+    addDynamic(draft, { edit, name, policyId }, dynamic, surroundings);
   }
 
-  const changed = maps.finish();
-  for (const map of changed.maps) putChange("maps", ...map);
-  for (const policy of changed.policies) putChange("policies", ...policy);
-
-  const recordChanges = [...changes.values()];
+  const recordChanges = finishChanges(draft);
   const shared =
     recordChanges.length === 0 ? [] : await planSharedChanges(resources, recordChanges);
   return {
     changes: [...recordChanges, ...shared],
-    steered: withNames(served, changedNames),
-    targets,
+    steered: withNames(served, draft.changedNames),
+    targets: draft.targets,
   };
+}
+
+/** A plan while its edits are added. */
+interface PlanDraft {
+  readonly apex: string;
+  readonly maps: SharedMaps;
+  /** By kind and id, so that a later change of a resource replaces an earlier one. */
+  readonly changes: Map<string, ResourceChange>;
+  readonly changedNames: Map<string, Steering>;
+  readonly targets: SteeringPlan["targets"][number][];
+}
+
+/** An edit of a LUA record, with its owner as text and the id of that name's own policy. */
+interface DynamicEdit {
+  readonly edit: Edit;
+  readonly name: string;
+  readonly policyId: string;
+}
+
+function putChange(
+  { changes }: PlanDraft,
+  kind: ResourceChange["kind"],
+  id: string,
+  value: object | null,
+): void {
+  changes.set(`${kind} ${id}`, { kind, parent: "", id, value, ifExists: value === null });
+}
+
+/** Removes the policy and the steered name of the previous dynamic record. */
+function removeDynamic(
+  draft: PlanDraft,
+  { edit, name, policyId }: DynamicEdit,
+  before: Steering[number],
+): void {
+  const { owner, records, isDeleted } = edit;
+  const { dynamic } = records!;
+  if (dynamic !== undefined && !isDeleted && !before.types.includes(dynamic.type)) {
+    throw new Refusal(`${name} has a dynamic ${before.types[0]} record, and can have no other`);
+  }
+
+  draft.targets.push(...before.types.map((type) => ({ owner, type: typeNumber(type) })));
+  putChange(draft, "policies", policyId, null);
+  draft.maps.remove(policyId);
+  draft.changes.set(`names ${name}`, { kind: "names", parent: draft.apex, id: name, value: null });
+  draft.changedNames.set(name, []);
+}
+
+/** Adds the pools, the policy and the steered name of a new dynamic record. */
+function addDynamic(
+  draft: PlanDraft,
+  { edit, name, policyId }: DynamicEdit,
+  dynamic: DynamicRecord,
+  surroundings: Surroundings,
+): void {
+  const { ttl, contents } = edit.records!;
+  const rows = dynamicRows(policyId, dynamic, ttl, surroundings);
+  if (typeof rows === "string") throw new Refusal(`${name}: ${rows}`);
+
+  for (const pool of rows.pools) putChange(draft, "pools", ...pool);
+  draft.maps.put(...rows.policy, rows.map);
+  draft.changes.delete(`policies ${policyId}`);
+
+  const value = { policy: policyId, types: [dynamic.type] };
+  const note = JSON.stringify({ ttl, content: contents[0] });
+  draft.changes.set(`names ${name}`, { kind: "names", parent: draft.apex, id: name, value, note });
+  draft.changedNames.set(name, [value]);
+  draft.targets.push({ owner: edit.owner, type: typeNumber(dynamic.type) });
+}
+
+/** Adds the changed maps and their policies, and returns all changes. */
+function finishChanges(draft: PlanDraft): ResourceChange[] {
+  const changed = draft.maps.finish();
+  for (const map of changed.maps) putChange(draft, "maps", ...map);
+  for (const policy of changed.policies) putChange(draft, "policies", ...policy);
+  return [...draft.changes.values()];
 }
 
 /**
