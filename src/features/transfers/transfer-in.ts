@@ -194,9 +194,10 @@ function makeFailure(reason: string): TransferEnd {
 async function receiveAndCommit(
   context: TransferContext,
   job: IncomingTransfer,
-  { draft, whole, work, onProgress }: Attempt,
+  attempt: Attempt,
 ): Promise<TransferEnd | { readonly kind: "cut-short" } | { readonly kind: "needs-whole" }> {
   const { server, zone, have } = job;
+  const { draft, whole, work } = attempt;
   const apex = nameFromText(zone.apex)!;
   let soa: Uint8Array | null = null;
   const isKept = ({ type }: TransferRecord) => !(zone.dropsSignatures && SIGNER_TYPES.has(type));
@@ -210,14 +211,7 @@ async function receiveAndCommit(
     whole.write(record);
   };
 
-  // A zone larger than the table can never be served. Its messages are hardly larger than its
-  // records in the table, so twice that size is a safe limit.
-  const octetsMax = Math.min(CLIENT_LIMITS.octetsMax, 2 * context.memory.table.u8.length);
-  // The fast path for runs of records is off for a steered zone, each of whose records must be
-  // tested by `isCovered`.
-  const readRun = zone.steeredNames === undefined ? whole.readRun : undefined;
-  const limits = { ...CLIENT_LIMITS, octetsMax, onProgress, readRun };
-
+  const limits = chooseLimits(context, zone, attempt);
   const receipt = await fetchZone({ ...server, signal: work.signal }, apex, have, onRecord, limits);
   work.signal.throwIfAborted();
   if (receipt.kind === "failed")
@@ -231,22 +225,14 @@ async function receiveAndCommit(
     if (addsCovered || mayLackRecords(context, job)) return { kind: "needs-whole" };
   }
 
-  const dropUnwanted = (step: TransferStep): TransferStep => {
-    return { ...step, removed: step.removed.filter(isKept), added: step.added.filter(isKept) };
-  };
   const applied =
     receipt.kind === "steps"
-      ? applySteps(context, job, receipt.steps.map(dropUnwanted), draft)
+      ? applySteps(context, job, filterSteps(receipt.steps, isKept), draft)
       : null;
   soa = applied?.soa ?? soa;
   if (soa === null)
     return makeFailure("the differences (IXFR) do not match the version on this server");
-  const received = {
-    kind: "received",
-    serial: soaSerial(soa),
-    times: timesOf(soa),
-    left: expireSecsLeft,
-  } as const;
+  const received = makeReceivedReport(soa, expireSecsLeft);
   if (applied?.edit) return { ...received, edit: applied.edit };
 
   const value = whole.end();
@@ -270,6 +256,34 @@ async function receiveAndCommit(
   server.signal?.throwIfAborted();
   if (applied === null && !hasCoveredRecords) job.edited.harmlessSteering = zone.steeredNames;
   return typeof text === "string" ? received : { ...received, text };
+}
+
+function chooseLimits(context: TransferContext, zone: WantedZone, { whole, onProgress }: Attempt) {
+  // A zone larger than the table can never be served. Its messages are hardly larger than its
+  // records in the table, so twice that size is a safe limit.
+  const octetsMax = Math.min(CLIENT_LIMITS.octetsMax, 2 * context.memory.table.u8.length);
+  // The fast path for runs of records is off for a steered zone, each of whose records must be
+  // tested against the steered names.
+  const readRun = zone.steeredNames === undefined ? whole.readRun : undefined;
+  return { ...CLIENT_LIMITS, octetsMax, onProgress, readRun };
+}
+
+function filterSteps(
+  steps: readonly TransferStep[],
+  isKept: (record: TransferRecord) => boolean,
+): TransferStep[] {
+  return steps.map((step) => {
+    return { ...step, removed: step.removed.filter(isKept), added: step.added.filter(isKept) };
+  });
+}
+
+function makeReceivedReport(soa: Uint8Array, expireSecsLeft: number | null) {
+  return {
+    kind: "received",
+    serial: soaSerial(soa),
+    times: timesOf(soa),
+    left: expireSecsLeft,
+  } as const;
 }
 
 /** Returns a test for the records that the steered names of a zone cover. */
