@@ -96,13 +96,28 @@ export function evaluateChange(
   const hidden = checkZoneCuts(after, setsToCheck, children.isZone);
   if (hidden !== null && request.isStrict && !request.allowsHidden) return hidden;
 
-  // Does the change take answers away from clients?
   const pending: PendingChange = {
     stored,
     before: { view, steering: oldSteering },
     after: { view: after, steering },
     diff,
   };
+  return reviewAndApply(context, request, pending, { serial, hidden });
+}
+
+/**
+ * Reviews a valid difference, and applies it unless it is refused or a dry run. `serial` is that
+ * before the change, and `hidden` is the tolerated refusal of an RRset that would not be served.
+ */
+function reviewAndApply(
+  context: ChangeContext,
+  request: ChangeRequest,
+  pending: PendingChange,
+  { serial, hidden }: { readonly serial: number; readonly hidden: Applied | null },
+): Applied {
+  const { stored, diff } = pending;
+
+  // Does the change take answers away from clients?
   const { harms, ...effects } = request.author ? reviewHarms(context, pending) : NO_HARMS;
   const needsHealthCheck = effects.repointed !== undefined && !request.allowsRepointed;
   const mayHarm = harms.length > 0 || needsHealthCheck;
@@ -112,7 +127,7 @@ export function evaluateChange(
   const findings = request.author ? listNewFindings(pending, hidden) : [];
   const warnings = [...(hidden ? [hidden.reason] : []), ...harms, ...findings];
   const success = {
-    rcode,
+    rcode: Rcode.NOERROR,
     outcome: "done",
     reason: "",
     diff: withoutSerial(diff),

@@ -85,12 +85,21 @@ export function prepare(
   }
 }
 
+/** A zone, the sources that it is served from, and the root of the table that has it. */
+interface Snapshot {
+  readonly zone: WantedZone;
+  readonly basis: ZoneBasis;
+  readonly root: number;
+}
+
 /** Throws `TableBehind` if the table at `root` and the store do not belong together. */
 function prepareFromSnapshot(
-  { store, storeLog, memory: { table }, log }: TransferContext,
-  { zone, basis, root }: { zone: WantedZone; basis: ZoneBasis; root: number },
+  context: TransferContext,
+  snapshot: Snapshot,
   requests: readonly ChangeRequest[],
 ): Prepared {
+  const { store, storeLog } = context;
+  const { zone, basis } = snapshot;
   const scope = zoneScope(zone.apex);
   const head = readZoneHead(store, scope);
   const { version: base, resets } = store.head();
@@ -109,30 +118,19 @@ function prepareFromSnapshot(
     return { kind: "rebase", transaction: { ...conditions, ...prepareRebase(scope, basis) } };
   }
 
-  const header = sourceZone(table, root, nameFromText(zone.apex)!);
-  const isOtherFile = head.file === null ? basis.counter !== null : head.file.digest !== basis.file;
-  if (header === null || isOtherFile) throw new TableBehind();
-
-  // A strict zone is checked as a whole.
-  if (zone.strict) requireRoom(estimateObjects(measureZone(table, header)));
-
   // `stored` collects the accepted changes, so that each one sees those before it (P1).
-  const stored = openStoredZone({ table, header, store, scope, head, basis });
-  const children = childrenOf(table, () => root, header.apex, digest);
-  const served = zonesInTable(table, root);
-  const takeRoom = createRoomTaker(table, root, header.apex, basis.room);
-  const context = { zone, isSigned: header.signed, children, served, log, takeRoom };
+  const { stored, changeContext } = openForChanges(context, snapshot, head);
   const oldSerial = stored.serial();
   const results = requests.map((request) => {
     const { also } = request;
     if (also !== undefined && isOutdated(store, also, revision)) return OUTDATED;
-    return evaluateChange(stored, context, request);
+    return evaluateChange(stored, changeContext, request);
   });
 
   const accepted = requests.filter(({ dryRun }, i) => !dryRun && results[i]!.outcome === "done");
   const writes = stored.writes();
   const changeCount = results.filter(({ isChange }) => isChange).length;
-  const isPinned = !header.signed && accepted.some(({ pin }) => pin);
+  const isPinned = !changeContext.isSigned && accepted.some(({ pin }) => pin);
   if (head.file === null && (changeCount > 0 || isPinned)) {
     // The first rows of a zone record the file that they belong to.
     const file = putFile(scope, { digest: basis.file!, serial: oldSerial, revision });
@@ -141,15 +139,46 @@ function prepareFromSnapshot(
     writes.push(...raiseSerial(scope, stored, changeCount, writes.length));
   }
 
-  const otherRows = accepted.flatMap(({ also }) => also ?? []);
   const entries = makeHistoryEntries(store, zone.apex, requests, results);
+  const transaction = { ...conditions, ...joinRows(context, stored, writes, accepted, entries) };
+  return { kind: "changes", results, transaction, head };
+}
+
+/** Opens the zone in the table. Throws `TableBehind` if it is missing, or made from another file. */
+function openForChanges(
+  { store, memory: { table }, log }: TransferContext,
+  { zone, basis, root }: Snapshot,
+  head: ZoneHead,
+) {
+  const header = sourceZone(table, root, nameFromText(zone.apex)!);
+  const isOtherFile = head.file === null ? basis.counter !== null : head.file.digest !== basis.file;
+  if (header === null || isOtherFile) throw new TableBehind();
+
+  // A strict zone is checked as a whole.
+  if (zone.strict) requireRoom(estimateObjects(measureZone(table, header)));
+
+  const stored = openStoredZone({ table, header, store, scope: zoneScope(zone.apex), head, basis });
+  const children = childrenOf(table, () => root, header.apex, digest);
+  const served = zonesInTable(table, root);
+  const takeRoom = createRoomTaker(table, root, header.apex, basis.room);
+  const changeContext = { zone, isSigned: header.signed, children, served, log, takeRoom };
+  return { stored, changeContext };
+}
+
+/** Joins the rows of the zone with those that the accepted requests bring along, and the history. */
+function joinRows(
+  { store, storeLog }: TransferContext,
+  stored: StoredZone,
+  writes: readonly Write[],
+  accepted: readonly ChangeRequest[],
+  entries: HistoryEntry[],
+): Pick<Transaction, "reads" | "writes"> {
+  const otherRows = accepted.flatMap(({ also }) => also ?? []);
   const allWrites = [...writes, ...otherRows.flatMap((rows) => rows.writes)];
-  const transaction = {
-    ...conditions,
+  return {
     reads: [...stored.reads(), ...otherRows.flatMap((rows) => rows.reads)],
     writes: withHistory(store, `${storeLog.name} records`, allWrites, entries),
   };
-  return { kind: "changes", results, transaction, head };
 }
 
 /**
