@@ -326,9 +326,7 @@ function applyChanges(
     const forbidden = refuseWrite(request, apex, parsed.sets);
     if (forbidden !== null) return forbidden;
 
-    const expected = changes.flatMap((change) =>
-      change.ifTag === undefined ? [] : { ...parseSetKey(change), tag: change.ifTag },
-    );
+    const expected = listExpectedTags(changes);
     const dryRun = query.dryRun === "true";
     const result = await zones.changeRecords(apex, {
       ...(replacesSets ? { sets: parsed.sets } : toSingleRecords(parsed.sets, updateClass)),
@@ -347,21 +345,38 @@ function applyChanges(
     // A client that uses tags needs the new ones for its next change, even if this one is not served yet.
     const needsTags = expected.length > 0 && (result.outcome === "done" || result.isSaved);
     const tags = needsTags ? await computeTags(changes, parsed.sets) : undefined;
-    if (result.outcome === "done") {
-      const likelyMistakes = parsed.warnings
-        .slice(0, ERRORS_MAX)
-        .map(({ field, detail }) => `${field} ${detail}`);
-      const warnings = [...likelyMistakes, ...(result.warnings ?? [])];
-      return doneReply(zones, apex, { ...result, tags, warnings }, dryRun);
-    }
+    if (result.outcome !== "done")
+      return refusalReply(result, STATUSES[result.outcome], changes, nameField, tags);
 
-    // The warnings of a refused change are the harms that need force.
-    const harms = result.warnings?.map((detail) => ({ field: "force", detail }));
-    if (harms !== undefined) return errorsReply(`${result.reason}.`, harms, 422);
-
-    const errors = locateRefusal(result, changes, nameField);
-    return problemReply(STATUSES[result.outcome], `${result.reason}.`, undefined, errors, tags);
+    const warnings = [...describeLikelyMistakes(parsed.warnings), ...(result.warnings ?? [])];
+    return doneReply(zones, apex, { ...result, tags, warnings }, dryRun);
   });
+}
+
+function listExpectedTags(changes: readonly Change[]) {
+  return changes.flatMap((change) =>
+    change.ifTag === undefined ? [] : { ...parseSetKey(change), tag: change.ifTag },
+  );
+}
+
+function describeLikelyMistakes(mistakes: readonly FieldError[]): string[] {
+  return mistakes.slice(0, ERRORS_MAX).map(({ field, detail }) => `${field} ${detail}`);
+}
+
+/** The reply to a change that is not done. `status` does not apply to one that needs force. */
+function refusalReply(
+  result: ChangeResult,
+  status: number,
+  changes: readonly Change[],
+  nameField: NameField,
+  tags: string[] | undefined,
+): Reply {
+  // The warnings of a refused change are the harms that need force.
+  const harms = result.warnings?.map((detail) => ({ field: "force", detail }));
+  if (harms !== undefined) return errorsReply(`${result.reason}.`, harms, 422);
+
+  const errors = locateRefusal(result, changes, nameField);
+  return problemReply(status, `${result.reason}.`, undefined, errors, tags);
 }
 
 function parseSetKey({ name, type }: NameAndType): Pick<RRset, "owner" | "type"> {

@@ -91,9 +91,8 @@ export function* searchRecords(
   // Two extra names are needed: the name of the cursor may have no row left, and one more name
   // shows that there is another page.
   const pageNames = createFirstNames(apex, after?.owner ?? apex, limit + 2);
-  const { shardRefs, denialRefs } = start.zone;
-  const hasChain = start.isWanted(Type.NSEC3) || start.isWanted(Type.RRSIG);
-  const partCount = name === null ? shardRefs.length + (hasChain ? denialRefs.length : 0) : 0;
+  const { shardRefs } = start.zone;
+  const partCount = name === null ? countParts(start) : 0;
   for (let i = 0; i < partCount; i += 1) {
     const scan = currentScan();
     // The search starts again if the zone has been divided into other shards, or removed.
@@ -109,11 +108,7 @@ export function* searchRecords(
   for (const owner of names) {
     const scan = currentScan();
     if (scan === null) return null;
-    const cursorRank =
-      after !== null && equalName(owner, after.owner) ? rankType(after.type) : -Infinity;
-    for (const [type, row] of readRows(scan, owner).filter(
-      ([rowType]) => rankType(rowType) > cursorRank,
-    )) {
+    for (const [type, row] of readRowsAfter(scan, owner, after)) {
       if (page.rows.length === limit) return { ...page, next: last };
       page.rows.push(row);
       last = { owner, type };
@@ -125,6 +120,19 @@ export function* searchRecords(
   // another page follows.
   const hasMoreNames = names.length === limit + 2;
   return { ...page, next: hasMoreNames ? { owner: names.at(-1)!, type: Type.ANY } : null };
+}
+
+/** Counts the shards, and the parts of the NSEC3 chain if the search wants their records. */
+function countParts({ zone, isWanted }: Scan): number {
+  const hasChain = isWanted(Type.NSEC3) || isWanted(Type.RRSIG);
+  return zone.shardRefs.length + (hasChain ? zone.denialRefs.length : 0);
+}
+
+/** Reads the matching rows of one name that follow the cursor `after`. */
+function readRowsAfter(scan: Scan, owner: Uint8Array, after: SetKey | null) {
+  const isCursorName = after !== null && equalName(owner, after.owner);
+  const cursorRank = isCursorName ? rankType(after.type) : -Infinity;
+  return readRows(scan, owner).filter(([type]) => rankType(type) > cursorRank);
 }
 
 /**

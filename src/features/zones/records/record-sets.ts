@@ -100,12 +100,12 @@ function* fillSets(
     // A deletion may be followed by the new set.
     const earlierRdatas = sets.get(key)?.rdatas ?? [];
 
-    if (!isSubdomain(owner, apex))
-      reportError(index, "name", `is not in the zone ${nameToText(apex)}`);
     // A name with a likely mistake can still be deleted, so only a change with data is checked.
-    else if (data.length > 0 && !isAscii(name)) reportLikelyMistake(index, "name", notAscii(name));
-    else if (data.length > 0 && hasOriginSign(name, owner))
-      reportLikelyMistake(index, "name", ORIGIN_SIGN);
+    if (!isSubdomain(owner, apex)) {
+      reportError(index, "name", `is not in the zone ${nameToText(apex)}`);
+    } else if (data.length > 0) {
+      checkNameText(index, name, owner, reportLikelyMistake);
+    }
     if (earlierRdatas.length > 0) {
       const detail = `is given twice with the type ${typeText(type)}: put all its data into one change`;
       (data.length === 0 ? reportError : reportLikelyMistake)(index, "name", detail);
@@ -120,14 +120,30 @@ function* fillSets(
       yield;
     }
 
-    if (SINGLE_TYPES.has(type) && rdatas.some((rdata) => !equalRdata(type, rdata, rdatas[0]!))) {
-      reportError(index, "data", `must have one entry: a name has only one ${typeText(type)}`);
-    }
-    const size = rdatas.reduce((sum, { length }) => sum + RECORD_HEAD_SIZE + length, 0);
-    if (size > MESSAGE_SIZE_MAX) reportError(index, "data", "does not fit into a DNS message");
+    checkWholeSet(index, type, rdatas, reportError);
     sets.set(key, { owner, type, ttl, rdatas });
     yield;
   }
+}
+
+/** Reports a name that is valid, but probably not what the client means. */
+function checkNameText(index: number, name: string, owner: Uint8Array, report: Report): void {
+  if (!isAscii(name)) report(index, "name", notAscii(name));
+  else if (hasOriginSign(name, owner)) report(index, "name", ORIGIN_SIGN);
+}
+
+/** Reports a set that has too many records for its type, or for a message. */
+function checkWholeSet(
+  index: number,
+  type: number,
+  rdatas: readonly Uint8Array[],
+  reportError: Report,
+): void {
+  if (SINGLE_TYPES.has(type) && rdatas.some((rdata) => !equalRdata(type, rdata, rdatas[0]!))) {
+    reportError(index, "data", `must have one entry: a name has only one ${typeText(type)}`);
+  }
+  const size = rdatas.reduce((sum, { length }) => sum + RECORD_HEAD_SIZE + length, 0);
+  if (size > MESSAGE_SIZE_MAX) reportError(index, "data", "does not fit into a DNS message");
 }
 
 export const SINGLE_TYPES: ReadonlySet<number> = new Set([Type.CNAME, Type.DNAME, Type.SOA]);
