@@ -30,6 +30,7 @@ import { measureZone } from "../../serving/table/zone-volume.ts";
 import { withoutChallenges } from "../../state/store/challenge-rows.ts";
 import { baseOf } from "../../state/store/zone-rows.ts";
 import { namesAt } from "../../steering/resource/steered-names.ts";
+import type { SteeredNames } from "../../steering/resource/types.ts";
 import { convertExport, importedOf } from "./exports.ts";
 import {
   type GivenRecords,
@@ -126,35 +127,23 @@ function* compareWithZone(
   }
 
   // The zone keeps its SOA and NS, unless the request names new name servers.
-  const isApexSoaOrNs = ({ owner, type }: RRset) =>
-    (type === Type.SOA || type === Type.NS) && equalName(owner, apex);
   const template = configuration.desired().zoneTemplate ?? DEFAULT_TEMPLATE;
   const apexRecords = withNameservers(
     apex,
-    [...served.values()].filter(isApexSoaOrNs),
+    [...served.values()].filter((set) => isApexSoaOrNs(set, apex)),
     nameservers,
     template,
   );
   if ("outcome" in apexRecords) return apexRecords;
-  const wanted = new Map(apexRecords.sets.map((set) => [rrsetKey(set), set]));
-  const servers = apexRecords.sets.find(({ type }) => type === Type.NS)?.rdatas ?? [];
-  const serversWithoutAddress = new Set(servers.map((name) => nameToText(lowerName(name))));
-  const notes = [...apexRecords.notes];
+  const goal = beginGoal(apexRecords.sets, apexRecords.notes);
 
-  // Take the RRsets of the file, except the SOA and NS of the apex and those that a policy answers.
   for (const set of fileSets) {
-    const name = nameToText(set.owner);
-    if (isApexSoaOrNs(set)) {
-      if (baseOf(set) !== baseOf(wanted.get(rrsetKey(set)) ?? null))
-        notes.push(noteOn(OWN_APEX, set));
-    } else if (isSteeredAway(typesOfKind(steeredKind(namesAt(steered, name))), set.type))
-      notes.push(noteOn(STEERED, set));
-    else wanted.set(rrsetKey(set), set);
-    if (givesAddress(set.type)) serversWithoutAddress.delete(name);
+    takeFileSet(goal, set, apex, steered);
     yield;
   }
 
   // Replace or delete the served RRsets that differ. The rest of `wanted` is new.
+  const { wanted, serversWithoutAddress, notes } = goal;
   const sets: RRset[] = [];
   for (const [key, old] of served) {
     yield;
@@ -172,6 +161,47 @@ function* compareWithZone(
 
   const added = [...wanted.values()];
   return { serial: header.serial, sets: [...sets, ...added], added, notes };
+}
+
+const isApexSoaOrNs = ({ owner, type }: RRset, apex: Uint8Array): boolean =>
+  (type === Type.SOA || type === Type.NS) && equalName(owner, apex);
+
+/** The zone as it should be after the import. */
+interface Goal {
+  /** By `rrsetKey`. */
+  readonly wanted: Map<string, RRset>;
+  /** The name servers for which the file has no address. */
+  readonly serversWithoutAddress: Set<string>;
+  readonly notes: RecordNote[];
+}
+
+/** Begins the goal with the SOA and NS of the apex. */
+function beginGoal(apexSets: readonly RRset[], notes: readonly RecordNote[]): Goal {
+  const servers = apexSets.find(({ type }) => type === Type.NS)?.rdatas ?? [];
+  return {
+    wanted: new Map(apexSets.map((set) => [rrsetKey(set), set])),
+    serversWithoutAddress: new Set(servers.map((name) => nameToText(lowerName(name)))),
+    notes: [...notes],
+  };
+}
+
+/** Takes an RRset of the file, unless it is the SOA or NS of the apex, or a policy answers it. */
+function takeFileSet(
+  { wanted, serversWithoutAddress, notes }: Goal,
+  set: RRset,
+  apex: Uint8Array,
+  steered: SteeredNames,
+): void {
+  const name = nameToText(set.owner);
+  if (isApexSoaOrNs(set, apex)) {
+    const isDifferent = baseOf(set) !== baseOf(wanted.get(rrsetKey(set)) ?? null);
+    if (isDifferent) notes.push(noteOn(OWN_APEX, set));
+  } else if (isSteeredAway(typesOfKind(steeredKind(namesAt(steered, name))), set.type)) {
+    notes.push(noteOn(STEERED, set));
+  } else {
+    wanted.set(rrsetKey(set), set);
+  }
+  if (givesAddress(set.type)) serversWithoutAddress.delete(name);
 }
 
 /**

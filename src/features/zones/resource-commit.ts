@@ -18,7 +18,7 @@ import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import { type AliasTargets, listAliasTargets } from "../../reconciler/review/aliases.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { createReadTest } from "../../runtime/http/rights.ts";
-import { canKeep, withHistory } from "../../state/store/history-rows.ts";
+import { canKeep, type HistoryEntry, withHistory } from "../../state/store/history-rows.ts";
 import { describeDsOnRemoval } from "../../state/store/own-ds-rows.ts";
 import { type Range, type Write } from "../../state/store/transaction.ts";
 import { zoneScope } from "../../state/store/zone-rows.ts";
@@ -73,7 +73,7 @@ export async function commitPlan(
   options: ZoneOptions,
   makePlan: (present: Zone | undefined) => Plan | ZoneFailure | Promise<Plan | ZoneFailure>,
 ): Promise<ZoneOutcome> {
-  const { configuration, store, data } = host;
+  const { configuration, store } = host;
   const { dryRun, also } = options;
   const isShown = options.holder && createReadTest(options.holder);
   const listSigningWarnings = watchSigningWarnings(host, apex, { readsZone: true, isShown });
@@ -113,22 +113,15 @@ export async function commitPlan(
     aliasTargets = listAliasTargets(sets ?? []);
     const writes = [...plan.writes, ...otherRows.writes];
     const entry = makeHistoryEntry(host, change, options, writes);
-    const warnings = [...(plan.warnings ?? []), ...harms];
-    if (!canKeep(entry)) warnings.push(CANNOT_BE_UNDONE);
-    if (after === undefined && isParentShown(host, apex, options.holder))
-      warnings.push(...describeDsOnRemoval(store.reader, apex));
-
-    done = { outcome: "done", resource, absent: [], warnings, notes: plan.notes };
-    if (dryRun && sets) done = { ...done, contents: contentsOf(resource.zone, sets) };
+    const warnings = listPlanWarnings(host, apex, options, { plan, harms, entry });
+    done = makeDone(plan, warnings, options);
     if (dryRun) return { declined: done };
     if (writes.length === 0 && options.undoes === undefined)
       return awaitLastChange(host, apex, done);
 
-    const allWrites = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
     const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(plan.reads ?? []), ...otherRows.reads];
-    const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};
     return {
-      transaction: { reads, writes: allWrites, ...revision },
+      transaction: makeTransaction(host, { reads, writes, entry }, loaded.revision),
       awaits: [settingsScope(apex)],
     };
   });
@@ -151,6 +144,40 @@ export async function commitPlan(
     ...outcome,
     warnings: [...outcome.warnings, ...limitWarnings(zoneWarnings), ...serverWarnings],
   };
+}
+
+/** Lists the warnings that are known before the plan is stored. */
+function listPlanWarnings(
+  host: Host,
+  apex: string,
+  { holder }: ZoneOptions,
+  { plan, harms, entry }: { plan: Plan; harms: readonly string[]; entry: HistoryEntry },
+): string[] {
+  const warnings = [...(plan.warnings ?? []), ...harms];
+  if (!canKeep(entry)) warnings.push(CANNOT_BE_UNDONE);
+  if (plan.zone === undefined && isParentShown(host, apex, holder))
+    warnings.push(...describeDsOnRemoval(host.store.reader, apex));
+  return warnings;
+}
+
+/** Makes the outcome of an accepted plan. A dry run also shows the records of a new primary. */
+function makeDone(
+  { resource, sets, notes }: Plan,
+  warnings: string[],
+  { dryRun }: ZoneOptions,
+): Done {
+  const done: Done = { outcome: "done", resource, absent: [], warnings, notes };
+  return dryRun && sets ? { ...done, contents: contentsOf(resource.zone, sets) } : done;
+}
+
+/** Adds the history to the writes. In a cluster the transaction also depends on the revision. */
+function makeTransaction(
+  { store, data }: Host,
+  { reads, writes, entry }: { reads: Range[]; writes: Write[]; entry: HistoryEntry },
+  revision: number | undefined,
+) {
+  const allWrites = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
+  return { reads, writes: allWrites, ...(data.node.cluster ? { revision: revision ?? 0 } : {}) };
 }
 
 /** A request that changes nothing may repeat one that is not served everywhere yet, so it waits for that one. */

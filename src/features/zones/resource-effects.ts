@@ -75,12 +75,12 @@ export interface PlannedZoneChange {
 export function reviewZoneChange(
   host: Host,
   change: PlannedZoneChange,
-  { holder, refusesHarm, dryRun, sets }: ZoneOptions,
+  options: ZoneOptions,
 ): readonly string[] | ZoneFailure {
-  const { memory, loop, catalogs, configuration } = host;
-  const { before, after, records, staged, writes } = change;
+  const { holder, refusesHarm, dryRun } = options;
+  const { before, after } = change;
   const apex = change.resource.zone;
-  const served = servedNames(memory);
+  const served = servedNames(host.memory);
   const isShown = createReadTest(holder ?? {});
 
   const denial = holder?.rights ? checkRights(holder, change, served) : null;
@@ -90,11 +90,36 @@ export function reviewZoneChange(
   const changes = after
     ? { removed: [], put: [{ ...after, steered: before?.steered ?? [] }] }
     : { removed: [apex], put: [] };
-  const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
-  const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
-  const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
+  const review = { apex, old, changes, served, isShown };
+  const harms = listHarms(host, change, options, review);
+  const warnings = listWarnings(host, change, options, review);
 
-  // Harms can make the change require `force`.
+  const needsForce = harms.length > 0 && refusesHarm && !dryRun;
+  if (!needsForce) return [...harms, ...warnings];
+  return refused(
+    NEEDS_FORCE,
+    harms.map((detail) => ({ field: "force", detail })),
+  );
+}
+
+/** One change of a zone in the form that the reviews of whole configurations take. */
+interface ZoneReview {
+  readonly apex: string;
+  readonly old: { readonly zones: readonly Zone[] };
+  readonly changes: { readonly removed: readonly string[]; readonly put: readonly Zone[] };
+  readonly served: ReturnType<typeof servedNames>;
+  readonly isShown: ReturnType<typeof createReadTest>;
+}
+
+/** Lists the effects that can make the change require `force`. */
+function listHarms(
+  { loop, catalogs }: Host,
+  { before, after, records, staged }: PlannedZoneChange,
+  { sets }: ZoneOptions,
+  { apex, old, changes, served, isShown }: ZoneReview,
+): string[] {
+  const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
+
   const harms = reviewZones(old, changes, served);
   if (before === undefined && records)
     harms.push(...reviewHiddenRecords(loop.core.desired, apex, records, isShown));
@@ -105,8 +130,20 @@ export function reviewZoneChange(
     harms.push(
       `${apex}: all names get NXDOMAIN, because no records were received from its primaries`,
     );
+  return harms;
+}
 
-  // Warnings never require it.
+/** Lists the effects that never require `force`. */
+function listWarnings(
+  host: Host,
+  { before, after, records, staged, writes }: PlannedZoneChange,
+  { holder }: ZoneOptions,
+  { apex, old, changes, served, isShown }: ZoneReview,
+): string[] {
+  const { memory, loop, configuration } = host;
+  const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
+  const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
+
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings =
     isNewPrimary && isParentShown(host, apex, holder) ? trustWarnings(after, hasKeys, served) : [];
@@ -121,13 +158,7 @@ export function reviewZoneChange(
     warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));
     if (before) warnings.push(...reviewCnamesOfRemoval(memory, loop.core.desired, before, isShown));
   }
-
-  const needsForce = harms.length > 0 && refusesHarm && !dryRun;
-  if (!needsForce) return [...harms, ...warnings];
-  return refused(
-    NEEDS_FORCE,
-    harms.map((detail) => ({ field: "force", detail })),
-  );
+  return warnings;
 }
 
 /**

@@ -5,11 +5,11 @@
  */
 import { mainFault } from "../../base/common/faults.ts";
 import { phaseOf } from "../../reconciler/core/serving.ts";
-import { isAwaited } from "../../reconciler/core/state.ts";
+import { isAwaited, type ZonePhase, type ZoneRecord } from "../../reconciler/core/state.ts";
 import { faultText } from "../../reconciler/desired/unserved-text.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
-import { type Symptoms, warned } from "../../state/documents/symptom.ts";
+import { type Symptom, type Symptoms, warned } from "../../state/documents/symptom.ts";
 
 /**
  * The generator yields null, a pause, after this many loading zones. The number of pauses also
@@ -34,27 +34,16 @@ export function* zoneSymptoms(
 
     // A zone that is loading, or waits for its first transfer, is only counted unless a transfer
     // has failed.
-    const { lastError = null, expiresAt = null } = secondaries.get(subject) ?? {};
-    const isFirstTransfer =
-      phase === "failed" &&
-      record.phase === "failed" &&
-      secondaries.has(subject) &&
-      isAwaited(loop.core, { apex: subject, faults: record.faults });
-    if ((phase === "loading" || isFirstTransfer) && lastError === null) {
+    const secondary = secondaries.get(subject);
+    const isPending =
+      phase === "loading" || (secondary !== undefined && awaitsFirstTransfer(loop, record, phase));
+    if (isPending && (secondary?.lastError ?? null) === null) {
       count += 1;
       if (count % ZONES_PER_PAUSE === 0) yield null;
       continue;
     }
 
-    const fault = mainFault(record.phase === "loaded" ? loop.core.refusal : record.faults);
-    let details: string[] = [];
-    if (lastError !== null) details = [lastError];
-    else if (fault) details = [faultText(fault)];
-
-    const hasExpired = phase === "expired" && expiresAt !== null && expiresAt <= Date.now();
-    const kindWhileLoading = record.inForce ? "zone-unrefreshed" : "zone-failed";
-    const kind = phase === "loading" ? kindWhileLoading : (`zone-${phase}` as const);
-    yield { kind, subject, details, sinceMs: hasExpired ? expiresAt : undefined };
+    yield makeUnsettledSymptom(loop, record, phase, secondary);
   }
   if (count > 0) yield { kind: "zones-loading", subject: "", details: [], figures: { count } };
 
@@ -65,4 +54,29 @@ export function* zoneSymptoms(
       expiresAt === null ? [] : [`it expires at ${new Date(expiresAt).toISOString()}`];
     yield { kind: "zone-unrefreshed", subject, details: [[lastError, ...expiryText].join("; ")] };
   }
+}
+
+/** Whether a secondary zone counts as failed only because it has not been transferred yet. */
+function awaitsFirstTransfer(loop: Host["loop"], record: ZoneRecord, phase: ZonePhase): boolean {
+  if (phase !== "failed" || record.phase !== "failed") return false;
+  return isAwaited(loop.core, { apex: record.zone.apex, faults: record.faults });
+}
+
+/** Describes a zone that is not loaded, by the error of its last transfer or else by its fault. */
+function makeUnsettledSymptom(
+  loop: Host["loop"],
+  record: ZoneRecord,
+  phase: Exclude<ZonePhase, "loaded">,
+  secondary: SecondaryStatus | undefined,
+): Symptom {
+  const { lastError = null, expiresAt = null } = secondary ?? {};
+  const fault = mainFault(record.phase === "loaded" ? loop.core.refusal : record.faults);
+  let details: string[] = [];
+  if (lastError !== null) details = [lastError];
+  else if (fault) details = [faultText(fault)];
+
+  const hasExpired = phase === "expired" && expiresAt !== null && expiresAt <= Date.now();
+  const kindWhileLoading = record.inForce ? "zone-unrefreshed" : "zone-failed";
+  const kind = phase === "loading" ? kindWhileLoading : (`zone-${phase}` as const);
+  return { kind, subject: record.zone.apex, details, sinceMs: hasExpired ? expiresAt : undefined };
 }

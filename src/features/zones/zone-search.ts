@@ -9,6 +9,7 @@
 import { domainToASCII } from "node:url";
 import { severityOf } from "../../base/common/faults.ts";
 import { phaseOf } from "../../reconciler/core/serving.ts";
+import type { ZoneRecord } from "../../reconciler/core/state.ts";
 import { faultLine } from "../../reconciler/desired/unserved-text.ts";
 import type { Host, ZoneTrouble } from "../../reconciler/service-host/service.ts";
 import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
@@ -39,7 +40,7 @@ export function* searchZones(
   // Count all zones, and keep the cursors of the matches after `query.cursor`: up to one more than
   // a page in each rank.
   const counts = { total: 0, matched: 0, troubled: 0 };
-  const [fromRank, after] = [Number(query.cursor[0] ?? 0), query.cursor.slice(1)];
+  const isAfterCursor = createCursorTest(query.cursor);
   const byRank: string[][] = [[], [], [], []];
   let zoneCount = 0;
   for (const zone of core.desired.zones) {
@@ -55,8 +56,8 @@ export function* searchZones(
     counts.matched += 1;
 
     const rank = RANKS[apex === named ? "named" : (trouble?.severity ?? "other")];
-    const isLater = rank > fromRank || (rank === fromRank && apex > after);
-    if (isLater && byRank[rank]!.length <= query.limit) byRank[rank]!.push(`${rank}${apex}`);
+    const isKept = isAfterCursor(rank, apex) && byRank[rank]!.length <= query.limit;
+    if (isKept) byRank[rank]!.push(`${rank}${apex}`);
   }
 
   const cursors = byRank.flat();
@@ -67,13 +68,23 @@ export function* searchZones(
     // The zone may have been removed during a yield.
     const record = core.zones.get(cursor.slice(1));
     if (record === undefined) continue;
-    const { zone, faults } = record;
-    const warnings = faults.filter((fault) => severityOf(fault) === "warning").length;
+    const { zone } = record;
+    const status = readStatus(zone.apex)!;
     zones.push(
-      summarizeZone(readStatus(zone.apex)!, findWorstTrouble(host, secondaries, zone), warnings),
+      summarizeZone(status, findWorstTrouble(host, secondaries, zone), countWarnings(record)),
     );
   }
   return { ...counts, zones, next: cursors.length > query.limit ? cursors[query.limit - 1]! : "" };
+}
+
+/** Returns a test for the zones that follow `cursor` in the order of the results. */
+function createCursorTest(cursor: string): (rank: number, apex: string) => boolean {
+  const [fromRank, after] = [Number(cursor[0] ?? 0), cursor.slice(1)];
+  return (rank, apex) => rank > fromRank || (rank === fromRank && apex > after);
+}
+
+function countWarnings({ faults }: ZoneRecord): number {
+  return faults.filter((fault) => severityOf(fault) === "warning").length;
 }
 
 /**
