@@ -298,23 +298,10 @@ export function* differences<T>(
   after: PackedMap<T>,
   isSame: (a: T, b: T) => boolean = sameValue,
 ): Generator<Difference<T>> {
-  const isSamePage = (a: Page<T>, b: Page<T>): boolean =>
-    a === b ||
-    (a.keys === b.keys &&
-      a.valueAt === b.valueAt &&
-      a.values.every((value, i) => isSame(value, b.values[i]!)));
+  const [onlyBefore, onlyAfter] = omitCommonPages(before, after, isSame);
 
-  // Pages that both maps have are skipped.
-  const onlyBefore: Page<T>[] = [];
-  const onlyAfter = new Map(after.map((page) => [firstKey(page), page]));
-  for (const page of before) {
-    const other = onlyAfter.get(firstKey(page));
-    if (other !== undefined && isSamePage(page, other)) onlyAfter.delete(firstKey(page));
-    else onlyBefore.push(page);
-  }
-
-  // The entries of the other pages are merged in key order.
-  const [olds, news] = [entriesOf(onlyBefore), entriesOf([...onlyAfter.values()])];
+  // The entries of the remaining pages are merged in key order.
+  const [olds, news] = [entriesOf(onlyBefore), entriesOf(onlyAfter)];
   for (let old = olds.next(), next = news.next(); !old.done || !next.done; ) {
     const smallest =
       next.done || (!old.done && old.value[0] < next.value[0]) ? old.value : next.value;
@@ -325,6 +312,28 @@ export function* differences<T>(
     if (oldValue !== undefined) old = olds.next();
     if (newValue !== undefined) next = news.next();
   }
+}
+
+/** Returns the pages of each map that the other map lacks. */
+function omitCommonPages<T>(
+  before: PackedMap<T>,
+  after: PackedMap<T>,
+  isSame: (a: T, b: T) => boolean,
+): readonly [PackedMap<T>, PackedMap<T>] {
+  const isSamePage = (a: Page<T>, b: Page<T>): boolean =>
+    a === b ||
+    (a.keys === b.keys &&
+      a.valueAt === b.valueAt &&
+      a.values.every((value, i) => isSame(value, b.values[i]!)));
+
+  const onlyBefore: Page<T>[] = [];
+  const onlyAfter = new Map(after.map((page) => [firstKey(page), page]));
+  for (const page of before) {
+    const other = onlyAfter.get(firstKey(page));
+    if (other !== undefined && isSamePage(page, other)) onlyAfter.delete(firstKey(page));
+    else onlyBefore.push(page);
+  }
+  return [onlyBefore, [...onlyAfter.values()]];
 }
 
 /**
