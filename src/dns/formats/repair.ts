@@ -24,15 +24,7 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
   const { lines, notes } = stripTitle(text);
   const entriesAndOrigins = yield* readEntries(lines, apex);
   const entries = entriesAndOrigins.filter(({ type }) => type !== "$ORIGIN");
-
-  for (const { type, line, data, origin } of entriesAndOrigins) {
-    if (type !== "$ORIGIN" || !lacksDot(data, origin, apex)) continue;
-    lines[line] = `$ORIGIN ${apex}`;
-    notes.push({
-      reason: "Repaired, because the name of the zone lacks its final dot",
-      record: `$ORIGIN ${data}`,
-    });
-  }
+  repairOrigins(entriesAndOrigins, apex, lines, notes);
 
   const soa = entries.find(({ type }) => type === "SOA")?.data ?? "";
   const provider = PROVIDERS.find(({ inSoa, inText }) => inSoa.test(soa) || inText?.test(text));
@@ -57,7 +49,7 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
 
   const commented = readCommentedRecords(lines, zone, provider?.name === "DNSimple");
   if (provider?.note) notes.push({ reason: provider.note });
-  if (/^; <<>> DiG .*AXFR/im.test(text) && entries.filter(isSoa).length < 2)
+  if (isTruncatedDigOutput(text, entries))
     notes.push({ reason: "This output of dig is truncated, so records may be missing" });
 
   return {
@@ -66,6 +58,28 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
     records: [...(cli53?.records ?? []), ...commented.records],
     notes: [...notes, ...(cli53?.notes ?? []), ...commented.notes],
   };
+}
+
+/** Rewrites each `$ORIGIN` line that names the zone without its final dot, and adds a note. */
+function repairOrigins(
+  entries: readonly Entry[],
+  apex: string,
+  lines: string[],
+  notes: RecordNote[],
+): void {
+  for (const { type, line, data, origin } of entries) {
+    if (type !== "$ORIGIN" || !lacksDot(data, origin, apex)) continue;
+    lines[line] = `$ORIGIN ${apex}`;
+    notes.push({
+      reason: "Repaired, because the name of the zone lacks its final dot",
+      record: `$ORIGIN ${data}`,
+    });
+  }
+}
+
+/** A complete transfer begins and ends with the SOA. */
+function isTruncatedDigOutput(text: string, entries: readonly Entry[]): boolean {
+  return /^; <<>> DiG .*AXFR/im.test(text) && entries.filter(isSoa).length < 2;
 }
 
 function groupTypesByName(entries: readonly Entry[]): Zone["types"] {

@@ -59,49 +59,69 @@ export function* tinydnsRecords(
   const lines = Buffer.from(text, encoding).toString("latin1").split("\n");
   // A location (`%xx`) without an address prefix matches all clients.
   const catchAllLocation = lines.map((line) => /^%([^:\s]+):?\s*$/.exec(line)?.[1]).find(Boolean);
-  const records: PlainRecord[] = [];
-  const notes: RecordNote[] = [];
-  const soaOwners = new Set<string>();
-  let outOfZoneCount = 0;
+  const conversion: Conversion = {
+    apex,
+    catchAllLocation,
+    records: [],
+    notes: [],
+    soaOwners: new Set(),
+    outOfZoneCount: 0,
+  };
 
   for (const [i, rawLine] of lines.entries()) {
     yield;
     const line = rawLine.trimEnd();
-    if (/^([#%]|$)/.test(line)) continue;
-
-    const [kind, fields] = [line[0]!, line.slice(1).split(":")];
-    const lineRecords = parseLine(kind === "-" ? "+" : kind, fields);
-    if (lineRecords === null)
-      throw new Unreadable(
-        `is a tinydns data file, but its line ${i + 1} is truncated or of an unknown kind`,
-      );
-
-    const { ttl, isKept, reason } = readLineOptions(kind, fields, catchAllLocation);
-    const hasAmbiguousSrvOrder = kind === "S" && (fields[4] || "0") !== (fields[5] || "0");
-    if (lineRecords.length === 0 && isInZone(fieldToName(fields[0]), apex))
-      notes.push({ reason: NO_ADDRESS, record: line });
-
-    for (const record of lineRecords) {
-      if (!isInZone(record.name, apex)) {
-        outOfZoneCount += 1;
-        continue;
-      }
-      if (reason !== null) notes.push({ reason, record: recordText(record) });
-      if (!isKept) continue;
-
-      // Only the first SOA of a name counts.
-      if (record.type === "SOA" && soaOwners.has(record.name)) continue;
-      if (record.type === "SOA") soaOwners.add(record.name);
-
-      if (hasAmbiguousSrvOrder && record.type === "SRV")
-        notes.push({ reason: SRV_ORDER, record: recordText(record) });
-      records.push({ ttl, ...record });
-    }
+    const isDataLine = !/^([#%]|$)/.test(line);
+    if (isDataLine) convertLine(conversion, line, i + 1);
   }
 
+  const { records, notes, soaOwners, outOfZoneCount } = conversion;
   if (outOfZoneCount > 0)
     notes.push({ reason: `Records of other zones are left out: ${outOfZoneCount}` });
   return apex === null ? { records, notes } : removeChildZones({ records, notes }, apex, soaOwners);
+}
+
+/** The settings of a conversion, and its results so far. */
+interface Conversion {
+  readonly apex: string | null;
+  readonly catchAllLocation: string | undefined;
+  readonly records: PlainRecord[];
+  readonly notes: RecordNote[];
+  readonly soaOwners: Set<string>;
+  outOfZoneCount: number;
+}
+
+/** Adds the records and notes of one line. Throws if the line is not understood. */
+function convertLine(conversion: Conversion, line: string, lineNumber: number): void {
+  const { apex, catchAllLocation, records, notes, soaOwners } = conversion;
+  const [kind, fields] = [line[0]!, line.slice(1).split(":")];
+  const lineRecords = parseLine(kind === "-" ? "+" : kind, fields);
+  if (lineRecords === null)
+    throw new Unreadable(
+      `is a tinydns data file, but its line ${lineNumber} is truncated or of an unknown kind`,
+    );
+
+  const { ttl, isKept, reason } = readLineOptions(kind, fields, catchAllLocation);
+  const hasAmbiguousSrvOrder = kind === "S" && (fields[4] || "0") !== (fields[5] || "0");
+  if (lineRecords.length === 0 && isInZone(fieldToName(fields[0]), apex))
+    notes.push({ reason: NO_ADDRESS, record: line });
+
+  for (const record of lineRecords) {
+    if (!isInZone(record.name, apex)) {
+      conversion.outOfZoneCount += 1;
+      continue;
+    }
+    if (reason !== null) notes.push({ reason, record: recordText(record) });
+    if (!isKept) continue;
+
+    // Only the first SOA of a name counts.
+    if (record.type === "SOA" && soaOwners.has(record.name)) continue;
+    if (record.type === "SOA") soaOwners.add(record.name);
+
+    if (hasAmbiguousSrvOrder && record.type === "SRV")
+      notes.push({ reason: SRV_ORDER, record: recordText(record) });
+    records.push({ ttl, ...record });
+  }
 }
 
 interface LineOptions {
