@@ -40,22 +40,33 @@ export function withoutUnfit(
     const name = steeredName(steered, owner);
     const kind = kinds[kindOf[owner]!]!;
     const kept = kind.filter((row) => {
-      if (!row.isFromApi) return true;
-      const rowCheck = createCheck();
-      checkRow(rowCheck, name, row);
-
-      if (!hasError(rowCheck.faults) && !hasSignatures) return true;
-      const reason = rowCheck.faults[0]?.detail ?? "the zone is signed";
-      faults.push(reportLeftOut(nameToText(name), place, reason));
-      return false;
+      const reason = row.isFromApi ? findConflict(createCheck(), name, row, hasSignatures) : null;
+      if (reason !== null) faults.push(reportLeftOut(nameToText(name), place, reason));
+      return reason === null;
     });
     if (kept.length < kind.length) kindOf[owner] = kinds.push(kept) - 1;
   }
 
   if (faults.length === 0) return { steered, faults };
+  return { steered: { ...steered, kindOf, kinds: emptyUnusedKinds(kinds, kindOf) }, faults };
+}
 
-  // Unused kinds are emptied, because the zone's list of policies is derived from all its kinds.
+type Kinds = SteeredIndex["kinds"];
+
+/** Returns the reason why a row of a steered name must be left out, or null if it may stay. */
+function findConflict(
+  check: Check,
+  name: Uint8Array,
+  row: Kinds[number][number],
+  hasSignatures: boolean,
+): string | null {
+  checkRow(check, name, row);
+  if (!hasError(check.faults) && !hasSignatures) return null;
+  return check.faults[0]?.detail ?? "the zone is signed";
+}
+
+/** Unused kinds are emptied, because the zone's list of policies is derived from all its kinds. */
+function emptyUnusedKinds(kinds: Kinds, kindOf: SteeredIndex["kindOf"]): Kinds {
   const used = new Set(kindOf);
-  const usedKinds = kinds.map((kind, i) => (used.has(i) ? kind : []));
-  return { steered: { ...steered, kindOf, kinds: usedKinds }, faults };
+  return kinds.map((kind, i) => (used.has(i) ? kind : []));
 }

@@ -85,18 +85,10 @@ export function readList<T extends SkippedLines>(
 
   files.push({ file, stamp: stampOf(file) });
   const place = { file, line: 0, column: 0 };
-  const shortage = explainShortage(estimateList(Math.min(sizeOf(file), kind.sizeMax)));
-  const octets = shortage ?? readRegular(file, kind.sizeMax);
-  const text = typeof octets === "string" ? "" : textOf(octets);
-  const parsed = typeof octets === "string" ? null : kind.read(text);
-
-  // The reason why a line was skipped quotes that line, so it is withheld for a file outside the
-  // bounds.
-  const list = parsed && isOutside(bounds, file) ? { ...parsed, why: "" } : parsed;
-  const problem = typeof octets === "string" ? octets : problemIn(text, list!, kind, saved.file);
+  const { octets, text, list, problem } = examineList(file, kind, saved.file, bounds);
 
   if (problem === null) {
-    const failure = saved.writes ? saveLastGood(saved.file, octets as Uint8Array) : null;
+    const failure = saved.writes ? saveLastGood(saved.file, octets!) : null;
     if (failure !== null) {
       const detail = `the list is used, but its fallback copy cannot be saved: ${failure}`;
       faults.push(fault(kind.key, place, detail));
@@ -115,6 +107,25 @@ export function readList<T extends SkippedLines>(
 
   faults.push(...warnOfSkippedLines(file, kind, list));
   return problem !== null && kind.isForeign ? null : list;
+}
+
+/** Reads and parses a list, and finds its problem, if any. `octets` and `list` are null if it cannot be read. */
+function examineList<T extends SkippedLines>(
+  file: string,
+  kind: ListKind<T>,
+  savedFile: string,
+  bounds: FileBounds | undefined,
+) {
+  const shortage = explainShortage(estimateList(Math.min(sizeOf(file), kind.sizeMax)));
+  const octets = shortage ?? readRegular(file, kind.sizeMax);
+  if (typeof octets === "string") return { octets: null, text: "", list: null, problem: octets };
+
+  const text = textOf(octets);
+  const parsed = kind.read(text);
+  // The reason why a line was skipped quotes that line, so it is withheld for a file outside the
+  // bounds.
+  const list: T = isOutside(bounds, file) ? { ...parsed, why: "" } : parsed;
+  return { octets, text, list, problem: problemIn(text, list, kind, savedFile) };
 }
 
 /** Reads the last good version of a list, with the day on which it was saved. Null if there is no usable one. */

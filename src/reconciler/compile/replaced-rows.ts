@@ -77,7 +77,40 @@ function compareStores(
     throw new Error(`${zone.apex}: its file has changed, and is not merged with the store yet`);
   }
 
-  const scope = zoneScope(zone.apex);
+  const { candidates, lost } = mergeOldRows(oldStore, reader, {
+    apex: zone.apex,
+    present,
+    isSigned,
+  });
+  const byOwner = [...Map.groupBy(candidates, ({ oldRow }) => ownerKeys(oldRow.owner)).values()];
+  const taken = new Set(
+    selectValidOwners(byOwner, [], (rows) => isZoneValidWithRows(zone, present, rows)),
+  );
+  for (const { oldRow } of byOwner.filter((ownerRows) => !taken.has(ownerRows)).flat())
+    lost.push(oldRow);
+
+  return {
+    base: reader.head().version,
+    served: isSigned ? null : { digest: basis!.file!, serial: basis!.serial },
+    owners: [...taken].map((ownerRows) => ownerRows.map(({ row }) => row)),
+    lost,
+  };
+}
+
+/** The zone as the cluster serves it. */
+interface ServedZone {
+  readonly apex: string;
+  readonly present: ScannedFile;
+  readonly isSigned: boolean;
+}
+
+/** Merges each row of the replaced store with the served zone. Rows that cannot be merged are `lost`. */
+function mergeOldRows(
+  oldStore: StoreReader,
+  reader: StoreReader,
+  { apex, present, isSigned }: ServedZone,
+): { candidates: Candidate[]; lost: RRsetRow[] } {
+  const scope = zoneScope(apex);
   const hasCommonPast = oldStore.head().position > 0;
   const { ttls } = readZonePast(oldStore, scope);
   const lost: RRsetRow[] = [];
@@ -98,20 +131,7 @@ function compareStores(
     if (row === null) lost.push(oldRow);
     else if (baseOf(row) !== baseOf(served)) candidates.push({ oldRow, row });
   }
-
-  const byOwner = [...Map.groupBy(candidates, ({ oldRow }) => ownerKeys(oldRow.owner)).values()];
-  const taken = new Set(
-    selectValidOwners(byOwner, [], (rows) => isZoneValidWithRows(zone, present, rows)),
-  );
-  for (const { oldRow } of byOwner.filter((ownerRows) => !taken.has(ownerRows)).flat())
-    lost.push(oldRow);
-
-  return {
-    base: reader.head().version,
-    served: isSigned ? null : { digest: basis!.file!, serial: basis!.serial },
-    owners: [...taken].map((ownerRows) => ownerRows.map(({ row }) => row)),
-    lost,
-  };
+  return { candidates, lost };
 }
 
 interface Candidate {

@@ -118,13 +118,13 @@ const DATA_MAX = 120;
 const FAULTS_MAX = 1000;
 
 export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
-  const { stateFolder, changes, served } = job;
+  const { stateFolder, changes } = job;
   const missing = new Set<FileDigest>();
   const source = nextRevision(stateFolder, changes, missing);
   const reader = openStoreReader(stateFolder);
-  const findStore = (apex: string) =>
-    readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
-  const boundsOfCopy = () => ({ ...job.bounds, folder: source.scratch.pathOf(source.name) });
+  // The first call creates the folder.
+  const folderOfCopy = () => source.scratch.pathOf(source.name);
+  const boundsOfCopy = () => ({ ...job.bounds, folder: folderOfCopy() });
   const result = noZones();
 
   try {
@@ -138,41 +138,71 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
     const jobs = new Map<string, NextZoneJob>();
     for (const { path, owners, strict, keepsFile, ...zone } of zones) {
       const file = path === "" ? "" : await fetchZone(source, path);
-      const store = findStore(zone.apex);
+      const store = findStore(reader, stateFolder, zone.apex);
       const origin = file === "" ? { isFromStore: true } : { bounds: boundsOfCopy() };
       jobs.set(zone.apex, { ...zone, file, store, ...origin });
     }
 
-    const others = zonesAfter(job, jobs);
-    const newFiles = new Map<string, string>();
-    for (const zone of zones) {
-      const { apex, owners, keepsFile } = zone;
-      const zoneJob = jobs.get(apex)!;
-      const review = reviewNextZone(served, zoneJob, owners, others);
-      const faults = review.faults.map((fault) =>
-        withRevisionPaths(fault, source.scratch.pathOf(source.name)),
-      );
-      addReview(result, zone, { ...review, faults });
-      if (keepsFile) continue;
-
-      newFiles.set(apex, zoneJob.file);
-      if (review.overrides && zoneJob.file !== "")
-        for (const line of listOverriddenRows(reader, zoneJob)) result.overridden.push(line);
-    }
-    addEnds(result.ends, job.owners, others);
-
-    for (const signed of job.signed) {
-      const { apex } = signed.zone;
-      const file = newFiles.get(apex) ?? signed.resteered;
-      const bounds = newFiles.has(apex) ? jobs.get(apex)!.bounds : undefined;
-      const records = openNextSource(served, signed.zone, file, { store: findStore(apex), bounds });
-      const place = { file: signed.path, line: 0, column: 0 };
-      result.faults.push(...signingFindings(signed, records, place).slice(0, FAULTS_MAX));
-    }
+    const context = { job, jobs, reader, result };
+    const newFiles = reviewZones(context, zones, folderOfCopy);
+    reviewSignedZones(context, newFiles);
     return result;
   } finally {
     reader.close();
     source.scratch.remove();
+  }
+}
+
+/** Returns the `store` of a zone's job, or undefined if the store has nothing of that zone. */
+function findStore(reader: StoreReader, stateFolder: string, apex: string): ZoneJob["store"] {
+  return readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
+}
+
+interface ReviewContext {
+  readonly job: RevisionZonesJob;
+  /** The job of each reviewed zone, by apex. */
+  readonly jobs: ReadonlyMap<string, NextZoneJob>;
+  readonly reader: StoreReader;
+  readonly result: RevisionZones;
+}
+
+/** Adds the review of each zone to the result, and returns the new files by apex. */
+function reviewZones(
+  { job, jobs, reader, result }: ReviewContext,
+  zones: readonly NextZone[],
+  folderOfCopy: () => string,
+): ReadonlyMap<string, string> {
+  const others = zonesAfter(job, jobs);
+  const newFiles = new Map<string, string>();
+  for (const zone of zones) {
+    const { apex, owners, keepsFile } = zone;
+    const zoneJob = jobs.get(apex)!;
+    const review = reviewNextZone(job.served, zoneJob, owners, others);
+    const faults = review.faults.map((fault) => withRevisionPaths(fault, folderOfCopy()));
+    addReview(result, zone, { ...review, faults });
+    if (keepsFile) continue;
+
+    newFiles.set(apex, zoneJob.file);
+    if (review.overrides && zoneJob.file !== "")
+      for (const line of listOverriddenRows(reader, zoneJob)) result.overridden.push(line);
+  }
+  addEnds(result.ends, job.owners, others);
+  return newFiles;
+}
+
+/** Adds the findings about signing to the result. */
+function reviewSignedZones(
+  { job, jobs, reader, result }: ReviewContext,
+  newFiles: ReadonlyMap<string, string>,
+): void {
+  for (const signed of job.signed) {
+    const { apex } = signed.zone;
+    const file = newFiles.get(apex) ?? signed.resteered;
+    const bounds = newFiles.has(apex) ? jobs.get(apex)!.bounds : undefined;
+    const store = findStore(reader, job.stateFolder, apex);
+    const records = openNextSource(job.served, signed.zone, file, { store, bounds });
+    const place = { file: signed.path, line: 0, column: 0 };
+    result.faults.push(...signingFindings(signed, records, place).slice(0, FAULTS_MAX));
   }
 }
 

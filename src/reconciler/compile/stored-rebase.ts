@@ -66,9 +66,37 @@ const LARGE_SIZE = MIB;
 export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {
   const { reader, scope, file } = input;
   const past = readZonePast(reader, scope, file, input.onMany);
-  const mergedRows = createPacker();
-  const pastRows = createPacker();
   const nextPast = createNextPast(input, past);
+  const verdicts = collectVerdicts(file, rows(), past, nextPast);
+  const { mergedRows, droppedKeys, overridden, baseTtls, keptCount, writtenCount, isStale } =
+    verdicts;
+
+  const pastRows = createPacker();
+  for (const { key, value } of putTtls(reader, scope, baseTtls)) pastRows.add(key, value);
+  for (const { key, value } of nextPast.puts()) pastRows.add(key, value);
+  const puts = [...mergedRows.finish(), ...pastRows.finish()];
+
+  const staleWarning = staleExportText(`this export of ${nameToText(file.value.apex)}`);
+  const size = [...puts, ...droppedKeys].reduce((sum, text) => sum + text.length, 0);
+  return {
+    counted: listCountingRows(verdicts, rows),
+    overridden,
+    warnings: isStale ? [["ZONE_EXPORT_STALE", staleWarning]] : [],
+    dropped: keptCount === 0 ? "all" : droppedKeys,
+    puts,
+    isMerged: writtenCount > 0,
+    isLarge: size > LARGE_SIZE,
+  };
+}
+
+/** Judges each row, passes its verdict to `nextPast`, and collects the rows to write and to drop. */
+function collectVerdicts(
+  file: RebaseInput["file"],
+  rows: Iterable<RRsetRow>,
+  past: ZonePast,
+  nextPast: ReturnType<typeof createNextPast>,
+) {
+  const mergedRows = createPacker();
   const droppedKeys: string[] = [];
   const rewrittenKeys: string[] = [];
   const overridden: string[] = [];
@@ -77,7 +105,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   let writtenCount = 0;
   let { isStale } = past.exported;
 
-  for (const verdict of judgeRows(file, rows(), past)) {
+  for (const verdict of judgeRows(file, rows, past)) {
     const { row, fate, stored } = verdict;
     const key = rowKey(row);
     nextPast.add(key, verdict);
@@ -100,30 +128,35 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     for (const { ttl } of rrsetsAt(file, row.owner)) baseTtls.add(ttl);
   }
 
-  for (const { key, value } of putTtls(reader, scope, baseTtls)) pastRows.add(key, value);
-  for (const { key, value } of nextPast.puts()) pastRows.add(key, value);
-  const puts = [...mergedRows.finish(), ...pastRows.finish()];
-
-  function* listCountingRows(): Generator<RRsetRow> {
-    for (const [key, value] of mergedRows.rows())
-      if (value !== null) yield decodeRRset({ key, value });
-    if (keptCount === writtenCount) return;
-
-    const replaced = new Set([...droppedKeys, ...rewrittenKeys]);
-    for (const row of rows()) if (!replaced.has(rowKey(row))) yield row;
-  }
-
-  const staleWarning = staleExportText(`this export of ${nameToText(file.value.apex)}`);
-  const size = [...puts, ...droppedKeys].reduce((sum, text) => sum + text.length, 0);
   return {
-    counted: listCountingRows(),
+    mergedRows,
+    droppedKeys,
+    rewrittenKeys,
     overridden,
-    warnings: isStale ? [["ZONE_EXPORT_STALE", staleWarning]] : [],
-    dropped: keptCount === 0 ? "all" : droppedKeys,
-    puts,
-    isMerged: writtenCount > 0,
-    isLarge: size > LARGE_SIZE,
+    baseTtls,
+    keptCount,
+    writtenCount,
+    isStale,
   };
+}
+
+/** Yields the merged rows, and then the stored rows that stay as they are. */
+function* listCountingRows(
+  {
+    mergedRows,
+    droppedKeys,
+    rewrittenKeys,
+    keptCount,
+    writtenCount,
+  }: ReturnType<typeof collectVerdicts>,
+  rows: () => Iterable<RRsetRow>,
+): Generator<RRsetRow> {
+  for (const [key, value] of mergedRows.rows())
+    if (value !== null) yield decodeRRset({ key, value });
+  if (keptCount === writtenCount) return;
+
+  const replaced = new Set([...droppedKeys, ...rewrittenKeys]);
+  for (const row of rows()) if (!replaced.has(rowKey(row))) yield row;
 }
 
 /**

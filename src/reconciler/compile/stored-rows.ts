@@ -43,12 +43,13 @@ import { STORE_FILE } from "../../state/store/database.ts";
 import { openServedStore, type StoreReader } from "../../state/store/reader.ts";
 import { nextCount } from "../../state/store/transaction.ts";
 import {
+  type RRsetRow,
   readRRsetRows,
   readZoneHead,
   type ZoneHead,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
-import { type Rebased, rebaseRows } from "./stored-rebase.ts";
+import { type Rebased, type RebaseInput, rebaseRows } from "./stored-rebase.ts";
 
 /** The part of a job that finds the rows of a zone. */
 export interface StoreJob {
@@ -115,21 +116,12 @@ export function overlayRows(
     const fileSerial = serialIn(file) ?? head.serial;
     const isChanged = head.file !== null && head.file.digest !== file.digest;
 
-    // The rows must not be merged with a file of an earlier revision (no-earlier-file).
-    const revision = head.file?.revision ?? 0;
-    if (isChanged && revision > (job.revision ?? revision)) {
-      const detail = `the records of ${file.apex} belong to the file of revision ${revision}, which is not loaded here yet`;
-      return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
-    }
+    const revisionFault = isChanged ? refuseEarlierFile(job, head, file.apex) : null;
+    if (revisionFault !== null) return revisionFault;
 
     // Rows that belong to another file are merged with this one (rows-follow-file).
-    const mergeWithFile = (): Rebased => {
-      const isFlushed = head.file?.flushed === file.digest;
-      const changedFile = { ...file, isUnexported: unexportedIn(file.steered) };
-      return rebaseRows({ reader, scope, file: changedFile, isFlushed, onMany }, rows);
-    };
     const rebased: Rebased = isChanged
-      ? mergeWithFile()
+      ? mergeWithFile({ reader, scope, onMany }, head, file, rows)
       : { counted: rows(), overridden: [], dropped: [] };
     const { counted, overridden, warnings, ...writes } = rebased;
 
@@ -146,6 +138,27 @@ export function overlayRows(
     const isSettled = !isChanged && (counter ?? serial) === serial;
     return { value, index, overridden, warnings, basis: isSettled ? basis : { ...basis, rebase } };
   });
+}
+
+/** The rows must not be merged with a file of an earlier revision (no-earlier-file). */
+function refuseEarlierFile(job: StoreJob, head: ZoneHead, apex: string): Fault | null {
+  const revision = head.file?.revision ?? 0;
+  const isFileEarlier = revision > (job.revision ?? revision);
+  if (!isFileEarlier) return null;
+
+  const detail = `the records of ${apex} belong to the file of revision ${revision}, which is not loaded here yet`;
+  return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
+}
+
+function mergeWithFile(
+  { reader, scope, onMany }: Pick<RebaseInput, "reader" | "scope" | "onMany">,
+  head: ZoneHead,
+  file: OverlayInput,
+  rows: () => Iterable<RRsetRow>,
+): Rebased {
+  const isFlushed = head.file?.flushed === file.digest;
+  const changedFile = { ...file, isUnexported: unexportedIn(file.steered) };
+  return rebaseRows({ reader, scope, file: changedFile, isFlushed, onMany }, rows);
 }
 
 /** Returns a test for the rows that an export leaves out: those that steering hides, and ACME challenges. */

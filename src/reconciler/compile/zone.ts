@@ -154,22 +154,7 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   const { checkpoints, storeFacts } = scanned;
   requireRoom(estimateBuild(measureScanned(scanned.zone)));
 
-  const isShared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
-  const { steered, ...aliased } = withAliases(scanned, reading);
-  const fitting = fitZone(
-    aliased.zone,
-    aliased.index,
-    steered,
-    isShared ? sharedBuffer : undefined,
-  );
-  const { zone, index } = fitting;
-  const scanFaults = [...scanned.faults, ...aliased.faults, ...fitting.faults];
-
-  const checkAndBuild = isShared ? buildLargeZone : buildSmallZone;
-  const input = { zone, index, steered, known: job.known };
-  const { built, faults: buildFaults } = checkAndBuild(input, scanFaults, link);
-  const dateFaults = job.nowSecs === undefined ? [] : checkDates(zone, index, job.nowSecs);
-  const faults = [...scanFaults, ...buildFaults, ...dateFaults];
+  const { zone, index, built, faults, recordCount } = fitAndBuild(job, scanned, reading, link);
   if (built === null) return failWith(faults);
 
   const strict = job.strict === true;
@@ -182,9 +167,32 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, built };
   const source = hasSource ? keepSource({ ...compiled, steered: job.steered }) : null;
 
+  return { apex: job.apex, built, faults, files, recordCount, source, ...storeFacts };
+}
+
+/** Turns the ALIAS records into policies, and fits, checks and builds the zone. `built` is null if it has errors. */
+function fitAndBuild(
+  job: ZoneJob,
+  scanned: Exclude<ReturnType<typeof scanWithChanges>, Fault>,
+  reading: Reading,
+  link: WorkLink | null,
+) {
+  const isShared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
+  const allocate = isShared ? sharedBuffer : undefined;
+  const { steered, ...aliased } = withAliases(scanned, reading);
+  const fitting = fitZone(aliased.zone, aliased.index, steered, allocate);
+  const { zone, index } = fitting;
+  const scanFaults = [...scanned.faults, ...aliased.faults, ...fitting.faults];
+
+  const checkAndBuild = isShared ? buildLargeZone : buildSmallZone;
+  const input = { zone, index, steered, known: job.known };
+  const { built, faults: buildFaults } = checkAndBuild(input, scanFaults, link);
+  const dateFaults = job.nowSecs === undefined ? [] : checkDates(zone, index, job.nowSecs);
+  const faults = [...scanFaults, ...buildFaults, ...dateFaults];
+
   // The ALIAS records have become policies, and still count as records.
   const recordCount = zone.recordCount + scanned.zone.recordCount - aliased.zone.recordCount;
-  return { apex: job.apex, built, faults, files, recordCount, source, ...storeFacts };
+  return { zone, index, built, faults, recordCount };
 }
 
 /**

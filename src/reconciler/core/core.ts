@@ -158,7 +158,7 @@ function onConfigured(
   event: Configured,
   steer: Steer,
 ): readonly ControlEffect[] {
-  const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
+  const { state, now } = event;
   const previous = core.desired;
   const isFirst = !core.isConfigured;
 
@@ -168,23 +168,11 @@ function onConfigured(
   const retimed = mayBeRetimed ? retimedPolicies(core, state) : null;
   const hasNewSteering = steeringDiffers && retimed === null;
 
-  const effects: ControlEffect[] = [];
-  // A change of zones alone is not sent to the failover thread, because zones come and go by the
-  // thousand.
-  if (!isFirst && differsInZonesOnly(previous, state) && ends.size + core.ends.size === 0) {
-    core.desired = state;
-  } else {
-    const change = hasNewSteering ? "structure" : (retimed ?? []);
-    const restored = isFirst ? { saved, earlier, recalled } : {};
-    effects.push(...steer({ kind: "wanted", now, state, ends, change, ...restored }));
-  }
+  const change = hasNewSteering ? "structure" : (retimed ?? []);
+  const effects = [...setDesiredState(core, event, change, steer)];
 
   core.isConfigured = true;
-  if (isFirst && event.tableInForce) {
-    core.settleBy = settleTime(core, now);
-    core.policiesInForce = new Set(event.policiesInForce);
-    core.revision = event.revisionInForce ?? 0;
-  }
+  if (isFirst && event.tableInForce) adoptSavedTable(core, event);
   core.steeringDirty ||= hasNewSteering;
   core.hasSeveralChanges ||= isFirst || (hasNewSteering && core.steeringRefusal.length > 0);
   core.steeringRefusal = [];
@@ -196,13 +184,46 @@ function onConfigured(
   if (!isFirst) noteChangedAccess(core, changes.put);
   effects.push(...wantZones(core, changes, event.zonesInForce, isWithSteering));
 
-  if (isFirst) {
-    core.hasStarted = continuesSavedTable(core, previous, event);
-    if (!core.hasStarted && hasServedZones(core)) joinSteering(core);
-    for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);
-  }
+  if (isFirst) prepareFirstPublication(core, previous, event);
   if (core.changedAccess.size > 0) return [...effects, ...publishAccess(core, now)];
   return [...effects, ...publishIfReady(core, now, steer)];
+}
+
+type SteeringChange = Extract<Parameters<Steer>[0], { kind: "wanted" }>["change"];
+
+/**
+ * Passes the new desired state on to steering. A change of zones alone is not sent to the failover
+ * thread, because zones come and go by the thousand.
+ */
+function setDesiredState(
+  core: ControlCore,
+  event: Configured,
+  change: SteeringChange,
+  steer: Steer,
+): readonly ControlEffect[] {
+  const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
+  const isFirst = !core.isConfigured;
+  if (!isFirst && differsInZonesOnly(core.desired, state) && ends.size + core.ends.size === 0) {
+    core.desired = state;
+    return [];
+  }
+
+  const restored = isFirst ? { saved, earlier, recalled } : {};
+  return steer({ kind: "wanted", now, state, ends, change, ...restored });
+}
+
+/** Records the policies and the revision of the table that already serves at a start. */
+function adoptSavedTable(core: ControlCore, event: Configured): void {
+  core.settleBy = settleTime(core, event.now);
+  core.policiesInForce = new Set(event.policiesInForce);
+  core.revision = event.revisionInForce ?? 0;
+}
+
+/** Decides whether the zones wait for the first steering, and notes those whose access has changed. */
+function prepareFirstPublication(core: ControlCore, saved: DesiredState, event: Configured): void {
+  core.hasStarted = continuesSavedTable(core, saved, event);
+  if (!core.hasStarted && hasServedZones(core)) joinSteering(core);
+  for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);
 }
 
 /**

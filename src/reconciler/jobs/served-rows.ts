@@ -18,6 +18,7 @@ import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
 import { type DesiredState, type Zone } from "../../steering/resource/types.ts";
 import { digestOfZoneFile } from "../compile/zone.ts";
 import { refusalOf } from "../core/serving.ts";
+import type { ZoneRecord } from "../core/state.ts";
 import { isReplaced } from "../core/zone-work.ts";
 import type { StoreChanges } from "../desired/store.ts";
 import { uncompiledText } from "../desired/unserved-text.ts";
@@ -197,6 +198,23 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
   if (waiting && waiting.file !== served?.file)
     return refusalOf(parts.core, apex)[0]?.detail ?? null;
 
+  return completeBasis(parts, { record, work, served, isReceived }, isLate);
+}
+
+interface ZoneStatus {
+  readonly record: ZoneRecord;
+  readonly work: Work | undefined;
+  readonly served: ZoneBasis | undefined;
+  readonly isReceived: boolean;
+}
+
+/** Like `findBasis`, once no build or publication has to come first. It adds the server's present state to the served basis. */
+function completeBasis(
+  parts: RowParts,
+  { record, work, served, isReceived }: ZoneStatus,
+  isLate: boolean,
+): ZoneBasis | string | null {
+  const isGood = record.phase === "loaded";
   // In a cluster the other servers may have loaded the file that fails here.
   const revision = parts.revision?.();
   if (served && !isGood && revision !== undefined)

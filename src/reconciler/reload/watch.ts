@@ -307,60 +307,87 @@ function checkFiles(
   only: Iterable<string> | null = null,
   all?: Iterable<string>,
 ): void {
-  const { events, files, pending, written } = state;
+  const { events, written } = state;
   const now = performance.now();
   const wanted = only ?? all ?? listCandidates(state);
   const named = state.touched;
   const isFullCheck = only === null && named === null;
   if (only === null) state.touched = new Set();
 
-  const changed: string[] = [];
-  let waitMs = Number.POSITIVE_INFINITY;
-  let skippedCount = 0;
-  // A check of `only` some files does not examine the folders, so their members must be kept.
-  let holdsFolder = only !== null;
-  for (const file of wanted) {
-    const known = files.get(file);
-    if (known === undefined) continue;
-    if (known.stamp === AWAITED && !named?.has(file) && !written.has(file)) {
-      // Only a requested check needs a follow-up, because the slow poll repeats by itself.
-      if (!careful) state.unsaid.add(file);
-      skippedCount += 1;
-      continue;
-    }
-
-    const stamp = stampOf(file);
-    const isFolder = state.folderNames.has(file);
-    if (stamp === known.stamp && !(isFolder && isFolderDue(state, file, now))) {
-      pending.delete(file);
-      continue;
-    }
-
-    const leftMs = careful ? computeWaitMs(state, file, known, stamp, now) : 0;
-    if (leftMs > 0) {
-      waitMs = Math.min(waitMs, leftMs);
-      holdsFolder ||= isFolder;
-      continue;
-    }
-
-    if (isFolder) events.changed(file, careful && inodeOf(stamp) === inodeOf(known.stamp), now);
-    pending.delete(file);
-    files.set(file, readKnown(file, stamp, isFolder));
-    changed.push(file);
-  }
+  const check: FileCheck = {
+    careful,
+    now,
+    named,
+    changed: [],
+    waitMs: Number.POSITIVE_INFINITY,
+    skippedCount: 0,
+    // A check of `only` some files does not examine the folders, so their members must be kept.
+    holdsFolder: only !== null,
+  };
+  for (const file of wanted) checkFile(state, check, file);
+  const { changed, waitMs, holdsFolder } = check;
 
   for (const [path, writtenAt] of written) if (now - writtenAt >= CUT_MS) written.delete(path);
   for (const file of changed) written.delete(file);
-
-  // If a full check finds nothing, the unwatched files that were written are unrelated (W6).
-  if (isFullCheck) {
-    const isFound = changed.length + pending.size + skippedCount > 0 || Number.isFinite(waitMs);
-    if (!isFound) for (const path of state.strangers) state.unrelated.add(path);
-    state.strangers.clear();
-  }
+  if (isFullCheck) classifyStrangers(state, check);
 
   if (waitMs < Number.POSITIVE_INFINITY) state.timers.within(waitMs);
   if (changed.length > 0) state.onChange(changed, events.take(holdsFolder));
+}
+
+/** One run of `checkFiles`, and what it has found so far. */
+interface FileCheck {
+  readonly careful: boolean;
+  readonly now: number;
+  /** The files that events have named. */
+  readonly named: ReadonlySet<string> | null;
+  readonly changed: string[];
+  /** The time until the first file that is held back may be complete. */
+  waitMs: number;
+  /** The number of files whose job has not reported a stamp yet (W7). */
+  skippedCount: number;
+  /** Whether the changed members of folders are kept for a later report. */
+  holdsFolder: boolean;
+}
+
+/** Compares the stamp of one file, and records in `check` whether it is skipped, held back or changed. */
+function checkFile(state: WatchState, check: FileCheck, file: string): void {
+  const { events, files, pending, written } = state;
+  const { careful, now, named } = check;
+  const known = files.get(file);
+  if (known === undefined) return;
+  if (known.stamp === AWAITED && !named?.has(file) && !written.has(file)) {
+    // Only a requested check needs a follow-up, because the slow poll repeats by itself.
+    if (!careful) state.unsaid.add(file);
+    check.skippedCount += 1;
+    return;
+  }
+
+  const stamp = stampOf(file);
+  const isFolder = state.folderNames.has(file);
+  if (stamp === known.stamp && !(isFolder && isFolderDue(state, file, now))) {
+    pending.delete(file);
+    return;
+  }
+
+  const leftMs = careful ? computeWaitMs(state, file, known, stamp, now) : 0;
+  if (leftMs > 0) {
+    check.waitMs = Math.min(check.waitMs, leftMs);
+    check.holdsFolder ||= isFolder;
+    return;
+  }
+
+  if (isFolder) events.changed(file, careful && inodeOf(stamp) === inodeOf(known.stamp), now);
+  pending.delete(file);
+  files.set(file, readKnown(file, stamp, isFolder));
+  check.changed.push(file);
+}
+
+/** If a full check finds nothing, the unwatched files that were written are unrelated (W6). */
+function classifyStrangers(state: WatchState, { changed, skippedCount, waitMs }: FileCheck): void {
+  const isFound = changed.length + state.pending.size + skippedCount > 0 || Number.isFinite(waitMs);
+  if (!isFound) for (const path of state.strangers) state.unrelated.add(path);
+  state.strangers.clear();
 }
 
 /**

@@ -16,7 +16,7 @@ import {
 } from "../../steering/resource/overlay/keys.ts";
 import type { View } from "../../steering/resource/overlay/view.ts";
 import { type Path, pathText, valueAt } from "../../steering/resource/place.ts";
-import type { DesiredState } from "../../steering/resource/types.ts";
+import type { DesiredState, Pool } from "../../steering/resource/types.ts";
 import type { WrittenSection } from "../../steering/resource/written.ts";
 import { type Refused, refused } from "./types.ts";
 
@@ -105,45 +105,54 @@ function refuseProbeUses(before: Requests, after: Requests): Refused | null {
  * Lists the uses of probes that need the role admin: those that send a secret, and those that an
  * endpoint overrides. The key identifies the destination and the request.
  */
-function listGuardedProbeUses({
-  probes,
-  pools,
-}: Requests): ReadonlyMap<string, { path: Path; why: string }> {
+function listGuardedProbeUses({ probes, pools }: Requests): ReadonlyMap<string, GuardedUse> {
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
-  const uses = new Map<string, { path: Path; why: string }>();
-  const describeSecretRisk = (id: string) =>
-    `the server would send the secrets of the probe ${id} there`;
-  const readRisk = "a changed probe can read from any service that the server reaches";
-
+  const uses = new Map<string, GuardedUse>();
   for (const pool of pools) {
-    for (const id of pool.probes.filter((probeId) => byId.get(probeId)?.secrets !== undefined)) {
-      const use = { path: ["pools", pool.id, "discover"], why: describeSecretRisk(id) };
-      for (const source of pool.discover ?? []) uses.set(JSON.stringify([id, source]), use);
-    }
-
-    for (const endpoint of pool.endpoints) {
-      for (const id of probeChoiceOf(pool, endpoint).probes) {
-        const probe = byId.get(id);
-        const hasSecrets = probe?.secrets !== undefined && probeFor(probe, endpoint).secrets;
-        if (!hasSecrets && endpoint.probe === undefined) continue;
-
-        const { v4, v6, host, target, probeAddress, probePort } = endpoint;
-        const text = JSON.stringify([
-          id,
-          v4,
-          v6,
-          host,
-          target,
-          probeAddress,
-          probePort,
-          endpoint.probe,
-        ]);
-        const path = ["pools", pool.id, "endpoints", endpoint.id];
-        uses.set(text, { path, why: hasSecrets ? describeSecretRisk(id) : readRisk });
-      }
-    }
+    addSourceUses(uses, pool, byId);
+    for (const endpoint of pool.endpoints) addEndpointUses(uses, pool, endpoint, byId);
   }
   return uses;
+}
+
+interface GuardedUse {
+  readonly path: Path;
+  readonly why: string;
+}
+
+type ProbesById = ReadonlyMap<string, Requests["probes"][number]>;
+
+const READ_RISK = "a changed probe can read from any service that the server reaches";
+
+const describeSecretRisk = (id: string): string =>
+  `the server would send the secrets of the probe ${id} there`;
+
+/** Adds a use for each discovery source of the pool and each of its probes with secrets. */
+function addSourceUses(uses: Map<string, GuardedUse>, pool: Pool, byId: ProbesById): void {
+  for (const id of pool.probes.filter((probeId) => byId.get(probeId)?.secrets !== undefined)) {
+    const use = { path: ["pools", pool.id, "discover"], why: describeSecretRisk(id) };
+    for (const source of pool.discover ?? []) uses.set(JSON.stringify([id, source]), use);
+  }
+}
+
+/** Adds a use for each probe that sends secrets to the endpoint, or that the endpoint overrides. */
+function addEndpointUses(
+  uses: Map<string, GuardedUse>,
+  pool: Pool,
+  endpoint: Pool["endpoints"][number],
+  byId: ProbesById,
+): void {
+  for (const id of probeChoiceOf(pool, endpoint).probes) {
+    const probe = byId.get(id);
+    const hasSecrets = probe?.secrets !== undefined && probeFor(probe, endpoint).secrets;
+    if (!hasSecrets && endpoint.probe === undefined) continue;
+
+    const { v4, v6, host, target, probeAddress, probePort } = endpoint;
+    const destination = [v4, v6, host, target, probeAddress, probePort];
+    const text = JSON.stringify([id, ...destination, endpoint.probe]);
+    const path = ["pools", pool.id, "endpoints", endpoint.id];
+    uses.set(text, { path, why: hasSecrets ? describeSecretRisk(id) : READ_RISK });
+  }
 }
 
 /** A discovery source may list any address later, so it is guarded like a new endpoint. */

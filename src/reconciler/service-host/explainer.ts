@@ -277,12 +277,36 @@ function explainPlanning(core: CoreView | null, steering: Steering) {
   }
 
   const resolverFile = core.desired.maps.find(({ id }) => id === steering.map)?.resolverFile;
-  const { endpoints, groups, strengths } = core.planned;
   const plannedId = steering.branch ?? steering.policy;
+  const ranking = rankSites(core, plannedId, steering.region);
+  const { record, region, plan, findPassedPool } = ranking;
+
+  const siteByEndpoint = indexSitesByEndpoint(core, ranking.sites);
+  const candidates = explainCandidates(core, steering, siteByEndpoint);
+
+  const shared = explainSharing(core, plannedId, region);
+  const candidateIds = new Set(steering.candidates.map(({ endpoint }) => endpoint));
+  const dropped = [...siteByEndpoint].filter(([id]) => !candidateIds.has(id));
+  const latencies = comparedLatencies(core, plannedId, region);
+  return {
+    candidates,
+    ...(steering.layer === "resolvers" && resolverFile !== undefined ? { list: resolverFile } : {}),
+    ...(shared === undefined ? {} : { shared }),
+    ...(steering.branch !== undefined && { shares: explainBranches(core, steering, region) }),
+    sites: annotateSites(core, ranking, { regionName: steering.region, candidateIds, latencies }),
+    dropped: explainDropped(core, dropped, findPassedPool),
+    ...(plan && !isHidden(plannedId) && { destination: destinationAt(core, record!, region) }),
+  };
+}
+
+type Ranking = ReturnType<typeof rankSites>;
+
+/** Finds the plan of a region, its sites in order, and the groups that the plan does not use. */
+function rankSites(core: CoreView, plannedId: string, regionName: Steering["region"]) {
+  const { groups, strengths } = core.planned;
   const record = core.policies.get(plannedId);
   const structure = record?.structure;
-  const region =
-    structure?.regions.findIndex((candidate) => candidate.name === steering.region) ?? -1;
+  const region = structure?.regions.findIndex((candidate) => candidate.name === regionName) ?? -1;
   const plan = record?.plans[region];
 
   const place = structure?.regions[region];
@@ -305,42 +329,63 @@ function explainPlanning(core: CoreView | null, steering: Steering) {
       groups[poolGroup]!.endpoints.includes(groups[group]!.endpoints[0]!),
     );
 
+  return { record, region, plan, sites, absent, leftOutGroups, findPassedPool };
+}
+
+/** Maps each endpoint to the first site that has it. */
+function indexSitesByEndpoint(
+  core: CoreView,
+  sites: readonly ExplainedSite[],
+): ReadonlyMap<string, ExplainedSite> {
+  const { endpoints, groups } = core.planned;
   const siteByEndpoint = new Map<string, ExplainedSite>();
   for (const site of sites.toReversed()) {
     for (const index of groups[site.group]!.endpoints)
       siteByEndpoint.set(endpoints.endpoints[index]!.id, site);
   }
-  const candidates = annotateHostMembers(steering.candidates, endpoints).map((candidate) => {
+  return siteByEndpoint;
+}
+
+/** Adds to each candidate its health and the rank of its site. */
+function explainCandidates(
+  core: CoreView,
+  steering: Steering,
+  siteByEndpoint: ReadonlyMap<string, ExplainedSite>,
+) {
+  const { endpoints } = core.planned;
+  return annotateHostMembers(steering.candidates, endpoints).map((candidate) => {
     const site = siteByEndpoint.get(candidate.endpoint);
     const notes = [describeHealth(core, candidate.endpoint), ...candidate.notes];
     return { ...candidate, rank: site?.rank ?? candidate.rank, notes };
   });
+}
 
-  const shared = explainSharing(core, plannedId, region);
-  const candidateIds = new Set(steering.candidates.map(({ endpoint }) => endpoint));
-  const dropped = [...siteByEndpoint].filter(([id]) => !candidateIds.has(id));
-  const latencies = comparedLatencies(core, plannedId, region);
-  return {
-    candidates,
-    ...(steering.layer === "resolvers" && resolverFile !== undefined ? { list: resolverFile } : {}),
-    ...(shared === undefined ? {} : { shared }),
-    ...(steering.branch !== undefined && { shares: explainBranches(core, steering, region) }),
-    sites: sites.map(({ group, ...site }) => ({
-      ...site,
-      ...latencies.get(site.pop ?? ""),
-      serves: groups[group]!.endpoints.some((index) =>
-        candidateIds.has(endpoints.endpoints[index]!.id),
-      ),
-      ...(leftOutGroups?.has(group) ? { leftOut: true } : {}),
-      ...(findPassedPool(group) === undefined ? {} : { belowMinUpRatio: true }),
-      ...(absent?.has(group) ? { downHere: true } : {}),
-      ...(strengths[group]!.absent?.[browsersPlace(stripProvider(steering.region))]
-        ? { unreached: true }
-        : {}),
-    })),
-    dropped: explainDropped(core, dropped, findPassedPool),
-    ...(plan && !isHidden(plannedId) && { destination: destinationAt(core, record!, region) }),
-  };
+interface SiteContext {
+  readonly regionName: Steering["region"];
+  readonly candidateIds: ReadonlySet<string>;
+  readonly latencies: ReturnType<typeof comparedLatencies>;
+}
+
+/** Adds to each site its latency, whether it serves the client, and the reasons why it may not. */
+function annotateSites(
+  core: CoreView,
+  { sites, absent, leftOutGroups, findPassedPool }: Ranking,
+  { regionName, candidateIds, latencies }: SiteContext,
+) {
+  const { endpoints, groups, strengths } = core.planned;
+  return sites.map(({ group, ...site }) => ({
+    ...site,
+    ...latencies.get(site.pop ?? ""),
+    serves: groups[group]!.endpoints.some((index) =>
+      candidateIds.has(endpoints.endpoints[index]!.id),
+    ),
+    ...(leftOutGroups?.has(group) ? { leftOut: true } : {}),
+    ...(findPassedPool(group) === undefined ? {} : { belowMinUpRatio: true }),
+    ...(absent?.has(group) ? { downHere: true } : {}),
+    ...(strengths[group]!.absent?.[browsersPlace(stripProvider(regionName))]
+      ? { unreached: true }
+      : {}),
+  }));
 }
 
 /** Explains why endpoints are not candidates, beginning with those of the best-ranked sites. */

@@ -99,27 +99,14 @@ async function compareTried(
   }
   const trials = [before.trial!, after.trial!] as const;
 
-  const queryList = request.queries === null ? null : readQueryList(request.queries);
-  if (queryList !== null && "error" in queryList) return queryList;
-  const pops = new Set(
-    trials.flatMap(({ compiled }) => compiled.loaded.state.pops.map(({ id }) => id)),
-  );
-  const trips = request.roundTrips === undefined ? null : readRoundTrips(request.roundTrips, pops);
-  if (trips !== null && trips.error !== undefined) return { error: trips.error };
-
-  // A subject in `down` need only exist in one of the two configurations.
-  const unknown = request.down.filter((subject) =>
-    trials.every((trial) => trial.refuse(subject) !== null),
-  );
-  if (unknown.length > 0) return { error: after.trial!.refuse(unknown[0]!)! };
+  const inputs = readInputs(trials, request);
+  if ("error" in inputs) return inputs;
+  const { queryList, trips } = inputs;
 
   const nameSets = findCases(trials);
-  for (const [i, { faults }] of [before, after].entries()) {
-    const policies = nameSets.flatMap(({ names }) => names[i]?.policy ?? []);
-    const isBuilt = policies.every((policy) => trials[i]!.networks(policy) !== null);
-    const file = [request.before, request.after][i]!;
-    if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
-  }
+  const mapRefusal = refuseUnbuiltMaps([before, after], nameSets, request);
+  if (mapRefusal !== null) return mapRefusal;
+
   const sample = createSampler(SAMPLES);
   const compared = nameSets.map((nameSet) =>
     createCase(trials, nameSet, (maps) => queryList?.clients ?? sample(maps)),
@@ -158,6 +145,46 @@ async function compareTried(
     })),
     ...(warnings.length > 0 && { warnings }),
   };
+}
+
+interface Inputs {
+  readonly queryList: Exclude<ReturnType<typeof readQueryList>, Refusal> | null;
+  readonly trips: ReturnType<typeof readRoundTrips> | null;
+}
+
+/** Reads the files that the request names, and checks its subjects in `down`. */
+function readInputs(trials: Pair<Trial>, request: WhatIfRequest): Inputs | Refusal {
+  const queryList = request.queries === null ? null : readQueryList(request.queries);
+  if (queryList !== null && "error" in queryList) return queryList;
+
+  const pops = new Set(
+    trials.flatMap(({ compiled }) => compiled.loaded.state.pops.map(({ id }) => id)),
+  );
+  const trips = request.roundTrips === undefined ? null : readRoundTrips(request.roundTrips, pops);
+  if (trips !== null && trips.error !== undefined) return { error: trips.error };
+
+  // A subject in `down` need only exist in one of the two configurations.
+  const unknown = request.down.filter((subject) =>
+    trials.every((trial) => trial.refuse(subject) !== null),
+  );
+  if (unknown.length > 0) return { error: trials[1].refuse(unknown[0]!)! };
+
+  return { queryList, trips };
+}
+
+/** Refuses the comparison if a policy of either configuration has a map that cannot be built. */
+function refuseUnbuiltMaps(
+  sides: Pair<Tried>,
+  nameSets: readonly Names[],
+  request: WhatIfRequest,
+): Refusal | null {
+  for (const [i, { trial, faults }] of sides.entries()) {
+    const policies = nameSets.flatMap(({ names }) => names[i]?.policy ?? []);
+    const isBuilt = policies.every((policy) => trial!.networks(policy) !== null);
+    const file = [request.before, request.after][i]!;
+    if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
+  }
+  return null;
 }
 
 /** Adds the maps and the clients to a set of names. If answers depend on the name, clients are spread over all owners. */
