@@ -126,6 +126,24 @@ export function keyAfter(chain: Chain, key: Uint8Array): Uint8Array {
  * keys.
  */
 function findLowestKeyAbove({ kept, added }: Chain, key: Uint8Array | null): Uint8Array | null {
+  const nextAdded = findAddedKeyAbove(added, key);
+  if (kept === null) return nextAdded;
+
+  const { views, refs, removed } = kept;
+  const place = key === null ? null : placeOfKey(views, refs, key);
+  let entry = place === null ? 0 : place.entry + (place.isThere ? 1 : 0);
+  for (let segment = place?.segment ?? 0; segment < refs.length; segment += 1, entry = 0) {
+    for (; entry < entryCount(views, refs[segment]!); entry += 1) {
+      const keptKey = entryKey(views, refs[segment]!, entry);
+      if (nextAdded !== null && isKeyBelow(nextAdded, keptKey)) return nextAdded;
+      if (removed.size === 0 || !removed.has(apexKey(keptKey))) return keptKey;
+    }
+  }
+  return nextAdded;
+}
+
+/** Finds the lowest added key above `key` by binary search. */
+function findAddedKeyAbove(added: SortedKeys, key: Uint8Array | null): Uint8Array | null {
   const { octets, at, order } = added;
   let low = 0;
   for (let high = key === null ? 0 : order.length; low < high; ) {
@@ -135,24 +153,11 @@ function findLowestKeyAbove({ kept, added }: Chain, key: Uint8Array | null): Uin
     if (compareOctets(octets, from, size, key!, 0, key!.length) <= 0) low = middle + 1;
     else high = middle;
   }
-  const nextAdded = low < order.length ? keyNumbered(added, low) : null;
-  if (kept === null) return nextAdded;
+  return low < order.length ? keyNumbered(added, low) : null;
+}
 
-  const { views, refs, removed } = kept;
-  const place = key === null ? null : placeOfKey(views, refs, key);
-  let entry = place === null ? 0 : place.entry + (place.isThere ? 1 : 0);
-  for (let segment = place?.segment ?? 0; segment < refs.length; segment += 1, entry = 0) {
-    for (; entry < entryCount(views, refs[segment]!); entry += 1) {
-      const keptKey = entryKey(views, refs[segment]!, entry);
-      if (
-        nextAdded !== null &&
-        compareOctets(nextAdded, 0, nextAdded.length, keptKey, 0, keptKey.length) < 0
-      )
-        return nextAdded;
-      if (removed.size === 0 || !removed.has(apexKey(keptKey))) return keptKey;
-    }
-  }
-  return nextAdded;
+function isKeyBelow(key: Uint8Array, other: Uint8Array): boolean {
+  return compareOctets(key, 0, key.length, other, 0, other.length) < 0;
 }
 
 /**

@@ -118,12 +118,47 @@ export function prepareSigning(input: SignInput, tools: Tools, spend: Spend = ()
 }
 
 function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
-  const { inForce, spec, states, nowSecs, variantsMax } = input;
+  const { inForce, spec } = input;
   const source = openSource(input.source, inForce);
-  const { apex, ownerCount, negativeSoa, policies } = source.built;
+  const { apex, negativeSoa } = source.built;
   // A placeholder has nothing to sign.
   if (negativeSoa.length === 0) return () => good(source.built);
 
+  const { start, hasZonemd } = prepareStart(input, source, tools, spend);
+  const addZonemdIfWanted = (result: Result<BuiltZone>, basis: Basis | null): Result<BuiltZone> =>
+    hasZonemd
+      ? addZonemd(start, { source, zone: result.value!, inForce, basis }, tools, result.faults)
+      : result;
+
+  if (spec.keys.length === 0) {
+    const wasSignedByUs = !!inForce?.header.signing?.facts.windows.length;
+    if (spec.isHandedOver && wasSignedByUs && !source.built.signed) refuseUnsigned(apex);
+    const result = addZonemdIfWanted(buildZoneWithoutKeys(start, tools, spend), null);
+    return () => result;
+  }
+
+  checkSpec(spec, apex);
+  if (source.built.signed) refuseSignedSource(apex, "RRSIG records");
+  if (source.built.denial.flag !== 0) refuseSignedSource(apex, "NSEC or NSEC3 records");
+
+  const basis = buildBasis(input, start, tools);
+  const versions = listPolicyVersions(input.states, source.built.policies);
+  const plan = planSigning({ basis, versions, variantsMax: input.variantsMax, spend });
+  const facts = { ...start.facts, versions, largestTtl: largestTtlOf(basis, versions, spend) };
+  const draft = { ...basis, chain: plan.chain };
+  return (doParts) =>
+    addZonemdIfWanted(signPlannedParts({ ...start, facts }, draft, plan, tools, doParts), basis);
+}
+
+/** Chooses the serial, the windows and the apex to serve, and whether the zone gets a ZONEMD. */
+function prepareStart(
+  input: SignInput,
+  source: Source,
+  tools: Tools,
+  spend: Spend,
+): { start: Start; hasZonemd: boolean } {
+  const { inForce, spec, states, nowSecs } = input;
+  const { apex, ownerCount, policies } = source.built;
   const publishedFacts = inForce?.header.signing?.facts;
   const isFlattened = input.isFlattened === true && spec.keys.length > 0;
   const flattened = flattenedVersions(isFlattened, states, policies);
@@ -137,6 +172,7 @@ function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
   const sourceApex = sourceNode(source, apex)!;
   const keptApex = input.wantsZonemd ? dropZonemd(sourceApex) : sourceApex;
   const apexNode = servedApex(keptApex, spec, serialOffset, tools.digest, warnings);
+
   const start: Start = {
     source,
     served: publishedFacts === undefined ? null : inForce!.header,
@@ -153,31 +189,13 @@ function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
     },
     warnings,
   };
+  return { start, hasZonemd };
+}
 
-  const addZonemdIfWanted = (result: Result<BuiltZone>, basis: Basis | null): Result<BuiltZone> =>
-    hasZonemd
-      ? addZonemd(start, { source, zone: result.value!, inForce, basis }, tools, result.faults)
-      : result;
-
-  if (spec.keys.length === 0) {
-    const wasSignedByUs = !!publishedFacts?.windows.length;
-    if (spec.isHandedOver && wasSignedByUs && !source.built.signed) refuseUnsigned(apex);
-    const result = addZonemdIfWanted(buildZoneWithoutKeys(start, tools, spend), null);
-    return () => result;
-  }
-
-  checkSpec(spec, apex);
-  if (source.built.signed) refuseSignedSource(apex, "RRSIG records");
-  if (source.built.denial.flag !== 0) refuseSignedSource(apex, "NSEC or NSEC3 records");
-
-  const basis = buildBasis(input, start, tools);
+/** Returns the distinct versions that each policy has in `states`, sorted, by policy. */
+function listPolicyVersions(states: SignInput["states"], policies: readonly string[]) {
   const versionsOf = (id: string) => [...new Set(states.map((state) => policyVersion(state, id)))];
-  const versions = Object.fromEntries(policies.map((id) => [id, versionsOf(id).sort()]));
-  const plan = planSigning({ basis, versions, variantsMax, spend });
-  const facts = { ...start.facts, versions, largestTtl: largestTtlOf(basis, versions, spend) };
-  const draft = { ...basis, chain: plan.chain };
-  return (doParts) =>
-    addZonemdIfWanted(signPlannedParts({ ...start, facts }, draft, plan, tools, doParts), basis);
+  return Object.fromEntries(policies.map((id) => [id, versionsOf(id).sort()]));
 }
 
 /** The amount that is added to the serial of the source. */

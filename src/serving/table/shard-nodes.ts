@@ -139,12 +139,8 @@ export function readNode(
   apex: Uint8Array,
 ): ShardNode {
   const count = views.u8[at + layout.NODE_RRSET_COUNT]!;
-  const ownerSize = views.u8[at + layout.NODE_OWNER_SIZE]!;
   const refs = at + layout.NODE_SIZE;
-  const labels = labelsAt(views, at);
-  const name = new Uint8Array(ownerSize + apex.length);
-  name.set(views.u8.subarray(labels, labels + ownerSize));
-  name.set(apex, ownerSize);
+  const name = readOwnerName(views, at, apex);
 
   const rrsets = new Map<number, RRset>();
   const signatures: RRset[] = [];
@@ -171,6 +167,16 @@ export function readNode(
   const flags = views.u16[(at + layout.NODE_FLAGS) >> 1]!;
   const node = { name, flags, rrsets, signatures, steered };
   return hinted.length === 0 ? node : { ...node, hinted };
+}
+
+/** Joins the labels of a node's owner with the apex. */
+function readOwnerName(views: TableViews, node: number, apex: Uint8Array): Uint8Array {
+  const ownerSize = views.u8[node + layout.NODE_OWNER_SIZE]!;
+  const labels = labelsAt(views, node);
+  const name = new Uint8Array(ownerSize + apex.length);
+  name.set(views.u8.subarray(labels, labels + ownerSize));
+  name.set(apex, ownerSize);
+  return name;
 }
 
 function viewVariantBlock(views: TableViews, node: number, ref: number): Uint8Array {

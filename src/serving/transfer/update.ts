@@ -93,7 +93,8 @@ export function evaluateUpdate(
 /** RFC 2136 §3.2.5. Value-dependent RRsets are gathered and compared as a whole. */
 function checkPrerequisites(view: UpdateView, records: readonly ResourceRecord[]): number {
   const wanted = new Map<string, RRset>();
-  for (const { owner, type, class: cls, ttl, rdata } of records) {
+  for (const record of records) {
+    const { owner, type, class: cls, ttl, rdata } = record;
     if (ttl !== 0) return Rcode.FORMERR;
     if (!isSubdomain(lowerName(owner), view.apex)) return Rcode.NOTZONE;
     const name = lowerName(owner);
@@ -105,18 +106,29 @@ function checkPrerequisites(view: UpdateView, records: readonly ResourceRecord[]
       continue;
     }
 
-    if (rdata.length > 0 || (cls !== Class.ANY && cls !== Class.NONE)) return Rcode.FORMERR;
-    if (type !== Type.ANY && isMetaType(type)) return Rcode.FORMERR;
-    const exists =
-      type === Type.ANY ? view.types(name).length > 0 : view.rrset(name, type) !== null;
-    if (cls === Class.ANY && !exists) return type === Type.ANY ? Rcode.NXDOMAIN : Rcode.NXRRSET;
-    if (cls === Class.NONE && exists) return type === Type.ANY ? Rcode.YXDOMAIN : Rcode.YXRRSET;
+    const rcode = checkExistence(view, name, record);
+    if (rcode !== Rcode.NOERROR) return rcode;
   }
 
   for (const rrset of wanted.values()) {
     const present = view.rrset(rrset.owner, rrset.type);
     if (present === null || !equalRecords(present, rrset)) return Rcode.NXRRSET;
   }
+  return Rcode.NOERROR;
+}
+
+/** Checks a prerequisite that a name or an RRset exists (class ANY), or does not (class NONE). */
+function checkExistence(
+  view: UpdateView,
+  name: Uint8Array,
+  { type, class: cls, rdata }: ResourceRecord,
+): number {
+  if (rdata.length > 0 || (cls !== Class.ANY && cls !== Class.NONE)) return Rcode.FORMERR;
+  if (type !== Type.ANY && isMetaType(type)) return Rcode.FORMERR;
+
+  const exists = type === Type.ANY ? view.types(name).length > 0 : view.rrset(name, type) !== null;
+  if (cls === Class.ANY && !exists) return type === Type.ANY ? Rcode.NXDOMAIN : Rcode.NXRRSET;
+  if (cls === Class.NONE && exists) return type === Type.ANY ? Rcode.YXDOMAIN : Rcode.YXRRSET;
   return Rcode.NOERROR;
 }
 
