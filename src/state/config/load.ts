@@ -162,54 +162,38 @@ export function loadConfigText(
   if (value === null && hasError(textFaults)) return bad(textFaults);
 
   const faults: Fault[] = [...textFaults];
-  if (value !== null && (typeof value !== "object" || Array.isArray(value))) {
-    // The file may be a token that was named by mistake.
-    const kind = typeof value === "string" ? "a text" : describe(value);
-    const detail = `the file is ${kind}, but must be a mapping`;
-    return bad([...faults, fault("CONFIG_TYPE", { file, line: 1, column: 1 }, detail)]);
-  }
+  const typeFault = refuseNonMapping(file, value);
+  if (typeFault !== null) return bad([...faults, typeFault]);
   const ownRaw = (value ?? {}) as Readonly<Record<string, unknown>>;
   append(faults, findUnknownSections(ownRaw, ownPlaceOf));
 
-  const machine = options.machine ?? { hostName: hostname(), cpuCount: availableParallelism() };
-  const lacksNode = options.isCheckout === true && ownRaw["node"] === undefined;
-  const rawNode = lacksNode ? { limits: { tableMiB: TABLE_MIB.max } } : ownRaw["node"];
-  const decodedNode = decodeNode(rawNode, machine, resolvePath, ownPlaceOf);
-  const node = options.isCheckout ? confineNodeFolders(decodedNode, options.bounds) : decodedNode;
-
-  // In a cluster, all sections but `node` come from the shared revision.
-  const paths = { resolvePath, resolveZones: resolvePath };
-  const ownSections = {
+  const own: Sections = {
     raw: ownRaw,
     placeOf: ownPlaceOf,
     blocks,
     mark: exportMarkOf(octets),
-    ...paths,
+    resolvePath,
+    resolveZones: resolvePath,
   };
-  const isShared = options.served === true && (node.node?.cluster ?? null) !== null;
+  const { node, lacksNode } = decodeOwnNode(own, options);
   const stateFolder = node.node?.stateFolder ?? folder;
-  const isSecret = isShared ? createNodeSecretTest(node.node!) : () => false;
-  const sections: Sections = isShared
-    ? sharedSections(
-        stateFolder,
-        { ...ownSections, file, octets, isSecret },
-        faults,
-        options.stagedFolder,
-      )
-    : ownSections;
-  const { placeOf, mark } = sections;
+
+  // In a cluster, all sections but `node` come from the shared revision.
+  const isShared = options.served === true && (node.node?.cluster ?? null) !== null;
+  const sections = isShared
+    ? readSharedSections({ ...own, file, octets }, node.node!, options, faults)
+    : own;
   const raw = withDefaultMap(sections.raw);
 
-  if ((raw["zones"] ?? raw["zoneFolders"] ?? null) === null && !isOnlyNode(ownRaw)) {
-    const detail = `the file ${value === null ? "is empty" : "has neither zones nor zoneFolders"}`;
-    faults.push(fault("CONFIG_EMPTY", { file, line: 0, column: 0 }, detail));
-  }
+  const lacksZones = (raw["zones"] ?? raw["zoneFolders"] ?? null) === null;
+  if (lacksZones && !isOnlyNode(ownRaw)) faults.push(createEmptyFault(file, value));
 
   const context = { sections, raw, node, lacksNode, stateFolder };
   const { placedState, folders } = decodeAndCheckSections(context, options, faults);
   faults.sort(byPlace);
   if (node.node === null || hasError(faults)) return bad(limitFaults(faults));
 
+  const { placeOf, mark, revision } = sections;
   const state = {
     ...withCutNames(placedState, sections.blocks),
     written: writtenRows(raw),
@@ -220,18 +204,14 @@ export function loadConfigText(
     : budgetFaults(state, signingOf(node.node).variantsMax, placeOf);
   if (signatureFaults.length > 0) return bad(limitFaults([...faults, ...signatureFaults]));
 
-  const files = listWatchedFiles(resolve(file), node.node, state, folders.folders);
-  const { revision } = sections;
-  const digest = isShared ? stampedDigest(octets, revision?.stamp ?? "") : octetsDigest(octets);
-  const folderFields = { folders: folders.folders, zoneFiles: folders.files };
-  const nodeCountField = parsed.isMostlyCut ? {} : { nodes: parsed.nodes ?? 0 };
   const loaded: Loaded = {
     node: node.node,
     state,
-    files,
-    ...folderFields,
-    digest,
-    ...nodeCountField,
+    files: listWatchedFiles(resolve(file), node.node, state, folders.folders),
+    folders: folders.folders,
+    zoneFiles: folders.files,
+    digest: isShared ? stampedDigest(octets, revision?.stamp ?? "") : octetsDigest(octets),
+    ...(parsed.isMostlyCut ? {} : { nodes: parsed.nodes ?? 0 }),
     placeOf,
   };
 
@@ -240,6 +220,42 @@ export function loadConfigText(
   const isWaiting =
     isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));
   return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
+}
+
+/** Returns a fault unless the parsed file is a mapping, or empty. */
+function refuseNonMapping(file: string, value: unknown): Fault | null {
+  if (value === null || (typeof value === "object" && !Array.isArray(value))) return null;
+
+  // The file may be a token that was named by mistake.
+  const kind = typeof value === "string" ? "a text" : describe(value);
+  const detail = `the file is ${kind}, but must be a mapping`;
+  return fault("CONFIG_TYPE", { file, line: 1, column: 1 }, detail);
+}
+
+/** Decodes section `node` of this file. A checkout may lack it, and then gets the largest table. */
+function decodeOwnNode({ raw, resolvePath, placeOf }: Sections, options: LoadOptions) {
+  const machine = options.machine ?? { hostName: hostname(), cpuCount: availableParallelism() };
+  const lacksNode = options.isCheckout === true && raw["node"] === undefined;
+  const rawNode = lacksNode ? { limits: { tableMiB: TABLE_MIB.max } } : raw["node"];
+  const decoded = decodeNode(rawNode, machine, resolvePath, placeOf);
+  const node = options.isCheckout ? confineNodeFolders(decoded, options.bounds) : decoded;
+  return { node, lacksNode };
+}
+
+function readSharedSections(
+  own: Sections & { readonly file: string; readonly octets: Uint8Array },
+  node: NodeConfig,
+  { stagedFolder }: LoadOptions,
+  faults: Fault[],
+): Sections {
+  const isSecret = createNodeSecretTest(node);
+  return sharedSections(node.stateFolder, { ...own, isSecret }, faults, stagedFolder);
+}
+
+/** A text without zones is an error (C2). */
+function createEmptyFault(file: string, value: unknown): Fault {
+  const detail = `the file ${value === null ? "is empty" : "has neither zones nor zoneFolders"}`;
+  return fault("CONFIG_EMPTY", { file, line: 0, column: 0 }, detail);
 }
 
 interface SectionsContext {

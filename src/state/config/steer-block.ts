@@ -223,15 +223,12 @@ function scanEdit(source: Source, before: SteerBlock): SteerBlock | null {
 
   const changes = new Map<string, string | undefined>();
   for (const { owner } of removed) {
-    if (owner !== null && lookUp(before.values, owner) === SEVERAL) return null;
-    if (owner !== null) changes.set(owner, undefined);
+    if (owner === null) continue;
+    if (lookUp(before.values, owner) === SEVERAL) return null;
+    changes.set(owner, undefined);
   }
 
-  const kept = before.kept.flatMap((entry) => {
-    if (entry.at < to) return entry.at < from ? entry : [];
-    return { ...entry, at: entry.at + growth, end: entry.end + growth };
-  });
-
+  const kept = shiftEntries(before.kept, from, to, growth);
   const seen = new Set(kept.map(({ value }) => value));
   for (const entry of added) {
     const { owner, hasWarning, value } = entry;
@@ -244,6 +241,19 @@ function scanEdit(source: Source, before: SteerBlock): SteerBlock | null {
   }
 
   return completeBlock(source, withEntries(before.values, changes), kept);
+}
+
+/** Drops the entries that begin in `[from, to)`, and moves the later ones by `growth`. */
+function shiftEntries(
+  entries: readonly SteerEntry[],
+  from: number,
+  to: number,
+  growth: number,
+): SteerEntry[] {
+  return entries.flatMap((entry) => {
+    if (entry.at < to) return entry.at < from ? entry : [];
+    return { ...entry, at: entry.at + growth, end: entry.end + growth };
+  });
 }
 
 /** Returns the range of whole entries in the old text outside of which the two texts are equal. */

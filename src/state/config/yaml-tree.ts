@@ -16,6 +16,7 @@ import {
   isSeq,
   type Pair,
   parseDocument,
+  type YAMLError,
   type YAMLMap,
 } from "yaml";
 import { type Fault, fault, type Place } from "../../base/common/faults.ts";
@@ -98,27 +99,32 @@ function collectSyntaxFaults(
 
     // A recognised typo replaces the library's messages for its line.
     const lineStart = error.pos[0] - placeAt(error.pos[0]).column + 1;
-    const slip = linesWithSlip.has(lineStart)
-      ? null
-      : slipIn(/^.*/.exec(text.slice(lineStart, lineStart + LINE_SIZE_MAX))![0]);
+    if (linesWithSlip.has(lineStart)) continue;
+    const slip = findSlipInLine(text, lineStart);
     if (slip !== null) {
       linesWithSlip.add(lineStart);
       faults.push(fault("CONFIG_YAML", placeAt(lineStart + slip.at), slip.text));
+      continue;
     }
-    if (linesWithSlip.has(lineStart)) continue;
 
-    // The library catches some stack overflows itself, and reports them as errors.
-    const isTooDeep = error.message.includes("call stack");
-    const key = isTooDeep ? "CONFIG_TOO_LARGE" : "CONFIG_YAML";
-    const isSecondDocument = error.code === "MULTIPLE_DOCS";
-    const message = isSecondDocument
-      ? "a second document begins here, but a configuration may have only one"
-      : shownMessage(error.message);
-    const finding = fault(key, placeAt(error.pos[0]), isTooDeep ? "too deeply nested" : message);
+    const finding = errorToFault(error, placeAt(error.pos[0]));
     faults.push(finding);
     if (OPEN_BRACKET.test(error.message)) openBrackets.add(finding);
   }
   return { faults, openBrackets };
+}
+
+function findSlipInLine(text: string, lineStart: number): Slip | null {
+  return slipIn(/^.*/.exec(text.slice(lineStart, lineStart + LINE_SIZE_MAX))![0]);
+}
+
+function errorToFault({ code, message }: YAMLError, place: Place): Fault {
+  // The library catches some stack overflows itself, and reports them as errors.
+  if (message.includes("call stack")) return fault("CONFIG_TOO_LARGE", place, "too deeply nested");
+  if (code !== "MULTIPLE_DOCS") return fault("CONFIG_YAML", place, shownMessage(message));
+
+  const detail = "a second document begins here, but a configuration may have only one";
+  return fault("CONFIG_YAML", place, detail);
 }
 
 function addNode(list: NodeList, node: unknown, key: string | null, keyAt: number): void {

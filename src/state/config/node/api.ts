@@ -100,55 +100,20 @@ export function decodeApiAccess(
   const absolute = (path: string | undefined): string =>
     path === undefined ? "" : resolvePath(path);
 
-  if ((certificate === undefined) !== (key === undefined)) {
-    const missing = key === undefined ? "key" : "certificate";
-    faults.push(fault("CONFIG_KEY_MISSING", placeAt(), `${missing} is missing`));
-  }
-
   const names = fields.names.map((name) => asciiHost(name) ?? name);
-  if (names.length > 0 && certificate !== undefined) {
-    faults.push(
-      fault(
-        "CONFIG_NO_EFFECT",
-        placeAt("names"),
-        "`names` has no effect with `certificate`: it applies only to the self-signed certificate",
-      ),
-    );
-  }
+  checkCertificate(fields, placeAt, faults);
 
   const clients = listPermissions(fields.clients);
   if (clients.length > 0 && clientCa === undefined) {
     faults.push(fault("CONFIG_KEY_MISSING", placeAt("clients"), "clientCa is missing"));
   }
 
-  const tokens = Object.entries(fields.tokens).map(([id, { sha256, file, ...row }]): ApiToken => {
-    if (sha256 === undefined && file === undefined) {
-      faults.push(fault("CONFIG_KEY_MISSING", placeAt("tokens", id), "sha256 or file is missing"));
-    } else if (sha256 !== undefined && file !== undefined) {
-      const detail = "give either sha256 or file, not both";
-      faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeAt("tokens", id, "file"), detail));
-    }
-    return { id, ...row, sha256: sha256?.toLowerCase() ?? "", file: absolute(file) };
-  });
+  const tokens = decodeTokens(fields, absolute, placeAt, faults);
 
   const listen = decodeApi(api);
   const isOpenToLocalRequests =
     listen !== null && isLoopback(listen) && fields.loopbackRole === "operate";
-  const holders = [
-    ...tokens.map((token) => ({ ...token, path: ["tokens", token.id] })),
-    ...clients.map((client) => ({ ...client, path: ["clients", client.name] })),
-  ];
-  const restricted = holders.find(({ rights }) => rights !== undefined);
-  if (isOpenToLocalRequests && restricted) {
-    const detail = `the rights of ${restricted.path[1]} can be bypassed, because local requests without a token may change everything: set loopbackRole to none or read`;
-    faults.push(fault("CONFIG_API_RIGHTS_OPEN", placeAt(...restricted.path), detail));
-  }
-
-  const reader = holders.find(({ role, rights }) => role === "read" && rights === undefined);
-  if (listen !== null && reader !== undefined && !hasReporter({ tokens, clients })) {
-    const detail = `${reader.path[1]} has only the role read, but may report latencies, which change where clients are sent. To prevent that, add a token with the role report`;
-    faults.push(fault("CONFIG_API_READ_REPORTS", placeAt(...reader.path), detail));
-  }
+  if (listen !== null) checkRights({ tokens, clients }, isOpenToLocalRequests, placeAt, faults);
 
   const oidc = decodeOidc(fields, absolute, placeAt, faults);
   if (oidc !== null && isOpenToLocalRequests) {
@@ -174,10 +139,75 @@ export function decodeApiAccess(
   };
 }
 
+/** Finds the place of a key below `node.apiAccess`. */
+type PlaceAt = (...path: readonly string[]) => ReturnType<PlaceOf>;
+
+function checkCertificate(
+  { certificate, key, names }: NodeFields["apiAccess"],
+  placeAt: PlaceAt,
+  faults: Fault[],
+): void {
+  if ((certificate === undefined) !== (key === undefined)) {
+    const missing = key === undefined ? "key" : "certificate";
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt(), `${missing} is missing`));
+  }
+
+  if (names.length > 0 && certificate !== undefined) {
+    faults.push(
+      fault(
+        "CONFIG_NO_EFFECT",
+        placeAt("names"),
+        "`names` has no effect with `certificate`: it applies only to the self-signed certificate",
+      ),
+    );
+  }
+}
+
+function decodeTokens(
+  fields: NodeFields["apiAccess"],
+  absolute: (path: string | undefined) => string,
+  placeAt: PlaceAt,
+  faults: Fault[],
+): ApiToken[] {
+  return Object.entries(fields.tokens).map(([id, { sha256, file, ...row }]): ApiToken => {
+    if (sha256 === undefined && file === undefined) {
+      faults.push(fault("CONFIG_KEY_MISSING", placeAt("tokens", id), "sha256 or file is missing"));
+    } else if (sha256 !== undefined && file !== undefined) {
+      const detail = "give either sha256 or file, not both";
+      faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeAt("tokens", id, "file"), detail));
+    }
+    return { id, ...row, sha256: sha256?.toLowerCase() ?? "", file: absolute(file) };
+  });
+}
+
+/** Reports tokens and clients that can do more than their permission suggests. */
+function checkRights(
+  { tokens, clients }: Pick<ApiAccess, "tokens" | "clients">,
+  isOpenToLocalRequests: boolean,
+  placeAt: PlaceAt,
+  faults: Fault[],
+): void {
+  const holders = [
+    ...tokens.map((token) => ({ ...token, path: ["tokens", token.id] })),
+    ...clients.map((client) => ({ ...client, path: ["clients", client.name] })),
+  ];
+  const restricted = holders.find(({ rights }) => rights !== undefined);
+  if (isOpenToLocalRequests && restricted) {
+    const detail = `the rights of ${restricted.path[1]} can be bypassed, because local requests without a token may change everything: set loopbackRole to none or read`;
+    faults.push(fault("CONFIG_API_RIGHTS_OPEN", placeAt(...restricted.path), detail));
+  }
+
+  const reader = holders.find(({ role, rights }) => role === "read" && rights === undefined);
+  if (reader !== undefined && !hasReporter({ tokens, clients })) {
+    const detail = `${reader.path[1]} has only the role read, but may report latencies, which change where clients are sent. To prevent that, add a token with the role report`;
+    faults.push(fault("CONFIG_API_READ_REPORTS", placeAt(...reader.path), detail));
+  }
+}
+
 function decodeOidc(
   { oidc, publicUrl }: NodeFields["apiAccess"],
   absolute: (path: string | undefined) => string,
-  placeAt: (...path: readonly string[]) => ReturnType<PlaceOf>,
+  placeAt: PlaceAt,
   faults: Fault[],
 ): OidcConfig | null {
   if (oidc === undefined) return null;

@@ -108,11 +108,7 @@ export function decodeCluster(
     faults.push(fault("CONFIG_VALUE", placeAt("relays"), detail));
   }
 
-  const servers = Object.entries(cluster.servers).flatMap(([id, text]) => {
-    const address = peerAddress(text) ?? lastAddress(text);
-    return address === null ? [] : [{ name: id, address }];
-  });
-
+  const servers = parseServers(cluster.servers);
   const { endpoints, prefix: _, ...credentials } = cluster.etcd;
   if (endpoints.length === 0 && Object.keys(credentials).length > 0) {
     faults.push(fault("CONFIG_KEY_MISSING", placeAt("etcd"), "endpoints is missing"));
@@ -136,6 +132,27 @@ export function decodeCluster(
     return null;
   }
 
+  const raft = decodeRaft({ cluster }, { name, servers }, absolute, placeAt, faults);
+  return raft && { ...raft, profile, ...vote, rollout };
+}
+
+/** Leaves out the servers whose address cannot be parsed. */
+function parseServers(texts: NodeFields["cluster"]["servers"]): NamedAddress[] {
+  return Object.entries(texts).flatMap(([id, text]) => {
+    const address = peerAddress(text) ?? lastAddress(text);
+    return address === null ? [] : [{ name: id, address }];
+  });
+}
+
+/** Decodes the addresses and files of a voter. Returns null if `servers` lacks this server, `name`. */
+function decodeRaft(
+  { cluster }: Pick<NodeFields, "cluster">,
+  { name, servers }: { readonly name: string; readonly servers: readonly NamedAddress[] },
+  absolute: (path: string | undefined) => string,
+  placeAt: (...path: readonly string[]) => Place,
+  faults: Fault[],
+): Pick<RaftCluster, "listen" | "servers" | "files"> | null {
+  const { certificate, key, ca } = cluster;
   const missing = Object.entries({ certificate, key, ca }).find(([, path]) => path === undefined);
   if (missing !== undefined)
     faults.push(fault("CONFIG_KEY_MISSING", placeAt(), `${missing[0]} is missing`));
@@ -163,14 +180,8 @@ export function decodeCluster(
     faults.push(fault("CONFIG_LISTEN", placeAt("servers", id), detail));
   }
 
-  return {
-    listen,
-    servers,
-    files: { certificate: absolute(certificate), key: absolute(key), ca: absolute(ca) },
-    profile,
-    ...vote,
-    rollout,
-  };
+  const files = { certificate: absolute(certificate), key: absolute(key), ca: absolute(ca) };
+  return { listen, servers, files };
 }
 
 function decodeRolloutPlan({

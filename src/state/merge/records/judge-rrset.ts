@@ -294,12 +294,8 @@ function judgeChanges(
   // them.
   const staysAhead = context.isCluster && context.known !== undefined && areExported(changes);
   const isTakenUp = isFirstFile || (verdict.fate === "absorbed" && !staysAhead);
-  if (isTakenUp && context.serial !== null && isChange(change)) {
-    const kept = verdict.lostTtl === undefined ? change : withoutTtlChange(change, ttls);
-    const isWholeSum = kept === change && verdict.fate === "absorbed" && unseen.length > 0;
-    const added = isWholeSum ? takeUpEach(context, changes) : [takeUpChange(context, kept)];
-    return { ...verdict, taken: squashToLimit(isChange(kept) ? [...seen, ...added] : seen, ttls) };
-  }
+  if (isTakenUp && context.serial !== null && isChange(change))
+    return { ...verdict, taken: rememberTakenUp(context, changes, change, verdict) };
 
   const isOlderFile = unseen.length > 0 || (losesFile && change.base !== "");
   // A row that has won against a staged file has that file as its base. Its earlier bases would conflict with it.
@@ -307,6 +303,21 @@ function judgeChanges(
     verdict.fate === "overridden" || (isFromRollout && change.base !== fileDigest);
   const ahead = isOlderFile && !hadConflict ? markAhead(context, changes, verdict) : [];
   return { ...verdict, taken: [...squashToLimit(seen, ttls), ...ahead] };
+}
+
+/** Returns the changes to remember when the file has taken up `change`, apart from a TTL that was lost. */
+function rememberTakenUp(
+  context: MergeContext,
+  changes: Changes,
+  change: RRsetRow,
+  verdict: Verdict,
+): readonly Taken[] {
+  const { seen, unseen } = changes;
+  const { ttls } = context;
+  const kept = verdict.lostTtl === undefined ? change : withoutTtlChange(change, ttls);
+  const isWholeSum = kept === change && verdict.fate === "absorbed" && unseen.length > 0;
+  const added = isWholeSum ? takeUpEach(context, changes) : [takeUpChange(context, kept)];
+  return squashToLimit(isChange(kept) ? [...seen, ...added] : seen, ttls);
 }
 
 /** Whether files have deliberately taken up all unseen changes, and the API has made none since. */

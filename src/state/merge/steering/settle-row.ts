@@ -93,22 +93,30 @@ export function settleRow(context: RowContext, row: Override): Outcome {
   // The row was written during the rollout of these files, and `other` already has its value for
   // them.
   if (matchesOther) {
-    const pool = key.kind === "endpoints" ? context.rows?.get(poolKeyText(key)) : undefined;
-    const hasNewPool = pool?.base === "" && !pool.taken && pool.other?.from === other.from;
-    const staged = { value: otherValue, hasNewPool };
+    const staged = { value: otherValue, hasNewPool: isInNewPool(context, other.from) };
     return buildOutcome(context, row, rebaseAfterRollout(files, key, { ...row, base }, staged));
   }
 
+  return buildOutcome(context, row, mergeWithFiles(context, row, base));
+}
+
+/** Whether the row is an endpoint of a pool that the API created during the rollout of revision `from`. */
+function isInNewPool({ key, rows }: RowContext, from: number): boolean {
+  const pool = key.kind === "endpoints" ? rows?.get(poolKeyText(key)) : undefined;
+  return pool?.base === "" && !pool.taken && pool.other?.from === from;
+}
+
+/** Merges a row with files that have changed its resource. A row that does not fit gets their value. */
+function mergeWithFiles(context: RowContext, row: Override, base: string): Rebased {
+  const { files, key, fits } = context;
   const rebased = rebase(files, key, { ...row, base });
   const losesDeletion = rebased.conflicts.length > 0 && rebased.wanted === null;
-  if (fits && losesDeletion && staysDeleted(context, row)) {
-    const taken = markUnseenAhead(files, row);
-    return buildOutcome(context, row, { value: null, wanted: null, conflicts: [], taken });
-  }
+  if (fits && losesDeletion && staysDeleted(context, row))
+    return { value: null, wanted: null, conflicts: [], taken: markUnseenAhead(files, row) };
 
   const fileValue = rowValueIn(files, key);
-  if (fits || isSame(rebased.value, fileValue)) return buildOutcome(context, row, rebased);
-  return buildOutcome(context, row, { ...rebased, value: fileValue, conflicts: [[]] });
+  if (fits || isSame(rebased.value, fileValue)) return rebased;
+  return { ...rebased, value: fileValue, conflicts: [[]] };
 }
 
 /** Whether exactly those changes are marked as ahead that these files have not seen. */

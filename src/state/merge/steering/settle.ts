@@ -61,52 +61,25 @@ export function settle(
   inExport: ReadonlySet<string> = new Set(),
 ): Settled {
   const storedRows = RowMap.from(stored);
-  const activeRows = new Map<string, Override | undefined>();
-  const resting = new Map<string, Override>();
-  const updates = new Map<string, Override | null>();
-  const conflictMessages = new Map<string, string>();
-  const mixed = new Set<string>();
-  const early: string[] = [];
-
-  const hasPool = (key: ResourceKey): boolean =>
-    key.kind !== "endpoints" ||
-    files.sections.pools.has(key.parent) ||
-    activeRows.get(poolKeyText(key)) !== undefined;
-
-  /**
-   * An endpoint that was deleted with its pool is not a separate change, and shares the fate of
-   * that deletion. Returns that fate, or null for any other row.
-   */
-  const findPoolDeletion = (key: ResourceKey, row: Override): "holds" | "overridden" | null => {
-    if (key.kind !== "endpoints" || row.value !== null) return null;
-
-    const poolKey = poolKeyText(key);
-    const pool = storedRows.get(poolKey);
-    if (pool?.value !== null || pool.base === null) return null;
-    if (conflictMessages.has(poolKey)) return "overridden";
-    return (activeRows.get(poolKey) ?? resting.get(poolKey))?.value ? null : "holds";
+  const settling: Settling = {
+    files,
+    revision,
+    unfit,
+    storedRows,
+    activeRows: new Map(),
+    resting: new Map(),
+    updates: new Map(),
+    conflictMessages: new Map(),
+    mixed: new Set(),
+    early: [],
   };
 
   const others =
     unfit.size > 0 ? storedRows.others : findStaleRowSearch(files.sections)(storedRows.others.list);
-  for (const [rowKey, before] of [...others, ...listNamesToSettle(files, storedRows)].sort(
-    endpointsLast,
-  )) {
-    const key = keyOf(rowKey);
-    const poolDeletion = findPoolDeletion(key, before);
-    const fits = hasPool(key) && !unfit.has(rowKey) && poolDeletion !== "overridden";
-    const context = { files, key, revision, fits, rows: storedRows };
-    const { row, update, line, isEarly, isMixed } = settleRow(context, before);
+  const entries = [...others, ...listNamesToSettle(files, storedRows)].sort(endpointsLast);
+  for (const [rowKey, row] of entries) settleAndRecordRow(settling, rowKey, row);
 
-    const rests = row !== undefined && isResting(key, row, poolDeletion !== null);
-    activeRows.set(rowKey, rests ? undefined : row);
-    if (rests) resting.set(rowKey, row);
-    if (update !== undefined) updates.set(rowKey, update);
-    if (line !== undefined && poolDeletion === null) conflictMessages.set(rowKey, line);
-    if (isEarly) early.push(rowKey);
-    if (isMixed) mixed.add(rowKey);
-  }
-
+  const { activeRows, resting, updates, conflictMessages, mixed, early } = settling;
   const conflicting = new Set(conflictMessages.keys());
   const overridden = [...conflictMessages].flatMap(([rowKey, line]) =>
     inExport.has(rowKey) ? [] : line,
@@ -121,6 +94,62 @@ export function settle(
     overridden,
     early,
   };
+}
+
+/** The inputs of `settle`, and the outcomes of the rows so far. */
+interface Settling {
+  readonly files: View;
+  readonly revision: number | undefined;
+  readonly unfit: ReadonlySet<string>;
+  readonly storedRows: RowMap<Override>;
+  /** Undefined for a row that does not apply. */
+  readonly activeRows: Map<string, Override | undefined>;
+  readonly resting: Map<string, Override>;
+  readonly updates: Map<string, Override | null>;
+  readonly conflictMessages: Map<string, string>;
+  readonly mixed: Set<string>;
+  readonly early: string[];
+}
+
+function settleAndRecordRow(settling: Settling, rowKey: string, before: Override): void {
+  const { files, revision, unfit, storedRows } = settling;
+  const key = keyOf(rowKey);
+  const poolDeletion = findPoolDeletion(settling, key, before);
+  const fits = hasPool(settling, key) && !unfit.has(rowKey) && poolDeletion !== "overridden";
+  const context = { files, key, revision, fits, rows: storedRows };
+  const { row, update, line, isEarly, isMixed } = settleRow(context, before);
+
+  const rests = row !== undefined && isResting(key, row, poolDeletion !== null);
+  settling.activeRows.set(rowKey, rests ? undefined : row);
+  if (rests) settling.resting.set(rowKey, row);
+  if (update !== undefined) settling.updates.set(rowKey, update);
+  if (line !== undefined && poolDeletion === null) settling.conflictMessages.set(rowKey, line);
+  if (isEarly) settling.early.push(rowKey);
+  if (isMixed) settling.mixed.add(rowKey);
+}
+
+/** Whether the pool of an endpoint exists. True for any other kind of resource. */
+function hasPool({ files, activeRows }: Settling, key: ResourceKey): boolean {
+  if (key.kind !== "endpoints") return true;
+  return files.sections.pools.has(key.parent) || activeRows.get(poolKeyText(key)) !== undefined;
+}
+
+/**
+ * An endpoint that was deleted with its pool is not a separate change, and shares the fate of
+ * that deletion. Returns that fate, or null for any other row.
+ */
+function findPoolDeletion(
+  { storedRows, activeRows, resting, conflictMessages }: Settling,
+  key: ResourceKey,
+  row: Override,
+): "holds" | "overridden" | null {
+  if (key.kind !== "endpoints" || row.value !== null) return null;
+
+  const poolKey = poolKeyText(key);
+  const pool = storedRows.get(poolKey);
+  if (pool?.value !== null || pool.base === null) return null;
+  if (conflictMessages.has(poolKey)) return "overridden";
+  return (activeRows.get(poolKey) ?? resting.get(poolKey))?.value ? null : "holds";
 }
 
 type Entry = readonly [key: string, row: Override];
