@@ -7,15 +7,15 @@
  */
 import { writeFileSync } from "node:fs";
 import { condense } from "../src/features/databases/condense.ts";
-import { packagedFile } from "../src/reconciler/compile/builtin-map.ts";
+import { findPackagedDatabase } from "../src/reconciler/compile/builtin-map.ts";
 import {
   FOLDED_GRANULARITY,
   foldedFile,
   packFolded,
 } from "../src/reconciler/compile/folded-file.ts";
-import { stateCodesOf } from "../src/reconciler/compile/state-codes.ts";
+import { createStateCodeLookup } from "../src/reconciler/compile/state-codes.ts";
 import { foldMap } from "../src/steering/geo/build.ts";
-import { meansOf } from "../src/steering/geo/regions.ts";
+import { computeMeanCoordinates } from "../src/steering/geo/regions.ts";
 import type { WalkedDatabase } from "../src/steering/geo/types.ts";
 import { readMmdb } from "../src/steering/mmdb/mmdb.ts";
 
@@ -26,15 +26,15 @@ function readDatabase(file: string): WalkedDatabase {
 }
 
 const [v4, v6] = process.argv.slice(2).map(readDatabase);
-if (v4 !== undefined) writeFileSync(packagedFile(), condense(v4, v6 ?? v4));
+if (v4 !== undefined) writeFileSync(findPackagedDatabase(), condense(v4, v6 ?? v4));
 
-const geo = readDatabase(packagedFile());
+const geo = readDatabase(findPackagedDatabase());
 const { value, faults } = foldMap({
   map: { id: "", granularity: FOLDED_GRANULARITY, networks: [], asns: [], defaultLocation: "" },
   geo,
   asn: null,
   pops: [],
-  stateCodes: stateCodesOf(geo),
+  stateCodes: createStateCodeLookup(geo),
 });
 if (value === null || faults.length > 0) throw new Error(faults[0]?.detail);
-writeFileSync(foldedFile(), packFolded(value, meansOf(geo)));
+writeFileSync(foldedFile(), packFolded(value, computeMeanCoordinates(geo)));

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { continentOf } from "../src/base/common/countries.ts";
 import { searchKey } from "../src/features/resources/gazetteer.ts";
-import { stateName } from "../src/steering/geo/states.ts";
+import { findStateName } from "../src/steering/geo/states.ts";
 
 interface City {
   readonly name: string;
@@ -59,7 +59,7 @@ function airportRows(): string[] {
 function statesOf(cities: readonly City[]): City[] {
   const own = cities.filter(({ countrycode }) => countrycode === "US");
   return [...Map.groupBy(own, ({ admin1code }) => admin1code)].flatMap(([code, all]) => {
-    const name = stateName("US", code);
+    const name = findStateName("US", code);
     if (name === "Washington" || name === "New York") return [];
     const population = all.reduce((sum, one) => sum + one.population, 0);
     const mean = (key: "latitude" | "longitude"): number =>

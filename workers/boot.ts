@@ -20,9 +20,9 @@ import {
 } from "../src/runtime/dataplane/answerer.ts";
 import {
   counterBlock,
+  countPlanMemoryRows,
   type Memory,
   mapMemory,
-  planRowsOf,
 } from "../src/runtime/dataplane/memory.ts";
 import type {
   OpenSocket,
@@ -66,7 +66,7 @@ export async function bootReader(
       limits: memory.limits,
       forwarded: memory.forwarded,
       counters,
-      planRows: planRowsOf(memory.plans.buffer),
+      planRows: countPlanMemoryRows(memory.plans.buffer),
     },
     { udpSizeMax: data.udpSizeMax, worker: data.reader },
   );
@@ -88,12 +88,12 @@ async function addSampling(
 
   if (otlp !== null && otlp.every > 0) {
     const { timeAnswerer } = await import("../src/runtime/dataplane/timed-tap.ts");
-    const { sendQuerySpans } = await import("../src/runtime/dataplane/query-span.ts");
-    wrapped = timeAnswerer(answerer, otlp.every, sendQuerySpans(otlp));
+    const { createQuerySpanSender } = await import("../src/runtime/dataplane/query-span.ts");
+    wrapped = timeAnswerer(answerer, otlp.every, createQuerySpanSender(otlp));
   }
   if (dnstap !== null) {
-    const { sendDnstap, tapAnswerer } = await import("../src/runtime/dataplane/tap.ts");
-    wrapped = tapAnswerer(wrapped, dnstap.every, sendDnstap(dnstap, counters));
+    const { createDnstapSender, tapAnswerer } = await import("../src/runtime/dataplane/tap.ts");
+    wrapped = tapAnswerer(wrapped, dnstap.every, createDnstapSender(dnstap, counters));
   }
 
   return wrapped;
@@ -170,7 +170,7 @@ export function countTurn(reader: Reader): void {
   reader.memory.control[index] = (reader.memory.control[index]! + 1) | 0;
 }
 
-export function stopAsked(reader: Reader): boolean {
+export function isStopRequested(reader: Reader): boolean {
   return Atomics.load(reader.memory.control, CONTROL_BLOCK_STOP >> 2) !== 0;
 }
 

@@ -13,13 +13,13 @@ import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fault } from "../src/base/common/faults.ts";
 import { FINGERPRINT } from "../src/base/layout/gen/enums.ts";
 import { collectGarbage } from "../src/base/system/garbage.ts";
-import { giveWay, NICE_COMPILE } from "../src/base/system/priority.ts";
+import { lowerThreadPriority, NICE_COMPILE } from "../src/base/system/priority.ts";
 import type { RevisionTask } from "../src/features/cluster/revision-jobs.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/reconciler/compile/map.ts";
 import {
+  createEmptyPack,
   type PackedZones,
   type PackJob,
-  packNothing,
   packZones,
 } from "../src/reconciler/compile/pack-zones.ts";
 import type { CompilerData } from "../src/reconciler/compile/pool.ts";
@@ -31,13 +31,17 @@ import {
   type RowEdit,
   type RowsJob,
 } from "../src/reconciler/compile/row-edit.ts";
-import { assist, dismiss, type WorkLink } from "../src/reconciler/compile/shared-work.ts";
+import {
+  assistLeader,
+  dismissHelper,
+  type WorkLink,
+} from "../src/reconciler/compile/shared-work.ts";
 import type { SignAnswer, SignTask } from "../src/reconciler/compile/sign-pool.ts";
 import type { StagedZone, StagedZoneJob } from "../src/reconciler/compile/staged-zone.ts";
 import {
   compileZone,
-  stampOf,
-  workSize,
+  estimateWrittenSize,
+  readFileStamp,
   type ZoneBatch,
   type ZoneJob,
   type ZoneResult,
@@ -58,7 +62,8 @@ giveWayToReaders();
 function giveWayToReaders(): void {
   if (data === null) return;
   const { control } = data;
-  if (control === null || currentRoot(new Int32Array(control)) !== 0) giveWay(NICE_COMPILE);
+  if (control === null || currentRoot(new Int32Array(control)) !== 0)
+    lowerThreadPriority(NICE_COMPILE);
 }
 
 /**
@@ -74,7 +79,7 @@ const PROGRAM_UPDATED = "the program was updated: restart the server";
  */
 function refuseZone({ apex, file }: ZoneJob): ZoneResult {
   const faults = [fault("COMPILER_FAILED", { file, line: 0, column: 0 }, PROGRAM_UPDATED)];
-  const files = [{ file, stamp: stampOf(file) }];
+  const files = [{ file, stamp: readFileStamp(file) }];
   return { apex, built: null, faults, files, recordCount: 0, source: null };
 }
 
@@ -117,7 +122,7 @@ export function zones({ jobs, port, link }: ZoneBatch): void {
     throw error;
   } finally {
     report();
-    if (link !== null) finishAndClose(link, dismiss);
+    if (link !== null) finishAndClose(link, dismissHelper);
     port.close();
     giveWayToReaders();
   }
@@ -127,7 +132,7 @@ export function zones({ jobs, port, link }: ZoneBatch): void {
 
 /** Compiles many small zones into one buffer, ready to be copied into the table. */
 export function packed(job: PackJob): PackedZones {
-  const result = isOtherProgram ? packNothing(job.apexes.length) : packZones(job);
+  const result = isOtherProgram ? createEmptyPack(job.apexes.length) : packZones(job);
   giveWayToReaders();
   return markTransferred(result, [result.octets.buffer]);
 }
@@ -166,14 +171,14 @@ export async function sign({ job, link, progress }: SignTask): Promise<SignAnswe
       buffers,
     );
   } finally {
-    if (link !== null) finishAndClose(link, dismiss);
+    if (link !== null) finishAndClose(link, dismissHelper);
   }
 }
 
 /** Helps the thread at the other end of `link` to sign one large zone. */
 export async function signHelper(link: WorkLink): Promise<void> {
   const { doSignPart } = await import("../src/reconciler/compile/sign-job.ts");
-  finishAndClose(link, (helperLink) => assist(helperLink, doSignPart));
+  finishAndClose(link, (helperLink) => assistLeader(helperLink, doSignPart));
   collectGarbage();
 }
 
@@ -233,12 +238,12 @@ function compileNext(
   const job = jobs.shift()!;
   const result = isOtherProgram ? refuseZone(job) : compileZone(job, link, onSlow);
   results.push(withSteered(result, []));
-  return workSize(result.built);
+  return estimateWrittenSize(result.built);
 }
 
 /** Helps the thread at the other end of `link` to compile one large zone. */
 export function helper(link: WorkLink): void {
-  finishAndClose(link, (helperLink) => assist(helperLink, doZonePart));
+  finishAndClose(link, (helperLink) => assistLeader(helperLink, doZonePart));
   collectGarbage();
 }
 

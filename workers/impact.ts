@@ -6,9 +6,9 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import type { ImpactJob } from "../src/reconciler/impact/job.ts";
-import { predict } from "../src/reconciler/impact/predict.ts";
+import { predictImpact } from "../src/reconciler/impact/predict.ts";
 import { guardThread } from "../src/runtime/telemetry/guard.ts";
 
 guardThread("impact");
 
-parentPort!.postMessage(predict(workerData as ImpactJob));
+parentPort!.postMessage(predictImpact(workerData as ImpactJob));

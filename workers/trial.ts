@@ -4,7 +4,7 @@
  * result, and ends.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { giveWay, NICE_COMPILE } from "../src/base/system/priority.ts";
+import { lowerThreadPriority, NICE_COMPILE } from "../src/base/system/priority.ts";
 import type { TrialJob } from "../src/reconciler/resources/dry-run.ts";
 import { showPolicy } from "../src/reconciler/resources/shown-policy.ts";
 import { trySteered } from "../src/reconciler/what-if/trial.ts";
@@ -13,7 +13,7 @@ import { guardThread } from "../src/runtime/telemetry/guard.ts";
 
 guardThread("trial");
 
-giveWay(NICE_COMPILE);
+lowerThreadPriority(NICE_COMPILE);
 const { node, versions, shownPolicy } = workerData as TrialJob;
 
 const [before, after] = versions.map(({ state, names, homes }) =>

@@ -4,11 +4,11 @@
  * posts any error, and ends.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { giveWay, NICE_CONTROL } from "../src/base/system/priority.ts";
+import { lowerThreadPriority, NICE_CONTROL } from "../src/base/system/priority.ts";
 import { mapMemory } from "../src/runtime/dataplane/memory.ts";
 import { verifyTable } from "../src/runtime/dataplane/saved/verify-table.ts";
 import type { VerifierData } from "../src/runtime/dataplane/threads.ts";
 
-giveWay(NICE_CONTROL);
+lowerThreadPriority(NICE_CONTROL);
 const { memory, header } = workerData as VerifierData;
 parentPort?.postMessage(verifyTable(mapMemory(memory), header));

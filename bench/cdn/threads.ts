@@ -16,8 +16,8 @@ import * as slot from "../../src/base/layout/gen/slab.ts";
 import { BATCH_MAX } from "../../src/base/layout/limits.ts";
 import {
   counterBlock,
+  countPlanMemoryRows,
   mapMemory,
-  planRowsOf,
   type SharedMemory,
 } from "../../src/runtime/dataplane/memory.ts";
 import { loadNative } from "../../src/runtime/dataplane/native.ts";
@@ -46,7 +46,10 @@ function serveTurns({ shared, reader }: { shared: SharedMemory; reader: number }
   const { addon } = loadNative();
   if (addon === null) throw new Error("the addon is not built");
   const memory = mapMemory(shared);
-  const own = { counters: counterBlock(shared, reader), planRows: planRowsOf(shared.plans) };
+  const own = {
+    counters: counterBlock(shared, reader),
+    planRows: countPlanMemoryRows(shared.plans),
+  };
   const kernelWith = (limits: Int32Array) =>
     createNativeKernel(addon, { ...memory, ...own, limits }, { udpSizeMax: 1232, worker: reader });
   const [sharing, apart] = [kernelWith(memory.limits), kernelWith(memory.limits.slice())];

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
-import { indexZone, rrsetsOf } from "../../src/dns/zone/owner-index.ts";
+import { indexZone, iterateRRsets } from "../../src/dns/zone/owner-index.ts";
 import { scanZone } from "../../src/dns/zone/scan.ts";
 import { encodeStoredZone, ZONES_SCOPE } from "../../src/reconciler/desired/stored-zone-rows.ts";
 import type { Write } from "../../src/state/store/transaction.ts";
@@ -73,7 +73,7 @@ export function fillStore(folder: string, names: number, zones = 1): void {
   const value = encodeStoredZone({ settings: {}, attributes: {} });
   const writesOf = (apex: string): Write[] => {
     const zone = scanZone(text, { apex: nameFromText(apex)!, file: "" }).value;
-    const all = writesOfNewZone(apex, [...rrsetsOf(zone, indexZone(zone))]);
+    const all = writesOfNewZone(apex, [...iterateRRsets(zone, indexZone(zone))]);
     const records = all.filter(({ kind }) => kind === "put");
     return [{ kind: "put", scope: ZONES_SCOPE, key: apex, value }, ...records];
   };

@@ -17,12 +17,15 @@ import type { Region } from "../../src/steering/geo/types.ts";
 import { policyFields } from "../../src/steering/resource/schema/schema.ts";
 import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../src/steering/rules/groups.ts";
-import { structureOf } from "../../src/steering/rules/lines.ts";
-import { ALL_FAMILIES, shareEntries } from "../../src/steering/rules/overlay.ts";
+import { buildPolicyStructure } from "../../src/steering/rules/lines.ts";
+import { ALL_FAMILIES, sharesToEntries } from "../../src/steering/rules/overlay.ts";
 import { createPlanner } from "../../src/steering/rules/planner.ts";
-import { preferencesOf } from "../../src/steering/rules/preferences.ts";
-import { rowsOf as rowsOfPolicies, siteLoads } from "../../src/steering/rules/rows.ts";
-import { strengthOf } from "../../src/steering/rules/strength.ts";
+import { computePreferences } from "../../src/steering/rules/preferences.ts";
+import {
+  computeRowSiteLoads,
+  buildBalanceRows as rowsOfPolicies,
+} from "../../src/steering/rules/rows.ts";
+import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
 import { UP } from "../../test/unit/steering/rules/world.ts";
 import { percentile, tableText } from "../support/kit.ts";
 import { type Place, readRoundTrips, SETS } from "./round-trips.ts";
@@ -74,23 +77,23 @@ function stateOf(map: object, pops: readonly Place[], preset = "nearest") {
 /** For each of the regions, the weights of its POPs in the plan of a server that has no reports. */
 function planWeights(state: ReturnType<typeof stateOf>, regions: readonly Region[]) {
   const table = createGroups(indexEndpoints(state));
-  const structure = structureOf(state.policies[0]!, regions, table);
+  const structure = buildPolicyStructure(state.policies[0]!, regions, table);
   const { index, groups } = table;
   const facts = index.endpoints.map(() => UP);
-  const strengths = groups.map((group) => strengthOf(group, index, facts, 0));
+  const strengths = groups.map((group) => computeGroupStrength(group, index, facts, 0));
   const planner = createPlanner(structure, strengths, 0);
   const plans = regions.map((_, region) => planner(region));
 
   const input = { policies: [{ structure, plans }], index, groups, strengths, loads: new Map() };
   const rows = rowsOfPolicies(input);
-  const preferred = preferencesOf(input, rows, siteLoads(input, rows));
+  const preferred = computePreferences(input, rows, computeRowSiteLoads(input, rows));
   return plans.map((plan, region) => {
     const shares = preferred[region]!.map(({ group: site, part }) => ({
       group: rows.groupAt[0]![site]!,
       part,
     }));
     const entries =
-      shares.length > 0 ? shareEntries(shares, ALL_FAMILIES, strengths) : plan.entries;
+      shares.length > 0 ? sharesToEntries(shares, ALL_FAMILIES, strengths) : plan.entries;
     return entries.map(({ group, part }) => ({ pop: groups[group]!.pop!.id, weight: part }));
   });
 }

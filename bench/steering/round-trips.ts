@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { continentOf, countries } from "../../src/base/common/countries.ts";
 import { distanceKm } from "../../src/steering/geo/distance.ts";
-import { stateCode } from "../../src/steering/geo/states.ts";
+import { findStateCode } from "../../src/steering/geo/states.ts";
 
 const THREE = "Washington Frankfurt Singapore";
 export const SETS = {
@@ -41,7 +41,7 @@ export function readRoundTrips(placesFile: string, tripsFile: string) {
     const country = codes.get(row["country"]!);
     if (country === undefined) throw new Error(`${row["country"]} is no known country`);
     const home = `${continentOf(country)}/${country}`;
-    const state = stateCode(country, row["state_abbv"]!);
+    const state = findStateCode(country, row["state_abbv"]!);
     const [latitude, longitude] = [Number(row["latitude"]), Number(row["longitude"])];
     return {
       id: row["id"]!,

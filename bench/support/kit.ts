@@ -17,10 +17,10 @@ import {
 } from "node:fs";
 import { availableParallelism, cpus, loadavg, release, tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
-import { inlineMore } from "../../src/runtime/dataplane/answerer.ts";
+import { raiseInliningLimit } from "../../src/runtime/dataplane/answerer.ts";
 
 // As in a server whose kernel is that in TypeScript.
-inlineMore();
+raiseInliningLimit();
 
 export const ROOT = join(import.meta.dirname, "../..");
 

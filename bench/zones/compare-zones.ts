@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { stringify } from "yaml";
 import { continentOf } from "../../src/base/common/countries.ts";
 import type { CompareReport } from "../../src/features/compare/compare.ts";
-import { packagedFile } from "../../src/reconciler/compile/builtin-map.ts";
+import { findPackagedDatabase } from "../../src/reconciler/compile/builtin-map.ts";
 import { findDaemon } from "../../test/support/peers/peers.ts";
 import { freePort } from "../../test/support/ports.ts";
 import { inFolder, round, storeResults } from "../support/kit.ts";
@@ -49,7 +49,7 @@ async function startKnot(folder: string): Promise<Server> {
     mode: geodb
     ttl: 300
     config-file: ${file}
-    geodb-file: ${packagedFile()}
+    geodb-file: ${findPackagedDatabase()}
     geodb-key: country_code
 `;
   });

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Generated configuration: the JSON schema of editors, the reference page, a sample file in it. */
 import { z } from "zod";
-import { type OptionRow, optionRows } from "../../src/state/config/rows.ts";
-import { sample } from "../../src/state/config/sample.ts";
+import { type OptionRow, listOptionSections } from "../../src/state/config/rows.ts";
+import { createSampleConfig } from "../../src/state/config/sample.ts";
 import { fileFields } from "../../src/state/config/schema.ts";
 
 const PAGE =
@@ -40,12 +40,12 @@ function schema(): string {
 
 function page(): string {
   let out = `${PAGE}${INTRODUCTION}`;
-  for (const section of optionRows()) {
+  for (const section of listOptionSections()) {
     out += `\n## ${section.key}\n\n${section.doc}\n\n`;
     out += "| key | type | default | bounds | unit | meaning |\n|---|---|---|---|---|---|\n";
     for (const row of section.rows) out += line(row);
   }
-  return `${out}\n## Sample\n\nEvery option of the node, and one resource of each kind.\n\n\`\`\`yaml\n${sample()}\`\`\`\n`;
+  return `${out}\n## Sample\n\nEvery option of the node, and one resource of each kind.\n\n\`\`\`yaml\n${createSampleConfig()}\`\`\`\n`;
 }
 
 function line(row: OptionRow): string {

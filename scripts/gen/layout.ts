@@ -6,7 +6,7 @@ import { forwardFlags, forwardStructs } from "../../src/base/layout/forward.ts";
 import { limits } from "../../src/base/layout/limits.ts";
 import { overloadStructs } from "../../src/base/layout/overload.ts";
 import { allDownRules, pickers, planStates, planStructs } from "../../src/base/layout/plan.ts";
-import { constantCase, offsets, sizeOf, snakeCase, type Struct } from "../../src/base/layout/schema.ts";
+import { constantCase, listFieldOffsets, sizeOf, snakeCase, type Struct } from "../../src/base/layout/schema.ts";
 import {
   identityMarks,
   limitModes,
@@ -122,7 +122,7 @@ function typescriptOf(structs: readonly Struct[]): string {
   for (const s of structs) {
     const name = constantOf(s.name);
     out += `\n/** ${s.doc} */\nexport const ${name}_SIZE = ${sizeOf(s)};\n`;
-    const at = offsets(s);
+    const at = listFieldOffsets(s);
     s.fields.forEach((field, i) => {
       const kind = field.count > 1 ? `${field.kind}[${field.count}]` : field.kind;
       out += `/** ${kind}. ${field.doc} */\nexport const ${name}_${constantCase(field.name)} = ${at[i]};\n`;
@@ -206,7 +206,7 @@ function cppOf(): string {
       out += `  ${types[field.kind]} ${snakeCase(field.name)}${suffix};  // ${field.doc}\n`;
     }
     out += `};\nstatic_assert(sizeof(${s.name}) == ${sizeOf(s)});\n`;
-    const at = offsets(s);
+    const at = listFieldOffsets(s);
     s.fields.forEach((field, i) => {
       out += `static_assert(offsetof(${s.name}, ${snakeCase(field.name)}) == ${at[i]});\n`;
     });
@@ -257,7 +257,7 @@ function memoryPage(): string {
     out += `\n## ${group}\n`;
     for (const s of structs) {
       out += `\n### ${s.name}, ${sizeOf(s)} octets\n\n${s.doc}\n\n| offset | kind | field | meaning |\n|---|---|---|---|\n`;
-      const at = offsets(s);
+      const at = listFieldOffsets(s);
       s.fields.forEach((f, i) => {
         out += `| ${at[i]} | ${f.kind}${f.count > 1 ? `[${f.count}]` : ""} | ${f.name} | ${f.doc.replaceAll("|", "\\|")} |\n`;
       });

@@ -2,7 +2,7 @@
 /** The page of all metrics, from the rows that the server and the agent expose them by. */
 import { agentMetrics } from "../../src/steering/agent/report.ts";
 import { counters, histograms } from "../../src/base/layout/counters.ts";
-import { baseUnitOf } from "../../src/base/layout/metric-units.ts";
+import { findBaseUnit } from "../../src/base/layout/metric-units.ts";
 import { metricSections } from "../../src/runtime/telemetry/metric-rows/index.ts";
 import type { MetricRow } from "../../src/runtime/telemetry/metric-rows/row.ts";
 
@@ -53,12 +53,12 @@ function dataPlaneRows(): Rows {
 
 function line([name, { type, labels, help }]: Rows[number]): string {
   const shown = labels.map((label) => label.replace(/^\w+/, "`$&`").replace(/^(.*)\?$/, "($1)"));
-  return `| \`${baseUnitOf(name)?.name ?? name}\` | ${type} | ${shown.join(", ")} | ${help} |\n`;
+  return `| \`${findBaseUnit(name)?.name ?? name}\` | ${type} | ${shown.join(", ")} | ${help} |\n`;
 }
 
 function olderNames(names: readonly string[]): string {
   const lines = names.flatMap((name) => {
-    const unit = baseUnitOf(name);
+    const unit = findBaseUnit(name);
     return unit === null ? [] : [`| \`${name}\` | \`${unit.name}\` |\n`];
   });
   return `\n## Older names\n\nThese remain for existing dashboards. \`/metrics?legacy=false\` leaves them out.\n

@@ -4,12 +4,12 @@
  * that it got first; new ones come last, and those that are gone keep their place.
  */
 import { protoFields } from "../../src/app/api/gen/proto-fields.ts";
-import { protoFile } from "../../src/app/api/grpc/proto.ts";
-import { protoText } from "../../src/app/api/grpc/proto-text.ts";
+import { buildProtoFile } from "../../src/app/api/grpc/proto.ts";
+import { formatProtoFile } from "../../src/app/api/grpc/proto-text.ts";
 
 export function files(): Record<string, string> {
   const kept: Record<string, readonly string[]> = { ...protoFields };
-  const file = protoFile((message, names) => {
+  const file = buildProtoFile((message, names) => {
     const before = kept[message] ?? [];
     const all = [...before, ...names.filter((name) => !before.includes(name))];
     if (all.length > 0) kept[message] = all;
@@ -24,7 +24,7 @@ export function files(): Record<string, string> {
     "export const protoFields: Readonly<Record<string, readonly string[]>> = {",
   ];
   return {
-    "docs/reference/gen/azimuth.proto": protoText(file),
+    "docs/reference/gen/azimuth.proto": formatProtoFile(file),
     "src/app/api/gen/proto-fields.ts": `${head.join("\n")}\n${rows.join("")}};\n`,
   };
 }

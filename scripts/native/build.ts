@@ -18,9 +18,9 @@ import { createRequire } from "node:module";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import {
+  hashNativeSources,
   isOutdated,
   STAMP_NAME,
-  sourcesDigest,
 } from "../../src/runtime/dataplane/native-sources.ts";
 import { BUILD, compilerName, configuring, inTurn, missingTool, ROOT } from "./cmake.ts";
 
@@ -61,7 +61,7 @@ function headers(): { readonly api: string; readonly addon: string } | null {
  */
 export function build(tests: boolean, stdio: StdioOptions): string | null {
   const { api, addon } = headers()!;
-  const [inputs, sources] = [inputsDigest(), sourcesDigest(ROOT)];
+  const [inputs, sources] = [inputsDigest(), hashNativeSources(ROOT)];
   const defines = [`-DNODE_API_HEADERS=${api}`, `-DNODE_ADDON_API=${addon}`];
   // Without a number make starts everything at once.
   const jobs = String(availableParallelism());
@@ -112,7 +112,7 @@ export function buildOnInstall(): string | null {
 /** Whether the addon is the one that a build would give now. */
 export function isUpToDate(): boolean {
   try {
-    return readFileSync(STAMP, "utf8") === stampOf(inputsDigest(), sourcesDigest(ROOT));
+    return readFileSync(STAMP, "utf8") === stampOf(inputsDigest(), hashNativeSources(ROOT));
   } catch {
     return false;
   }

@@ -15,7 +15,7 @@ import type { VaultQuestion } from "./keys/vault.ts";
  * the cluster, and a `follower` receives its changes without belonging to it. `alone` means that
  * the server currently receives no changes from its cluster.
  */
-export type Standing = "leader" | "member" | "follower" | "alone";
+export type ClusterRole = "leader" | "member" | "follower" | "alone";
 
 /** A server without a cluster also has this service. */
 export interface Cluster {
@@ -23,11 +23,11 @@ export interface Cluster {
    * Like `role`, but also `alone` if the store lacks changes and has not advanced since the last
    * call.
    */
-  standing(): Standing;
+  standing(): ClusterRole;
   /**
    * The role, whether or not the store lags. It keeps no state, so it may be called at any rate.
    */
-  role(): Standing;
+  role(): ClusterRole;
   /** Asks the cluster thread; "unreachable" without a cluster. */
   ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
   /** Asks all servers and followers. Null without a cluster. */

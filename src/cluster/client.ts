@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The client side of the cluster, for commands and for the control thread. `askCluster` sends a request to the
- * cluster thread over its socket in the state folder. `sharedFiles` collects the files of a new revision.
+ * cluster thread over its socket in the state folder. `collectSharedFiles` collects the files of a new revision.
  */
 
 import { hash } from "node:crypto";
@@ -12,11 +12,11 @@ import { reasonOf } from "../base/common/reason.ts";
 import { textOf } from "../base/common/text.ts";
 import { defaultCountryFile } from "../base/system/default-country.ts";
 import { readRegular } from "../base/system/file.ts";
-import { lookAhead } from "../dns/zone/ahead.ts";
+import { estimateDirectiveOutput } from "../dns/zone/ahead.ts";
 import { KEYS_FOLDER } from "../runtime/keys/key-folder.ts";
 import { receiveFrames, sendFrame } from "../runtime/net/frames.ts";
 import type { Refusal } from "../runtime/terminal/actions.ts";
-import { serverIn } from "../runtime/threads/claim.ts";
+import { findServerPid } from "../runtime/threads/claim.ts";
 import { type Distrust, findCheckoutBounds, listKeyFiles } from "../state/config/bounds.ts";
 import {
   type FileBounds,
@@ -34,7 +34,7 @@ import type { FileDigest } from "../state/revision/revision.ts";
 import {
   CLUSTER_FAILURE_NAME,
   CLUSTER_SOCKET_NAME,
-  isInside,
+  isSafeRelativePath,
   SHARED_CONFIG_NAME,
 } from "../state/revision/revision.ts";
 import { IDENTITY_FOLDER } from "./identity/files.ts";
@@ -92,14 +92,14 @@ export function askCluster(
 /** Explains why the socket is missing. A cluster thread that has failed leaves its reason in a file. */
 function explainMissingSocket(folder: string): string {
   const failure = readRegular(join(folder, CLUSTER_FAILURE_NAME));
-  const hasFailed = typeof failure !== "string" && serverIn(folder) !== null;
+  const hasFailed = typeof failure !== "string" && findServerPid(folder) !== null;
   return hasFailed
     ? `the server is not participating in the cluster: ${textOf(failure)}`
     : "no server with node.cluster runs there; start the server, or turn a single server into a cluster with `azimuth invite`";
 }
 
 /** Reads the configuration without its section `node`, and the zone files and geofeeds that it names. */
-export function sharedFiles(config: string, distrust?: Distrust): SharedFiles | Refusal {
+export function collectSharedFiles(config: string, distrust?: Distrust): SharedFiles | Refusal {
   const file = resolve(config);
   const folder = dirname(file);
   const options = { defaultCountryFile: defaultCountryFile(), anywhere: true, isCheckout: true };
@@ -122,7 +122,7 @@ export function sharedFiles(config: string, distrust?: Distrust): SharedFiles | 
   for (const named of queue) {
     const path = relative(folder, named);
     if (contents.has(path)) continue;
-    if (!isInside(path) || isAbsolute(path)) {
+    if (!isSafeRelativePath(path) || isAbsolute(path)) {
       return {
         error: `${named}: move it below ${folder}, because only files in that folder are sent to the other servers`,
       };
@@ -137,7 +137,7 @@ export function sharedFiles(config: string, distrust?: Distrust): SharedFiles | 
       };
 
     contents.set(path, content);
-    lookAhead(content, (included) => {
+    estimateDirectiveOutput(content, (included) => {
       queue.push(resolve(dirname(named), included));
       return 0;
     });
@@ -176,7 +176,7 @@ function listNamedFiles(
   const downloaded = new Set(node.databases?.map(({ file }) => file));
   const isShared = (feed: string): boolean => {
     // Each machine has its own copy of a feed outside the folder. An export of a single server has a link to that copy.
-    if (!isInside(relative(folder, feed)) || isOutside(bounds, feed)) return false;
+    if (!isSafeRelativePath(relative(folder, feed)) || isOutside(bounds, feed)) return false;
     // Without the section `node`, a missing feed may be one that servers download. The server's review checks that.
     if (lacksNode) return existsSync(feed);
     // A shared copy of a downloaded feed would hide its new versions.

@@ -16,7 +16,7 @@ import { octetsDigest } from "../state/config/text-digest.ts";
 import { writePieces } from "../state/files/write-file.ts";
 import {
   FILES_FOLDER,
-  loadedTree,
+  parseStampTree,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   SHARED_LOADED,
@@ -25,13 +25,13 @@ import {
 } from "../state/revision/revision.ts";
 
 /** Returns a log message for each damaged file. Does nothing in a folder without a revision. */
-export function repairShared(stateFolder: string): readonly string[] {
+export function repairSharedFiles(stateFolder: string): readonly string[] {
   const revisions = [
     [SHARED_LOADED, SHARED_FOLDER],
     [STAGED_LOADED, STAGED_FOLDER],
   ] as const;
   return revisions.flatMap(([list, folder]) => {
-    const tree = loadedTree(textOf(readOrEmpty(join(stateFolder, list))));
+    const tree = parseStampTree(textOf(readOrEmpty(join(stateFolder, list))));
     return [...tree].flatMap(([path, digest]) => {
       const file = join(stateFolder, folder, path);
       try {

@@ -25,7 +25,7 @@ const REVISIONS_FILE = "cluster/revisions";
  * the state folder. The Raft log is left out, because a restored one would lack the votes that the
  * server has cast since.
  */
-export async function* revisionFiles(stateFolder: string) {
+export async function* readRevisionFiles(stateFolder: string) {
   if (!existsSync(join(stateFolder, REVISIONS_FILE))) return;
   const list = readFileSync(join(stateFolder, REVISIONS_FILE));
   yield { path: REVISIONS_FILE, octets: list };
@@ -57,7 +57,7 @@ export async function showRevision(stateFolder: string): Promise<void> {
 }
 
 /** The number of the last revision in a state folder; 0 if none can be read. */
-export function lastRevisionIn(stateFolder: string): number {
+export function readLastRevisionNumber(stateFolder: string): number {
   try {
     const { revisions } = decode(readFileSync(join(stateFolder, REVISIONS_FILE))) as SavedCluster;
     return revisions.at(-1)?.number ?? 0;

@@ -6,7 +6,7 @@
 import { mkdirSync } from "node:fs";
 import { DURATION_BOUNDS_MICROS } from "../../src/base/layout/counters.ts";
 import { writeRecent } from "../../src/features/overview/file.ts";
-import { pointsOf } from "../../src/features/overview/saved-history.ts";
+import { collectHistoryPoints } from "../../src/features/overview/saved-history.ts";
 import { SAVED_POPS_MAX, writeTraffic } from "../../src/features/overview/traffic-file.ts";
 import { createHistory } from "../../src/runtime/telemetry/history.ts";
 import type { TransitionDocument } from "../../src/state/documents/documents.ts";
@@ -56,7 +56,11 @@ export async function writeMadeUpDay(stateFolder: string, perSecond = 200): Prom
     const [hours, atMs] = [ago / HOUR_MS, nowMs - ago];
     if (isIn(STOP, hours)) {
       if (history.busyAtMs() > 0)
-        history = createHistory(pointsOf(history.list), atMs, history.breakdowns(SAVED_POPS_MAX));
+        history = createHistory(
+          collectHistoryPoints(history.list),
+          atMs,
+          history.breakdowns(SAVED_POPS_MAX),
+        );
       continue;
     }
     const { all, rates } = ratesAt(hours, perSecond);
@@ -85,7 +89,11 @@ export async function writeMadeUpDay(stateFolder: string, perSecond = 200): Prom
   mkdirSync(stateFolder, { recursive: true, mode: 0o700 });
   // A time after the start is that of a server that has not stopped.
   const savedAtMs = nowMs + HOUR_MS;
-  await writeRecent(stateFolder, { savedAtMs, points: pointsOf(history.list), transitions });
+  await writeRecent(stateFolder, {
+    savedAtMs,
+    points: collectHistoryPoints(history.list),
+    transitions,
+  });
   await writeTraffic(stateFolder, history.breakdowns(SAVED_POPS_MAX));
 }
 

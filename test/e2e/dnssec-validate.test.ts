@@ -18,11 +18,11 @@ import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { Type } from "../../src/dns/protocol/iana.ts";
 import { isMessage, readMessage } from "../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
-import { masterFile } from "../../src/dns/zone/master.ts";
+import { generateMasterFile } from "../../src/dns/zone/master.ts";
 import { findZoneHeader } from "../../src/serving/table/find-zone.ts";
 import { currentRoot } from "../../src/serving/table/publish.ts";
 import { readZoneHeader } from "../../src/serving/table/table-image.ts";
-import { zoneNode, zoneRRsets } from "../../src/serving/table/zone-records.ts";
+import { readZoneRRsets, zoneNode } from "../../src/serving/table/zone-records.ts";
 import { type Denial, noSigner, signZone } from "../support/dnssec/sign.ts";
 import { isLong } from "../support/long.ts";
 import type { PeerKind } from "../support/peers/peer-configs.ts";
@@ -263,7 +263,10 @@ for (const form of FORMS) {
       const header = readZoneHeader(memory.table, findZoneHeader(memory.table, root, apex));
       const soa = zoneNode(memory.table, header, apex)!.rrsets.get(Type.SOA)!;
       const file = join(folder, "served");
-      writeFileSync(file, [...masterFile(soa, zoneRRsets(memory.table, header))].join(""));
+      writeFileSync(
+        file,
+        [...generateMasterFile(soa, readZoneRRsets(memory.table, header))].join(""),
+      );
       const { stdout } = await run(verifier!, [file]);
       assert.match(stdout, /Zone is verified and complete/);
     } finally {

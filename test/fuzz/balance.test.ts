@@ -8,10 +8,10 @@ import type { Policy } from "../../src/steering/resource/types.ts";
 import { type Balance, balanceClients } from "../../src/steering/rules/balance.ts";
 import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../src/steering/rules/groups.ts";
-import { structureOf } from "../../src/steering/rules/lines.ts";
+import { buildPolicyStructure } from "../../src/steering/rules/lines.ts";
 import { overlayShares } from "../../src/steering/rules/overlay.ts";
 import { createPlanner } from "../../src/steering/rules/planner.ts";
-import { strengthOf } from "../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
 import { endpoint, policy, pool, pop, region, UP } from "../unit/steering/rules/world.ts";
 
@@ -78,16 +78,16 @@ test("shares add up to 1 and plans use only live groups, in any order of events"
     );
     let index = randomWorld();
     let table = createGroups(index);
-    let structures = [0, 1].map((i) => structureOf(randomPolicy(`x${i}`), regions, table));
+    let structures = [0, 1].map((i) => buildPolicyStructure(randomPolicy(`x${i}`), regions, table));
     let balance: Balance | null = null;
     for (let now = 0; now < 200_000; now += pick([250, 5000, 30_000])) {
       if (chance(0.1)) {
         index = randomWorld();
         table = createGroups(index);
-        structures = [0, 1].map((i) => structureOf(randomPolicy(`x${i}`), regions, table));
+        structures = [0, 1].map((i) => buildPolicyStructure(randomPolicy(`x${i}`), regions, table));
       }
       const facts = index.endpoints.map(() => ({ ...UP, status: pick(STATUSES) }));
-      const strengths = table.groups.map((group) => strengthOf(group, index, facts, now));
+      const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, now));
       const policies = structures.map((structure) => {
         const planner = createPlanner(structure, strengths, now);
         return { structure, plans: regions.map((_, i) => planner(i)) };

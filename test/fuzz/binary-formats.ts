@@ -2,9 +2,9 @@
 /** The binary formats that we parse ourselves, for parsers.test.ts. */
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
-import { protoFile } from "../../src/app/api/grpc/proto.ts";
+import { buildProtoFile } from "../../src/app/api/grpc/proto.ts";
 import { decodeMessage, encodeMessage } from "../../src/app/api/grpc/protobuf.ts";
-import { capturedClients, isCapture } from "../../src/dns/formats/capture.ts";
+import { isCapture, readCapturedClients } from "../../src/dns/formats/capture.ts";
 import { Type } from "../../src/dns/protocol/iana.ts";
 import { readMessage } from "../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
@@ -12,7 +12,7 @@ import { rdatasFromText } from "../../src/dns/protocol/rdata-text.ts";
 import { isHelloWhole } from "../../src/runtime/dataplane/stream/client-hello.ts";
 import { readProxyHeader } from "../../src/runtime/dataplane/stream/proxy-header.ts";
 import { encodeFrame, receiveFrames } from "../../src/runtime/net/frames.ts";
-import { controlOf } from "../../src/runtime/telemetry/frame-stream.ts";
+import { readControlFrameType } from "../../src/runtime/telemetry/frame-stream.ts";
 import {
   decodeEntry,
   encodeEntry,
@@ -56,7 +56,7 @@ function* partsOf(octets: Buffer, size: number): Generator<Buffer> {
   for (let at = 0; at < octets.length; at += size) yield octets.subarray(at, at + size);
 }
 
-const changeRequest = protoFile().methods.find(({ name }) => name === "ChangeRecords")!.input;
+const changeRequest = buildProtoFile().methods.find(({ name }) => name === "ChangeRecords")!.input;
 const changes = [{ name: "a.example", type: "A", ttl: 60, data: ["192.0.2.1"] }];
 
 export const binaryFormats: Readonly<Record<string, FuzzCase>> = {
@@ -69,7 +69,7 @@ export const binaryFormats: Readonly<Record<string, FuzzCase>> = {
   "pcap and pcapng": {
     samples: [hex(PCAP), hex(PCAPNG)],
     pieces: [...SIZES, hex("8100"), hex("0000000c")],
-    read: (octets) => isCapture(octets) && [...capturedClients(octets)],
+    read: (octets) => isCapture(octets) && [...readCapturedClients(octets)],
   },
   "PROXY headers": {
     samples: [
@@ -91,7 +91,7 @@ export const binaryFormats: Readonly<Record<string, FuzzCase>> = {
     samples: [hex("00000000 0000000d 00000001 00000001 00000001 61")],
     pieces: SIZES,
     // It waits for more only while little has come, so nothing piles up.
-    read: (octets) => assert.ok(controlOf(octets) !== null || octets.length < 520),
+    read: (octets) => assert.ok(readControlFrameType(octets) !== null || octets.length < 520),
   },
   "replies to a gRPC probe": {
     samples: [hex("00 00000002 0801"), hex("00 00040000")],

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
 import { LogDamaged, openLogFile, parseLog } from "../../src/cluster/raft/log-file.ts";
-import { databaseIn } from "../../src/features/databases/archive.ts";
+import { extractDatabase } from "../../src/features/databases/archive.ts";
 import { createSite } from "../support/daemon.ts";
 import { fuzz, spoiled } from "../support/fuzz.ts";
 import { tarArchive } from "../support/packages/tar.ts";
@@ -24,7 +24,7 @@ test("tar archives with any sizes and types are read or refused", {
   );
   const members = fc.array(member, { minLength: 1, maxLength: 4 });
   const property = fc.asyncProperty(members, async (list) => {
-    assert.equal(typeof (await databaseIn(tarArchive(...list))), "string");
+    assert.equal(typeof (await extractDatabase(tarArchive(...list))), "string");
   });
   await fc.assert(property, { numRuns: 500 });
 });

@@ -2,7 +2,7 @@
 /** Spoiled exports of providers: each is converted, or refused in one line, in bounded time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convert, zoneNameOf } from "../../src/dns/formats/convert.ts";
+import { convertZoneExport, findExportedZoneName } from "../../src/dns/formats/convert.ts";
 import { Unreadable } from "../../src/dns/formats/records.ts";
 import { fuzz } from "../support/fuzz.ts";
 import { EXPORTS } from "../support/migration/exports.ts";
@@ -32,10 +32,10 @@ function finish<T>(work: Generator<void, T>): T {
 function read(octets: Buffer): void {
   const file = { text: octets.toString("latin1"), encoding: "latin1" } as const;
   try {
-    const { text, ownLines } = finish(convert(file, "a.test."));
+    const { text, ownLines } = finish(convertZoneExport(file, "a.test."));
     for (const line of text.split("\n").slice(ownLines))
       assert.match(line, /^$|^[^ $]+ \S+ IN [^ ]+ /);
-    finish(zoneNameOf(file));
+    finish(findExportedZoneName(file));
   } catch (error) {
     if (!(error instanceof Unreadable)) throw error;
     assert.doesNotMatch(error.message, /\n/);

@@ -11,10 +11,10 @@ import type { Policy } from "../../src/steering/resource/types.ts";
 import { type Balance, balanceClients } from "../../src/steering/rules/balance.ts";
 import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../src/steering/rules/groups.ts";
-import { structureOf } from "../../src/steering/rules/lines.ts";
+import { buildPolicyStructure } from "../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../src/steering/rules/planner.ts";
 import type { RegionPlan } from "../../src/steering/rules/region-plan.ts";
-import { type EndpointFact, strengthOf } from "../../src/steering/rules/strength.ts";
+import { computeGroupStrength, type EndpointFact } from "../../src/steering/rules/strength.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "../unit/steering/rules/world.ts";
 
@@ -33,10 +33,10 @@ function createServer(count: number, fields: Partial<Policy>) {
   const index = indexEndpoints({ pops, pools: [pool("p", own)] });
   const table = createGroups(index);
   const regions = [region("here", 0, 0), region("there", 40, 90)];
-  const structure = structureOf(policy({ ...POLICY, ...fields }), regions, table);
+  const structure = buildPolicyStructure(policy({ ...POLICY, ...fields }), regions, table);
   let balance: Balance | null = null;
   return (facts: readonly EndpointFact[], now: number, isNew = false): readonly RegionPlan[] => {
-    const strengths = table.groups.map((group) => strengthOf(group, index, facts, now));
+    const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, now));
     const planner = createPlanner(structure, strengths, now);
     const plans = regions.map((_, i) => planner(i));
     const input = { policies: [{ structure, plans }], index, groups: table.groups, strengths };

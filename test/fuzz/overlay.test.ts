@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createOverlay } from "../../src/reconciler/resources/overlay.ts";
-import { steeredPart } from "../../src/reconciler/resources/prepare.ts";
+import { extractSteeredState } from "../../src/reconciler/resources/prepare.ts";
 import type { ResourceChange } from "../../src/reconciler/resources/types.ts";
-import { wantedCopies } from "../../src/state/merge/steering/merge.ts";
-import { type Put, withRows } from "../../src/state/store/steering-rows.ts";
+import { listWantedCopies } from "../../src/state/merge/steering/merge.ts";
+import { applySteeringRows, type Put } from "../../src/state/store/steering-rows.ts";
 import { plainState } from "../../src/steering/resource/changes.ts";
 import { viewOfFiles } from "../../src/steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../src/steering/resource/types.ts";
@@ -100,7 +100,7 @@ function restart(world: World, files: object): World {
   const fresh = createWorld(files, world.revision);
   const { revision, exportNumber, restores } = world.files.state;
   fresh.files = viewOfFiles({ ...fresh.files.state, revision, exportNumber, restores });
-  fresh.overrides = withRows(fresh.overrides, puts);
+  fresh.overrides = applySteeringRows(fresh.overrides, puts);
   return fresh;
 }
 
@@ -118,8 +118,8 @@ function describeState(state: DesiredState): unknown {
 function describeMerge(world: World): unknown {
   const merged = world.merged();
   const { view, rows, held, suspended, updates, errors, warnings } = merged;
-  const state = describeState(steeredPart(merged));
-  const copies = wantedCopies(merged);
+  const state = describeState(extractSteeredState(merged));
+  const copies = listWantedCopies(merged);
   const { sections, names } = view;
   return toPlain({
     sections,
@@ -170,7 +170,7 @@ function runSteps(seed: number, firstRevision: number | undefined, tally: Tally)
       tally["refusal" in prepared ? "refused" : "accepted"] += 1;
       // Some are dry runs, whose states stay in the caches too.
       if (!("refusal" in prepared) && below(5) > 0)
-        world.overrides = withRows(world.overrides, prepared.writes as Put[]);
+        world.overrides = applySteeringRows(world.overrides, prepared.writes as Put[]);
     }
 
     const fresh = restart(world, history.at(-1)!);

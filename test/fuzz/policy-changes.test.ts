@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { type BuiltSteering, buildSteering } from "../../src/serving/table/build/build-steering.ts";
 import { createSteeringCore, stepSteering } from "../../src/steering/planning/core.ts";
 import { NOTHING_DESIRED } from "../../src/steering/planning/state.ts";
-import { checkChanged, keepPassed } from "../../src/steering/resource/check/check.ts";
+import { checkChanged, retainPassedChecks } from "../../src/steering/resource/check/check.ts";
 import { placeNowhere } from "../../src/steering/resource/place.ts";
 import { rounds } from "../support/long.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
@@ -98,7 +98,7 @@ test("the checks search for the changed policy, and visit no others", () => {
   const broken = new Proxy({}, { get: () => new Set() });
   let passed = null;
   const visited = countVisited("id", (state) => {
-    passed = keepPassed(passed, state);
+    passed = retainPassedChecks(passed, state);
     assert.deepEqual(checkChanged({ state, broken, steers: [] }, {}, placeNowhere(""), passed), []);
   });
   assert.ok(visited < 30, `${visited} policies`);

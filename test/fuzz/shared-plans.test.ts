@@ -8,7 +8,7 @@ import { compileAll } from "../../src/reconciler/offline/compiled.ts";
 import { putPlans } from "../../src/runtime/dataplane/plan-writer.ts";
 import {
   lacksSpareRows,
-  planRuns,
+  listRunsInUse,
   reclaimAll,
   releaseHold,
   renewSharedRows,
@@ -16,18 +16,23 @@ import {
 } from "../../src/runtime/dataplane/publisher.ts";
 import { readPlan } from "../../src/serving/table/plans.ts";
 import { tableViews } from "../../src/serving/table/reader.ts";
-import { appendRow, findRow, findRowsInUse, isIndex } from "../../src/serving/table/shared-rows.ts";
+import {
+  appendRow,
+  findRow,
+  findRowsInUse,
+  isRowIndex,
+} from "../../src/serving/table/shared-rows.ts";
 import { createQueryCounts } from "../../src/steering/planning/answers.ts";
-import { estimateOf } from "../../src/steering/planning/estimate.ts";
-import { plansOf } from "../../src/steering/planning/plan-contents.ts";
-import { resourceOf } from "../../src/steering/resource/changes.ts";
+import { buildSharedEstimate } from "../../src/steering/planning/estimate.ts";
+import { buildPlansChange } from "../../src/steering/planning/plan-contents.ts";
+import { findResource } from "../../src/steering/resource/changes.ts";
 import { describeOptions } from "../../src/steering/resource/equal-policies.ts";
-import { structuresOf } from "../../src/steering/rules/compose.ts";
+import { buildPolicyStructures } from "../../src/steering/rules/compose.ts";
 import { createGroups } from "../../src/steering/rules/groups.ts";
-import { structureOf } from "../../src/steering/rules/lines.ts";
+import { buildPolicyStructure } from "../../src/steering/rules/lines.ts";
 import { createPlanners } from "../../src/steering/rules/planner.ts";
 import { planRegion } from "../../src/steering/rules/plans.ts";
-import { strengthOf } from "../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
 import { createFolder, desiredState } from "../support/control.ts";
 import { rounds } from "../support/long.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
@@ -52,7 +57,7 @@ function start(t, sections) {
     // As on a server, unchanged policies stay the same objects.
     const state = desiredState(folder, text());
     const policies = state.policies.map((policy) => {
-      const before = resourceOf(compiled.core.desired.policies, policy.id);
+      const before = findResource(compiled.core.desired.policies, policy.id);
       return sameValue(before, policy) ? before : policy;
     });
     compiled.feed({ kind: "configured", now, state: { ...state, policies }, tableInForce: false });
@@ -169,9 +174,13 @@ test("policies share their lines only if each would have the same ones alone", (
   const { regions } = policies.get("n0").structure;
   const table = createGroups(planned.endpoints);
 
-  const structures = structuresOf(desired.policies, () => regions, table);
+  const structures = buildPolicyStructures(desired.policies, () => regions, table);
   for (const structure of structures)
-    assert.deepEqual(structure, structureOf(structure.policy, regions, table), structure.policy.id);
+    assert.deepEqual(
+      structure,
+      buildPolicyStructure(structure.policy, regions, table),
+      structure.policy.id,
+    );
   assert.equal(structures[0].lines, structures[1].lines);
 });
 
@@ -199,7 +208,7 @@ test("in random health states, a shared plan equals the plan made for its region
       ...(ofPools[Math.floor(i / 10)] ?? ofSites[i >> 1]),
     }));
     const strengths = planned.groups.map((group) =>
-      strengthOf(group, planned.endpoints, facts, 3000),
+      computeGroupStrength(group, planned.endpoints, facts, 3000),
     );
     const createPlanner = createPlanners(strengths, 3000);
     for (const { structure } of policies.values()) {
@@ -239,7 +248,7 @@ test("equal lines have one estimate, which stays with them when a policy leaves"
   for (const i of range(270)) sections.policies[`n${i}`].ttlSecs = 30 + i;
   const server = start(t, sections);
   const { core, publisher } = server;
-  assert.equal(planRuns(publisher).length, 2);
+  assert.equal(listRunsInUse(publisher).length, 2);
 
   const calm = listAnswers(server);
   core.loads = new Map(
@@ -247,7 +256,7 @@ test("equal lines have one estimate, which stays with them when a policy leaves"
   );
   server.wait(5000);
   assert.equal(core.planned.balance.rowCount, core.policies.get("n0").rows.length);
-  assert.equal(estimateOf(core, "ns1"), null, "earlier releases would misread it");
+  assert.equal(buildSharedEstimate(core, "ns1"), null, "earlier releases would misread it");
   assert.notDeepEqual(
     listAnswers(server).slice(-24),
     calm.slice(-24),
@@ -319,7 +328,7 @@ test("policies that all differ share few rows, and get new ones when the spare r
     layout: { shared, policies },
   } = publisher;
   assert.ok(findRowsInUse(words, shared).count < 1000);
-  assert.ok(!isIndex(policies.get("n269").row), "its turns are its own");
+  assert.ok(!isRowIndex(policies.get("n269").row), "its turns are its own");
   assert.ok(!lacksSpareRows(publisher));
 
   const before = listAnswers(server);
@@ -330,7 +339,7 @@ test("policies that all differ share few rows, and get new ones when the spare r
   assert.ok(lacksSpareRows(publisher));
 
   const { digest } = publisher.image.directory;
-  assert.deepEqual(renewSharedRows(publisher, { plans: plansOf(core) }).digest, digest);
+  assert.deepEqual(renewSharedRows(publisher, { plans: buildPlansChange(core) }).digest, digest);
   assert.deepEqual(listAnswers(server), listAnswers(start(t, sections)));
   assert.notDeepEqual(listAnswers(server), before);
   assert.ok(!lacksSpareRows(publisher));
@@ -350,7 +359,7 @@ test("indices are copied as plain memory only before readers can reach them", (t
 
   // After the death of the failover thread all plans are written again, in place.
   const before = listAnswers(server);
-  putPlans(publisher, publisher.layout, plansOf(core));
+  putPlans(publisher, publisher.layout, buildPlansChange(core));
   assert.equal(countCopies(), 270);
   assert.deepEqual(listAnswers(server), before);
 });

@@ -2,16 +2,16 @@
 /** Checks, advice and dry runs skip what a change does not reach, and still give the results of looking at all. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { jobOf } from "../../src/reconciler/impact/job.ts";
-import { predict } from "../../src/reconciler/impact/predict.ts";
-import { adviceOn } from "../../src/reconciler/jobs/advice.ts";
+import { createImpactJob } from "../../src/reconciler/impact/job.ts";
+import { predictImpact } from "../../src/reconciler/impact/predict.ts";
+import { listAdvice } from "../../src/reconciler/jobs/advice.ts";
 import { createComparer } from "../../src/reconciler/what-if/compare.ts";
 import { tryConfig } from "../../src/reconciler/what-if/trial.ts";
-import { offersOf } from "../../src/serving/sign/offers.ts";
+import { listPolicyOffers } from "../../src/serving/sign/offers.ts";
 import { decideForced } from "../../src/steering/planning/forced-order.ts";
 import { previewForced } from "../../src/steering/planning/preview.ts";
 import { CombineCache } from "../../src/steering/resource/overlay/combine.ts";
-import { failoverFaults } from "../../src/steering/rules/failover.ts";
+import { findFailoverFaults } from "../../src/steering/rules/failover.ts";
 import { createFolder } from "../support/control.ts";
 import { zoneText } from "../support/daemon.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
@@ -123,10 +123,12 @@ test("after any changes, checks, advice and offers equal those that are computed
     const placeOf = (path) => ({ file: path.join(), line, column: 1 });
     const isKept = ({ key }) => /ONE_POP|POP_PASSED|STEER_DENIAL/.test(key);
     assert.deepEqual(
-      adviceOn(state, maps, placeOf).filter(isKept),
-      failoverFaults({ state, regions, placeOf }).filter(isKept),
+      listAdvice(state, maps, placeOf).filter(isKept),
+      findFailoverFaults({ state, regions, placeOf }).filter(isKept),
     );
-    const [offer, anew] = [state, structuredClone(state)].map((of) => offersOf([of], "n0")[0]);
+    const [offer, anew] = [state, structuredClone(state)].map(
+      (of) => listPolicyOffers([of], "n0")[0],
+    );
     assert.equal(offer?.version, anew?.version);
   }
   assert.ok(refusals > 10 && refusals < 100, `${refusals} refusals`);
@@ -166,8 +168,12 @@ test("the impact on many policies lists the largest moves, and sums up the other
     const { regions } = core.policies.get("n0").structure;
     const byRegion = (id) => Float64Array.from(regions, () => 1 + Number(id.slice(1)));
     const change = { forced: force(core, "drain", "pop2"), delays: core.delays };
-    return predict(
-      jobOf(core, change, { server: "", now: 0, traffic: { byRegion, ofPolicy: () => 1 } }),
+    return predictImpact(
+      createImpactJob(core, change, {
+        server: "",
+        now: 0,
+        traffic: { byRegion, ofPolicy: () => 1 },
+      }),
     );
   });
 

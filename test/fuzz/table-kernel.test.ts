@@ -16,8 +16,8 @@ import { nameToText } from "../../src/dns/protocol/names.ts";
 import { answerBatch, UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
 import { createKernel } from "../../src/serving/answer/scratch.ts";
 import { SETTINGS_WORDS } from "../../src/serving/answer/settings.ts";
-import { openTable } from "../../src/serving/table/open/open.ts";
-import { openPlans } from "../../src/serving/table/open/open-plans.ts";
+import { verifyTable } from "../../src/serving/table/open/open.ts";
+import { verifyPlanRows } from "../../src/serving/table/open/open-plans.ts";
 import { createPlans, PLAN_ROW_SIZE, setPlan } from "../../src/serving/table/plans.ts";
 import { tableViews, viewsOf } from "../../src/serving/table/reader.ts";
 import { liveExtents } from "../../src/serving/table/table-image.ts";
@@ -129,7 +129,7 @@ function askAll(): number {
 }
 
 test("the unmodified table answers queries", () => {
-  assert.equal(openPlans(views, root, words), null);
+  assert.equal(verifyPlanRows(views, root, words), null);
   assert.ok(askAll() > 15);
 });
 
@@ -140,7 +140,7 @@ test("O2: an accepted table gives answers that parse to the end", () => {
     fc.property(fc.array(mutation, { minLength: 1, maxLength: 2 }), (list) => {
       for (const [part, at, value] of list) views.u8[part.ref + (at % part.size)] = value;
       try {
-        if (openTable(views, root, { planRowCount: 4 }).length > 0) return;
+        if (verifyTable(views, root, { planRowCount: 4 }).length > 0) return;
         accepted += 1;
         askAll();
       } finally {

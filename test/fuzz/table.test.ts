@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Mutated tables: openTable says yes or no to any octets, without throwing or hanging; and after a
+ * Mutated tables: verifyTable says yes or no to any octets, without throwing or hanging; and after a
  * yes every read of a walk over the whole table lies inside of it.
  *
  * The views end where the table does, so a read beyond gives `undefined` and the walk of dump.ts
@@ -14,7 +14,7 @@ import {
   SEGMENT_SIZE,
   ZONE_TALLY,
 } from "../../src/base/layout/gen/table.ts";
-import { openSegment, openTable } from "../../src/serving/table/open/open.ts";
+import { verifySegment, verifyTable } from "../../src/serving/table/open/open.ts";
 import { type TableViews, viewsOf } from "../../src/serving/table/reader.ts";
 import { allHeaders, liveExtents, restoreImage } from "../../src/serving/table/table-image.ts";
 import { assertBounded } from "../support/fuzz.ts";
@@ -69,7 +69,7 @@ test("a mutated table is refused, or every read stays within it", () => {
   assertBounded(
     fc.property(fc.array(mutation, { minLength: 1, maxLength: 4 }), (list) => {
       const views = mutated(list);
-      if (openTable(views, root).length > 0) return;
+      if (verifyTable(views, root).length > 0) return;
       accepted += 1;
       const text = dumpTable(views, root);
       assert.doesNotMatch(text, /undefined|NaN/);
@@ -95,7 +95,7 @@ test("with digests any mutation is refused, except in the revision and the zone 
       const changed = ranges.some(({ ref, size }) =>
         Buffer.compare(views.u8.subarray(ref, ref + size), sound.subarray(ref, ref + size)),
       );
-      assert.equal(openTable(views, root, { digest }).length > 0, changed);
+      assert.equal(verifyTable(views, root, { digest }).length > 0, changed);
     }),
     { numRuns: 500 },
   );
@@ -105,8 +105,8 @@ test("opening arbitrary octets neither throws nor hangs", () => {
   assertBounded(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 400 }), fc.nat(500), (octets, ref) => {
       const views = viewsOf(octets);
-      openTable(views, ref, { digest, planRowCount: 1 });
-      openSegment(views, ref & ~15);
+      verifyTable(views, ref, { digest, planRowCount: 1 });
+      verifySegment(views, ref & ~15);
     }),
     { numRuns: 1000 },
   );
@@ -118,7 +118,7 @@ test("opening an arbitrary segment of any kind neither throws nor hangs", () => 
     fc.property(body, fc.nat(5), (octets, kind) => {
       const views = viewsOf(octets);
       views.u32.set([0x415a0001 + kind, views.u8.length - 16], 4);
-      openSegment(views, 16);
+      verifySegment(views, 16);
     }),
     { numRuns: 1000 },
   );
@@ -133,7 +133,7 @@ test("a mutated map or steering segment is refused or is valid", () => {
       const word = (one.ref >> 2) + (at % (one.size >> 2));
       const before = steered.views.u32[word]!;
       steered.views.u32[word] = value;
-      openTable(steered.views, steered.directory!.ref, { planRowCount: 4 });
+      verifyTable(steered.views, steered.directory!.ref, { planRowCount: 4 });
       steered.views.u32[word] = before;
     }),
     { numRuns: 150 },

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The text formats that we parse ourselves, for parsers.test.ts. */
 
-import { tokenOf } from "../../src/app/api/access.ts";
+import { parseAuthorizationToken } from "../../src/app/api/access.ts";
 import { parseSelector, sumSeries } from "../../src/base/common/prometheus.ts";
 import { readRecordData } from "../../src/dns/formats/record-data.ts";
 import { Type } from "../../src/dns/protocol/iana.ts";
@@ -13,13 +13,13 @@ import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
 import { importKnot } from "../../src/features/import/knot/convert.ts";
 import { importNsd } from "../../src/features/import/nsd/convert.ts";
 import { parseQueryList } from "../../src/reconciler/what-if/query-list.ts";
-import { readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
+import { readHttpsQueryHead } from "../../src/runtime/dataplane/stream/https-query.ts";
 import { parseListen } from "../../src/state/config/listen.ts";
 import { parseTree } from "../../src/state/revision/revision.ts";
 import { createReader } from "../../src/steering/agent/latencies.ts";
 import { readLatencies } from "../../src/steering/geo/latency.ts";
 import { parseLocation } from "../../src/steering/geo/location.ts";
-import { parseLogged, parsePrefix } from "../../src/steering/geo/prefix.ts";
+import { parseLoggedAddress, parsePrefix } from "../../src/steering/geo/prefix.ts";
 import { readResolvers } from "../../src/steering/geo/resolvers.ts";
 import {
   parseDuration,
@@ -104,8 +104,8 @@ export const textFormats: Readonly<Record<string, FuzzCase>> = {
     pieces: ["&", "dns=", "%", "=", " ", "A"],
     size: 16_384,
     read: asText((target) => [
-      readHead({ method: "GET", target, contentType: "" }, "/dns-query"),
-      tokenOf(target),
+      readHttpsQueryHead({ method: "GET", target, contentType: "" }, "/dns-query"),
+      parseAuthorizationToken(target),
     ]),
   },
   "names, addresses, times and other single values": {
@@ -123,7 +123,7 @@ export const textFormats: Readonly<Record<string, FuzzCase>> = {
     pieces: ["1", "1h", ":", ".", "/", " ", "-", ",", "a"],
     read: asText((text) => [
       nameFromText(text),
-      parseLogged(text),
+      parseLoggedAddress(text),
       parsePrefix(text),
       parseListen(text),
       parseServer(text, 53),

@@ -11,7 +11,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { test } from "node:test";
 import { IMAGE_HEADER_SIZE, readImageHeader } from "../../src/serving/table/image.ts";
-import { openTable } from "../../src/serving/table/open/open.ts";
+import { verifyTable } from "../../src/serving/table/open/open.ts";
 import { PLAN_ROW_WORDS } from "../../src/serving/table/plans.ts";
 import { viewsOf } from "../../src/serving/table/reader.ts";
 import { dumpTable } from "../support/table/dump.ts";
@@ -67,7 +67,7 @@ for (const name of sources) {
     const stored = new Uint8Array(readFileSync(join(here, "image", `${name}.bin`)));
     const { keys, views, root } = load(stored);
     assert.deepEqual(keys, []);
-    assert.deepEqual(openTable(views, root, { digest }), []);
+    assert.deepEqual(verifyTable(views, root, { digest }), []);
     const expected = readFileSync(join(here, "expect", `${name}.txt`), "utf8");
     assert.equal(dumpTable(views, root), expected);
   });

@@ -20,8 +20,8 @@ import type { Fault } from "../../src/base/common/faults.ts";
 import type { Ref } from "../../src/base/common/units.ts";
 import { SEGMENT_KIND_ZONE_SHARD } from "../../src/base/layout/gen/enums.ts";
 import { IMAGE_HEADER_SIZE, readImageHeader } from "../../src/serving/table/image.ts";
-import { openTable } from "../../src/serving/table/open/open.ts";
-import { openPlans } from "../../src/serving/table/open/open-plans.ts";
+import { verifyTable } from "../../src/serving/table/open/open.ts";
+import { verifyPlanRows } from "../../src/serving/table/open/open-plans.ts";
 import { PLAN_ROW_WORDS } from "../../src/serving/table/plans.ts";
 import { type TableViews, viewsOf } from "../../src/serving/table/reader.ts";
 import { liveExtents, restoreImage } from "../../src/serving/table/table-image.ts";
@@ -88,8 +88,8 @@ function verdictOf(fault: Fault | null | undefined): string {
 }
 
 function verdictHere(image: Loaded): string {
-  const faults = openTable(image.views, image.root, { planRowCount: image.planRows });
-  return verdictOf(faults[0] ?? openPlans(image.views, image.root, image.plans));
+  const faults = verifyTable(image.views, image.root, { planRowCount: image.planRows });
+  return verdictOf(faults[0] ?? verifyPlanRows(image.views, image.root, image.plans));
 }
 
 /** Puts lines to the native opener. */

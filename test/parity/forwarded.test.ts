@@ -12,7 +12,7 @@ import { transports, verdicts } from "../../src/base/layout/slab.ts";
 import { EdnsOption } from "../../src/dns/protocol/iana.ts";
 import { isMessage, type Message, readMessage } from "../../src/dns/protocol/message.ts";
 import { isSubdomain, lowerName, nameFromText } from "../../src/dns/protocol/names.ts";
-import { padded, wantsPadding } from "../../src/runtime/threads/transfer/reply-edns.ts";
+import { padReply, wantsPadding } from "../../src/runtime/threads/transfer/reply-edns.ts";
 import { createKernel, type Kernel } from "../../src/serving/answer/scratch.ts";
 import { observeSettings } from "../../src/serving/answer/settings.ts";
 import { writeRefusal } from "../../src/serving/answer/slow.ts";
@@ -83,7 +83,7 @@ function expectedOf(k: Kernel, cache: AnswerCache, asked: TableViews, request: M
     edns && { ...edns, options },
     room,
   );
-  return wantsPadding(request, transport) ? padded(reply, room) : reply;
+  return wantsPadding(request, transport) ? padReply(reply, room) : reply;
 }
 
 test("both kernels answer from the cache as the transfer thread does", { skip }, (t) => {

@@ -16,9 +16,9 @@ import { readMessage } from "../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
 import { publish } from "../../src/runtime/dataplane/publisher.ts";
 import { currentRoot } from "../../src/serving/table/publish.ts";
-import { apexKey, headerOf } from "../../src/serving/table/table-image.ts";
+import { apexKey, findHeaderRef } from "../../src/serving/table/table-image.ts";
 import { decodeAccess, encodeAccess } from "../../src/serving/table/zone-access.ts";
-import { contains, cut, printPrefix } from "../../src/steering/geo/prefix.ts";
+import { contains, printPrefix, truncateToPrefix } from "../../src/steering/geo/prefix.ts";
 import { zoneText } from "../support/daemon.ts";
 import { signWorld } from "../support/dnssec/signed-world.ts";
 import { askBoth, createPair } from "../support/kernel/parity.ts";
@@ -76,7 +76,7 @@ test("both kernels answer only the clients on a random allow list, and reveal no
   for (let list = 0; list < rounds(40, 1000); list += 1) {
     const networks = Array.from({ length: below(4) }, () => {
       const octets = drawAddress();
-      const prefix = cut(
+      const prefix = truncateToPrefix(
         { family: octets.length === 4 ? 4 : 6, octets },
         below(octets.length * 8 + 1),
       );
@@ -149,7 +149,8 @@ test("the rules without a key can be read back from the table", () => {
     { prefix: null, key: null, tls: true },
   ];
   const { image } = restrict(createZones(), rules).publisher;
-  const read = (apex: string) => decodeAccess(image.views, headerOf(image, nameFromText(apex)!));
+  const read = (apex: string) =>
+    decodeAccess(image.views, findHeaderRef(image, nameFromText(apex)!));
 
   const written = [
     { prefix: "10.0.0.0/9", tls: false },

@@ -8,7 +8,11 @@ import { Type } from "../../src/dns/protocol/iana.ts";
 import type { ReadRun } from "../../src/dns/protocol/message.ts";
 import { ROOT_NAME } from "../../src/dns/protocol/names.ts";
 import { createLineWriter } from "../../src/dns/zone/line-writer.ts";
-import { collect, collectedValue, createCollector } from "../../src/dns/zone/received.ts";
+import {
+  collectedValue,
+  collectReceivedRecord,
+  createCollector,
+} from "../../src/dns/zone/received.ts";
 import { readNativeRun } from "../../src/runtime/dataplane/native-runs.ts";
 import {
   createReceiver,
@@ -76,7 +80,7 @@ function receive(messages: readonly Uint8Array[], isNative: boolean, options: Op
 
   const onRecord = (record: TransferRecord): void => {
     const at = lines.size();
-    if (!(lines.write(record) && collect(collector, record, at))) unfit.push(at);
+    if (!(lines.write(record) && collectReceivedRecord(collector, record, at))) unfit.push(at);
   };
   const readRun: ReadRun = (message, at, countMax) => {
     const run = readNativeRun(addon!, { lines, collector }, message, at, countMax);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { POLICY_TALLIES_AT } from "../../src/base/layout/gen/counters.ts";
 import { composeQuery } from "../../src/dns/protocol/compose.ts";
-import { answersByPop } from "../../src/runtime/dataplane/tallies.ts";
+import { sumAnswersByPolicyAndPop } from "../../src/runtime/dataplane/tallies.ts";
 import { sharesRows } from "../../src/serving/table/image.ts";
 import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";
@@ -34,7 +34,9 @@ function askScript(memory?) {
 test("each policy with shared rows has its own count of answers", () => {
   const { tallies, image } = askScript().publisher;
   assert.ok(sharesRows(image));
-  const counts = answersByPop(tallies, 1).map((count) => Object.values(count).join(" "));
+  const counts = sumAnswersByPolicyAndPop(tallies, 1).map((count) =>
+    Object.values(count).join(" "),
+  );
   assert.deepEqual(counts, ["n0 fra 1", "n7 fra 2", "n269 fra 1"]);
 });
 

@@ -12,7 +12,7 @@ import { composeMessage, composeQuery } from "../../src/dns/protocol/compose.ts"
 import { Opcode, Rcode } from "../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
 import { signRequest, type TsigKey } from "../../src/dns/protocol/tsig.ts";
-import { linesOf } from "../../src/dns/zone/master.ts";
+import { rrsetToLines } from "../../src/dns/zone/master.ts";
 import { type Publication, publish } from "../../src/runtime/dataplane/publisher.ts";
 import { SAVED_TABLE_NAME } from "../../src/runtime/dataplane/saved/saved-name.ts";
 import type { WantedZone } from "../../src/runtime/dataplane/transfer-link.ts";
@@ -330,7 +330,7 @@ test("§3.3: a steered name cannot be updated, its neighbours can", async (t) =>
   thread.post({ kind: "store-progress", progress: { version: 1, lagging: [] } });
   assert.equal(await answer, Rcode.NOERROR);
   const rows = [...readRRsetRows(store, zoneScope("example.org."))];
-  assert.deepEqual(rows.map(linesOf), ["b.example.org. 9 IN A 192.0.2.9\n"]);
+  assert.deepEqual(rows.map(rrsetToLines), ["b.example.org. 9 IN A 192.0.2.9\n"]);
   store.close();
 });
 

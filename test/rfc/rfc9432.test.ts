@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   type CatalogMember,
-  groupOf,
+  findCatalogGroup,
   type Membership,
   readCatalog,
   settleCatalogs,
@@ -88,10 +88,10 @@ const labels = (settled: ReturnType<typeof settleCatalogs>): string[] =>
 
 test("§4.4.2: the first configured group of a member applies, and unknown groups are ignored", () => {
   const known = ["gold", "silver"];
-  assert.equal(groupOf(["silver"], known), "silver");
-  assert.equal(groupOf(["silver", "gold", "x"], known), "gold");
-  assert.equal(groupOf(["Gold", "x"], known), null);
-  assert.equal(groupOf([], known), null);
+  assert.equal(findCatalogGroup(["silver"], known), "silver");
+  assert.equal(findCatalogGroup(["silver", "gold", "x"], known), "gold");
+  assert.equal(findCatalogGroup(["Gold", "x"], known), null);
+  assert.equal(findCatalogGroup([], known), null);
   const text = `${VERSION}a.zones PTR one.example.\ngroup.a.zones TXT "\\195\\164" "b"\n`;
   const read = catalog(text);
   assert.ok("members" in read);

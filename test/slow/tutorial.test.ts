@@ -7,7 +7,7 @@ import { chmodSync, chownSync, cpSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { serverIn } from "../../src/runtime/threads/claim.ts";
+import { findServerPid } from "../../src/runtime/threads/claim.ts";
 import { createSite, until, untilPasses } from "../support/daemon.ts";
 import { createStar } from "../support/netns-star.ts";
 import { install, skipInstall } from "../support/packages/install.ts";
@@ -70,7 +70,7 @@ async function createWorld(t: TestContext) {
       `ip route change default via ${star.host(host).replace(/2$/, "1")} src ${addresses[0]}`,
     );
     site.atEnd(() => {
-      const pid = serverIn(site.path(`${host}/state`));
+      const pid = findServerPid(site.path(`${host}/state`));
       if (pid !== null) spawnSync("kill", ["-9", String(pid)]);
     });
   }

@@ -9,7 +9,7 @@ import { compileMap } from "../../src/reconciler/compile/map.ts";
 import { runSignJob } from "../../src/reconciler/compile/sign-job.ts";
 import { compileZone } from "../../src/reconciler/compile/zone.ts";
 import { createLoop } from "../../src/reconciler/jobs/loop.ts";
-import { signedTable } from "../../src/reconciler/jobs/table-zones.ts";
+import { createSignedTable } from "../../src/reconciler/jobs/table-zones.ts";
 import { createMemory } from "../../src/runtime/dataplane/memory.ts";
 import { createPublisher } from "../../src/runtime/dataplane/publisher.ts";
 import { createLog } from "../../src/runtime/telemetry/log.ts";
@@ -85,7 +85,7 @@ export function createChangeWorld(t: TestContext, folder: string) {
   });
   t.after(loop.close);
   loop.signing.use(({ dnssec }) => (dnssec === undefined ? { kind: "plain" } : SIGNED));
-  const table = signedTable(() => publisher.image);
+  const table = createSignedTable(() => publisher.image);
   const isQueued = (apex: string): boolean => loop.serving.isRunning(apex) && !jobs.has(apex);
   const isQuiet = (): boolean =>
     !loop.core.isPublishScheduled && (jobs.size > 1 || !loop.core.zones.keys().some(isQueued));

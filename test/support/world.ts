@@ -48,16 +48,16 @@ import { readResolvers } from "../../src/steering/geo/resolvers.ts";
 import type { FoldedMap, WalkedDatabase } from "../../src/steering/geo/types.ts";
 import type { EndpointVerdict } from "../../src/steering/health/verdict.ts";
 import type { PlansChange } from "../../src/steering/planning/effect.ts";
-import { groupContents, policyPlans } from "../../src/steering/planning/plan-contents.ts";
+import { listGroupContents, listPolicyPlans } from "../../src/steering/planning/plan-contents.ts";
 import type { Endpoint, GeoMap, Policy, Pool, Pop } from "../../src/steering/resource/types.ts";
-import { withItsBranches } from "../../src/steering/rules/branches.ts";
-import { structuresOf } from "../../src/steering/rules/compose.ts";
+import { listWithBranches } from "../../src/steering/rules/branches.ts";
+import { buildPolicyStructures } from "../../src/steering/rules/compose.ts";
 import { markWithheld } from "../../src/steering/rules/denials.ts";
 import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
 import { createGroups, type GroupTable } from "../../src/steering/rules/groups.ts";
 import type { PolicyStructure } from "../../src/steering/rules/lines.ts";
 import { createPlanner as plannerOf } from "../../src/steering/rules/planner.ts";
-import { strengthOf } from "../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
 
 /** `www A AAAA` of a zone takes its answers from a policy. */
 export interface SteeredText {
@@ -242,7 +242,9 @@ function createPlanner(
 ): Planner {
   const groups = createGroups(indexEndpoints(parts));
   const regionsOf = (map: string) => folded.get(map)!.regions;
-  const structures = structuresOf(parts.policies, regionsOf, groups).flatMap(withItsBranches);
+  const structures = buildPolicyStructures(parts.policies, regionsOf, groups).flatMap(
+    listWithBranches,
+  );
   return { groups, structures };
 }
 
@@ -264,7 +266,9 @@ export function plansOf({ groups, structures }: Planner, facts: Facts = {}, now 
     };
     return { status: "up", ...none, ...fact };
   });
-  const strengths = groups.groups.map((one) => strengthOf(one, groups.index, verdicts, now));
+  const strengths = groups.groups.map((one) =>
+    computeGroupStrength(one, groups.index, verdicts, now),
+  );
   const policies = structures.map((structure) => {
     const plans = [...structure.regions.keys()].map(plannerOf(structure, strengths, now));
     const rows = markWithheld(structure.policy, plans);
@@ -281,8 +285,8 @@ export function plansOf({ groups, structures }: Planner, facts: Facts = {}, now 
     overloadedSince: null,
   };
   return {
-    groups: groupContents(planned),
-    policies: policyPlans(new Map(policies)),
+    groups: listGroupContents(planned),
+    policies: listPolicyPlans(new Map(policies)),
   };
 }
 

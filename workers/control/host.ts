@@ -21,14 +21,14 @@ import { createCatalogs } from "../../src/reconciler/desired/catalogs.ts";
 import { createComposer } from "../../src/reconciler/desired/compose.ts";
 import { removeFormerCopies } from "../../src/reconciler/desired/former-copies.ts";
 import { createJoining } from "../../src/reconciler/desired/joining.ts";
-import { createControlStore, withoutPassingLags } from "../../src/reconciler/desired/store.ts";
+import { createControlStore, delayShortLivedLags } from "../../src/reconciler/desired/store.ts";
 import { withStoredKeys } from "../../src/reconciler/desired/stored-keys.ts";
 import { createStoredZones, type StoredZones } from "../../src/reconciler/desired/stored-zones.ts";
 import {
   createControlTransfer,
   type TransferHandlers,
 } from "../../src/reconciler/desired/transfer.ts";
-import { createWants } from "../../src/reconciler/desired/wanted-transfers.ts";
+import { createTransferWantedCache } from "../../src/reconciler/desired/wanted-transfers.ts";
 import { createKnownZones } from "../../src/reconciler/jobs/known-zones.ts";
 import { createLoop, type Loop } from "../../src/reconciler/jobs/loop.ts";
 import { findOtherAccess } from "../../src/reconciler/jobs/publish.ts";
@@ -54,9 +54,9 @@ import {
 import {
   adoptSteering,
   createRulesKeeper,
+  listCandidateStates,
   type RulesKeeper,
-  savedRules,
-  statesOf,
+  readSavedSteeringRules,
 } from "../../src/reconciler/service-host/saved-steering.ts";
 import {
   createServices,
@@ -77,14 +77,14 @@ import { createTransitionRing } from "../../src/runtime/telemetry/transitions.ts
 import type { ControlData, KnownHealth } from "../../src/runtime/threads/messages.ts";
 import { apexAt, hasData, headerWord } from "../../src/serving/table/find-zone.ts";
 import { currentRoot } from "../../src/serving/table/publish.ts";
-import { allHeaders, headerOf, type TableImage } from "../../src/serving/table/table-image.ts";
+import { allHeaders, findHeaderRef, type TableImage } from "../../src/serving/table/table-image.ts";
 import { decodeAccess } from "../../src/serving/table/zone-access.ts";
 import { findRevisionBounds } from "../../src/state/config/bounds.ts";
 import { SAVED_ZONES_FOLDER } from "../../src/state/config/load.ts";
 import type { ReloadResult } from "../../src/state/documents/documents.ts";
 import type { ProberReport } from "../../src/steering/health/types.ts";
 import type { Restored } from "../../src/steering/planning/event.ts";
-import { plannedEnds } from "../../src/steering/resource/periods.ts";
+import { listPlannedEnds } from "../../src/steering/resource/periods.ts";
 import { listOrders } from "../../src/steering/rules/orders.ts";
 
 /** The host, and the parts of it that only the thread itself uses. */
@@ -209,7 +209,7 @@ function openSources(
       },
       transfer: () => transfer,
       isServing: () => configuration.state.isConfigured,
-      onProgress: withoutPassingLags((progress) => {
+      onProgress: delayShortLivedLags((progress) => {
         transfer.progressed(progress);
         if (data.node.cluster) post({ kind: "store-progress", progress });
       }),
@@ -232,7 +232,7 @@ function openStoredZones(host: () => Host, log: Log, stateFolder: string): Store
   };
   const readServedClients = (apex: string) => {
     const { image } = host().loop.publisher;
-    return decodeAccess(image.views, headerOf(image, nameFromText(apex)!));
+    return decodeAccess(image.views, findHeaderRef(image, nameFromText(apex)!));
   };
   const reader = () => host().store.reader;
   return createStoredZones({
@@ -284,7 +284,7 @@ function openTransfer(
   handlers: TransferHandlers,
 ) {
   const keyring = createKeyring((text) => log.warn(text));
-  const wants = createWants();
+  const wants = createTransferWantedCache();
   const findWanted = () => {
     const orders = listOrders(desired().pops, loop().followedStates());
     return wants(desired(), keyring.read(desired().keys), state.loaded.node.resolvers, orders);
@@ -361,10 +361,12 @@ function resumeSteering(host: ControlHost, knownHealth: KnownHealth | null): () 
 
   const restored = (): Restored => ({ ...services.get(probeService).restored(), ...knownHealth });
   const report = (problem: string): void => host.log.warn(problem);
-  const saved = servesSaved ? adoptSteering(publisher, savedRules(stateFolder, report)) : null;
+  const saved = servesSaved
+    ? adoptSteering(publisher, readSavedSteeringRules(stateFolder, report))
+    : null;
   if (saved !== null) {
     const { state } = saved;
-    const ends = plannedEnds(state, Date.now(), now());
+    const ends = listPlannedEnds(state, Date.now(), now());
     loop.feed({
       ...restored(),
       kind: "wanted",
@@ -379,7 +381,7 @@ function resumeSteering(host: ControlHost, knownHealth: KnownHealth | null): () 
 
   return () => {
     const states = servesSaved
-      ? statesOf(configuration.desired(), stateFolder, data.configFile)
+      ? listCandidateStates(configuration.desired(), stateFolder, data.configFile)
       : [];
     return { ...restored(), saved: adoptSteering(publisher, states) };
   };
@@ -414,12 +416,12 @@ function createApply(
       kind: "configured",
       now: now(),
       state,
-      ends: plannedEnds(state, Date.now(), now()),
+      ends: listPlannedEnds(state, Date.now(), now()),
       tableInForce: root !== 0,
       zonesInForce: { get: (apex: string) => findServedSerial(image, apex) },
       apexesInForce: {
         size: image.zoneCount,
-        has: (apex) => headerOf(image, nameFromText(apex)!) !== 0,
+        has: (apex) => findHeaderRef(image, nameFromText(apex)!) !== 0,
       },
       findOtherAccess: () => findOtherAccess(image, state),
       policiesInForce: image.steering?.policyIndex.keys() ?? [],
@@ -443,7 +445,7 @@ function createApply(
 /** The serial of a zone that has data in the table. */
 function findServedSerial(image: TableImage, apex: string): number | undefined {
   const name = image.zoneCount === 0 ? null : nameFromText(apex);
-  const zone = name === null ? 0 : headerOf(image, name);
+  const zone = name === null ? 0 : findHeaderRef(image, name);
   const { views } = image;
   return zone !== 0 && hasData(views, zone) ? headerWord(views, zone, ZONE_SERIAL) : undefined;
 }

@@ -69,7 +69,7 @@ async function waitForData(): Promise<ControlData> {
       const known = firstRead?.file === message.configFile ? firstRead.known : null;
       resolve({ ...message, lastGood: message.lastGood ?? known });
     } else if (message.kind === "read") {
-      const { known, answer } = (await program).readFirst(message.configFile);
+      const { known, answer } = (await program).readFirstConfiguration(message.configFile);
       firstRead = { file: message.configFile, known };
       port.postMessage(answer);
     } else handle(message);

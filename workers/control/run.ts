@@ -13,7 +13,12 @@ import type { MessagePort } from "node:worker_threads";
 import { service as apiService, createControlView } from "../../src/app/api/service.ts";
 import { collectOnDemand } from "../../src/base/system/budget/collect.ts";
 import { collectAfterBursts, collectWhenCalm } from "../../src/base/system/garbage.ts";
-import { engineGivesWay, giveWay, NICE_CONTROL, ownTask } from "../../src/base/system/priority.ts";
+import {
+  lowerEnginePriority,
+  lowerThreadPriority,
+  NICE_CONTROL,
+  readOwnTaskId,
+} from "../../src/base/system/priority.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import {
   defineService,
@@ -32,7 +37,7 @@ import { type ControlHost, openHost } from "./host.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createTicks } from "./ticks.ts";
 
-export { readFirst } from "../../src/reconciler/reload/config-reader.ts";
+export { readFirstConfiguration } from "../../src/reconciler/reload/config-reader.ts";
 
 /**
  * The longest time that the API waits for the first table. Loading its libraries blocks this thread for longer than
@@ -71,9 +76,9 @@ export async function runControl(
     await Promise.race([handedOver, pause(HANDOVER_MS_MAX, null, { ref: false })]);
 
   // Once there is a table, this thread lowers its priority in favour of the threads that answer queries.
-  if (host.servesSaved) giveWay(NICE_CONTROL);
+  if (host.servesSaved) lowerThreadPriority(NICE_CONTROL);
   else {
-    void host.firstTable.then(() => giveWay(NICE_CONTROL)).then(engineGivesWay);
+    void host.firstTable.then(() => lowerThreadPriority(NICE_CONTROL)).then(lowerEnginePriority);
   }
 
   beginCompiling(host);
@@ -88,7 +93,7 @@ export async function runControl(
     tick(host);
     if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) sendHeartbeat();
   });
-  post({ kind: "ready", api: api.addresses, task: ownTask() });
+  post({ kind: "ready", api: api.addresses, task: readOwnTaskId() });
 
   // The start leaves some 50 MiB of garbage, which a process that is busy with queries would never return.
   void host.firstTable.then(() => collectWhenCalm(releaseMemory));

@@ -5,12 +5,12 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { readRegular } from "../../src/base/system/file.ts";
-import { giveWay, NICE_COMPILE } from "../../src/base/system/priority.ts";
+import { lowerThreadPriority, NICE_COMPILE } from "../../src/base/system/priority.ts";
 import {
   examineDatabase,
+  installClusterVersion,
   putDatabase,
   rollbackDatabase,
-  takeDatabase,
   updateDatabase,
 } from "../../src/features/databases/install.ts";
 import type { DatabaseJob } from "../../src/features/databases/thread.ts";
@@ -19,14 +19,14 @@ import type { DatabaseOutcome } from "../../src/state/documents/databases.ts";
 
 guardThread("database");
 
-giveWay(NICE_COMPILE);
+lowerThreadPriority(NICE_COMPILE);
 const job = workerData as DatabaseJob;
 parentPort!.postMessage(await runDatabaseJob(job));
 
 async function runDatabaseJob({ config, database, order }: DatabaseJob): Promise<DatabaseOutcome> {
   if (order.kind === "rollback") return rollbackDatabase(database);
   if (order.kind === "examine") return examineDatabase(database);
-  if (order.kind === "take") return takeDatabase(database, order);
+  if (order.kind === "take") return installClusterVersion(database, order);
   if (order.kind === "update") return updateDatabase(database, { config, ...order });
 
   const octets = readRegular(order.file);

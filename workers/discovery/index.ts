@@ -4,7 +4,7 @@
  * (src/features/discovery).
  */
 import { parentPort } from "node:worker_threads";
-import { giveWay, NICE_CONTROL } from "../../src/base/system/priority.ts";
+import { lowerThreadPriority, NICE_CONTROL } from "../../src/base/system/priority.ts";
 import { createWatcher } from "../../src/features/discovery/thread.ts";
 import { sources } from "../../src/runtime/sources/index.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
@@ -13,7 +13,7 @@ guardThread("discovery");
 
 // Its priority is above that of the compilers, because clients get withdrawn addresses while it is
 // delayed.
-giveWay(NICE_CONTROL);
+lowerThreadPriority(NICE_CONTROL);
 const port = parentPort!;
 const watcher = createWatcher(sources, (reports) => port.postMessage(reports));
 port.on("message", watcher.order);

@@ -18,8 +18,8 @@ import { collectAfterStart } from "../../src/base/system/garbage.ts";
 import { listInterfaceAddresses } from "../../src/base/system/interfaces.ts";
 import { createProber, type ProberCommand } from "../../src/features/probes/rounds.ts";
 import { startOutsideProbes } from "../../src/features/verdicts/runner.ts";
-import { createAuthorities } from "../../src/runtime/net/authorities.ts";
-import { createSecrets, createTokens } from "../../src/runtime/net/token-file.ts";
+import { createTlsContextCache } from "../../src/runtime/net/authorities.ts";
+import { createSecretHeaderCache, createTokenCache } from "../../src/runtime/net/token-file.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 import { findOwnKind } from "../../src/steering/discovery/addresses.ts";
 import type { ControlTarget, ProbeTarget } from "../../src/steering/health/types.ts";
@@ -39,12 +39,12 @@ export interface ProberData {
 
 guardThread("prober");
 const { port, commandsFolder = null, ...bounds } = workerData as ProberData;
-const secureContext = createAuthorities();
+const secureContext = createTlsContextCache();
 const probes = startProbes({
   secureContext,
-  tokenOf: createTokens(),
-  secretOf: createSecrets(),
-  loadIcmp: async () => (await import("../../src/runtime/dataplane/icmp.ts")).createIcmp(),
+  tokenOf: createTokenCache(),
+  secretOf: createSecretHeaderCache(),
+  loadIcmp: async () => (await import("../../src/runtime/dataplane/icmp.ts")).createIcmpOpener(),
 });
 
 const launcher = `../launcher.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`;

@@ -10,10 +10,10 @@ import { reasonOf } from "../../src/base/common/reason.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 import type { StrategyData, StrategyReport } from "../../src/runtime/threads/strategy-thread.ts";
 import {
+  extractStrategy,
   type Strategy,
   type StrategyInput,
   scoreInput,
-  strategyIn,
 } from "../../src/steering/plugins/strategy.ts";
 
 guardThread("strategy");
@@ -29,7 +29,7 @@ async function loadStrategies({ files }: StrategyData): Promise<void> {
       throw new Error(`${name}: ${reasonOf(error)}`);
     });
 
-    const strategy = strategyIn(module, basename(file, extname(file)));
+    const strategy = extractStrategy(module, basename(file, extname(file)));
     if ("error" in strategy) throw new Error(`${name}: ${strategy.error}`);
     if (strategies.has(strategy.name!))
       throw new Error(`${name}: another strategy is already named ${strategy.name}`);

@@ -17,7 +17,7 @@ import type { Connection } from "./connections.ts";
 import { type DnsContext, serveFrames } from "./dns.ts";
 import { createHttp1 } from "./http1.ts";
 import { serveHttp2 } from "./http2.ts";
-import { acceptBalancer, readHeader } from "./proxy.ts";
+import { acceptBalancer, consumeProxyHeader } from "./proxy.ts";
 import { createTls, type Tls } from "./tls.ts";
 
 /** ALPN, in the order of preference (RFC 7858 §3.2, RFC 9103 §8.1). */
@@ -87,10 +87,10 @@ export function createAcceptors(
   const serveProxied = (connection: Connection): void =>
     peekFirstOctet(connection.socket, (firstOctet) => {
       if (connection.transport === TRANSPORT_TCP || firstOctet !== TLS_HANDSHAKE) {
-        return readHeader(context, connection, () => serve(connection));
+        return consumeProxyHeader(context, connection, () => serve(connection));
       }
       secure(connection, (_, stream) =>
-        readHeader(context, connection, () => serveSecure(connection, stream)),
+        consumeProxyHeader(context, connection, () => serveSecure(connection, stream)),
       );
     });
 

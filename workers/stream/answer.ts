@@ -14,7 +14,7 @@ import { monotonicMs } from "../../src/base/system/clock.ts";
 import { createSampler } from "../../src/runtime/dataplane/overload.ts";
 import {
   putQuestion,
-  questionOf,
+  readSlowQuestion,
   type SlowQuestion,
 } from "../../src/runtime/dataplane/slow-link.ts";
 import { goOffline, observeRoot } from "../../src/serving/table/publish.ts";
@@ -77,7 +77,7 @@ export function createStreamAnswerer(reader: Reader, updateSettings: () => void)
       return sizeOut === 0 ? null : viewAnswer(sizeOut);
     },
     isSlow: () => slab.u8[slot.PACKET_SLOT_VERDICT] === VERDICT_SLOW,
-    question: () => questionOf(slab, 0),
+    question: () => readSlowQuestion(slab, 0),
     refuse: () => viewAnswer(answerer.refuseSlow(slab, 0)),
   };
 }

@@ -25,7 +25,12 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
-import { createOrder, type Order, type Place, placeOf } from "../../src/base/common/order.ts";
+import {
+  createOrder,
+  createOrderPlace,
+  type Order,
+  type Place,
+} from "../../src/base/common/order.ts";
 import { resetSocket } from "../../src/base/common/reset.ts";
 import {
   COUNTER_TCP_ACCEPTED,
@@ -270,7 +275,7 @@ function open(state: State, socket: Socket, transport: number): TrackedConnectio
     byUse: null as never,
   };
 
-  connection.byUse = placeOf(connection);
+  connection.byUse = createOrderPlace(connection);
   all.add(connection);
   byUse.toEnd(connection.byUse);
   socket.on("error", ignore);

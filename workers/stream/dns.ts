@@ -48,7 +48,7 @@ export interface DnsContext {
 }
 
 /** The state of a stream that the native pump has served until now. */
-export interface Begun {
+export interface StreamHandover {
   /** Answer frames, or their rest, that are still to be sent. */
   readonly unsent?: Uint8Array;
   /** The answerer holds a slow request of this stream, which came before `unread`. */
@@ -62,7 +62,7 @@ export function serveFrames(
   context: DnsContext,
   connection: Connection,
   stream: Duplex,
-  handover: Begun = {},
+  handover: StreamHandover = {},
 ): void {
   const { answerer, connections, time, count, answered } = context;
   const framer = createFramer();
@@ -165,7 +165,7 @@ function takeOver(
   context: DnsContext,
   connection: Connection,
   stream: Duplex,
-  { unsent, isSlow }: Begun,
+  { unsent, isSlow }: StreamHandover,
   resume: () => void,
 ): void {
   // A client that has closed its side still gets the answers to the queries that were read.

@@ -8,10 +8,10 @@
  */
 import type { IncomingMessage } from "node:http";
 import { Duplex } from "node:stream";
-import { originForm, readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
+import { originForm, readHttpsQueryHead } from "../../src/runtime/dataplane/stream/https-query.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
-import { respond, whole } from "./https-reply.ts";
+import { awaitRequestBody, respondToHttpsRequest } from "./https-reply.ts";
 
 const END_OF_HEAD = "\r\n\r\n";
 
@@ -40,14 +40,14 @@ export function createHttp1(
     });
 
     const { method = "", url = "", headers } = request;
-    const head = readHead(
+    const head = readHttpsQueryHead(
       { method, target: originForm(url), contentType: headers["content-type"] ?? "" },
       path,
     );
-    whole(request, head, (parsed) => {
+    awaitRequestBody(request, head, (parsed) => {
       // HTTP/1.1 can skip a body only by reading it, and a refused one may be endless.
       if (parsed.kind === "refused" && !request.complete) response.shouldKeepAlive = false;
-      respond(context, connection, parsed, ({ status, headers: fields, body }) => {
+      respondToHttpsRequest(context, connection, parsed, ({ status, headers: fields, body }) => {
         response.writeHead(status, { ...fields, "content-length": body.length });
         response.end(body);
       });

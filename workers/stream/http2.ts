@@ -9,10 +9,13 @@
  */
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { Duplex } from "node:stream";
-import { readBody, readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
+import {
+  readHttpsQueryBody,
+  readHttpsQueryHead,
+} from "../../src/runtime/dataplane/stream/https-query.ts";
 import type { Connection } from "./connections.ts";
 import { type DnsContext, isFull } from "./dns.ts";
-import { type Reply, replyToSlow, respond, whole } from "./https-reply.ts";
+import { awaitRequestBody, type Reply, replyToSlow, respondToHttpsRequest } from "./https-reply.ts";
 import type { SessionStream } from "./session.ts";
 
 /** Requests of one connection at a time (RFC 9113 §5.1.2). */
@@ -56,9 +59,10 @@ export function resumeHttp2(
     while (!isFull(context, connection)) {
       const request = stream.takeRequest();
       if (request === null) return true;
-      const head = readHead(request, path);
-      const parsed = head.kind === "body" && request.body ? readBody(request.body) : head;
-      if (parsed.kind !== "body") respond(context, connection, parsed, senderFor(request.id));
+      const head = readHttpsQueryHead(request, path);
+      const parsed = head.kind === "body" && request.body ? readHttpsQueryBody(request.body) : head;
+      if (parsed.kind !== "body")
+        respondToHttpsRequest(context, connection, parsed, senderFor(request.id));
     }
     return false;
   };
@@ -162,11 +166,11 @@ function createRequestHandler(context: DnsContext, path: string, connection: Con
     const request = { method: text(":method"), target: text(":path") };
     const contentType = text("content-type");
     hold(request.method + request.target + contentType);
-    whole(stream, readHead({ ...request, contentType }, path), (parsed) => {
+    awaitRequestBody(stream, readHttpsQueryHead({ ...request, contentType }, path), (parsed) => {
       if (stream.destroyed || stream.closed) return;
       const answer = (): void => {
         release();
-        respond(context, connection, parsed, (reply) => send(stream, reply));
+        respondToHttpsRequest(context, connection, parsed, (reply) => send(stream, reply));
       };
       waiting.add(answer);
       stream.off("data", hold).once("close", () => waiting.delete(answer));

@@ -14,10 +14,10 @@ import { nameSize } from "../../src/dns/protocol/names.ts";
 import {
   DNS_MESSAGE_TYPE,
   type HttpHead,
-  readBody,
+  readHttpsQueryBody,
 } from "../../src/runtime/dataplane/stream/https-query.ts";
 import { TYPE_AXFR, TYPE_IXFR } from "../../src/serving/answer/codes.ts";
-import { freshness } from "../../src/serving/answer/freshness.ts";
+import { computeFreshnessSecs } from "../../src/serving/answer/freshness.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 
@@ -34,7 +34,7 @@ export interface Reply {
  * Calls `onComplete` once: at once if the request needs no body, and else when the body has arrived
  * or is too large.
  */
-export function whole(
+export function awaitRequestBody(
   request: Readable,
   head: HttpHead,
   onComplete: (head: HttpHead) => void,
@@ -52,7 +52,7 @@ export function whole(
     else if (size - chunk.length <= TCP_SIZE_MAX) onComplete({ kind: "refused", status: 413 });
   });
   request.on("end", () => {
-    if (size <= TCP_SIZE_MAX) onComplete(readBody(Buffer.concat(chunks)));
+    if (size <= TCP_SIZE_MAX) onComplete(readHttpsQueryBody(Buffer.concat(chunks)));
   });
 }
 
@@ -60,7 +60,7 @@ export function whole(
  * Answers one request and accounts for its time. A client that has used up its processor time is
  * dismissed.
  */
-export function respond(
+export function respondToHttpsRequest(
   context: DnsContext,
   connection: Connection,
   head: HttpHead,
@@ -123,7 +123,7 @@ export function replyToSlow(
 function buildDnsReply(body: Uint8Array): Reply {
   const headers = {
     "content-type": DNS_MESSAGE_TYPE,
-    "cache-control": `max-age=${freshness(body)}`,
+    "cache-control": `max-age=${computeFreshnessSecs(body)}`,
   };
   return { status: 200, headers, body };
 }

@@ -25,7 +25,7 @@ import { countTurn, type Reader } from "../boot.ts";
 import { type Acceptors, transportOf } from "./accept.ts";
 import type { StreamAnswerer } from "./answer.ts";
 import type { Connection } from "./connections.ts";
-import { type Begun, type DnsContext, serveFrames } from "./dns.ts";
+import { type DnsContext, type StreamHandover, serveFrames } from "./dns.ts";
 import { resumeHttp2 } from "./http2.ts";
 import { SessionStream } from "./session.ts";
 
@@ -94,7 +94,7 @@ function serveSession(
   httpsPath: string,
   connection: Connection,
   session: number,
-  { unsent, unread, isSlow }: Required<Begun>,
+  { unsent, unread, isSlow }: Required<StreamHandover>,
 ): void {
   const context = parts.context();
   const { pump, limits, time, count } = context;

@@ -23,14 +23,14 @@ import { TRANSPORT_UDP } from "../../src/base/layout/gen/enums.ts";
 import { UDP_SIZE_MAX } from "../../src/base/layout/limits.ts";
 import type { ListenAddress } from "../../src/base/system/address.ts";
 import { writeAddress } from "../../src/base/system/address.ts";
-import { replyWith } from "../../src/runtime/dataplane/slow-link.ts";
+import { createDatagramAsker } from "../../src/runtime/dataplane/slow-link.ts";
 import {
   PROXY_HEADER_SIZE_MAX,
   type ProxyClient,
   readProxyHeader,
 } from "../../src/runtime/dataplane/stream/proxy-header.ts";
 import { contains, type Prefix } from "../../src/steering/geo/prefix.ts";
-import { bind } from "../udp/dgram.ts";
+import { bindUdpSocket } from "../udp/dgram.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 
@@ -73,7 +73,11 @@ export function acceptBalancer(
  * Reads the PROXY header, and calls `serve` with the stream paused if the client is within its
  * limits.
  */
-export function readHeader(context: DnsContext, connection: Connection, serve: () => void): void {
+export function consumeProxyHeader(
+  context: DnsContext,
+  connection: Connection,
+  serve: () => void,
+): void {
   const { connections, time, count } = context;
   const { socket, stream } = connection;
   let buffered: Uint8Array = new Uint8Array(0);
@@ -116,7 +120,7 @@ export function listenProxyUdp(
   allow: readonly Prefix[],
   address: ListenAddress,
 ): Promise<UdpSocket> {
-  return bind(address, 0, (socket, message, from) =>
+  return bindUdpSocket(address, 0, (socket, message, from) =>
     onDatagram(context, allow, socket, message, from),
   );
 }
@@ -155,7 +159,7 @@ function onDatagram(
   answerer.begin();
   let answer = answerer.answer(asker, message, header.size, size);
   if (answerer.isSlow()) {
-    const requestId = slow.ask(answerer.question(), replyWith(send));
+    const requestId = slow.ask(answerer.question(), createDatagramAsker(send));
     answer = requestId === 0 ? answerer.refuse() : null;
   }
   // Copy the answer, because the slot is reused before the datagram is sent.

@@ -7,7 +7,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { collectOnDemand } from "../../src/base/system/budget/collect.ts";
 import { collectAfterBursts, collectAfterStart } from "../../src/base/system/garbage.ts";
-import { giveWay, NICE_TRANSFER } from "../../src/base/system/priority.ts";
+import { lowerThreadPriority, NICE_TRANSFER } from "../../src/base/system/priority.ts";
 import { trimMemory } from "../../src/runtime/dataplane/spare-memory.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 import type { TransferData } from "../../src/runtime/threads/messages.ts";
@@ -16,7 +16,7 @@ import { runTransfer } from "./run.ts";
 guardThread("transfer");
 
 const port = parentPort!;
-giveWay(NICE_TRANSFER);
+lowerThreadPriority(NICE_TRANSFER);
 collectAfterStart();
 collectAfterBursts();
 collectOnDemand(trimMemory);

@@ -28,7 +28,11 @@ import { monotonicMs } from "../../src/base/system/clock.ts";
 import { datagramDescriptor } from "../../src/base/system/descriptors.ts";
 import { addDurations } from "../../src/runtime/dataplane/durations.ts";
 import { createSampler } from "../../src/runtime/dataplane/overload.ts";
-import { questionOf, replyWith, type SlowLink } from "../../src/runtime/dataplane/slow-link.ts";
+import {
+  createDatagramAsker,
+  readSlowQuestion,
+  type SlowLink,
+} from "../../src/runtime/dataplane/slow-link.ts";
 import { UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
 import { goOffline, observeRoot } from "../../src/serving/table/publish.ts";
 import { type TableViews, tableViews } from "../../src/serving/table/reader.ts";
@@ -59,7 +63,7 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
   const onDatagram = createDatagramHandler(reader, sockets, seed, slow);
   try {
     for (const address of reader.data.listen) {
-      sockets.push(await bind(address, reader.data.udp.bufferOctets, onDatagram));
+      sockets.push(await bindUdpSocket(address, reader.data.udp.bufferOctets, onDatagram));
     }
   } catch (error) {
     for (const socket of sockets) socket.close();
@@ -73,7 +77,7 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
     })),
     descriptors: sockets.map(datagramDescriptor),
     async add(address) {
-      const socket = await bind(address, reader.data.udp.bufferOctets, onDatagram);
+      const socket = await bindUdpSocket(address, reader.data.udp.bufferOctets, onDatagram);
       sockets.push(socket);
       const close = (): void => {
         if (sockets.includes(socket)) sockets.splice(sockets.indexOf(socket), 1)[0]!.close();
@@ -94,7 +98,7 @@ type OnDatagram = (socket: Socket, message: Uint8Array, from: RemoteInfo) => voi
  * Binds one of the sockets that share an address. A `bufferOctets` of 0 keeps the system's buffer
  * sizes.
  */
-export function bind(
+export function bindUdpSocket(
   address: ListenAddress,
   bufferOctets: number,
   onDatagram: OnDatagram,
@@ -195,7 +199,7 @@ function createDatagramHandler(
       const send = (octets: Uint8Array): void => {
         if (sockets.includes(socket)) socket.send(octets, from.port, from.address, () => {});
       };
-      if (slow.ask(questionOf(slab, slotAt), replyWith(send)) !== 0) return;
+      if (slow.ask(readSlowQuestion(slab, slotAt), createDatagramAsker(send)) !== 0) return;
       sizeOut = answerer.refuseSlow(slab, slotAt);
     }
 

@@ -26,7 +26,11 @@ import {
   type NativePumpOptions,
   openNativePump,
 } from "../../src/runtime/dataplane/native.ts";
-import { questionOf, replyWith, type SlowLink } from "../../src/runtime/dataplane/slow-link.ts";
+import {
+  createDatagramAsker,
+  readSlowQuestion,
+  type SlowLink,
+} from "../../src/runtime/dataplane/slow-link.ts";
 import { UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
 import { type TableViews, tableViews } from "../../src/serving/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
@@ -125,13 +129,13 @@ function createHandOver(
     for (let i = 0; i < count; i += 1) {
       const slotAt = addon.slowAt + i * UDP_SLOT_STRIDE;
       const socket = sockets[i]!;
-      const question = questionOf(slab, slotAt);
+      const question = readSlowQuestion(slab, slotAt);
       const { client, family, port } = question;
       const send = (octets: Uint8Array): void => {
         if (octets.length > 0) pump.send(socket, client, family, port, octets);
       };
 
-      const requestId = slow.ask(question, replyWith(send));
+      const requestId = slow.ask(question, createDatagramAsker(send));
       if (requestId !== 0) continue;
       const size = answerer.refuseSlow(slab, slotAt);
       const start = slotAt + PACKET_SLOT_SIZE;

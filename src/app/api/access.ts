@@ -49,7 +49,7 @@ export interface Credentials {
  * Why a client has no role. `isGuess` is true if its token was wrong, as in an attempt to guess
  * one.
  */
-export interface Stranger {
+export interface UnidentifiedCaller {
   readonly detail: string;
   readonly isGuess: boolean;
 }
@@ -103,11 +103,11 @@ export const DEFAULT_RULES: AccessRules = {
  * Returns the caller, or why it has no role. `local` has the rules of a loopback address, and is
  * null for any other address.
  */
-export function identify(
+export function identifyCaller(
   proof: Proof,
   credentials: Credentials,
   local: Pick<AccessRules, "loopbackRole" | "hasTokens"> | null,
-): Caller | Stranger {
+): Caller | UnidentifiedCaller {
   const authenticated = authenticate(proof, credentials);
   const hasApiKey = proof.expectsApiKey === true && proof.apiKey !== undefined;
 
@@ -129,16 +129,16 @@ const isBearer = ({ authorization = "" }: Proof): boolean => /^Bearer\b/i.test(a
  * its own use, so X-API-Key counts unless Authorization has a `Bearer` token or a password that is
  * a token.
  */
-export function tokenIn(proof: Proof, credentials: Credentials): string | undefined {
-  const token = tokenOf(proof.authorization ?? "");
+export function findRequestToken(proof: Proof, credentials: Credentials): string | undefined {
+  const token = parseAuthorizationToken(proof.authorization ?? "");
   if (proof.apiKey === undefined || isBearer(proof)) return token;
   return token !== undefined && credentials.ofToken(token) !== null ? token : proof.apiKey;
 }
 
-function authenticate(proof: Proof, credentials: Credentials): Caller | Stranger {
+function authenticate(proof: Proof, credentials: Credentials): Caller | UnidentifiedCaller {
   const { authorization, apiKey, tls } = proof;
   if (authorization !== undefined || apiKey !== undefined) {
-    const token = tokenIn(proof, credentials);
+    const token = findRequestToken(proof, credentials);
     if (token === undefined) {
       return { detail: "The header Authorization must be `Bearer` and a token.", isGuess: false };
     }
@@ -166,7 +166,7 @@ function authenticate(proof: Proof, credentials: Credentials): Caller | Stranger
  * Returns the token in an Authorization header. A browser can only prompt for a name and a
  * password, so in `Basic` the password is the token (RFC 7617).
  */
-export function tokenOf(authorization: string): string | undefined {
+export function parseAuthorizationToken(authorization: string): string | undefined {
   const basic = /^Basic +([\w+/]+=*)$/i.exec(authorization)?.[1];
   if (basic === undefined) return /^Bearer +([\w.~+/-]+=*)$/i.exec(authorization)?.[1];
   return /^[^:]*:(.+)$/.exec(Buffer.from(basic, "base64").toString("latin1"))?.[1];

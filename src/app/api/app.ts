@@ -21,7 +21,7 @@ import { Readable } from "node:stream";
 import type { TLSSocket, TlsOptions } from "node:tls";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import { Breach } from "../../base/common/assert.ts";
-import { dialectRows, discoveryReply, inDialect } from "../../features/powerdns/rows.ts";
+import { dialectRows, discoveryReply, toPowerDnsError } from "../../features/powerdns/rows.ts";
 import type { SessionService } from "../../features/sessions/service.ts";
 import type { BrowserRequest } from "../../runtime/http/browser-request.ts";
 import { withRelativeLink } from "../../runtime/http/paging.ts";
@@ -36,7 +36,7 @@ import {
   DEFAULT_RULES,
   SOCKET_OWNER,
 } from "./access.ts";
-import { auditEntry } from "./audit.ts";
+import { buildAuditEntry } from "./audit.ts";
 import { type BrowserRequests, watchBrowserRequests } from "./browser-requests.ts";
 import { carryOut, type Passer, passOnOrCarryOut } from "./carry-out.ts";
 import { boundConnections } from "./connections.ts";
@@ -44,7 +44,7 @@ import {
   BODY_MAX,
   bodyTooLarge,
   createGate,
-  type Knock,
+  type GateRequest,
   NO_BODY,
   type Refusal,
   type Refused,
@@ -54,7 +54,7 @@ import { isLoopbackAddress } from "./guard.ts";
 import {
   admitLargeBody,
   hasLargeBody,
-  isUnhurried,
+  isExemptFromTimeout,
   liftTimeLimit,
   takeTurn,
 } from "./large-bodies.ts";
@@ -297,7 +297,7 @@ type Params = Readonly<Record<string, string>>;
 
 /** Returns the caller of a request if it may use the route, or else the refusal. */
 type Admit = (
-  sender: Pick<Knock, "headers" | "method" | "peer" | "tls"> & { readonly follower?: string },
+  sender: Pick<GateRequest, "headers" | "method" | "peer" | "tls"> & { readonly follower?: string },
   row: Partial<RouteRow>,
   params?: Params,
 ) => Caller | Refused;
@@ -344,7 +344,7 @@ export function createAdmission(
     if (caller !== undefined && row.id !== undefined && row.method !== "GET") {
       const user = headers[USER_HEADER]?.toString();
       const request = { operation: row.id, params, query: {}, user, caller, peer, follower };
-      const entry = auditEntry(request, admitted.reply, new Date());
+      const entry = buildAuditEntry(request, admitted.reply, new Date());
       if (entry !== null) onChange?.(entry);
     }
 
@@ -509,7 +509,7 @@ function send(
     return reply;
   }
 
-  const { status, media, body, headers, pieces } = inDialect(reply.request.url, outcome);
+  const { status, media, body, headers, pieces } = toPowerDnsError(reply.request.url, outcome);
   // Fastify also sets this header when it stops reading a body.
   const closing = reply.hasHeader("connection") ? { connection: "close" } : {};
   const common = {
@@ -585,7 +585,7 @@ function errorToRefusal(error: unknown, row: Partial<RouteRow>): Reply | null {
  * to the socket.
  */
 function answerGarbage(error: Error & { code?: string }, socket: Socket): void {
-  if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isUnhurried(socket)) return;
+  if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isExemptFromTimeout(socket)) return;
   if (error.code === "ECONNRESET" || !socket.writable) {
     socket.destroy();
     return;

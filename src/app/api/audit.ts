@@ -35,7 +35,11 @@ export interface AuditedRequest {
  * Returns null for a dry run or a report, which change nothing. The log cuts an entry that is too
  * long.
  */
-export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): AuditDocument | null {
+export function buildAuditEntry(
+  request: AuditedRequest,
+  reply: Reply,
+  at: Date,
+): AuditDocument | null {
   const { operation, row, params, caller, peer, follower } = request;
   const { author: _author, dryRun, ...query } = pickKnown(request.query, row?.query);
   if (dryRun === "true" || REPORTS.has(operation)) return null;

@@ -5,14 +5,14 @@
  */
 
 import { nameWithFollower } from "../../base/common/follower-text.ts";
-import { handleIf } from "../../runtime/http/condition.ts";
+import { handleConditionalRequest } from "../../runtime/http/condition.ts";
 import { problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { refuseManage, refuseRead } from "../../runtime/http/rights.ts";
 import { REPORTS, type RouteRequest, type RouteRow } from "../../runtime/http/route.ts";
 import type { ControlView } from "../../runtime/http/view.ts";
 import type { AuditDocument } from "../../state/documents/documents.ts";
-import { type Caller, type Credentials, tokenIn } from "./access.ts";
-import { auditEntry, readClaimedUser } from "./audit.ts";
+import { type Caller, type Credentials, findRequestToken } from "./access.ts";
+import { buildAuditEntry, readClaimedUser } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
 import { replyToRefusal } from "./request-budget.ts";
 
@@ -25,7 +25,7 @@ export interface Recorder {
 }
 
 /** One API request, independent of its protocol. */
-export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights" | "session"> {
+export interface ApiRequest extends Omit<RouteRequest, "caller" | "role" | "rights" | "session"> {
   readonly query: Readonly<Record<string, unknown>>;
   readonly caller: Caller;
   /** The user name that the client claims; undefined if it gives none. */
@@ -44,7 +44,7 @@ export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights" | "
 export function carryOut(
   row: RouteRow,
   recorder: Recorder,
-  request: Ask,
+  request: ApiRequest,
   onReply: (reply: Reply) => void,
   onFailure: (error: unknown) => void,
 ): void {
@@ -72,14 +72,14 @@ export interface Passer extends Recorder {
    * Set on a follower: passes a request to its cluster, and returns the reply, or null if there is
    * none.
    */
-  readonly passOn?: (row: RouteRow, request: Ask, token: string) => Promise<Reply | null>;
+  readonly passOn?: (row: RouteRow, request: ApiRequest, token: string) => Promise<Reply | null>;
 }
 
 /** As `carryOut`, unless a follower can pass the request on with the token in its `headers`. */
 export function passOnOrCarryOut(
   row: RouteRow,
   passer: Passer,
-  request: Ask,
+  request: ApiRequest,
   headers: Readonly<Record<string, unknown>>,
   onReply: (reply: Reply) => void,
   onFailure: (error: unknown) => void,
@@ -102,11 +102,15 @@ function findValidToken(headers: Readonly<Record<string, unknown>>, access: Cred
   const [authorization, apiKey] = ["authorization", "x-api-key"].map((name) =>
     headers[name]?.toString(),
   );
-  const token = tokenIn({ authorization, apiKey, tls: null }, access);
+  const token = findRequestToken({ authorization, apiKey, tls: null }, access);
   return token !== undefined && access.ofToken(token) !== null ? token : undefined;
 }
 
-function runHandler(row: RouteRow, { view }: Recorder, request: Ask): Reply | Promise<Reply> {
+function runHandler(
+  row: RouteRow,
+  { view }: Recorder,
+  request: ApiRequest,
+): Reply | Promise<Reply> {
   const { name, role, rights, session } = request.caller;
   const user = row.method === "GET" ? undefined : readClaimedUser(request);
   const caller = nameWithFollower(name, request.follower);
@@ -115,7 +119,7 @@ function runHandler(row: RouteRow, { view }: Recorder, request: Ask): Reply | Pr
   if (refusal !== undefined) return refusal;
 
   try {
-    const reply = handleIf(row, view, routeRequest);
+    const reply = handleConditionalRequest(row, view, routeRequest);
     return reply instanceof Promise ? reply.catch(replyToRefusal) : reply;
   } catch (error) {
     return replyToRefusal(error);
@@ -129,20 +133,24 @@ function runHandler(row: RouteRow, { view }: Recorder, request: Ask): Reply | Pr
 export function refuseCaller(
   row: RouteRow,
   { name, rights }: Caller,
-  params: Ask["params"],
+  params: ApiRequest["params"],
 ): Reply | null {
   const refuse = { read: refuseRead, manage: refuseManage, own: null }[row.rights ?? "own"];
   return refuse?.({ caller: name, rights }, params["zone"] ?? "") ?? null;
 }
 
-async function runAndAuditChange(row: RouteRow, recorder: Recorder, request: Ask): Promise<Reply> {
+async function runAndAuditChange(
+  row: RouteRow,
+  recorder: Recorder,
+  request: ApiRequest,
+): Promise<Reply> {
   const { log, onChange } = recorder;
   const at = new Date();
   const outcome = await runHandler(row, recorder, request);
   if (outcome.isRoutine) return outcome;
 
   if (!REPORTS.has(row.id)) log.info({ operation: row.id, status: outcome.status }, "API request");
-  const entry = auditEntry({ ...request, row, operation: row.id }, outcome, at);
+  const entry = buildAuditEntry({ ...request, row, operation: row.id }, outcome, at);
   if (entry !== null) onChange?.(entry);
   return outcome;
 }

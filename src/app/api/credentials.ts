@@ -23,7 +23,7 @@ import type { SessionService } from "../../features/sessions/service.ts";
 import type { StoredTokens } from "../../features/tokens/service.ts";
 import { API_CERTIFICATE_NAME, coversName, makeSelfSigned } from "../../runtime/net/self-signed.ts";
 import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
-import { createTokens } from "../../runtime/net/token-file.ts";
+import { createTokenCache } from "../../runtime/net/token-file.ts";
 import { type ApiAccess, hasReporter, NO_ACCESS } from "../../state/config/node/api.ts";
 import { type ClusterConfig, findOwnAddress } from "../../state/config/node/cluster.ts";
 import type { ApiCertificate } from "../../state/documents/documents.ts";
@@ -65,7 +65,7 @@ interface ServerCertificate {
 
 export function createApiCredentials(options: ApiCredentialsOptions): ApiCredentials {
   const { log, stored, sessions } = options;
-  const readTokenFile = createTokens();
+  const readTokenFile = createTokenCache();
   let access = NO_ACCESS;
   let rules = DEFAULT_RULES;
   let certificate: ServerCertificate | null = null;

@@ -28,11 +28,16 @@ import {
   type Caller,
   type Credentials,
   DEFAULT_RULES,
-  identify,
+  findRequestToken,
+  identifyCaller,
   type Proof,
-  tokenIn,
 } from "./access.ts";
-import { type GuardedRequest, isLoopbackAddress, refuseMistaken, refuseStranger } from "./guard.ts";
+import {
+  type GuardedRequest,
+  isLoopbackAddress,
+  refuseForeignPage,
+  refuseMisdirected,
+} from "./guard.ts";
 import { createPace } from "./pace.ts";
 import { tokenAdvice } from "./sign-in.ts";
 
@@ -61,7 +66,7 @@ export interface GateOptions {
 }
 
 /** A request that asks for admission, with the needs of its route. */
-export interface Knock extends GuardedRequest, Proof {
+export interface GateRequest extends GuardedRequest, Proof {
   readonly peer: string;
   /** The role that the route needs; null if there is no route at this path. */
   readonly role: Role | null;
@@ -82,7 +87,7 @@ export interface Refused {
   readonly caller?: Caller;
 }
 
-export type Gate = (request: Knock) => Caller | Refused;
+export type Gate = (request: GateRequest) => Caller | Refused;
 
 /** Octets of a body that are tolerated on a route that takes none. */
 export const BODY_MAX = 1024;
@@ -101,8 +106,8 @@ export function createGate(options: GateOptions): Gate {
   const guesses = createPace({ rate: () => 1 / GUESSES.secs, size: () => GUESSES.atOnce });
   const listener: Listener = { credentials, isLocal, isOpen, guesses };
 
-  const refuseLocalOrigin = (request: Knock, { publicOrigin }: AccessRules): Reply | null =>
-    refuseStranger(request, address, publicOrigin) ?? refuseMistaken(request, socketPath);
+  const refuseLocalOrigin = (request: GateRequest, { publicOrigin }: AccessRules): Reply | null =>
+    refuseForeignPage(request, address, publicOrigin) ?? refuseMisdirected(request, socketPath);
 
   return (request) => {
     const { peer } = request;
@@ -136,20 +141,20 @@ interface Listener {
 /** Identifies the caller, limits wrong tokens (T1), and then authorizes the request. */
 function admitCaller(
   { credentials, isLocal, isOpen, guesses }: Listener,
-  request: Knock,
+  request: GateRequest,
   rules: AccessRules,
 ): Caller | Refused {
   const { peer } = request;
   const signedIn = credentials.ofSession?.(request);
   const proof = signedIn ? { ...request, signedIn } : request;
-  const caller = identify(proof, credentials, isLocal ? rules : null);
+  const caller = identifyCaller(proof, credentials, isLocal ? rules : null);
   const hasToken = (request.authorization ?? request.apiKey) !== undefined;
   const isPublic = request.openAs !== undefined && isOpen(request.openAs);
 
   if (!isLocal && hasToken) {
     const wait = guesses.wait(peer);
     const isLongValidToken =
-      "role" in caller && (tokenIn(request, credentials) ?? "").length >= LONG_TOKEN;
+      "role" in caller && (findRequestToken(request, credentials) ?? "").length >= LONG_TOKEN;
     if (wait > 0 && !isLongValidToken)
       return refuse("token", tooManyReply("Too many wrong tokens.", wait));
   }
@@ -168,7 +173,7 @@ function admitCaller(
 
 /** Checks the rights and the role of an identified caller. `isPublic`: the route is open to all. */
 function authorize(
-  request: Knock,
+  request: GateRequest,
   caller: Caller,
   rules: AccessRules,
   isPublic: boolean,
@@ -191,7 +196,7 @@ function authorize(
 const refuse = (why: Refusal, reply: Reply): Refused => ({ why, reply });
 
 /** A chunked body has no declared length, so its reader counts the bytes. */
-function refuseBody({ headers, bodyMax = 0 }: Knock): Reply | null {
+function refuseBody({ headers, bodyMax = 0 }: GateRequest): Reply | null {
   const { "content-length": size = 0, "transfer-encoding": coding } = headers;
   if (bodyMax > 0) return Number(size) > bodyMax ? bodyTooLarge(bodyMax) : null;
   return Number(size) > BODY_MAX || coding !== undefined ? problemReply(413, NO_BODY) : null;
@@ -223,20 +228,25 @@ function refuseOrigin({ headers }: GuardedRequest, publicOrigin: string): Reply 
   );
 }
 
-function askForCredentials(request: Knock, detail: string, { signInUrl }: AccessRules): Reply {
+function askForCredentials(
+  request: GateRequest,
+  detail: string,
+  { signInUrl }: AccessRules,
+): Reply {
   const { document } = problemReply(401, detail, isBrowser(request) ? [tokenAdvice()] : undefined);
   const problem: Problem = { ...(document as Problem), ...(signInUrl && { signInUrl }) };
   const headers = { "www-authenticate": buildChallenge(request) };
   return { ...jsonReply(problem, 401), media: PROBLEM_MEDIA, headers };
 }
 
-const isBrowser = ({ headers }: Knock): boolean => String(headers["accept"]).includes("text/html");
+const isBrowser = ({ headers }: GateRequest): boolean =>
+  String(headers["accept"]).includes("text/html");
 
 /**
  * A browser gets a Basic challenge, so that it prompts for the token as a password. Other clients
  * get a Bearer challenge.
  */
-function buildChallenge(request: Knock): string {
+function buildChallenge(request: GateRequest): string {
   if (isBrowser(request)) return 'Basic realm="azimuth"';
   return `Bearer realm="azimuth"${request.authorization === undefined ? "" : ', error="invalid_token"'}`;
 }

@@ -32,7 +32,7 @@ export interface GuardedRequest {
  * Checks the headers Host (G1) and Origin (G2) of a request over TCP. Returns the refusal, or null.
  * `address` is the listener's own, and `publicOrigin` that of the operator's proxy, or "".
  */
-export function refuseStranger(
+export function refuseForeignPage(
   request: GuardedRequest,
   address: string,
   publicOrigin = "",
@@ -59,7 +59,10 @@ export function refuseStranger(
 }
 
 /** Refuses a request that names the control socket of another server (G3). */
-export function refuseMistaken(request: GuardedRequest, socketPath: string | null): Reply | null {
+export function refuseMisdirected(
+  request: GuardedRequest,
+  socketPath: string | null,
+): Reply | null {
   const intendedSocket = request.headers[SOCKET_HEADER];
   if (intendedSocket === undefined || intendedSocket === encodeURIComponent(socketPath ?? ""))
     return null;

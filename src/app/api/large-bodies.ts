@@ -27,7 +27,7 @@ const turns = new WeakMap<IncomingMessage, () => void>();
 /** Connections with a file or a large body. The usual request timeout does not apply to them. */
 const exemptSockets = new WeakSet<Socket>();
 
-export const isUnhurried = (socket: Socket): boolean => exemptSockets.has(socket);
+export const isExemptFromTimeout = (socket: Socket): boolean => exemptSockets.has(socket);
 
 export function liftTimeLimit(response: ServerResponse): void {
   const { socket } = response.req;

@@ -9,14 +9,14 @@ import { type Arrived, openPassedLine, type PassedRequest } from "../../cluster/
 import { problemReply, type Reply } from "../../runtime/http/problem.ts";
 import type { RouteRow } from "../../runtime/http/route.ts";
 import { type AppOptions, createAdmission } from "./app.ts";
-import { type Ask, carryOut } from "./carry-out.ts";
+import { type ApiRequest, carryOut } from "./carry-out.ts";
 import { plainAddress } from "./pace.ts";
 import { routes } from "./routes.ts";
 
 /** The gate is given an address that is not loopback, because loopback clients need no token. */
 const NON_LOOPBACK = "0.0.0.0";
 
-type PassedFields = Pick<Ask, "params" | "body" | "ifMatch">;
+type PassedFields = Pick<ApiRequest, "params" | "body" | "ifMatch">;
 
 /**
  * Answers the requests of followers, and returns the function with which a follower passes on its
@@ -62,7 +62,7 @@ export function openPassedOn(
 function runPassedRequest(
   row: RouteRow,
   options: Omit<AppOptions, "address">,
-  sender: Pick<Ask, "peer" | "caller" | "follower">,
+  sender: Pick<ApiRequest, "peer" | "caller" | "follower">,
   text: string,
 ): Promise<Reply> {
   const { params, body, ifMatch } = JSON.parse(text) as PassedFields;

@@ -24,7 +24,7 @@ import { isLoopback, listenText } from "../../state/config/listen.ts";
 import { NO_ACCESS } from "../../state/config/node/api.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import type { AuditDocument, Status } from "../../state/documents/documents.ts";
-import { warned } from "../../state/documents/symptom.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import type { LoadReading } from "../../steering/health/types.ts";
 import type { AppOptions } from "./app.ts";
 import { createAuditQueue } from "./audit-queue.ts";
@@ -153,9 +153,9 @@ export function createApiService(options: ApiServiceOptions): ApiService {
     },
     warnings: () => missing,
     symptoms: () => [
-      ...warned("listeners", missing),
-      ...warned("disk", warnOfAuditFailure()),
-      ...warned("api-closed", warnIfClosed(options)),
+      ...symptomsFromWarnings("listeners", missing),
+      ...symptomsFromWarnings("disk", warnOfAuditFailure()),
+      ...symptomsFromWarnings("api-closed", warnIfClosed(options)),
     ],
     statusPart() {
       const url = addresses.find((address) => address.startsWith("http"));

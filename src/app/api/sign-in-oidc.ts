@@ -14,7 +14,7 @@ import type { SessionService } from "../../features/sessions/service.ts";
 import { hasSameMeaning } from "../../features/sessions/table.ts";
 import { problemReply, type Reply, textReply } from "../../runtime/http/problem.ts";
 import type { OidcConfig } from "../../state/config/node/api.ts";
-import { auditEntry } from "./audit.ts";
+import { buildAuditEntry } from "./audit.ts";
 import type { Recorder } from "./carry-out.ts";
 import type { GuardedRequest } from "./guard.ts";
 import { createPace } from "./pace.ts";
@@ -130,7 +130,7 @@ async function returnFromProvider(context: Context, visit: Visit): Promise<SignI
   const caller = describeCaller(started.session);
   const params = { subject: person.subject, role: caller.role, session: started.session.id };
   const request = { operation: "signIn", params, query: {}, user: undefined, peer: visit.peer };
-  const entry = auditEntry({ ...request, caller }, textReply(""), new Date());
+  const entry = buildAuditEntry({ ...request, caller }, textReply(""), new Date());
   if (entry !== null) context.onChange?.(entry);
   return reply;
 }

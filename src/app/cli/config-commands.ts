@@ -121,7 +121,7 @@ async function runCheck(context: CheckCall, config: string): Promise<number> {
     const colour = isColoured(terminal, "out", context.color);
     terminal.out(reportFaults(report.faults, { colour, folder: terminal.folder }));
     if (report.signing !== undefined) {
-      terminal.out((await import("./signing-text.ts")).signingText(report.signing));
+      terminal.out((await import("./signing-text.ts")).formatSigningReport(report.signing));
     }
     if (report.leftToServers?.length) printUncheckedFiles(context, report.leftToServers);
     terminal.out(summaryText(report));

@@ -17,7 +17,7 @@ import { jsonText } from "../../runtime/terminal/context.ts";
 import { ask, fetchDocument, type ServerContext } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { config, configArgument, exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
-import { serverIn, untilReleased } from "../../runtime/threads/claim.ts";
+import { findServerPid, untilReleased } from "../../runtime/threads/claim.ts";
 
 /**
  * The longest time that `azimuth stop` waits. A server saves its table before it ends, which is
@@ -134,7 +134,7 @@ function runReload(context: ServerContext): Promise<number> {
 async function runStop(context: ServerContext<ProcessActions>): Promise<number> {
   const { terminal, socketPath, actions, remote = null } = context;
   const { isServiceProcess, keepServiceStopped } = await loadSystemd();
-  const pid = remote === null ? serverIn(dirname(socketPath)) : null;
+  const pid = remote === null ? findServerPid(dirname(socketPath)) : null;
   const isService = pid !== null && isServiceProcess(pid);
 
   const reply = await fetchDocument(context, "/api/v1/stop", "POST");

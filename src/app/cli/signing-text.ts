@@ -14,7 +14,7 @@ import { termText } from "../../serving/sign/budget.ts";
 const ZONES_MAX = 20;
 
 /** Lists the zones with the most signatures first. */
-export function signingText({ zones, variantsMax }: SigningReport): string {
+export function formatSigningReport({ zones, variantsMax }: SigningReport): string {
   const countSignatures = ({ cost, steeredSignatures }: ZoneBudget) =>
     cost?.signatures ?? steeredSignatures;
   const sorted = zones.toSorted((a, b) => countSignatures(b) - countSignatures(a));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that show a running server as a whole: status, transitions, audit. */
 
-import { forcedLines } from "../../features/drain/text.ts";
+import { formatForcedStates } from "../../features/drain/text.ts";
 import { must } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
@@ -57,7 +57,7 @@ function runStatus(context: ServerContext): Promise<number> {
     path: "/api/v1/status",
     read: ({ status }) => status,
     print: (status, colour) =>
-      statusText(status, colour) + forcedLines(status.forced, Date.now(), colour),
+      statusText(status, colour) + formatForcedStates(status.forced, Date.now(), colour),
     code: ({ ready }) => (ready.ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
   });
 }

@@ -42,10 +42,10 @@ import type { ServiceManager } from "./systemd.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
 
 /** The options of a start besides its configuration. */
-export type Start = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;
+export type StartOptions = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;
 
 /** Starts the server of `configFile`. Throws with a message for the operator. */
-export async function start(configFile: string, startOptions: Start = {}): Promise<Daemon> {
+export async function start(configFile: string, startOptions: StartOptions = {}): Promise<Daemon> {
   const file = resolve(configFile);
   const cached = startOptions.early?.unchanged(file) ?? null;
   const pendingConfig: StartConfiguration | Promise<StartConfiguration> =
@@ -98,7 +98,7 @@ export async function start(configFile: string, startOptions: Start = {}): Promi
  */
 async function readAndRepairConfiguration(
   file: string,
-  { early, predecessor }: Start,
+  { early, predecessor }: StartOptions,
 ): Promise<StartConfiguration> {
   const config = await readConfiguration(file, early);
   // In an upgrade the previous server still runs, and may be writing these files.
@@ -106,12 +106,12 @@ async function readAndRepairConfiguration(
 
   const folder = config.node?.stateFolder ?? (await findStateFolder(file));
   if (folder === null || !existsSync(join(folder, "cluster"))) return config;
-  const repairs = (await import("../../cluster/repair.ts")).repairShared(folder);
+  const repairs = (await import("../../cluster/repair.ts")).repairSharedFiles(folder);
   return repairs.length === 0 ? config : { ...(await readConfiguration(file)), repairs };
 }
 
 async function findStateFolder(file: string): Promise<string | null> {
-  return (await import("../../state/config/node/written.ts")).stateFolderOf(file);
+  return (await import("../../state/config/node/written.ts")).readStateFolder(file);
 }
 
 interface StartConfiguration {

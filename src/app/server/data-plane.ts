@@ -24,7 +24,7 @@ export interface Note {
   readonly text: string;
 }
 
-export interface Choice {
+export interface DataPlaneChoice {
   readonly dataPlane: DataPlane;
   readonly notes: readonly Note[];
 }
@@ -33,7 +33,11 @@ type Wanted = Pick<NodeConfig, "kernel" | "pump" | "udp">;
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** `native` is the result of loading the C++ addon, and `env` the environment of the process. */
-export function chooseDataPlane(wanted: Wanted, native: LoadedNative, env: Environment): Choice {
+export function chooseDataPlane(
+  wanted: Wanted,
+  native: LoadedNative,
+  env: Environment,
+): DataPlaneChoice {
   const notes: Note[] = [];
   const kernel = readOverride(
     "AZIMUTH_KERNEL",

@@ -17,7 +17,7 @@ const PER_THREAD = 6;
 const RESERVE_MAX = 1024;
 
 /** Returns this process's limit of open files, or infinity if it cannot be read. */
-export function descriptorLimit(): number {
+export function readDescriptorLimit(): number {
   try {
     const match = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"));
     return Number(match?.[1] ?? Number.POSITIVE_INFINITY);
@@ -27,7 +27,7 @@ export function descriptorLimit(): number {
 }
 
 /** How many TCP connections fit into `limit` descriptors, with `addresses` listeners in each thread. */
-export function connectionsWithin(
+export function countAffordableConnections(
   limit: number,
   { workers, streamWorkers, limits }: Pick<NodeConfig, "workers" | "streamWorkers" | "limits">,
   addresses: number,

@@ -14,7 +14,7 @@
  */
 import type { Worker } from "node:worker_threads";
 import type { NodeGuess } from "../../reconciler/reload/guess.ts";
-import { readUnchanged } from "../../reconciler/reload/last-good.ts";
+import { readUnchangedConfiguration } from "../../reconciler/reload/last-good.ts";
 import type { Spares } from "../../runtime/threads/entries.ts";
 import type {
   ConfigurationOrder,
@@ -47,7 +47,7 @@ export interface Early {
 
 /** Gives work to the threads that are started before the configuration is read. */
 export function beginEarly(guess: NodeGuess | null, spares: Spares): Early {
-  const cachedConfig = guess && readUnchanged(guess.folder, guess.file);
+  const cachedConfig = guess && readUnchangedConfiguration(guess.folder, guess.file);
   // With XDP the memory is allocated at its full size at once, so that is never done on a guess.
   let loading = guess?.hasTable && !guess.hasXdp ? loadInSpareThread(guess, spares) : null;
   // With a saved table, a control thread would only delay the first answer.

@@ -18,11 +18,15 @@
 import { type BoundAddress, hasInterface, type ListenAddress } from "../../base/system/address.ts";
 import { reservePorts } from "../../runtime/dataplane/reserve.ts";
 import type { StreamSettings } from "../../runtime/dataplane/threads.ts";
-import { claimAddresses, refuseAddress, whyMissing } from "../../runtime/threads/claim.ts";
+import {
+  claimAddresses,
+  findMissingAddressError,
+  refuseAddress,
+} from "../../runtime/threads/claim.ts";
 import { listenText } from "../../state/config/listen.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
-import { type MachineAddress, machineAddresses } from "./machine-addresses.ts";
-import type { Wanted } from "./threads/readers.ts";
+import { listMachineAddresses, type MachineAddress } from "./machine-addresses.ts";
+import type { AddressesByRole } from "./threads/readers.ts";
 import type { Inheritance } from "./upgrade/inheritance.ts";
 
 /** DNS over UDP and TCP, over TLS, over HTTPS, and behind balancers. */
@@ -32,7 +36,7 @@ type Configured = NodeConfig["listen"][number];
 
 export interface Listeners {
   /** Returns the served addresses by role. Those of `udp` are for TCP too, and are never empty. */
-  addresses(): Wanted;
+  addresses(): AddressesByRole;
   /** Returns the settings for a stream (TCP) thread that is about to start. */
   streams(): StreamSettings;
   /** Returns a message for each address that is not served, with the reason. */
@@ -104,7 +108,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     if (next.some(({ role }) => role === "udp")) served = next;
   };
 
-  const machine = machineAddresses();
+  const machine = listMachineAddresses();
   await selectServed(machine, true);
   if (served.length === 0) throw refusals[0] ?? createNoAddressError(node);
 
@@ -138,7 +142,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     },
     async update() {
       if (tlsProblem !== null) tlsProblem = checkTls();
-      await selectServed(machineAddresses(), false);
+      await selectServed(listMachineAddresses(), false);
     },
   };
 }
@@ -221,7 +225,7 @@ const transportsOf = (role: Role) =>
   role === "tls" || role === "https" ? (["TCP"] as const) : (["UDP", "TCP"] as const);
 
 async function requireAddress({ address, role }: Candidate): Promise<void> {
-  const error = await whyMissing(address);
+  const error = await findMissingAddressError(address);
   if (error !== null) refuseAddress(address, transportsOf(role)[0], error);
 }
 

@@ -14,7 +14,7 @@ import { Worker } from "node:worker_threads";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import type { Ref } from "../../base/common/units.ts";
 import { sizeHeap } from "../../base/system/heap.ts";
-import { NICE_CONTROL, startGivingWay } from "../../base/system/priority.ts";
+import { NICE_CONTROL, startWithLowerPriority } from "../../base/system/priority.ts";
 import { createMemory, type Memory, type SharedMemory } from "../../runtime/dataplane/memory.ts";
 import { clearTable, removeTable, type TableRead } from "../../runtime/dataplane/saved/saved.ts";
 import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
@@ -79,7 +79,7 @@ export function beginLoading(
  * Verifies the table in a new thread that runs `entry`. Resolves with its faults, or none if it is
  * sound. Never rejects.
  */
-export function verify(
+export function verifySavedTable(
   { memory }: Loading,
   header: ImageHeader,
   entry: URL,
@@ -87,7 +87,7 @@ export function verify(
   const { promise, resolve } = Promise.withResolvers<readonly Fault[]>();
   const data: VerifierData = { memory: memory.shared, header };
   // The control thread, and so failover, waits for it.
-  const worker = startGivingWay(
+  const worker = startWithLowerPriority(
     NICE_CONTROL,
     () =>
       new Worker(entry, { workerData: data, name: "verifier", resourceLimits: sizeHeap("job") }),
@@ -109,7 +109,7 @@ function createDamageFault(detail: string): Fault {
  * Takes a damaged table out of force, and removes its file. Rejects if a reader thread does not
  * leave it in time. Readers then answer SERVFAIL, as before the first table.
  */
-export async function withdraw(loading: Loading, header: ImageHeader): Promise<void> {
+export async function withdrawSavedTable(loading: Loading, header: ImageHeader): Promise<void> {
   const { memory, folder } = loading;
   removeTable(folder);
   const epoch = publishRoot(memory.control, 0 as Ref);

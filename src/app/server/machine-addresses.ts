@@ -27,7 +27,7 @@ const UNUSABLE_FLAGS = 0x40 | 0x08;
 const PROC_OCTETS_MAX = 1 << 18;
 
 /** Link-local IPv6 addresses are included. Throws if no descriptor is free. */
-export function machineAddresses(): readonly MachineAddress[] {
+export function listMachineAddresses(): readonly MachineAddress[] {
   const byHost = new Map<string, MachineAddress>();
   for (const { address: host, family } of Object.values(networkInterfaces()).flatMap(
     (list) => list ?? [],

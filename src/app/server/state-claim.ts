@@ -14,7 +14,7 @@ import { claimFolder, Unwritable } from "../../runtime/threads/claim.ts";
 import type { DaemonOptions } from "./options.ts";
 
 /** The lock on the state folder. */
-export interface Claim {
+export interface StateFolderLock {
   isTaken(): boolean;
   take(): Promise<void>;
   giveBack(): void;
@@ -25,7 +25,10 @@ export interface Claim {
  * addresses then keep a second server out. The lock is taken as soon as that is possible, since an
  * upgrade needs it.
  */
-export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Claim {
+export function createStateFolderLock({
+  node: { stateFolder },
+  log,
+}: DaemonOptions): StateFolderLock {
   let release: (() => void) | null = null;
   let retry: NodeJS.Timeout | undefined;
   const markRunning = createRunningMark(stateFolder, log);

@@ -41,7 +41,7 @@ import { openListeners } from "./listeners.ts";
 import type { DaemonOptions } from "./options.ts";
 import { adoptStored, describeTuning } from "./restart/adopt.ts";
 import { connectDescriptorStore } from "./restart/descriptor-store.ts";
-import { createClaim } from "./state-claim.ts";
+import { createStateFolderLock } from "./state-claim.ts";
 import { startReaders } from "./threads/start-readers.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
 import { createInheritance, type Inheritance } from "./upgrade/inheritance.ts";
@@ -81,7 +81,7 @@ export async function startDaemon(requested: DaemonOptions): Promise<Daemon> {
   const options = { ...requested, node: withApiPort(requested.node, requested.predecessor) };
   const { node, log } = options;
 
-  const claim = createClaim(options);
+  const claim = createStateFolderLock(options);
   await claim.take();
   try {
     const native = loadCurrentNative();

@@ -4,35 +4,38 @@
  * supervisor.ts starts them.
  */
 
-import { engineGivesWay } from "../../base/system/priority.ts";
-import { chanceSecret, createNodeSettings } from "../../reconciler/service-host/node-settings.ts";
+import { lowerEnginePriority } from "../../base/system/priority.ts";
+import {
+  createNodeSettings,
+  createRandomCookieSecret,
+} from "../../reconciler/service-host/node-settings.ts";
 import { type Memory, withReaders } from "../../runtime/dataplane/memory.ts";
 import type { LoadedNative } from "../../runtime/dataplane/native.ts";
 import type { TlsReport, XdpLink } from "../../runtime/dataplane/threads.ts";
 import { createSupervisedThreads } from "../../runtime/threads/supervised-threads.ts";
-import type { Choice } from "./data-plane.ts";
-import { connectionsWithin, descriptorLimit } from "./descriptor-limit.ts";
+import type { DataPlaneChoice } from "./data-plane.ts";
+import { countAffordableConnections, readDescriptorLimit } from "./descriptor-limit.ts";
 import { createListenerWatch } from "./listener-watch.ts";
 import type { Listeners } from "./listeners.ts";
 import { beginLoading } from "./loading.ts";
 import { guardThreads } from "./memory-guard.ts";
 import type { DaemonOptions } from "./options.ts";
 import type { DescriptorStore } from "./restart/descriptor-store.ts";
-import type { Claim } from "./state-claim.ts";
+import type { StateFolderLock } from "./state-claim.ts";
 import { createRaftThread } from "./threads/cluster.ts";
 import { type ControlThread, createControlThread } from "./threads/control.ts";
 import { createReaderThreads } from "./threads/readers.ts";
-import { spareOf } from "./threads/start-readers.ts";
+import { takeSpareThread } from "./threads/start-readers.ts";
 import { createTransferThread } from "./threads/transfer.ts";
-import { createXdpThread, prepareXdp, type XdpGround } from "./threads/xdp.ts";
+import { createXdpThread, prepareXdp, type XdpPrerequisites } from "./threads/xdp.ts";
 import { createXdpLinks } from "./threads/xdp-links.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
 import type { Inheritance } from "./upgrade/inheritance.ts";
 import type { Upgrader } from "./upgrade/upgrade.ts";
 
 /** The resources that exist before the first thread runs. */
-export interface Ground {
-  readonly claim: Claim;
+export interface StartResources {
+  readonly claim: StateFolderLock;
   readonly listeners: Listeners;
   /** Null without a previous server that has left its sockets. */
   readonly inheritance: Inheritance | null;
@@ -41,13 +44,13 @@ export interface Ground {
   /** The socket settings as text, which are stored with the descriptors. */
   readonly tuning: string;
   readonly native: LoadedNative;
-  readonly choice: Choice;
+  readonly choice: DataPlaneChoice;
 }
 
 export type Wiring = ReturnType<typeof wireServer>;
 
 /** Creates everything, but starts nothing except the reading of the saved table. */
-export function wireServer(options: DaemonOptions, resources: Ground) {
+export function wireServer(options: DaemonOptions, resources: StartResources) {
   const { node, log, early = null, predecessor = null } = options;
   const { claim, listeners, native, store, tuning } = resources;
   const { stateFolder, limits } = node;
@@ -56,11 +59,16 @@ export function wireServer(options: DaemonOptions, resources: Ground) {
   const xdpPrerequisites = prepareXdp(node, native);
   const loading =
     early?.take(stateFolder, limits.tableMiB) ??
-    beginLoading(stateFolder, limits.tableMiB, spareOf(options, "udp-0"), xdpPrerequisites.seen);
+    beginLoading(
+      stateFolder,
+      limits.tableMiB,
+      takeSpareThread(options, "udp-0"),
+      xdpPrerequisites.seen,
+    );
   // The transfer thread and XDP are readers too.
   const memory = withReaders(loading.memory, node.workers + node.streamWorkers + 2);
 
-  const cookieSecret = inheritCookieSecret(predecessor) ?? chanceSecret();
+  const cookieSecret = inheritCookieSecret(predecessor) ?? createRandomCookieSecret();
   const refusal = createNodeSettings(memory.settings, cookieSecret).apply(node);
   if (refusal !== null) log.error(refusal);
 
@@ -104,8 +112,8 @@ export function wireServer(options: DaemonOptions, resources: Ground) {
 function createThreads(
   { node, entries, log }: DaemonOptions,
   memory: Memory,
-  { native, choice, inheritance, inheritedLinks, store }: Ground,
-  xdpPrerequisites: XdpGround,
+  { native, choice, inheritance, inheritedLinks, store }: StartResources,
+  xdpPrerequisites: XdpPrerequisites,
   { upgrader, sendAddresses }: { upgrader(): Promise<Upgrader>; sendAddresses(): void },
 ) {
   const { dataPlane, notes } = choice;
@@ -114,7 +122,7 @@ function createThreads(
   const { promise: serving, resolve: onServing } = Promise.withResolvers<void>();
   // The engine's helper threads get a lower priority once the start is over, or at once if another
   // program answers meanwhile.
-  void (inheritance?.isRelief ? Promise.resolve() : serving).then(engineGivesWay);
+  void (inheritance?.isRelief ? Promise.resolve() : serving).then(lowerEnginePriority);
 
   const supervised = createSupervisedThreads(log, (threads) =>
     control.send({ kind: "threads", threads }),
@@ -177,9 +185,9 @@ function createThreads(
 /** Lowers the number of TCP connections to what the limit of open files allows. */
 function limitTcpConnections(options: DaemonOptions, listeners: Listeners): DaemonOptions {
   const { node, log } = options;
-  const limit = descriptorLimit();
+  const limit = readDescriptorLimit();
   const addresses = Object.values(listeners.addresses()).flat().length;
-  const tcpConnections = connectionsWithin(limit, node, addresses);
+  const tcpConnections = countAffordableConnections(limit, node, addresses);
   if (tcpConnections === node.limits.tcpConnections) return options;
 
   log.warn(

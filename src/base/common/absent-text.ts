@@ -40,7 +40,7 @@ export function describeLate({ late = [] }: AbsentServers): string[] {
 }
 
 /** The lines that a command prints after a change; none if all servers serve it. */
-export function absentLines(servers: AbsentServers): string[] {
+export function describeAbsentServers(servers: AbsentServers): string[] {
   const unreachable = listUnreachable(servers);
   const lines = [
     `Not reached: ${unreachable.join(", ")}.`,

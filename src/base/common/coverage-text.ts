@@ -15,7 +15,7 @@ interface Coverage {
 const NAMED_MAX = 5;
 
 /** Such as `all 4 servers`, or `3 of 4 servers`. */
-export function countedText({ counted, missing, missingCount }: Coverage): string {
+export function describeCountedServers({ counted, missing, missingCount }: Coverage): string {
   const servers = `${counted} ${counted === 1 ? "server" : "servers"}`;
   if (missing.some(({ name }) => name === REST_OF_CLUSTER)) return servers;
   if (missingCount > 0) return `${counted} of ${counted + missingCount} servers`;
@@ -29,7 +29,7 @@ export function countedText({ counted, missing, missingCount }: Coverage): strin
 export const REST_OF_CLUSTER = "the rest of the cluster";
 
 /** Returns a sentence on the servers that were not counted, or "" if there are none. */
-export function missingText({ missing, missingCount }: Coverage): string {
+export function describeUncountedServers({ missing, missingCount }: Coverage): string {
   if (missingCount === 0) return "";
   const named = missing.slice(0, NAMED_MAX).map(({ name, reason }) => `${name} (${reason})`);
   const more = missingCount > named.length ? ` and ${missingCount - named.length} more` : "";
@@ -37,13 +37,13 @@ export function missingText({ missing, missingCount }: Coverage): string {
 }
 
 /** Returns a sentence on which servers' queries a prediction is based on. */
-export function queriesText(impact: {
+export function describePredictionBasis(impact: {
   readonly server: string;
   readonly queriesPerSecond: number | null;
   readonly coverage?: Coverage | undefined;
 }): string {
   const { server, queriesPerSecond, coverage } = impact;
   const idle = `${coverage ? "The cluster" : server} has no steered queries now, so regions are sorted by size.`;
-  const busy = `Queries are those that ${coverage ? countedText(coverage) : server} answered in the last half minute.`;
+  const busy = `Queries are those that ${coverage ? describeCountedServers(coverage) : server} answered in the last half minute.`;
   return queriesPerSecond === null ? idle : busy;
 }

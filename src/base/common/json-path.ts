@@ -8,14 +8,14 @@
  * Returns the value at a path such as `connections.active` or `pools.0.busy`, or undefined. A key
  * may itself contain dots; the longest matching key is tried first.
  */
-export function atPath(value: unknown, path: string): unknown {
+export function findAtJsonPath(value: unknown, path: string): unknown {
   if (typeof value !== "object" || value === null) return undefined;
 
   for (let end = path.length; end > 0; end = path.lastIndexOf(".", end - 1)) {
     const key = path.slice(0, end);
     if (!Object.hasOwn(value, key)) continue;
     const child = (value as Readonly<Record<string, unknown>>)[key];
-    const inner = end === path.length ? child : atPath(child, path.slice(end + 1));
+    const inner = end === path.length ? child : findAtJsonPath(child, path.slice(end + 1));
     if (inner !== undefined) return inner;
   }
   return undefined;

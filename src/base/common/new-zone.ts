@@ -17,7 +17,7 @@ export const NEW_ZONE_BODY_MAX = 4 * 1024 * 1024;
 export const ZONE_FILE = "zone file";
 
 /** Converts a zone file to the fields of a request. Throws if it is not text. */
-export function fileFields(octets: Uint8Array): { text: string; encoding?: "latin1" } {
+export function zoneFileToRequestFields(octets: Uint8Array): { text: string; encoding?: "latin1" } {
   if (octets[0] === 0x1f && octets[1] === 0x8b)
     throw new Error("it is compressed: unpack it first");
 
@@ -26,7 +26,7 @@ export function fileFields(octets: Uint8Array): { text: string; encoding?: "lati
   return fields;
 }
 
-function decodeZoneFile(octets: Uint8Array): ReturnType<typeof fileFields> {
+function decodeZoneFile(octets: Uint8Array): ReturnType<typeof zoneFileToRequestFields> {
   try {
     return { text: new TextDecoder(encodingOf(octets), { fatal: true }).decode(octets) };
   } catch {

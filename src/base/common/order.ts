@@ -31,7 +31,7 @@ export interface Order<T> {
   remove(place: Place<T>): void;
 }
 
-export function placeOf<T>(value: T): Place<T> {
+export function createOrderPlace<T>(value: T): Place<T> {
   return { value, before: null, behind: null };
 }
 

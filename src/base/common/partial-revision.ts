@@ -14,7 +14,7 @@ interface Server {
  * Returns the newer revision that the server serves except for the problems in `reasons`, or null
  * if there is none.
  */
-export function partialRevision({ revision, reasons, report }: Server): number | null {
+export function findPartialRevision({ revision, reasons, report }: Server): number | null {
   const loaded = report?.digest?.revision ?? 0;
   return loaded > revision && reasons.length > 0 ? loaded : null;
 }

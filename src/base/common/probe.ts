@@ -145,7 +145,7 @@ export interface ProbeChoice {
  * Returns the probes that apply to an endpoint. The pool's `probesUpMin` applies only if the
  * endpoint uses the pool's list.
  */
-export function probeChoiceOf(
+export function resolveProbeChoice(
   pool: ProbeChoice,
   endpoint: ProbeChoice,
 ): { readonly probes: readonly string[]; readonly probesUpMin: number | undefined } {

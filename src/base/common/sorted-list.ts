@@ -54,7 +54,7 @@ function pagesOf<T>(list: SortedList<T>): readonly Page<T>[] {
  * Finds the changes from `before` to `after`. For lists that are not sorted, `put` may also have
  * rows that have only moved.
  */
-export function changesOf<T>(
+export function diffSortedLists<T>(
   before: SortedList<T>,
   after: SortedList<T>,
   keyOf: KeyOf<T>,
@@ -178,7 +178,7 @@ function applyEdits<T>(page: Page<T>, edits: readonly Edit<T>[], keyOf: KeyOf<T>
   const next: T[] = [];
   let from = 0;
   for (const [key, row] of edits) {
-    const index = placeOf(page, key, keyOf);
+    const index = findLowerBound(page, key, keyOf);
     const old = index < page.length && keyOf(page[index]!) === key ? page[index] : undefined;
     if (old === row) continue;
     while (from < index) next.push(page[from++]!);
@@ -206,7 +206,7 @@ export function createFilter<T>(
   const passed = new Map<string, T>();
   let before: SortedList<T> = [];
   return (list) => {
-    const { removed, put } = changesOf(before, list, keyOf);
+    const { removed, put } = diffSortedLists(before, list, keyOf);
     before = list;
     for (const key of removed) passed.delete(key);
     for (const row of put) {
@@ -273,7 +273,7 @@ export function createPageSearch<T, Found>(
 export function findRow<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>): T | undefined {
   const pages = pagesOf(list);
   const page = pages[findPageIndex(pages, key, keyOf)]!;
-  const row = page[placeOf(page, key, keyOf)];
+  const row = page[findLowerBound(page, key, keyOf)];
   return row !== undefined && keyOf(row) === key ? row : undefined;
 }
 
@@ -281,7 +281,7 @@ export function findRow<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>): T
 export function* rowsAfter<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>): Generator<T> {
   const pages = pagesOf(list);
   for (const page of pages.slice(findPageIndex(pages, key, keyOf))) {
-    for (let index = placeOf(page, key, keyOf); index < page.length; index += 1) {
+    for (let index = findLowerBound(page, key, keyOf); index < page.length; index += 1) {
       if (keyOf(page[index]!) !== key) yield page[index]!;
     }
   }
@@ -291,11 +291,11 @@ export function* rowsAfter<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>)
 function findPageIndex<T>(pages: readonly Page<T>[], key: string, keyOf: KeyOf<T>): number {
   if (pages.length === 1) return 0;
   const lastKeyOf = (page: Page<T>): string => keyOf(page[page.length - 1]!);
-  return Math.min(pages.length - 1, placeOf(pages, key, lastKeyOf));
+  return Math.min(pages.length - 1, findLowerBound(pages, key, lastKeyOf));
 }
 
 /** Index of the first row whose key is not less than `key`. */
-export function placeOf<T>(list: readonly T[], key: string, keyOf: KeyOf<T>): number {
+export function findLowerBound<T>(list: readonly T[], key: string, keyOf: KeyOf<T>): number {
   let low = 0;
   let high = list.length;
   while (low < high) {

@@ -7,7 +7,13 @@
  * Any two maps can be compared. A cache that is updated with `changesSince` is therefore correct
  * whichever version it saw last, even that of a refused change.
  */
-import { changesOf, findRow, rowsAfter, type SortedList, withChanges } from "./sorted-list.ts";
+import {
+  diffSortedLists,
+  findRow,
+  rowsAfter,
+  type SortedList,
+  withChanges,
+} from "./sorted-list.ts";
 
 export type Entry<T> = readonly [key: string, value: T];
 
@@ -57,7 +63,7 @@ export class SortedMap<T> implements ReadonlyMap<string, T> {
 
   /** Returns the changes that turn `before` into this map. Values are compared by identity. */
   changesSince(before: SortedMap<T>): MapChange<T>[] {
-    const { removed, put } = changesOf(before.list, this.list, keyOfEntry);
+    const { removed, put } = diffSortedLists(before.list, this.list, keyOfEntry);
     return [
       ...removed.map((key) => [key, undefined] as const),
       ...put.filter(([key, value]) => before.get(key) !== value),

@@ -15,7 +15,7 @@ export interface BaseUnit {
 /**
  * Returns the metric's name and divisor in its base unit, or null if it is already in that unit.
  */
-export function baseUnitOf(metric: string): BaseUnit | null {
+export function findBaseUnit(metric: string): BaseUnit | null {
   if (/_octets(_|$)/.test(metric)) return { name: metric.replace("_octets", "_bytes"), divisor: 1 };
   if (!/_microseconds(_|$)/.test(metric)) return null;
   return { name: metric.replace("_microseconds", "_seconds"), divisor: 1e6 };

@@ -56,7 +56,7 @@ export function struct(s: Struct): Struct {
 }
 
 /** Octet offset of each field, in order. */
-export function offsets(s: Struct): readonly number[] {
+export function listFieldOffsets(s: Struct): readonly number[] {
   let end = 0;
   return s.fields.map((field) => {
     if (end % field.width !== 0) throw new Error(`${s.name}.${field.name} would need padding`);
@@ -68,7 +68,7 @@ export function offsets(s: Struct): readonly number[] {
 
 /** Size of a struct in octets. */
 export function sizeOf(s: Struct): number {
-  const fieldOffsets = offsets(s);
+  const fieldOffsets = listFieldOffsets(s);
   const last = s.fields.length - 1;
   const end = last < 0 ? 0 : fieldOffsets[last]! + s.fields[last]!.width * s.fields[last]!.count;
   if (end % 4 !== 0) throw new Error(`${s.name} is ${end} octets, not a multiple of 4`);

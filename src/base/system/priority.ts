@@ -45,12 +45,12 @@ export function setKeepPriorities(keep: boolean): void {
 }
 
 /** Sets the nice value of this thread to that of the process plus `more`. */
-export function giveWay(more: number): void {
+export function lowerThreadPriority(more: number): void {
   if (process.platform === "linux") raiseNiceValue(0, more);
 }
 
 /** Lowers the priority of the threads of V8 and libuv. */
-export function engineGivesWay(): void {
+export function lowerEnginePriority(): void {
   // Starts the threads of libuv, which would otherwise take the priority of their first user.
   access(TASKS, () => {});
   for (const task of listTasks()) {
@@ -63,7 +63,7 @@ export function engineGivesWay(): void {
  * Lowers the priority of the thread that `start` creates. The thread could do so itself only after
  * Node.js has started in it and imported its program, which for many threads is most of their work.
  */
-export function startGivingWay<T>(more: number, start: () => T): T {
+export function startWithLowerPriority<T>(more: number, start: () => T): T {
   const before = new Set(listTasks());
   const thread = start();
   const [task, other] = listTasks().filter((id) => !before.has(id));
@@ -73,7 +73,7 @@ export function startGivingWay<T>(more: number, start: () => T): T {
 }
 
 /** Returns the kernel's id of this thread, or 0 without /proc. */
-export function ownTask(): number {
+export function readOwnTaskId(): number {
   try {
     return Number(readlinkSync("/proc/thread-self").split("/").at(-1));
   } catch {
@@ -84,7 +84,7 @@ export function ownTask(): number {
 /**
  * Returns how long a thread has waited for a processor since its start, or 0 if that is unknown.
  */
-export function waitedMsOf(task: number): number {
+export function readRunQueueWaitMs(task: number): number {
   try {
     return Number(readFileSync(`${TASKS}/${task}/schedstat`, "latin1").split(" ")[1]) / 1e6;
   } catch {
@@ -93,12 +93,12 @@ export function waitedMsOf(task: number): number {
 }
 
 /**
- * Like `waitedMsOf`, plus the waiting time of V8's helper threads, for which a thread waits
+ * Like `readRunQueueWaitMs`, plus the waiting time of V8's helper threads, for which a thread waits
  * whenever it collects garbage.
  */
-export function starvedMsOf(task: number): number {
+export function readStarvedMs(task: number): number {
   const helpers = listTasks().filter((id) => readTaskName(id).endsWith("V8Worker"));
-  return [task, ...helpers].reduce((sum, id) => sum + waitedMsOf(id), 0);
+  return [task, ...helpers].reduce((sum, id) => sum + readRunQueueWaitMs(id), 0);
 }
 
 /**

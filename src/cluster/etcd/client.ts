@@ -20,7 +20,7 @@
 import type { IncomingMessage } from "node:http";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import { createConnectionPool, readBody, sendRequest } from "../../runtime/net/http-client.ts";
 
 /** As in `node.cluster.etcd`. */
@@ -367,7 +367,7 @@ function isTokenError(error: unknown): boolean {
  * arrive.
  */
 function createPoster({ ca, certificate, key }: EtcdSettings) {
-  const authorities = createAuthorities();
+  const authorities = createTlsContextCache();
   const pool = createConnectionPool();
 
   const post = (

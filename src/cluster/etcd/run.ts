@@ -8,14 +8,14 @@
 
 import type { RaftData } from "../../runtime/threads/messages.ts";
 import type { EtcdCluster } from "../../state/config/node/cluster.ts";
-import { currentNumber } from "../../state/revision/changes.ts";
+import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { ClusterDocument, ServerOptions } from "../../state/revision/documents.ts";
 import { type EtcdVault, openEtcdVault } from "../keys/etcd-vault.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import { createFollowersForEtcd, publishByEtcd } from "../publish/publishing.ts";
 import { asBulkPort, createEtcdSigners } from "../signed/etcd.ts";
 import { createEtcdReplica, type EtcdReplica } from "../store/etcd-replica.ts";
-import { storeStanding } from "../store/replica.ts";
+import { describeStoreStatus } from "../store/replica.ts";
 import { createEtcdSurveys } from "../survey/etcd.ts";
 import type { ChangeService } from "../thread/changes.ts";
 import { type ClusterClock, createClusterClock } from "../thread/clock.ts";
@@ -30,21 +30,21 @@ import {
   type ThreadContext,
 } from "../thread/run.ts";
 import {
-  ableToSave,
-  diskText,
-  memberOf,
-  rolloutOf,
+  applyServedReport,
+  describeDiskRefusal,
+  describeMember,
+  describeRevisionInUse,
+  keepServersThatSave,
   type Served,
   type ServedReport,
   type ServerStatus,
-  servedAfter,
-  staysText,
+  summariseRollout,
 } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import { createVantageBoard, type VantageBoard } from "../thread/vantages.ts";
 import { createEtcdClient, type EtcdClient } from "./client.ts";
 import { type EtcdSession, openEtcdSession } from "./session.ts";
-import { createEtcdState, type EtcdState, isRemoved, removedText } from "./state.ts";
+import { createEtcdState, describeRemoval, type EtcdState, isRemoved } from "./state.ts";
 
 /** How often this server checks whether its status has changed and must be published. */
 const POLL_MS = 500;
@@ -133,7 +133,7 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
   const ownStatus = (): Served => ({
     ...served,
     diskTrouble: state.diskTrouble() || replica.diskTrouble(),
-    store: storeStanding(context.storeFile),
+    store: describeStoreStatus(context.storeFile),
   });
 
   const vantages = openVantageBoard(() => session, state, post);
@@ -168,7 +168,7 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
   await inTurn(notifier.begin);
 
   const onServed = (report: ServedReport): void => {
-    served = servedAfter(served, report);
+    served = applyServedReport(served, report);
     if (report.kind === "loaded") void inTurn(() => notifier.loaded(report));
   };
 
@@ -203,7 +203,7 @@ function onTrouble({ store, log }: ThreadContext, vault: EtcdVault, text: string
   if (text === "") {
     vault.connected();
     log.info("connected to etcd");
-  } else log.error(`${text}${staysText(store.state)}`);
+  } else log.error(`${text}${describeRevisionInUse(store.state)}`);
 }
 
 function openReplica(
@@ -224,7 +224,7 @@ function openReplica(
     others: () =>
       new Map(listOtherServers().map((server) => [server, session.statuses.get(server)])),
     isConnected: () => session.trouble() === "",
-    removal: () => (wasRemoved(state, name) ? removedText(name) : ""),
+    removal: () => (wasRemoved(state, name) ? describeRemoval(name) : ""),
   });
 }
 
@@ -235,7 +235,7 @@ function openReplica(
 function decidesRollouts(name: string, session: EtcdSession, state: EtcdState): boolean {
   if (session.trouble() !== "" || state.diskTrouble() !== "" || wasRemoved(state, name))
     return false;
-  return [...ableToSave(session.statuses).keys()].every(
+  return [...keepServersThatSave(session.statuses).keys()].every(
     (other) => name < other || wasRemoved(state, other),
   );
 }
@@ -261,7 +261,7 @@ function listServers(seen: ReadonlySet<string>, state: EtcdState): readonly stri
 
 /** The number of the latest revision, also if this server cannot save it. */
 function findLatestRevision(store: Store, state: EtcdState): number {
-  return currentNumber((state.diskTrouble() !== "" && state.latest()) || store.state);
+  return currentRevisionNumber((state.diskTrouble() !== "" && state.latest()) || store.state);
 }
 
 function describeCluster({
@@ -273,18 +273,19 @@ function describeCluster({
   startedAtMs,
 }: ClusterView): ClusterDocument {
   const revision = findLatestRevision(store, state);
-  const diskFailure = state.diskTrouble() === "" ? "" : diskText(name, state.diskTrouble());
+  const diskFailure =
+    state.diskTrouble() === "" ? "" : describeDiskRefusal(name, state.diskTrouble());
   const reason =
-    session.trouble() || diskFailure || (wasRemoved(state, name) ? removedText(name) : "");
+    session.trouble() || diskFailure || (wasRemoved(state, name) ? describeRemoval(name) : "");
 
   const members = listServers(session.servers, state).map((server) => {
     const status = server === name ? served : (session.statuses.get(server) ?? null);
     const since = server === name ? startedAtMs : (session.since.get(server) ?? null);
-    return memberOf({ name: server, address: "" }, "member", status, since, revision);
+    return describeMember({ name: server, address: "" }, "member", status, since, revision);
   });
 
-  const trouble = reason === "" ? "" : `${reason}${staysText(store.state)}`;
-  const rollout = rolloutOf(store.state);
+  const trouble = reason === "" ? "" : `${reason}${describeRevisionInUse(store.state)}`;
+  const rollout = summariseRollout(store.state);
   return { name, leader: "", term: 0, revision, trouble, members, rollout };
 }
 

@@ -28,20 +28,20 @@ import {
   applyCommand,
   type ClusterState,
   type Command,
-  currentNumber,
+  currentRevisionNumber,
   NOTHING_SAVED,
   type Outcome,
   type SavedCluster,
-  savedOf,
+  toSavedCluster,
 } from "../../state/revision/changes.ts";
-import { laterState, marksAfter, mergeStates } from "../../state/revision/lineage.ts";
+import { appendChangeMark, chooseLaterState, mergeStates } from "../../state/revision/lineage.ts";
 import type { FileDigest, Revision } from "../../state/revision/revision.ts";
-import { fetchFilesOf, PIECE_SIZE } from "../raft/install.ts";
+import { fetchMissingFiles, PIECE_SIZE } from "../raft/install.ts";
 import type { Agreement } from "../thread/agreement.ts";
-import { diskReason, isDiskError } from "../thread/disk.ts";
+import { describeDiskError, isDiskError } from "../thread/disk.ts";
 import type { Notifier } from "../thread/notifier.ts";
-import { diskText, staysText } from "../thread/status.ts";
-import { inTurn as eachOf, type Store } from "../thread/store.ts";
+import { describeDiskRefusal, describeRevisionInUse } from "../thread/status.ts";
+import { forEachInBatches as eachOf, type Store } from "../thread/store.ts";
 import { type EtcdClient, EtcdError, type EtcdKey, type EtcdPut } from "./client.ts";
 
 /** How long a change waits for etcd before it is sent, and for its result afterwards. */
@@ -114,13 +114,13 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
     const trees = new Set(next.revisions.map(({ tree }) => tree));
     const dropsRevision = store.state.revisions.some(({ tree }) => !trees.has(tree));
     const removedPrefixes = await files.prepare(newFiles, next.revisions, dropsRevision);
-    const puts = [{ key, value: encode(savedOf(next)) }];
+    const puts = [{ key, value: encode(toSavedCluster(next)) }];
     return client.change({ compare: { key, modified }, puts, removedPrefixes });
   };
 
   const refuse = (error: Error): never => {
     if (/space exceeded/.test(error.message)) options.onFull(error);
-    throw new Error(`${error.message}${staysText(store.state)}`);
+    throw new Error(`${error.message}${describeRevisionInUse(store.state)}`);
   };
 
   return {
@@ -154,7 +154,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
           isSent = true;
           if (!(await replaceState(modified, next, newFiles.keys()))) continue;
 
-          await replica.install(savedOf(next));
+          await replica.install(toSavedCluster(next));
           return outcome;
         }
         throw new Refusal(BUSY);
@@ -214,7 +214,7 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   const take = (entry: EtcdKey | undefined): Promise<boolean> =>
     inTurn(async () => {
       const stored = entry === undefined ? NOTHING_SAVED : (decode(entry.value) as SavedCluster);
-      const later = laterState(store.state, stored);
+      const later = chooseLaterState(store.state, stored);
       if (later === "stored" || (later === "both" && isRemoved(stored, name))) {
         await install(stored);
         return true;
@@ -243,8 +243,8 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
         const [entry] = (await client.get(stateKey(prefix))).keys;
         if (!(await take(entry))) continue;
 
-        if (isRemoved(latest!, name)) throw new Refusal(removedText(name));
-        if (diskTrouble() !== "") throw new Refusal(diskText(name, diskTrouble()));
+        if (isRemoved(latest!, name)) throw new Refusal(describeRemoval(name));
+        if (diskTrouble() !== "") throw new Refusal(describeDiskRefusal(name, diskTrouble()));
         checkNoServerIsAhead(options);
         return entry?.modified ?? 0;
       }
@@ -271,8 +271,9 @@ function withDiskRetries(
       trouble = "";
     } catch (error) {
       if (!isDiskError(error)) throw error;
-      if (trouble === "") log.error(`this server accepts no changes, because ${diskReason(error)}`);
-      trouble = diskReason(error);
+      if (trouble === "")
+        log.error(`this server accepts no changes, because ${describeDiskError(error)}`);
+      trouble = describeDiskError(error);
     } finally {
       retryAt = performance.now() + DISK_RETRY_MS;
     }
@@ -307,7 +308,7 @@ async function writeBack(
   const [present] = (await client.list(key, true)).keys;
   if ((present?.modified ?? 0) !== modified) return null;
 
-  const localState = savedOf(store.state);
+  const localState = toSavedCluster(store.state);
   const change = { request: randomBytes(8).toString("hex"), atMs: Date.now() };
   const next = later === "own" ? localState : mergeStates(localState, stored, change);
   await files.fetch(next);
@@ -316,7 +317,10 @@ async function writeBack(
   const puts = [{ key, value: encode(next) }];
   if (!(await client.change({ compare: { key, modified }, puts }))) return null;
 
-  const logFields = { revision: currentNumber(next), revisionInEtcd: currentNumber(stored) };
+  const logFields = {
+    revision: currentRevisionNumber(next),
+    revisionInEtcd: currentRevisionNumber(stored),
+  };
   if (later === "own") log.warn(logFields, "etcd had lost changes; they were written back");
   else
     log.warn(logFields, "etcd had lost changes, and has received others since; both were merged");
@@ -337,7 +341,7 @@ function checkNoServerIsAhead({ store, statuses }: EtcdStateOptions): void {
   }
 }
 
-export const removedText = (name: string): string =>
+export const describeRemoval = (name: string): string =>
   `${name} was removed from the cluster. \`azimuth fleet add ${name}\` on one of the others brings it back`;
 
 /** An error that is not retried, because another attempt would have the same result. */
@@ -375,7 +379,7 @@ function applyToCopy(
     // The intervening change may be this very request, repeated at another endpoint (E2 of
     // client.ts).
     const isMade = state.marks?.some((mark) => mark.request === request);
-    const conflict = { kind: "conflict", request, current: currentNumber(state) } as const;
+    const conflict = { kind: "conflict", request, current: currentRevisionNumber(state) } as const;
     return { outcome: isMade ? { kind: "done", request } : conflict, next: null };
   }
 
@@ -384,7 +388,8 @@ function applyToCopy(
   for (const command of commands) {
     const index = next.index + 1;
     outcome = applyCommand(next, index, command);
-    if (next.index === index && command.kind !== "part") next.marks = marksAfter(next, command);
+    if (next.index === index && command.kind !== "part")
+      next.marks = appendChangeMark(next, command);
   }
 
   if (outcome === null || outcome.kind === "incomplete")
@@ -442,7 +447,7 @@ function createEtcdFiles(client: EtcdClient, prefix: string, store: Store) {
 
   return {
     /** Fetches the files that this server lacks. */
-    fetch: (saved: SavedCluster) => fetchFilesOf(saved, readPiece, store, FILES_AT_ONCE),
+    fetch: (saved: SavedCluster) => fetchMissingFiles(saved, readPiece, store, FILES_AT_ONCE),
     /**
      * Uploads the files among `newFiles` that etcd lacks; null means the files of all revisions. If
      * the change drops a revision, returns the key prefixes of the files that are no longer used.

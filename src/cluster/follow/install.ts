@@ -8,7 +8,7 @@ import type { SavedCluster } from "../../state/revision/changes.ts";
 import type { FileDigest } from "../../state/revision/revision.ts";
 import { fetchFile } from "../raft/install.ts";
 import { digestOf } from "../thread/files.ts";
-import { inTurn, type Store } from "../thread/store.ts";
+import { forEachInBatches, type Store } from "../thread/store.ts";
 import type { PieceQuestion } from "./frames.ts";
 
 /** How many files are requested in parallel. */
@@ -18,7 +18,7 @@ const AT_ONCE = 4;
  * `pushedFiles` arrived without a request; the others are fetched. Rejects if a file is missing or
  * wrong.
  */
-export async function installSigned(
+export async function installSignedRevision(
   saved: SavedCluster,
   store: Store,
   pushedFiles: readonly Uint8Array[],
@@ -33,7 +33,7 @@ export async function installSigned(
   for (const revision of saved.revisions) {
     await obtainFile(revision.tree);
     const files = new Set((await store.treeOf(revision)).values());
-    await inTurn([...files], obtainFile, AT_ONCE);
+    await forEachInBatches([...files], obtainFile, AT_ONCE);
   }
 
   // A cluster that was rebuilt and has no revision yet must not take away the one that is served.

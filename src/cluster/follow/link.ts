@@ -10,9 +10,9 @@ import { createPending } from "../../runtime/net/pending.ts";
 import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
 import type { NamedAddress } from "../../state/config/listen.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
-import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
+import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
 import type { LoadNote } from "../load/notes.ts";
-import { certificateTrouble, FRAME_MAX, PROTOCOL, SILENCE_MS } from "../raft/link.ts";
+import { describeCertificateError, FRAME_MAX, PROTOCOL, SILENCE_MS } from "../raft/link.ts";
 import type { FollowerFrame, FollowerQuestion, ProgressReport, PublisherFrame } from "./frames.ts";
 
 export interface FollowLink {
@@ -74,7 +74,7 @@ export function openFollowLink(
   socket.on("secureConnect", () => {
     // Only listed servers are checked, because a new follower knows only the voters. An unchecked
     // relay cannot forge signed messages.
-    const key = keyIn(socket.getPeerX509Certificate());
+    const key = readCertificateKey(socket.getPeerX509Certificate());
     if (roster?.members.has(server) && !roster.accepts(server, key, false))
       return void socket.destroy(new Error(NOT_LISTED));
 
@@ -84,7 +84,7 @@ export function openFollowLink(
     send({ kind: "follow", protocol: PROTOCOL, name, index, hasStore: true });
   });
   socket.on("error", (error) => {
-    reason = certificateTrouble(error) || error.message;
+    reason = describeCertificateError(error) || error.message;
   });
 
   socket.on("close", () => {

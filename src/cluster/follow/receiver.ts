@@ -19,7 +19,7 @@ import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { FollowedReport, LoadNews } from "../../runtime/threads/messages.ts";
-import { currentNumber } from "../../state/revision/changes.ts";
+import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import { compareGenerations, generationText } from "../../state/revision/generation.ts";
 import { IS_OLDER } from "../fixed-texts.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./frames.ts";
@@ -153,7 +153,7 @@ export function createReceiver(options: ReceiverOptions): Receiver {
       const published = decode(frame.payload) as Published;
       if (published.kind === "table") takeTable(frame, published);
       else {
-        offeredRevision = currentNumber(published.saved);
+        offeredRevision = currentRevisionNumber(published.saved);
         void takeRevision({ published, signed: frame, files: pushedFiles });
       }
       pushedFiles = [];
@@ -202,7 +202,7 @@ function createLackTimer({ revision }: ReceiverOptions) {
 }
 
 /** True for an error of a system call, most likely a failed write to disk. */
-export function isOfSystem(error: unknown): boolean {
+export function isSystemCallError(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).errno !== undefined;
 }
 
@@ -246,7 +246,8 @@ function createRevisionTaker(
     } catch (error) {
       failure = error;
       refusals.add("configuration", reasonOf(error));
-      if (isOfSystem(error)) refusals.notWritten(currentNumber(message.published.saved));
+      if (isSystemCallError(error))
+        refusals.notWritten(currentRevisionNumber(message.published.saved));
     }
 
     // A newer revision has arrived meanwhile.
@@ -255,7 +256,7 @@ function createRevisionTaker(
     if (failure === null) return;
 
     // Another server cannot help with a disk error, so only waiting is left.
-    if (isOfSystem(failure))
+    if (isSystemCallError(failure))
       retryTimer = setTimeout(() => void takeRevision(message), DISK_RETRY_MS).unref();
     else if (duplicate !== null) await takeRevision(duplicate);
   };

@@ -6,14 +6,14 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
-import type { StoreStanding } from "../../state/revision/served.ts";
+import type { StoreSyncStatus } from "../../state/revision/served.ts";
 import { NO_PROGRESS, type Progress, servedUpTo } from "../../state/store/progress.ts";
-import { narrowed, shortened } from "../publish/follower-progress.ts";
+import { limitLags, narrowLags } from "../publish/follower-progress.ts";
 import type { BoardOptions, FollowerBoard } from "../publish/followers.ts";
-import { paced } from "../publish/paced.ts";
+import { paceWork } from "../publish/paced.ts";
 import { createPageCache } from "../publish/page-cache.ts";
 import { LATE_MS } from "../publish/progress-board.ts";
-import { storeStanding } from "../store/replica.ts";
+import { describeStoreStatus } from "../store/replica.ts";
 import type { Figures } from "../thread/figures.ts";
 import type { PageQuestion, PlacedPage, Signed } from "./frames.ts";
 import type { FollowLink } from "./link.ts";
@@ -26,7 +26,7 @@ import {
 export interface Rows extends StoreFollower {
   /** The options with which a relay's board forwards pages and progress. */
   readonly relaying: BoardOptions;
-  standing(): StoreStanding;
+  standing(): StoreSyncStatus;
   figures(): Partial<Figures>;
   /** Records how much of the store this server serves. */
   progressed(progress: Progress): void;
@@ -43,7 +43,7 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
   let progress = NO_PROGRESS;
   let reported: { readonly link: FollowLink; readonly text: string } | null = null;
 
-  const report = paced(() => {
+  const report = paceWork(() => {
     const upstream = link();
     if (upstream === null) return;
 
@@ -75,7 +75,7 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
   return {
     ...follower,
     report,
-    standing: () => storeStanding({ head: options.file.head, isShared: () => true }),
+    standing: () => describeStoreStatus({ head: options.file.head, isShared: () => true }),
     figures() {
       const { version } = options.file.head();
       const storeLag = Math.max(version, follower.latest()) - servedUpTo(progress);
@@ -93,7 +93,7 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
       report();
     },
     progressed(next) {
-      progress = shortened(narrowed(next, progress));
+      progress = limitLags(narrowLags(next, progress));
       report();
     },
   };
@@ -107,7 +107,7 @@ const ROWS_MS_MAX = 5000;
  * it, because the serial of a changed zone file depends on them. A drain keeps the number of the
  * revision in force, and does not wait.
  */
-export async function afterRows(
+export async function waitForEarlierRows(
   rows: Pick<Rows, "settled">,
   inForce: number,
   next: number,

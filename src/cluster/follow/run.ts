@@ -17,7 +17,7 @@ import type {
   RaftReport,
 } from "../../runtime/threads/messages.ts";
 import type { FollowCluster } from "../../state/config/node/follow.ts";
-import { currentNumber } from "../../state/revision/changes.ts";
+import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { ClusterDocument, ClusterQuestion } from "../../state/revision/documents.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
 import { generationText } from "../../state/revision/generation.ts";
@@ -28,7 +28,7 @@ import type { WithRoster } from "../identity/roster.ts";
 import { createLoadRelay, type LoadRelay } from "../load/follower.ts";
 import { createIdentity, listenToFollowers } from "../publish/follower-port.ts";
 import { createFollowerBoard, type FollowerBoard, followerDocument } from "../publish/followers.ts";
-import { createVerifier, identityTrouble } from "../publish/signatures.ts";
+import { createVerifier, diagnoseOwnCertificate } from "../publish/signatures.ts";
 import { openFollowerPost } from "../signed/thread.ts";
 import { openStoreFile } from "../store/file.ts";
 import type { ReplicaQuestion } from "../store/replica.ts";
@@ -45,27 +45,27 @@ import { listenToOperators } from "../thread/operators.ts";
 import type { ThreadContext } from "../thread/run.ts";
 import { openFollowerCopies } from "../thread/secondary-copies.ts";
 import {
-  rolloutOf,
+  applyServedReport,
+  describeRevisionInUse,
+  describeServed,
   type Served,
   type ServedReport,
-  servedAfter,
-  standingOf,
-  staysText,
+  summariseRollout,
 } from "../thread/status.ts";
 import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/store.ts";
 import type { PieceQuestion } from "./frames.ts";
-import { installSigned } from "./install.ts";
+import { installSignedRevision } from "./install.ts";
 import type { FollowLink } from "./link.ts";
 import { openPassing } from "./passed.ts";
 import {
   createReceiver,
-  isOfSystem,
+  isSystemCallError,
   type Receiver,
   type ReceiverOptions,
   type RevisionMessage,
 } from "./receiver.ts";
 import { createRelayOffer } from "./relay-offer.ts";
-import { afterRows, createRows, type Rows, type RowsOptions } from "./rows.ts";
+import { createRows, type Rows, type RowsOptions, waitForEarlierRows } from "./rows.ts";
 import { openSavedState, type SavedState } from "./saved.ts";
 import { openSources, type Sources, type SourcesOptions } from "./sources.ts";
 
@@ -193,7 +193,7 @@ async function assembleParts(
   const surveys = openFollowerSurveys(data, (survey) => board.survey(survey), passOn);
   const upward = { onLoad: load.followed, passOn, survey: surveys.whole };
   const board: FollowerBoard = createFollowerBoard(data.name, store, { ...relaying, ...upward });
-  const offer = createRelayOffer(board, saved, () => currentNumber(store.state));
+  const offer = createRelayOffer(board, saved, () => currentRevisionNumber(store.state));
 
   let [trouble, doubted] = ["", 0];
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
@@ -201,7 +201,11 @@ async function assembleParts(
   const install = (message: RevisionMessage): Promise<void> =>
     inTurn(async () => {
       const { published, signed, files } = message;
-      await afterRows(rows, currentNumber(store.state), currentNumber(published.saved));
+      await waitForEarlierRows(
+        rows,
+        currentRevisionNumber(store.state),
+        currentRevisionNumber(published.saved),
+      );
       await installAndAnnounce(sources, store, message, notifier, post);
       offer.revision({ index: published.saved.index, signed, files });
     });
@@ -241,7 +245,7 @@ async function assembleParts(
       keepBeliefs(saved, beliefsReport);
     },
     onServed(servedReport) {
-      served = servedAfter(served, servedReport);
+      served = applyServedReport(served, servedReport);
       report();
       if (servedReport.kind === "loaded") void inTurn(() => notifier.loaded(servedReport));
     },
@@ -304,7 +308,7 @@ function connect(
       frame.kind === "branch-survey" ? surveys.answer(frame) : receiver.take(frame),
     newerThanNow: receiver.newerThanNow,
     index: () => saved.marks().index,
-    ownTrouble: () => identityTrouble(name, cluster.files),
+    ownTrouble: () => diagnoseOwnCertificate(name, cluster.files),
   });
 }
 
@@ -338,7 +342,7 @@ function openReceiver(
     announce: post,
     verify: createVerifier({ authors: follow.map((server) => server.name), ca: files.ca, roster }),
     alive: () => sources().alive(),
-    revision: () => currentNumber(store.state),
+    revision: () => currentRevisionNumber(store.state),
     onTime: followClock(post, log),
     onReset: () => sources().link()?.close(),
   });
@@ -346,7 +350,7 @@ function openReceiver(
 
 function logTrouble(log: Log, store: Store, text: string): void {
   if (text === "") log.info("updates from the cluster arrive again");
-  else log.warn(`${text}${staysText(store.state)}`);
+  else log.warn(`${text}${describeRevisionInUse(store.state)}`);
 }
 
 function keepBeliefs(saved: SavedState, { revision, beliefs }: BeliefsReport): void {
@@ -389,7 +393,7 @@ function buildStatus(
 
   const generation = generationText(saved.marks().generation);
   const { revision, sinceMs } = served;
-  const servedStatus = standingOf(served, 0);
+  const servedStatus = describeServed(served, 0);
   const refused = Math.max(servedStatus.refused ?? 0, unsavedRevision);
   const followerFields = {
     refused,
@@ -416,7 +420,7 @@ async function installAndAnnounce(
     await installFromSource(sources, store, message);
     await notifier.all();
   } catch (error) {
-    if (isOfSystem(error)) announceUrgent(message.published.saved, store.state, post);
+    if (isSystemCallError(error)) announceUrgent(message.published.saved, store.state, post);
     throw error;
   }
 }
@@ -437,11 +441,11 @@ async function installFromSource(
   };
 
   try {
-    await installSigned(published.saved, store, files, ask);
+    await installSignedRevision(published.saved, store, files, ask);
   } catch (error) {
     // Switch servers. The next one gets this follower's index, and sends the missing revision
     // again.
-    if (!isOfSystem(error)) link?.close();
+    if (!isSystemCallError(error)) link?.close();
     throw error;
   }
 }
@@ -472,7 +476,8 @@ function createRequestHandler(
       return { ...description, following: { ...description.following, servers: names() } };
     }
 
-    const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
+    const isKept = (revision: number | null): boolean =>
+      revision === currentRevisionNumber(store.state);
     if (request.kind === "files")
       return isKept(request.revision) ? changes.answer(request) : refuse();
 
@@ -492,8 +497,11 @@ function describeCluster(
   const { table, tableMs } = saved.content;
   const { count: refused, reason: refusal } = receiver.refused();
   const refuses = refusal === "" ? "" : `${name} refuses ${refusal}`;
-  const revision = Math.max(currentNumber(store.state), generation.revision);
-  const { reasons, report = NO_REPORT } = standingOf(served(), currentNumber(store.state));
+  const revision = Math.max(currentRevisionNumber(store.state), generation.revision);
+  const { reasons, report = NO_REPORT } = describeServed(
+    served(),
+    currentRevisionNumber(store.state),
+  );
   // If the connected server sends messages that are refused, that explains more than why the others were left.
   const reason = (sources.link() !== null && refuses) || trouble() || refuses || rows.trouble();
 
@@ -503,7 +511,7 @@ function describeCluster(
     term: generation.term,
     members: [],
     revision,
-    trouble: reason === "" ? "" : `${reason}${staysText(store.state)}`,
+    trouble: reason === "" ? "" : `${reason}${describeRevisionInUse(store.state)}`,
     following: {
       server: sources.link()?.server ?? null,
       generation: table === null ? "" : generationText(generation),
@@ -516,7 +524,7 @@ function describeCluster(
       report,
     },
     subscribers: board.statuses().map(followerDocument),
-    rollout: rolloutOf(store.state),
+    rollout: summariseRollout(store.state),
   };
 }
 
@@ -531,7 +539,7 @@ function collectFigures(
     hasLeader: trouble() === "" && sources.link() !== null ? 1 : 0,
     term: generation.term,
     applied: index,
-    revision: Math.max(currentNumber(store.state), generation.revision),
+    revision: Math.max(currentRevisionNumber(store.state), generation.revision),
     inForce: served().revision,
     subscribers: board.count(),
     stateAge:

@@ -7,12 +7,12 @@
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { listenText } from "../../state/config/listen.ts";
-import { membersOf } from "../../state/raft/log.ts";
+import { currentMembersOf } from "../../state/raft/log.ts";
 import { serverOf } from "../../state/raft/members.ts";
 import type { ServerOptions } from "../../state/revision/documents.ts";
 import { decodeRow, MEMBERS_SCOPE, type Member } from "../../state/store/member-rows.ts";
 import type { Peers } from "../raft/peers.ts";
-import type { Enrolling } from "./enrolment.ts";
+import type { EnrolmentContext } from "./enrolment.ts";
 import { answerInvite, type InviteQuestion } from "./invitations.ts";
 import { putMember, wasRemoved, writeRows } from "./rows.ts";
 
@@ -28,7 +28,7 @@ export interface Admission {
 }
 
 export function createAdmission(
-  context: Enrolling,
+  context: EnrolmentContext,
   change: (options: ServerOptions) => Promise<unknown>,
 ): Admission {
   const { roster, view, log } = context;
@@ -96,9 +96,9 @@ const markRemoved = (member: Member): Member => {
 };
 
 /** Lists the rows of the roster that must be written to the store, with their new content. */
-function listRowsToWrite(context: Enrolling): Member[] {
+function listRowsToWrite(context: EnrolmentContext): Member[] {
   const { servers, raft } = context.view();
-  const { voters, learners } = membersOf(raft.log);
+  const { voters, learners } = currentMembersOf(raft.log);
   const inRaft = new Set([...voters, ...learners].map(serverOf));
 
   const rows = context

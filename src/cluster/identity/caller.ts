@@ -7,7 +7,7 @@ import { X509Certificate } from "node:crypto";
 import { connect, type PeerCertificate } from "node:tls";
 import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import type { EnrolAnswers, EnrolQuestion } from "./messages.ts";
-import { keyIn } from "./roster.ts";
+import { readCertificateKey } from "./roster.ts";
 
 /** Timeout of the reply. It is long because the voter may have to wait for a leader. */
 const WAIT_MS = 30_000;
@@ -50,7 +50,7 @@ export function askVoter<Kind extends EnrolQuestion["kind"]>(
   let peerKey = "";
   // A follower has a certificate of the same authority, and must not collect tokens.
   const checkServerIdentity = (_: string, { subject, raw }: PeerCertificate) => {
-    peerKey = keyIn(new X509Certificate(raw));
+    peerKey = readCertificateKey(new X509Certificate(raw));
     return subject.OU === "voter" && peerKey === (key ?? peerKey)
       ? undefined
       : new Refused(NO_VOTER);

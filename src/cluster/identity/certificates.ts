@@ -28,7 +28,7 @@ export function makeKey(): string {
 }
 
 /** Returns the public key of a private PEM key as `Member` has it: SPKI in base64. */
-export const publicKeyOf = (key: string): string =>
+export const derivePublicKey = (key: string): string =>
   createPublicKey(key).export({ type: "spki", format: "der" }).toString("base64");
 
 function importSigningKey(key: string) {
@@ -44,7 +44,7 @@ export async function makeAuthority(): Promise<Authority> {
     issuer: name,
     notBefore: new Date(Date.now() - BACKDATED_MS),
     notAfter: new Date(Date.now() + AUTHORITY_LIFETIME_MS),
-    publicKey: new x509.PublicKey(Buffer.from(publicKeyOf(caKey), "base64")),
+    publicKey: new x509.PublicKey(Buffer.from(derivePublicKey(caKey), "base64")),
     signingKey: await importSigningKey(caKey),
     signingAlgorithm: ALGORITHM,
     extensions: [
@@ -59,7 +59,7 @@ export async function makeAuthority(): Promise<Authority> {
  * Issues a server's certificate, as PEM. The role becomes its organizational unit. `nowMs` is UNIX
  * time.
  */
-export async function issue(
+export async function issueServerCertificate(
   { ca, caKey }: Authority,
   { name, role, key }: Pick<Member, "name" | "role" | "key">,
   nowMs = Date.now(),

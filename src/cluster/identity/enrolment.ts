@@ -11,7 +11,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { acceptsTcp } from "../../runtime/net/accepts-tcp.ts";
 import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import { lastAddress, listenText } from "../../state/config/listen.ts";
+import { listenText, parseSingleAddress } from "../../state/config/listen.ts";
 import type { AuditDocument } from "../../state/documents/documents.ts";
 import {
   decodeRow,
@@ -24,10 +24,16 @@ import type { Write } from "../../state/store/transaction.ts";
 import { readIdentity } from "./files.ts";
 import { putInvitation } from "./invitations.ts";
 import type { EnrolQuestion, Welcome } from "./messages.ts";
-import { putMember, type Voting, wasRemoved, writeRows } from "./rows.ts";
-import { invitationId, isJoinSigned, proofOf, secretHash, shortInvitationId } from "./token.ts";
+import { putMember, type VoterContext, wasRemoved, writeRows } from "./rows.ts";
+import {
+  computeVoterProof,
+  invitationId,
+  isJoinSigned,
+  secretHash,
+  shortInvitationId,
+} from "./token.ts";
 
-export interface Enrolling extends Voting {
+export interface EnrolmentContext extends VoterContext {
   readonly log: Log;
   /** "" if this server does not sign. */
   readonly signingSecretFile: string;
@@ -51,7 +57,10 @@ const REMEDY = "run `azimuth invite` on a voter for a new one";
 const WRONG_TOKEN = `the token is wrong, or was revoked: ${REMEDY}`;
 
 /** Answers one question of a caller without a valid certificate. */
-export async function receiveEnrolment(context: Enrolling, socket: TLSSocket): Promise<void> {
+export async function receiveEnrolment(
+  context: EnrolmentContext,
+  socket: TLSSocket,
+): Promise<void> {
   const timer = setTimeout(() => socket.destroy(), CALL_MS).unref();
   socket.on("close", () => clearTimeout(timer));
 
@@ -76,7 +85,7 @@ export async function receiveEnrolment(context: Enrolling, socket: TLSSocket): P
 }
 
 async function answerEnrolment(
-  context: Enrolling,
+  context: EnrolmentContext,
   question: EnrolQuestion,
   from: string,
 ): Promise<unknown> {
@@ -87,12 +96,12 @@ async function answerEnrolment(
   // The remaining kind is a renewal.
   if (!context.roster.accepts(question.name, question.key, false))
     throw new Error("this server does not belong to the cluster: run `azimuth join` again");
-  return certify(context.stateFolder, context.roster.members.get(question.name)!);
+  return certifyMember(context.stateFolder, context.roster.members.get(question.name)!);
 }
 
 /** Proves to a new server that this voter knows its token, before that server sends the secret. */
 async function proveInvitation(
-  { name, replica, reader, roster }: Enrolling,
+  { name, replica, reader, roster }: EnrolmentContext,
   id: string,
 ): Promise<string> {
   await replica.confirm().catch((error) => {
@@ -103,17 +112,17 @@ async function proveInvitation(
     .list(INVITATIONS_SCOPE)
     .find(({ key }) => invitationId(key) === id);
   if (!row) throw new Error(WRONG_TOKEN);
-  return proofOf(row.key, roster.members.get(name)!.key);
+  return computeVoterProof(row.key, roster.members.get(name)!.key);
 }
 
 /** Issues a member's certificate with the authority in this server's state folder. */
-export async function certify(stateFolder: string, member: Member): Promise<string> {
-  const { issue } = await import("./certificates.ts");
+export async function certifyMember(stateFolder: string, member: Member): Promise<string> {
+  const { issueServerCertificate } = await import("./certificates.ts");
   const [ca, caKey] = [readIdentity(stateFolder, "ca"), readIdentity(stateFolder, "caKey")];
-  return issue({ ca, caKey }, member);
+  return issueServerCertificate({ ca, caKey }, member);
 }
 
-function readInvitation({ reader }: Enrolling, { secret }: Join): Invitation {
+function readInvitation({ reader }: EnrolmentContext, { secret }: Join): Invitation {
   const row = reader().get({ scope: INVITATIONS_SCOPE, key: secretHash(secret) })?.value;
   if (!row) throw new Error(WRONG_TOKEN);
   return decodeRow<Invitation>(row);
@@ -123,7 +132,11 @@ function readInvitation({ reader }: Enrolling, { secret }: Join): Invitation {
  * Admits a server and records the result in the audit log. A wrong token leaves no entry, since
  * anybody can send one.
  */
-async function welcomeAndAudit(context: Enrolling, join: Join, from: string): Promise<Welcome> {
+async function welcomeAndAudit(
+  context: EnrolmentContext,
+  join: Join,
+  from: string,
+): Promise<Welcome> {
   await context.replica.confirm();
   const { role, author } = readInvitation(context, join);
   const id = shortInvitationId(secretHash(join.secret));
@@ -153,7 +166,7 @@ async function welcomeAndAudit(context: Enrolling, join: Join, from: string): Pr
 }
 
 /** The write that uses up a token for one server. It conflicts with that of a simultaneous join. */
-function markUsed(context: Enrolling, join: Join): Write[] {
+function markUsed(context: EnrolmentContext, join: Join): Write[] {
   const invitation = readInvitation(context, join);
   if (invitation.singleUse === undefined) return [];
 
@@ -162,7 +175,7 @@ function markUsed(context: Enrolling, join: Join): Write[] {
 }
 
 /** Admits a server. Every step that can fail comes before its row is written. */
-async function admitServer(context: Enrolling, join: Join): Promise<Welcome> {
+async function admitServer(context: EnrolmentContext, join: Join): Promise<Welcome> {
   context.roster.read(context.reader());
   let member = buildMember(context, join);
   // Throws if the key is malformed.
@@ -170,7 +183,7 @@ async function admitServer(context: Enrolling, join: Join): Promise<Welcome> {
   if (member.role === "voter") await checkReachable(context, member);
 
   const secrets = member.role === "voter" ? readVoterSecrets(context) : {};
-  const certificate = await certify(context.stateFolder, member);
+  const certificate = await certifyMember(context.stateFolder, member);
 
   await writeRows(context, () => {
     member = buildMember(context, join);
@@ -183,7 +196,7 @@ async function admitServer(context: Enrolling, join: Join): Promise<Welcome> {
   return { certificate, members, storeVersion: context.reader().head().version, ...secrets };
 }
 
-function readVoterSecrets({ name, stateFolder, signingSecretFile }: Enrolling) {
+function readVoterSecrets({ name, stateFolder, signingSecretFile }: EnrolmentContext) {
   try {
     const caKey = readIdentity(stateFolder, "caKey");
     return { caKey, signingSecret: readFileSync(signingSecretFile, "utf8") };
@@ -196,7 +209,7 @@ function readVoterSecrets({ name, stateFolder, signingSecretFile }: Enrolling) {
 }
 
 /** Builds the roster entry of a joining server. Throws the reason if it may not join. */
-function buildMember(context: Enrolling, join: Join): Member {
+function buildMember(context: EnrolmentContext, join: Join): Member {
   const { roster, view } = context;
   const { name, key, secret } = join;
   const invitation = secretHash(secret);
@@ -272,10 +285,10 @@ function checkToken(invitation: Invitation, join: Join): void {
  * Otherwise it could never take part in Raft.
  */
 async function checkReachable(
-  { name }: Enrolling,
+  { name }: EnrolmentContext,
   { address: text, isPending }: Member,
 ): Promise<void> {
-  const { address: host = "", port = 0, every = true } = lastAddress(text) ?? {};
+  const { address: host = "", port = 0, every = true } = parseSingleAddress(text) ?? {};
   if (every || port === 0) throw new Error(`${text} is not an address that others can reach`);
 
   if (!(await acceptsTcp(host, port, CALL_BACK_MS))) {

@@ -15,7 +15,7 @@ import {
 } from "../../state/store/member-rows.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import { readIdentity } from "./files.ts";
-import { type Voting, writeRows } from "./rows.ts";
+import { type VoterContext, writeRows } from "./rows.ts";
 import { makeToken, secretHash, shortInvitationId, tokenText } from "./token.ts";
 
 interface NewInvitation {
@@ -61,7 +61,7 @@ export const isAboutInvitations = (question: {
 
 /** For a revocation, the result is the number of revoked tokens that were still valid. */
 export function answerInvite(
-  voter: Voting,
+  voter: VoterContext,
   question: InviteQuestion,
 ): Promise<Invited | readonly ListedInvitation[] | number> {
   switch (question.kind) {
@@ -80,14 +80,14 @@ export function putInvitation(key: string, invitation: Invitation | null): Write
   return { kind: "put", scope: INVITATIONS_SCOPE, key, value: invitation && encodeRow(invitation) };
 }
 
-function readInvitations({ reader }: Voting): { key: string; invitation: Invitation }[] {
+function readInvitations({ reader }: VoterContext): { key: string; invitation: Invitation }[] {
   return reader()
     .list(INVITATIONS_SCOPE)
     .map(({ key, value }) => ({ key, invitation: decodeRow<Invitation>(value) }));
 }
 
 async function createInvitation(
-  voter: Voting,
+  voter: VoterContext,
   { role, lifetimeMs, isSingleUse }: NewInvitation,
   author: string,
 ): Promise<Invited> {
@@ -114,7 +114,7 @@ async function createInvitation(
 }
 
 /** Lists the tokens that can still be used, sorted by expiry. */
-async function listInvitations(voter: Voting): Promise<ListedInvitation[]> {
+async function listInvitations(voter: VoterContext): Promise<ListedInvitation[]> {
   await voter.replica.confirm();
   voter.roster.read(voter.reader());
   const members = Map.groupBy(voter.roster.members.values(), ({ invitation }) => invitation);
@@ -132,7 +132,7 @@ async function listInvitations(voter: Voting): Promise<ListedInvitation[]> {
     .sort((a, b) => a.expiresMs - b.expiresMs);
 }
 
-async function revokeInvitation(voter: Voting, id: string): Promise<number> {
+async function revokeInvitation(voter: VoterContext, id: string): Promise<number> {
   let count = 0;
   await writeRows(voter, () => {
     const matches = readInvitations(voter).filter(({ key }) => shortInvitationId(key) === id);
@@ -145,7 +145,7 @@ async function revokeInvitation(voter: Voting, id: string): Promise<number> {
   return count;
 }
 
-async function revokeAllInvitations(voter: Voting): Promise<number> {
+async function revokeAllInvitations(voter: VoterContext): Promise<number> {
   let count = 0;
   await writeRows(voter, () => {
     const invitations = readInvitations(voter);

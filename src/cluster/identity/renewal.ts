@@ -9,9 +9,9 @@ import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { Member } from "../../state/store/member-rows.ts";
 import { askVoter } from "./caller.ts";
-import { certify } from "./enrolment.ts";
+import { certifyMember } from "./enrolment.ts";
 import { readIdentity, writeIdentity } from "./files.ts";
-import { keyIn, type Roster } from "./roster.ts";
+import { type Roster, readCertificateKey } from "./roster.ts";
 
 const CHECK_MS = 10_000;
 
@@ -33,9 +33,9 @@ export function keepRenewed(context: RenewalContext): void {
 
       const certificate =
         member.role === "voter"
-          ? await certify(stateFolder, member)
+          ? await certifyMember(stateFolder, member)
           : await requestCertificate(context, member);
-      if (keyIn(new X509Certificate(certificate)) !== member.key)
+      if (readCertificateKey(new X509Certificate(certificate)) !== member.key)
         throw new Error("the new certificate is not for the key of this server");
 
       writeIdentity(stateFolder, { certificate });

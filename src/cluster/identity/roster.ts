@@ -10,7 +10,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { reasonOf } from "../../base/common/reason.ts";
-import { type NamedAddress, peerAddress } from "../../state/config/listen.ts";
+import { type NamedAddress, parsePeerAddress } from "../../state/config/listen.ts";
 import type { ClusterConfig } from "../../state/config/node/cluster.ts";
 import { decodeRow, MEMBERS_SCOPE, type Member } from "../../state/store/member-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
@@ -36,15 +36,15 @@ export type WithRoster<Cluster> = Cluster & { readonly roster?: Roster | undefin
 export const NOT_LISTED = "its key is not that of a server of this cluster";
 
 /** Returns the public key of a certificate as the roster lists it; "" without a certificate. */
-export const keyIn = (certificate: X509Certificate | undefined): string =>
+export const readCertificateKey = (certificate: X509Certificate | undefined): string =>
   certificate?.publicKey.export({ type: "spki", format: "der" }).toString("base64") ?? "";
 
-export const membersText = (members: Iterable<Member>): string =>
+export const membersToJson = (members: Iterable<Member>): string =>
   `${JSON.stringify([...members], null, 1)}\n`;
 
-export function votersIn(members: Iterable<Member>): NamedAddress[] {
+export function listActiveVoters(members: Iterable<Member>): NamedAddress[] {
   return [...members].flatMap(({ name, role, isRemoved, isPending, address: text }) => {
-    const address = role === "voter" && !isRemoved && !isPending ? peerAddress(text) : null;
+    const address = role === "voter" && !isRemoved && !isPending ? parsePeerAddress(text) : null;
     return address === null ? [] : { name, address };
   });
 }
@@ -52,7 +52,7 @@ export function votersIn(members: Iterable<Member>): NamedAddress[] {
 /** Throws if the copy cannot be read. */
 export function openRoster(stateFolder: string): Roster {
   const members = new Map(readCopy(stateFolder).map((member) => [member.name, member]));
-  let voters = votersIn(members.values());
+  let voters = listActiveVoters(members.values());
   let isSaved = true;
   let readDigest: number | undefined;
 
@@ -64,9 +64,9 @@ export function openRoster(stateFolder: string): Roster {
     }
 
     if (isSaved) return;
-    voters = votersIn(members.values());
+    voters = listActiveVoters(members.values());
     try {
-      writeIdentity(stateFolder, { members: membersText(members.values()) });
+      writeIdentity(stateFolder, { members: membersToJson(members.values()) });
       isSaved = true;
     } catch {
       // The next call tries again. The store reports a full disk.
@@ -95,7 +95,10 @@ export function openRoster(stateFolder: string): Roster {
 }
 
 /** Returns a check whether a server was removed, according to the latest rows. */
-export function removalsIn(roster: Roster | undefined, file: { readonly reader: StoreReader }) {
+export function createRemovalCheck(
+  roster: Roster | undefined,
+  file: { readonly reader: StoreReader },
+) {
   return (name: string): boolean => {
     roster?.read(file.reader);
     return roster?.members.get(name)?.isRemoved === true;

@@ -11,7 +11,7 @@ import type { ClusterView } from "../thread/status.ts";
 import type { Roster } from "./roster.ts";
 
 /** The parts of a voter that are needed to change these rows. */
-export interface Voting {
+export interface VoterContext {
   readonly name: string;
   readonly stateFolder: string;
   readonly roster: Roster;
@@ -30,7 +30,7 @@ export const putMember = (member: Member): Write => {
  * True if `fleet remove` or `fleet recover` has removed the server since it joined. `afterMs`
  * identifies an older removal, from before that join.
  */
-export function wasRemoved({ view }: Voting, { name, afterMs }: Member): boolean {
+export function wasRemoved({ view }: VoterContext, { name, afterMs }: Member): boolean {
   return view().state.servers.some(
     (server) => server.name === name && server.removed && server.atMs !== afterMs,
   );
@@ -41,7 +41,7 @@ export function wasRemoved({ view }: Voting, { name, afterMs }: Member): boolean
  * again after a conflict.
  */
 export async function writeRows(
-  { replica, reader, roster }: Voting,
+  { replica, reader, roster }: VoterContext,
   prepare: () => readonly Write[],
 ): Promise<void> {
   for (let tries = 0; tries < TRIES; tries += 1) {

@@ -23,11 +23,11 @@ export const SERVER_NAME = /^[a-z\d][a-z\d_.-]{0,62}$/i;
 const TOKEN = /^(voter|follower)\.([\da-f]{32})\.([\da-f]{32})$/;
 
 /** Derives the id of a cluster from its CA certificate (PEM). Throws if that is malformed. */
-export const clusterIdOf = (ca: string): string =>
+export const deriveClusterId = (ca: string): string =>
   hash("sha256", new X509Certificate(ca).raw).slice(0, 32);
 
 export const makeToken = (role: Role, ca: string): JoinToken => {
-  return { role, cluster: clusterIdOf(ca), secret: randomBytes(16).toString("hex") };
+  return { role, cluster: deriveClusterId(ca), secret: randomBytes(16).toString("hex") };
 };
 
 export const tokenText = ({ role, cluster, secret }: JoinToken): string =>
@@ -54,7 +54,7 @@ export const shortInvitationId = (rowKey: string): string => invitationId(rowKey
  * certificates, but receives no rows. It cannot reuse the proof of a real voter either, because
  * that is bound to another key.
  */
-export const proofOf = (rowKey: string, voterKey: string): string =>
+export const computeVoterProof = (rowKey: string, voterKey: string): string =>
   createHmac("sha256", rowKey).update(voterKey).digest("hex");
 
 const encodeJoin = (secret: string): Buffer => Buffer.from(`azimuth join ${secret}`);

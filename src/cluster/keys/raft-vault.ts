@@ -7,7 +7,7 @@
 import { randomUUID } from "node:crypto";
 import type { ClusterView } from "../thread/status.ts";
 import { openFileVault } from "./file-vault.ts";
-import { answerVault, remoteVault, type Vault, type VaultQuestion } from "./vault.ts";
+import { answerVault, openRemoteVault, type Vault, type VaultQuestion } from "./vault.ts";
 
 export interface RaftVault extends Vault {
   /** Answers another server's request from the local copy. */
@@ -38,7 +38,7 @@ export function openRaftVault(
   const openServerVault = (server: string): Vault =>
     server === view().name
       ? localVault
-      : remoteVault(async (question) => {
+      : openRemoteVault(async (question) => {
           if (!view().statuses.has(server)) throw new Error("it cannot be reached");
           const reply = (await ask(server, question)) as Reply | null | undefined;
           if (!reply) throw new Error("it has an earlier version");

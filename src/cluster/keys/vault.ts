@@ -53,7 +53,7 @@ export function answerVault(vault: Vault, { method, args }: VaultQuestion): Prom
 }
 
 /** A vault in another thread or on another server. */
-export function remoteVault(ask: (question: VaultQuestion) => Promise<unknown>): Vault {
+export function openRemoteVault(ask: (question: VaultQuestion) => Promise<unknown>): Vault {
   const createStub = (method: string) => [
     method,
     (...args: unknown[]) => ask({ kind: "vault", method, args } as VaultQuestion),

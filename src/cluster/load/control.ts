@@ -10,7 +10,7 @@ import { sameValue } from "../../base/common/same-value.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { LoadNews, LoadUpdate, PushedLoad } from "../../runtime/threads/messages.ts";
 import type { LoadReading } from "../../steering/health/types.ts";
-import { estimateOf, ownAnswers } from "../../steering/planning/estimate.ts";
+import { buildSharedEstimate, listLocalAnswerCounts } from "../../steering/planning/estimate.ts";
 import { sharedEstimateSchema } from "../../steering/planning/estimate-check.ts";
 import type { SharedEstimate } from "../../steering/planning/state.ts";
 import { NOTE_LEASE_MS } from "./notes.ts";
@@ -55,7 +55,7 @@ export function createLoadExchange(options: Options): LoadExchange {
     if (lastSentAt === null || balance === null || balance.observedAt === lastSentAt) return {};
 
     lastSentAt = balance.observedAt;
-    const estimate = estimateOf(core, name);
+    const estimate = buildSharedEstimate(core, name);
     if (estimate === null) return {};
 
     const octets = deflateRawSync(JSON.stringify(estimate, roundAmounts), { level: 1 });
@@ -92,7 +92,9 @@ export function createLoadExchange(options: Options): LoadExchange {
 
       const hasNewCounts = answered !== core.answered;
       ({ answered } = core);
-      const counted = hasNewCounts && { counted: { servers: 1, answers: ownAnswers(core) } };
+      const counted = hasNewCounts && {
+        counted: { servers: 1, answers: listLocalAnswerCounts(core) },
+      };
       const update = { ...counted, ...pushes.due(), ...packEstimate() };
       if (Object.keys(update).length > 0) post({ kind: "load-update", ...update });
     },

@@ -4,10 +4,10 @@
  * A Raft server accepts followers on its cluster port instead (../raft/peers.ts).
  */
 import type { SecureContext } from "node:tls";
-import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import type { ListenAddress } from "../../state/config/listen.ts";
 import type { WithRoster } from "../identity/roster.ts";
-import { listen } from "../raft/peers.ts";
+import { listenToPeers } from "../raft/peers.ts";
 import type { FollowerBoard } from "./followers.ts";
 
 export interface ServerFiles {
@@ -27,7 +27,7 @@ export interface OtherServers {
  * unusable.
  */
 export function createIdentity({ ca, certificate, key }: ServerFiles): () => SecureContext {
-  const authorities = createAuthorities();
+  const authorities = createTlsContextCache();
   return () => {
     const context = authorities(ca, certificate, key);
     if (typeof context === "string") throw new Error(context);
@@ -59,5 +59,5 @@ export async function listenToFollowers(
     onLeft: () => {},
     onQuestion: (_: string, question: unknown) => servers!.answer(question),
   };
-  return (await listen(context, options, (caller) => servers?.has(caller) ?? false)).close;
+  return (await listenToPeers(context, options, (caller) => servers?.has(caller) ?? false)).close;
 }

@@ -11,12 +11,12 @@
  *       So it delays only the changes that were made when it fell behind.
  */
 import {
-  failsOfDisk,
+  checkChangeServed,
+  failsOnlyByDisk,
   type Lag,
-  type Made,
   NO_PROGRESS,
   type Progress,
-  servingOf,
+  type StoredChange,
   type Unserved,
 } from "../../state/store/progress.ts";
 
@@ -54,18 +54,18 @@ const LATE = "it is late, and is not waited for";
  * Lists the followers that do not serve a change. Returns null while the change must still wait for
  * some.
  */
-export function unservedFollowers(
+export function listUnservedFollowers(
   { awaited, exceptions }: FollowersProgress,
-  change: Made,
+  change: StoredChange,
 ): readonly Unserved[] | null {
-  if (awaited !== null && servingOf(awaited, change) === false) return null;
+  if (awaited !== null && checkChangeServed(awaited, change) === false) return null;
 
   return exceptions.flatMap(({ name, reason, isAbsent, progress }) => {
-    const serving = servingOf(progress, change);
+    const serving = checkChangeServed(progress, change);
     if (serving === true) return [];
     return serving === false
       ? { name, reason, isAbsent, ...(reason === LATE && { isLate: true }) }
-      : { name, reason: serving, isAbsent: failsOfDisk(progress, change) };
+      : { name, reason: serving, isAbsent: failsOnlyByDisk(progress, change) };
   });
 }
 
@@ -77,7 +77,7 @@ export function absentFollower(name: string, reason: string): Exception {
  * Merges the reports into one summary. All changes up to the version `overdue` should be served by
  * now; a follower that lacks one of them is late.
  */
-export function summarise(
+export function summariseProgress(
   reporters: readonly Reporter[],
   known: readonly Exception[],
   overdue: number,
@@ -134,7 +134,7 @@ function findLeastProgress(list: readonly Progress[]): Progress {
     (least, progress) => Math.min(least, progress.version),
     list[0]!.version,
   );
-  return shortened({ version, lagging: [...lags.values()] });
+  return limitLags({ version, lagging: [...lags.values()] });
 }
 
 /**
@@ -142,7 +142,7 @@ function findLeastProgress(list: readonly Progress[]): Progress {
  * version since its scope was last served, and would then look late at once. But it cannot have
  * begun at a version that `before` already served.
  */
-export function narrowed(progress: Progress, before: Progress): Progress {
+export function narrowLags(progress: Progress, before: Progress): Progress {
   if (progress.version < before.version) return progress;
 
   const previousSince = new Map(before.lagging.map(({ scope, since }) => [scope, since]));
@@ -157,7 +157,7 @@ export function narrowed(progress: Progress, before: Progress): Progress {
  * Keeps at most LAGS_MAX lags. If it drops some, it lowers the version to just before the first
  * dropped one.
  */
-export function shortened(progress: Progress): Progress {
+export function limitLags(progress: Progress): Progress {
   if (progress.lagging.length <= LAGS_MAX) return progress;
   const sorted = progress.lagging.toSorted((a, b) => a.since - b.since);
   const version = Math.min(progress.version, sorted[LAGS_MAX]!.since - 1);

@@ -37,7 +37,7 @@ import type {
 import { isPassed, type PassOn } from "../follow/passed.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
 import { createSurveyLink, type SurveyLink } from "../survey/followers.ts";
-import type { Asked, BranchSurvey, WholeSurvey } from "../survey/messages.ts";
+import type { BranchSurvey, PendingAnswer, WholeSurvey } from "../survey/messages.ts";
 import { type AskBulk, isBulkQuestion } from "../thread/bulk.ts";
 import type { Store } from "../thread/store.ts";
 import {
@@ -63,7 +63,7 @@ const REASONS_MAX = 12;
 const TEXT_MAX = 1000;
 
 /** A revision as followers get it. */
-export interface RevisionNotifier {
+export interface RevisionBroadcast {
   readonly index: number;
   readonly signed: Signed;
   /** The small files that are new in this revision. Followers request the others. */
@@ -83,7 +83,7 @@ export interface FollowerBoard {
    */
   add(socket: Duplex, hello: FollowHello): ((frame: FollowerFrame) => void) | null;
   table(signed: Signed): void;
-  revision(update: RevisionNotifier): void;
+  revision(update: RevisionBroadcast): void;
   rows(update: PageUpdate): void;
   /**
    * Summarises the progress of the followers. `gone` adds followers that are no longer connected.
@@ -92,7 +92,7 @@ export interface FollowerBoard {
   /** The statuses of the connected followers, and of those behind relays. */
   statuses(): readonly FollowerStatus[];
   count(): number;
-  survey(survey: BranchSurvey): readonly Asked[];
+  survey(survey: BranchSurvey): readonly PendingAnswer[];
 }
 
 interface Follower extends Reporting {
@@ -207,7 +207,7 @@ export function createFollowerBoard(
   };
 }
 
-function askSurvey({ name, surveys, statuses }: Follower, survey: BranchSurvey): Asked {
+function askSurvey({ name, surveys, statuses }: Follower, survey: BranchSurvey): PendingAnswer {
   return {
     name,
     tally: surveys.ask(survey),

@@ -13,7 +13,7 @@ const REST_RATIO = 3;
 const REST_MS_MAX = 200;
 
 /** Returns a function that schedules `work`. All calls until it runs cause a single run. */
-export function paced(work: () => void): () => void {
+export function paceWork(work: () => void): () => void {
   let isScheduled = false;
   let restsUntil = 0;
 

@@ -10,7 +10,7 @@ import {
   type FollowersProgress,
   type Reporter,
   type readReport,
-  summarise,
+  summariseProgress,
 } from "./follower-progress.ts";
 
 /**
@@ -86,7 +86,7 @@ export function createProgressBoard(lateMs: number, onLate: () => void): Progres
         exceptions.push(...relayedExceptions);
       }
 
-      return summarise(reporters, [...exceptions, ...gone], overdue);
+      return summariseProgress(reporters, [...exceptions, ...gone], overdue);
     },
   };
 }

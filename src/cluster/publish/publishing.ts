@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The part of the cluster thread that serves followers. It assembles the publishers of health
- * tables, revisions and the store, and lists the followers of all servers. `publishAsLed` sets it
+ * tables, revisions and the store, and lists the followers of all servers. `publishByRaft` sets it
  * up for Raft, and `publishByEtcd` for etcd.
  */
 import { setTimeout as pause } from "node:timers/promises";
@@ -9,7 +9,7 @@ import type { RaftReport } from "../../runtime/threads/messages.ts";
 import type { EtcdCluster } from "../../state/config/node/cluster.ts";
 import { leads } from "../../state/raft/raft.ts";
 import type { Raft } from "../../state/raft/state.ts";
-import { currentNumber } from "../../state/revision/changes.ts";
+import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
 import { NO_REPORT } from "../../state/revision/served.ts";
@@ -156,7 +156,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
  * Publishing in a Raft cluster: the leader creates the health tables, and the other servers forward
  * them.
  */
-export function publishAsLed({
+export function publishByRaft({
   raft,
   peers,
   ...options
@@ -170,7 +170,9 @@ export function publishAsLed({
     lead() {
       // A new leader waits until `leads` is true. Until then it may not have applied what its
       // predecessor published.
-      return leads(raft) ? { revision: currentNumber(options.store.state), term: raft.term } : null;
+      return leads(raft)
+        ? { revision: currentRevisionNumber(options.store.state), term: raft.term }
+        : null;
     },
     sendAll: (table) => peers()?.askAll({ kind: "table", table } satisfies PeerQuestion),
     others: createAskOthers(peers),
@@ -264,7 +266,7 @@ export async function publishByEtcd(
   const publishing = createPublishing({
     ...options,
     files,
-    lead: () => (isConnected() ? { revision: currentNumber(store.state), term: 0 } : null),
+    lead: () => (isConnected() ? { revision: currentRevisionNumber(store.state), term: 0 } : null),
     tick: Date.now,
     sendAll: () => {},
   });

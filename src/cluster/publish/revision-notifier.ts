@@ -11,7 +11,7 @@ import {
   type SavedCluster,
   stagedRevision,
 } from "../../state/revision/changes.ts";
-import { type FileDigest, restoredBy } from "../../state/revision/revision.ts";
+import { type FileDigest, findRestoredRevision } from "../../state/revision/revision.ts";
 import type { Published, Signed } from "../follow/frames.ts";
 import type { Store } from "../thread/store.ts";
 import type { FollowerBoard } from "./followers.ts";
@@ -32,7 +32,7 @@ export function createRevisionNotifier(
     const wanted = [currentRevision(revisions), stagedRevision(store.state)]
       .flatMap((revision) => revision ?? [])
       .map((revision) => {
-        const restores = restoredBy(revisions, revision);
+        const restores = findRestoredRevision(revisions, revision);
         return restores === undefined ? revision : { ...revision, restores };
       });
 

@@ -18,7 +18,7 @@ import { encode } from "@msgpack/msgpack";
 import { readRegular } from "../../base/system/file.ts";
 import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import type { PlacedPage, Published, Signed } from "../follow/frames.ts";
-import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
+import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
 import type { OfferPage } from "../signed/messages.ts";
 
 /**
@@ -89,7 +89,8 @@ export function createVerifier(
       if (leaf === undefined || !isCertificateFor(leaf, author)) {
         return `its certificate is not for ${author}`;
       }
-      if (roster?.accepts(author, keyIn(leaf), true) === false) return `${author}: ${NOT_LISTED}`;
+      if (roster?.accepts(author, readCertificateKey(leaf), true) === false)
+        return `${author}: ${NOT_LISTED}`;
       if (!isValidNow(leaf)) return `the certificate of ${author} is not valid at this time`;
       if (!isTrusted(chain, trusted())) {
         return `the file ca does not accept the certificate of ${author}`;
@@ -106,7 +107,7 @@ export function createVerifier(
 }
 
 /** Returns what is wrong with the certificate that this server connects with; "" if nothing is. */
-export function identityTrouble(
+export function diagnoseOwnCertificate(
   name: string,
   { certificate, ca }: { readonly certificate: string; readonly ca: string },
 ): string {

@@ -8,12 +8,12 @@
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import { readPage } from "../../state/store/copy.ts";
+import { readCopyPage } from "../../state/store/copy.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Head } from "../../state/store/transaction.ts";
 import type { PageQuestion, PageUpdate, PlacedPage, Signed } from "../follow/frames.ts";
 import type { FollowerBoard } from "./followers.ts";
-import { paced } from "./paced.ts";
+import { paceWork } from "./paced.ts";
 import { createPageCache } from "./page-cache.ts";
 
 /** The store of this server. */
@@ -70,7 +70,7 @@ export function createStoreFeed({ source, sign, board, log }: StoreFeedOptions):
     }
   };
 
-  const sendSoon = paced(send);
+  const sendSoon = paceWork(send);
   source.onChange(() => {
     if (board.count() > 0) sendSoon();
   });
@@ -78,7 +78,7 @@ export function createStoreFeed({ source, sign, board, log }: StoreFeedOptions):
   return {
     send,
     page: createPageCache(({ after, atLeast }) => {
-      const page = isOffered() ? readPage(reader, after) : null;
+      const page = isOffered() ? readCopyPage(reader, after) : null;
       if (page === null || page.head.version < atLeast) throw new Error("it is catching up itself");
       return signPage({ ...page, after });
     }),
@@ -95,7 +95,7 @@ export function createStoreFeed({ source, sign, board, log }: StoreFeedOptions):
  */
 function readChangesSince(reader: StoreReader, sentHead: Head | null): PlacedPage {
   if (sentHead !== null) {
-    const page = readPage(reader, sentHead.version);
+    const page = readCopyPage(reader, sentHead.version);
     if (page.next === null && page.head.version > sentHead.version) {
       return { ...page, after: sentHead.version };
     }

@@ -20,7 +20,7 @@ import {
   type FollowerBoard,
   type FollowerLists,
 } from "./followers.ts";
-import { paced } from "./paced.ts";
+import { paceWork } from "./paced.ts";
 import { createSigner } from "./signatures.ts";
 import { createStoreFeed, type StoreFeed, type StoreSource } from "./store-feed.ts";
 
@@ -60,7 +60,7 @@ export function createStorePublishing(
   absences: Pick<Absences, "seen" | "absent">,
 ): { readonly board: FollowerBoard; readonly feed: StoreFeed; miss(name: string): void } {
   let lastProgress = NO_FOLLOWERS;
-  const onProgress = paced(() => {
+  const onProgress = paceWork(() => {
     const next = board.progress(departures.absent());
     if (!sameValue(next, lastProgress)) onFollowersProgress(next);
     lastProgress = next;

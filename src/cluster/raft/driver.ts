@@ -8,7 +8,7 @@
  * these messages are sent in order too (R1 of src/state/raft/raft.ts). In parallel, committed
  * entries are applied one at a time.
  */
-import { membersOf, snapshotAt } from "../../state/raft/log.ts";
+import { currentMembersOf, snapshotAt } from "../../state/raft/log.ts";
 import { found, serverOf } from "../../state/raft/members.ts";
 import {
   compact,
@@ -245,7 +245,7 @@ export function createDriver(options: DriverOptions): Driver {
       }),
     appliedUpTo: applier.upTo,
     async stop(to, onStopped = () => {}) {
-      if (to !== null && raft.role === "leader" && membersOf(raft.log).voters.includes(to)) {
+      if (to !== null && raft.role === "leader" && currentMembersOf(raft.log).voters.includes(to)) {
         transfer(raft, to, now());
         drain();
         await new Promise((resolve) => setTimeout(resolve, HAND_OVER_MS));

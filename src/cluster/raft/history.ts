@@ -19,9 +19,9 @@
  */
 
 import {
+  currentMembersOf,
   lastIndex as lastIndexOf,
   lastTerm as lastTermOf,
-  membersOf,
   termAt,
 } from "../../state/raft/log.ts";
 import { serverOf } from "../../state/raft/members.ts";
@@ -47,8 +47,8 @@ type State = Pick<SavedCluster, "index" | "revisions" | "recoveredTerm">;
 /** By name. Servers of earlier versions send no history. */
 type Statuses = ReadonlyMap<string, { readonly history?: History }>;
 
-export function historyOf({ id, log, commit }: Raft, state: State): History {
-  const { voters, learners } = membersOf(log);
+export function summariseHistory({ id, log, commit }: Raft, state: State): History {
+  const { voters, learners } = currentMembersOf(log);
   // After a restart only the saved state shows how much was committed.
   const index = state.index > commit && termAt(log, state.index) !== null ? state.index : commit;
   const ends = [...state.revisions.slice(0, 1), ...state.revisions.slice(-1)];
@@ -100,7 +100,7 @@ export function mayElect(
  * it need not, or not yet. `savedAtStart` is the index of the state at the start. A state that
  * arrived later is ahead of the log only until the leader has sent the rest.
  */
-export function resumePoint(
+export function findResumePoint(
   view: Electorate & { readonly state: Pick<SavedCluster, "snapshot"> },
   savedAtStart: number,
 ): SnapshotMeta | null {
@@ -115,13 +115,13 @@ export function resumePoint(
   if ([...statuses.values()].some(hasMissingEntries)) return null;
 
   // Earlier versions saved only the index.
-  return snapshot ?? { index, term: lastTermOf(log), members: membersOf(log) };
+  return snapshot ?? { index, term: lastTermOf(log), members: currentMembersOf(log) };
 }
 
 /** A suspect server takes no part in elections while a voter is unreachable (H3). */
 function mustWait({ raft, statuses, isSuspect }: Electorate): boolean {
   const isReachable = (id: NodeId): boolean => id === raft.id || statuses.has(serverOf(id));
-  return isSuspect && !membersOf(raft.log).voters.every(isReachable);
+  return isSuspect && !currentMembersOf(raft.log).voters.every(isReachable);
 }
 
 /**

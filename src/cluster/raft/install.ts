@@ -8,7 +8,7 @@ import { CHANGE_SIZE_MAX, type SavedCluster } from "../../state/revision/changes
 import type { FileDigest } from "../../state/revision/revision.ts";
 import type { PieceQuestion } from "../follow/frames.ts";
 import { hasDigest, type Piece } from "../thread/files.ts";
-import { inTurn, type Store } from "../thread/store.ts";
+import { forEachInBatches, type Store } from "../thread/store.ts";
 
 /** Octets in one piece of a file. */
 export const PIECE_SIZE = 256 * 1024;
@@ -17,7 +17,7 @@ export const PIECE_SIZE = 256 * 1024;
  * Fetches and installs the state of another server, `atOnce` files at a time. `ask` sends a request
  * to that server.
  */
-export async function installFrom(
+export async function installSnapshotFrom(
   ask: (question: unknown) => Promise<unknown>,
   store: Store,
   atOnce = 1,
@@ -25,12 +25,12 @@ export async function installFrom(
   const saved = (await ask({ kind: "state" })) as SavedCluster;
   if (saved.index <= store.state.index) return;
 
-  await fetchFilesOf(saved, ask, store, atOnce);
+  await fetchMissingFiles(saved, ask, store, atOnce);
   await store.install(saved);
 }
 
 /** Fetches the files of these revisions that this server lacks. */
-export async function fetchFilesOf(
+export async function fetchMissingFiles(
   saved: Pick<SavedCluster, "revisions">,
   ask: (question: PieceQuestion) => Promise<unknown>,
   store: Store,
@@ -45,7 +45,11 @@ export async function fetchFilesOf(
   for (const revision of saved.revisions) {
     if (presentTrees.has(revision.tree)) continue;
     await fetchIfMissing(revision.tree);
-    await inTurn([...new Set((await store.treeOf(revision)).values())], fetchIfMissing, atOnce);
+    await forEachInBatches(
+      [...new Set((await store.treeOf(revision)).values())],
+      fetchIfMissing,
+      atOnce,
+    );
   }
 }
 

@@ -10,7 +10,7 @@ import { createPending, Disconnected } from "../../runtime/net/pending.ts";
 import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
 import type { Message } from "../../state/raft/types.ts";
 import type { FollowHello } from "../follow/frames.ts";
-import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
+import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
 import { everySecond } from "../thread/pulse.ts";
 import type { ClusterServer } from "./servers.ts";
 
@@ -169,7 +169,10 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
     opened.setTimeout(SILENCE_MS, () => opened.destroy());
 
     opened.on("secureConnect", () => {
-      if (options.roster?.accepts(name, keyIn(opened.getPeerX509Certificate()), true) === false) {
+      if (
+        options.roster?.accepts(name, readCertificateKey(opened.getPeerX509Certificate()), true) ===
+        false
+      ) {
         reportTrouble(NOT_LISTED);
         return void opened.destroy();
       }
@@ -189,7 +192,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       stopPolling = everySecond(() => (isSilent() ? opened.destroy() : pollStatus()));
     });
 
-    opened.on("error", (error) => reportTrouble(certificateTrouble(error)));
+    opened.on("error", (error) => reportTrouble(describeCertificateError(error)));
     opened.on("close", () => {
       stopPolling();
       socket = null;
@@ -259,7 +262,7 @@ function createFramer(): (message: Message) => Buffer {
  * Describes an error of a certificate or of TLS. Returns "" for any other error, because an
  * unreachable server is not worth a message.
  */
-export function certificateTrouble({ code = "", message }: NodeJS.ErrnoException): string {
+export function describeCertificateError({ code = "", message }: NodeJS.ErrnoException): string {
   if (UNTRUSTED.test(code)) return "neither its certificate nor its authority is in the file `ca`";
   return /CERT|TLS|SSL/.test(code) ? message : "";
 }

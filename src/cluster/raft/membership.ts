@@ -9,7 +9,7 @@ import { attempts } from "../../base/system/attempts.ts";
 import { nextMembers } from "../../state/raft/members.ts";
 import type { ClusterAnswers, ServerOptions } from "../../state/revision/documents.ts";
 import type { ChangeService } from "../thread/changes.ts";
-import { type ClusterView, historyTrouble } from "../thread/status.ts";
+import { type ClusterView, describeHistoryTrouble } from "../thread/status.ts";
 import type { Driver } from "./driver.ts";
 import type { Peers } from "./peers.ts";
 import { type ClusterServer, checkServerOptions } from "./servers.ts";
@@ -25,7 +25,7 @@ const DISMISSAL_MS_MAX = 5000;
  * cluster if it is the first by name and all others are reachable and have no log either.
  */
 export function checkMembers(driver: Driver, view: ClusterView, now: number): void {
-  if (historyTrouble(view) !== "" || view.portTrouble) return;
+  if (describeHistoryTrouble(view) !== "" || view.portTrouble) return;
 
   const { name, servers, state, raft, own, statuses } = view;
   const others = servers.filter((server) => server.name !== name);

@@ -8,13 +8,13 @@
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import { type NamedAddress, peerAddress } from "../../state/config/listen.ts";
-import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
+import { type NamedAddress, parsePeerAddress } from "../../state/config/listen.ts";
+import { defineStateFile, logReadProblem, parseRows } from "../../state/files/state-file.ts";
 import type { SavedCluster, ServerChange } from "../../state/revision/changes.ts";
 
 const FILE_NAME = "moves.json";
 
-const file = stateFile(FILE_NAME, {
+const file = defineStateFile(FILE_NAME, {
   sizeMax: 1024 * 1024,
   parse: (document) =>
     parseRows(document, "moves", ({ name, address }) =>
@@ -64,12 +64,12 @@ export class Moves {
   constructor(options: MovesOptions) {
     this.#options = options;
     const saved = file.read(options.stateFolder);
-    logProblem(options.log, FILE_NAME, saved);
+    logReadProblem(options.log, FILE_NAME, saved);
     for (const { name, address } of saved.value ?? []) this.add(name, address, true);
   }
 
   add(name: string, address: string, isSaved = this.#moves.get(name)?.isSaved ?? false): void {
-    if (peerAddress(address) === null) return;
+    if (parsePeerAddress(address) === null) return;
     this.#moves.set(name, { address, overridesMs: this.#findChange(name)?.atMs, isSaved });
   }
 
@@ -81,7 +81,7 @@ export class Moves {
   redirect(servers: readonly NamedAddress[]): readonly NamedAddress[] {
     return servers.map((server) => {
       const move = this.#moves.get(server.name);
-      return move ? { name: server.name, address: peerAddress(move.address)! } : server;
+      return move ? { name: server.name, address: parsePeerAddress(move.address)! } : server;
     });
   }
 

@@ -2,14 +2,14 @@
 /**
  * The requests that the servers of a Raft cluster send each other besides Raft messages: their
  * types, the handler that answers them (`answerPeer`), and the forwarding of proposals and reads to
- * the leader (`leadershipOf`).
+ * the leader (`createLeadership`).
  */
 
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import { serverOf } from "../../state/raft/members.ts";
 import type { Entry } from "../../state/raft/types.ts";
-import { type Command, type SavedCluster, savedOf } from "../../state/revision/changes.ts";
+import { type Command, type SavedCluster, toSavedCluster } from "../../state/revision/changes.ts";
 import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
 import type { StateTable } from "../follow/frames.ts";
 import type { RaftVault } from "../keys/raft-vault.ts";
@@ -18,7 +18,12 @@ import type { LoadNote } from "../load/notes.ts";
 import type { StoreQuestion } from "../store/raft-seeker.ts";
 import type { BranchSurvey } from "../survey/messages.ts";
 import type { AskBulk, BulkQuestion } from "../thread/bulk.ts";
-import { type ClusterView, type DatedVantage, isOutsider, troubleOf } from "../thread/status.ts";
+import {
+  type ClusterView,
+  type DatedVantage,
+  describeClusterTrouble,
+  isOutsider,
+} from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import type { VantageBoard } from "../thread/vantages.ts";
 import type { Driver } from "./driver.ts";
@@ -82,7 +87,7 @@ export interface Answering {
 }
 
 /** Routes proposals and reads to the leader, which may be this server. */
-export function leadershipOf(
+export function createLeadership(
   name: string,
   { driver, gather }: Pick<Answering, "driver" | "gather">,
   ask: AskPeer,
@@ -101,7 +106,7 @@ export function leadershipOf(
       const isCutOff = driver.raft.leader === "" || isOutsider(current) || current.diskTrouble;
       return isCutOff ? "" : serverOf(driver.raft.leader);
     },
-    trouble: () => troubleOf(view()),
+    trouble: () => describeClusterTrouble(view()),
     state: () => view().state,
     propose: async (leader, data, base) =>
       leader === name
@@ -201,7 +206,7 @@ export async function answerPeer(
     case "read":
       return driver.readIndex();
     case "state":
-      return savedOf(store.state) satisfies SavedCluster;
+      return toSavedCluster(store.state) satisfies SavedCluster;
     case "piece":
       return store.piece(question.digest, question.at, PIECE_SIZE);
   }

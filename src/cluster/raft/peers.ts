@@ -20,7 +20,7 @@
  *       through C2.
  */
 import { createServer, type SecureContext, type TLSSocket } from "node:tls";
-import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
 import { refuseAddress } from "../../runtime/threads/claim.ts";
@@ -28,7 +28,7 @@ import type { RaftCluster } from "../../state/config/node/cluster.ts";
 import type { Message } from "../../state/raft/types.ts";
 import { NO_CLUSTER_PORT } from "../../state/revision/revision.ts";
 import type { FollowerFrame } from "../follow/frames.ts";
-import { keyIn, type WithRoster } from "../identity/roster.ts";
+import { readCertificateKey, type WithRoster } from "../identity/roster.ts";
 import { FOLLOWERS_MAX, type FollowerBoard } from "../publish/followers.ts";
 import { everySecond } from "../thread/pulse.ts";
 import {
@@ -117,7 +117,7 @@ export type ListenerOptions = Omit<PeersOptions, "cluster" | "statusQuestion" | 
 /** Rejects if the certificate cannot be used. */
 export async function openPeers(options: PeersOptions): Promise<Peers> {
   const { cluster, name } = options;
-  const authorities = createAuthorities();
+  const authorities = createTlsContextCache();
   const { ca, certificate, key } = cluster.files;
 
   const context = () => {
@@ -148,7 +148,7 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   const callers = new Map<string, TLSSocket>();
   const listenAt = (address: RaftCluster["listen"]): Promise<Listener> => {
     const listening = { ...options, onCall, cluster: { ...cluster, listen: address } };
-    return listen(context, listening, (caller) => links.has(caller), callers);
+    return listenToPeers(context, listening, (caller) => links.has(caller), callers);
   };
   const ports = createPorts(name, cluster, listenAt, (trouble) => {
     options.onPortTrouble?.(trouble);
@@ -257,7 +257,7 @@ function isSameAddress({ address: a }: ClusterServer, { address: b }: ClusterSer
 }
 
 /** Listens for connections of other servers, of followers, and of callers that want to enrol. */
-export async function listen(
+export async function listenToPeers(
   context: () => SecureContext,
   options: ListenerOptions,
   isKnown: (name: string) => boolean,
@@ -347,7 +347,7 @@ function receiveCalls(
 
   const greet = (frame: Extract<Frame, { kind: "hello" | "follow" }>): void => {
     const ownsName = checkMemberIdentity(frame.name, socket.getPeerCertificate()) === undefined;
-    const key = keyIn(socket.getPeerX509Certificate());
+    const key = readCertificateKey(socket.getPeerX509Certificate());
     isListed = () => roster?.accepts(frame.name, key, frame.kind === "hello") ?? true;
     const refused = { name: frame.name, key, isVoter: frame.kind === "hello" };
     if (frame.protocol !== PROTOCOL || frame.name === name || !ownsName) {

@@ -6,9 +6,9 @@
  */
 import {
   type ListenAddress,
-  lastAddress,
   listenText,
   type NamedAddress,
+  parseSingleAddress,
 } from "../../state/config/listen.ts";
 import type { RaftCluster } from "../../state/config/node/cluster.ts";
 
@@ -49,7 +49,7 @@ export function createPorts(
 
     // If `listen` differs from the configured address, a proxy or NAT forwards the connections.
     const isDirect = listenText(listen) === configured;
-    const other = isDirect && agreed !== configured ? lastAddress(agreed ?? "") : null;
+    const other = isDirect && agreed !== configured ? parseSingleAddress(agreed ?? "") : null;
     return other === null ? [listen] : [listen, other];
   };
   const openWanted = async (servers: readonly NamedAddress[]): Promise<void> => {

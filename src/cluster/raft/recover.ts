@@ -21,7 +21,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { listenText } from "../../state/config/listen.ts";
 import type { SnapshotMeta } from "../../state/raft/types.ts";
-import { recoveredNumber, recoveredState } from "../../state/revision/recovery.ts";
+import { buildRecoveredState, chooseRecoveryRevision } from "../../state/revision/recovery.ts";
 import { type RaisedSerial, raiseSerials } from "../../state/store/raise-serials.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { openStoreWriter } from "../../state/store/writer.ts";
@@ -30,7 +30,7 @@ import { type Publishing } from "../publish/publishing.ts";
 import { expectFollowers } from "../publish/saved-absences.ts";
 import { raisedVersion } from "../store/file.ts";
 import { writeMark } from "../store/mark.ts";
-import { type ClusterView, isOutsider, troubleOf } from "../thread/status.ts";
+import { type ClusterView, describeClusterTrouble, isOutsider } from "../thread/status.ts";
 import { openStore } from "../thread/store.ts";
 import { beginLogFile } from "./log-file.ts";
 
@@ -71,7 +71,7 @@ export function planRecovery(view: ClusterView, revisionMin: number): RecoveryPl
   const lost = servers
     .filter((server) => server.name !== name && statuses.get(server.name)?.isMember !== false)
     .map((server) => ({ name: server.name, address: listenText(server.address) }));
-  return { name, lost, revision: recoveredNumber(state, revisionMin) };
+  return { name, lost, revision: chooseRecoveryRevision(state, revisionMin) };
 }
 
 export function listFollowers(
@@ -94,7 +94,7 @@ function findRecoveryObstacle(view: ClusterView): string {
 
   const isLeftOut = view.refusedBy.size > 0 || !servers.some((server) => server.name === name);
   if (isLeftOut || isOutsider(view))
-    return `${name} cannot be recovered, because the other servers continue without it: ${troubleOf(view)}`;
+    return `${name} cannot be recovered, because the other servers continue without it: ${describeClusterTrouble(view)}`;
 
   // Before the first revision, a backup has only the store, so a restored single server has already
   // bootstrapped a cluster by itself. It may be recovered anyway, because its serials are still
@@ -122,7 +122,10 @@ function findRecoveryObstacle(view: ClusterView): string {
  * Rewrites the state folder for the new cluster, in the order of X2. Nothing else may use the
  * folder meanwhile.
  */
-export async function beginAnew(stateFolder: string, recovery: Recovery): Promise<void> {
+export async function writeRecoveredCluster(
+  stateFolder: string,
+  recovery: Recovery,
+): Promise<void> {
   const store = await openStore(stateFolder);
   const atMs = Date.now();
   const incarnation = randomBytes(8).toString("hex");
@@ -140,7 +143,7 @@ export async function beginAnew(stateFolder: string, recovery: Recovery): Promis
   const version = continueStore(stateFolder, index, recovery.raises);
   await writeMark(stateFolder, { history: id, position: index, fence: index, version });
   await store.install(
-    recoveredState(store.state, { ...recovery, snapshot, atMs, request: incarnation }),
+    buildRecoveredState(store.state, { ...recovery, snapshot, atMs, request: incarnation }),
   );
   await store.show();
   await expectFollowers(stateFolder, recovery.followers ?? []);

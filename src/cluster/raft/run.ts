@@ -18,24 +18,24 @@ import { decode } from "@msgpack/msgpack";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { RaftCommand, RaftData } from "../../runtime/threads/messages.ts";
 import type { RaftCluster } from "../../state/config/node/cluster.ts";
-import { lastIndex, membersOf, snapshotAt, termAt } from "../../state/raft/log.ts";
+import { currentMembersOf, lastIndex, snapshotAt, termAt } from "../../state/raft/log.ts";
 import { serverOf } from "../../state/raft/members.ts";
 import { createRaft, leads } from "../../state/raft/raft.ts";
 import type { Raft } from "../../state/raft/state.ts";
 import type { Entry, Message, Timing } from "../../state/raft/types.ts";
-import { type Command, finishedIndex } from "../../state/revision/changes.ts";
+import { type Command, findCompactableIndex } from "../../state/revision/changes.ts";
 import { type Admission, createAdmission, MEMBERS_QUESTION } from "../identity/admission.ts";
-import { type Enrolling, receiveEnrolment } from "../identity/enrolment.ts";
-import { removalsIn, type WithRoster } from "../identity/roster.ts";
+import { type EnrolmentContext, receiveEnrolment } from "../identity/enrolment.ts";
+import { createRemovalCheck, type WithRoster } from "../identity/roster.ts";
 import { openRaftVault } from "../keys/raft-vault.ts";
-import { type Publishing, publishAsLed } from "../publish/publishing.ts";
+import { type Publishing, publishByRaft } from "../publish/publishing.ts";
 import {
   createRaftReplica,
   type RaftReplica,
   type RaftReplicaOptions,
 } from "../store/raft-replica.ts";
-import { storeStanding } from "../store/replica.ts";
-import { askEach } from "../survey/thread.ts";
+import { describeStoreStatus } from "../store/replica.ts";
+import { surveyOverRaft } from "../survey/thread.ts";
 import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "../thread/catch-up.ts";
 import type { ChangeService } from "../thread/changes.ts";
 import { createClusterClock, createPeerTime } from "../thread/clock.ts";
@@ -55,16 +55,16 @@ import {
 import {
   type ClusterView,
   clusterDocument,
+  findLatestRevisionNumber,
   isOutsider,
-  latestNumber,
   type ServedReport,
 } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import { createVantageBoard } from "../thread/vantages.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { createGatherer } from "./gather.ts";
-import { resumePoint } from "./history.ts";
-import { installFrom } from "./install.ts";
+import { findResumePoint } from "./history.ts";
+import { installSnapshotFrom } from "./install.ts";
 import { createPartJoiner } from "./large-batches.ts";
 import { openLogFile } from "./log-file.ts";
 import { openLogOrigin } from "./log-origin.ts";
@@ -73,11 +73,11 @@ import {
   type Answering,
   type AskPeer,
   answerPeer,
-  leadershipOf,
+  createLeadership,
   type PeerQuestion,
 } from "./peer-questions.ts";
 import { openPeers, type Peers } from "./peers.ts";
-import { beginAnew, CONNECTED_MS, listFollowers, planRecovery } from "./recover.ts";
+import { CONNECTED_MS, listFollowers, planRecovery, writeRecoveredCluster } from "./recover.ts";
 import { createSubmitter, type Submitter } from "./submit.ts";
 
 /**
@@ -125,7 +125,7 @@ export async function runRaft(
     if (recovery === null) return;
 
     handle = () => {};
-    await beginAnew(data.stateFolder, recovery);
+    await writeRecoveredCluster(data.stateFolder, recovery);
     post({ kind: "store-changed" });
   }
 }
@@ -145,7 +145,7 @@ async function openBackend(data: RaftThreadData, context: ThreadContext): Promis
     vault: parts.vault,
     publishing: parts.publishing,
     signers: { statuses: () => view().statuses, ask: peers.ask },
-    others: askEach(peers.ask),
+    others: surveyOverRaft(peers.ask),
     sendLoadNote: (note) => peers.askAll({ kind: "load", note } satisfies PeerQuestion),
     onServed: parts.onServed,
     document: () => clusterDocument(view()),
@@ -194,7 +194,9 @@ async function openBackend(data: RaftThreadData, context: ThreadContext): Promis
     async close(isForGood) {
       // A leader hands over to a reachable voter, so that the cluster need not wait for an election.
       const reachable = [...view().statuses.values()].map(({ id }) => id);
-      const successor = membersOf(driver.raft.log).voters.find((id) => reachable.includes(id));
+      const successor = currentMembersOf(driver.raft.log).voters.find((id) =>
+        reachable.includes(id),
+      );
       await driver.stop(successor ?? null, disk.close);
 
       if (isForGood) await applyWholeLog(driver.raft, store, replica);
@@ -233,7 +235,7 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
     peers,
     vantage: vantages.own(),
     stage: services.rollout.own(),
-    store: storeStanding(storeFile),
+    store: describeStoreStatus(storeFile),
   });
   const knowledge = createKnowledge({
     ...data,
@@ -250,8 +252,8 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
   const clock = createClusterClock(peerTime, post, log);
 
   // The receivers of changes: followers, and the other threads of this server.
-  const isRemoved = removalsIn(cluster.roster, storeFile);
-  const publishing = publishAsLed({
+  const isRemoved = createRemovalCheck(cluster.roster, storeFile);
+  const publishing = publishByRaft({
     ...context,
     name,
     files,
@@ -275,7 +277,7 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
     onLate: board.late,
     isPaused: () => disk.trouble() !== "",
     send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
-    finished: (applied) => Math.min(finishedIndex(state, applied), replica.finished()),
+    finished: (applied) => Math.min(findCompactableIndex(state, applied), replica.finished()),
     save: () => replica.save(),
     apply: (entry) =>
       inTurn(() => applyEntry(entry, { store, raft, notifier, submitter, disk, catchUp, replica })),
@@ -285,7 +287,7 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
   const ask: AskPeer = async (to, question) => (await connected.promise).ask(to, question);
   const vantages = openVantages(view, (question) => peers?.askAll(question), post);
   const gather = createGatherer(driver);
-  const leadership = leadershipOf(name, { driver, gather }, ask, view);
+  const leadership = createLeadership(name, { driver, gather }, ask, view);
   const submitter = createSubmitter(leadership, disk);
   const replicaParts = { driver, leadership, view, ask, peers: () => peers };
   const replica: RaftReplica = openReplica(data, context, disk, replicaParts);
@@ -299,7 +301,9 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
 
   const installSnapshot = async (message: Message): Promise<void> => {
     const askSender = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
-    await inTurn(() => disk.persist(() => installFrom(askSender, store).then(notifier.all)));
+    await inTurn(() =>
+      disk.persist(() => installSnapshotFrom(askSender, store).then(notifier.all)),
+    );
     driver.step(message);
   };
 
@@ -342,7 +346,7 @@ function openJoins(
   if (roster === undefined) return {};
 
   const reader = () => storeFile.reader;
-  const enrolling: Enrolling = {
+  const enrolling: EnrolmentContext = {
     ...parts,
     name,
     stateFolder,
@@ -468,7 +472,7 @@ async function openRaft(
 
 /** Continues the log after the saved state, if no server can send the lost entries (H4 of history.ts). */
 function resumeIfLost(driver: Driver, view: ClusterView, savedAtStart: number, log: Log): void {
-  const snapshot = isOutsider(view) ? null : resumePoint(view, savedAtStart);
+  const snapshot = isOutsider(view) ? null : findResumePoint(view, savedAtStart);
   if (snapshot === null) return;
   log.warn(
     "the end of the Raft log is lost on all servers; the cluster continues with the saved revisions",
@@ -531,7 +535,7 @@ function collectFigures(
     leaderChanges: driver.leaderChanges(),
     servers: servers.length,
     reachable: 1 + statuses.size,
-    revision: latestNumber(state, statuses),
+    revision: findLatestRevisionNumber(state, statuses),
     inForce: own.revision,
   };
 }

@@ -6,9 +6,9 @@
  * A removed server stays connected until its vote is no longer needed. So it receives the entry
  * with its removal, and can be the leader until then.
  */
-import { listenText, peerAddress } from "../../state/config/listen.ts";
+import { listenText, parsePeerAddress } from "../../state/config/listen.ts";
 import type { RaftCluster } from "../../state/config/node/cluster.ts";
-import { membersOf } from "../../state/raft/log.ts";
+import { currentMembersOf } from "../../state/raft/log.ts";
 import { serverOf } from "../../state/raft/members.ts";
 import type { Raft } from "../../state/raft/state.ts";
 import type { ServerChange } from "../../state/revision/changes.ts";
@@ -17,14 +17,14 @@ import type { ServerOptions } from "../../state/revision/documents.ts";
 export type ClusterServer = RaftCluster["servers"][number];
 
 /** Lists the intended servers, sorted by name. */
-export function currentServers(
+export function listCurrentServers(
   configured: readonly ClusterServer[],
   changes: readonly ServerChange[],
 ): readonly ClusterServer[] {
   const changed = new Map(changes.map((change) => [change.name, change]));
   const retained = configured.filter(({ name }) => !changed.has(name));
   const added = changes.flatMap(({ name, address, removed }) => {
-    const parsed = removed ? null : peerAddress(address);
+    const parsed = removed ? null : parsePeerAddress(address);
     return parsed === null ? [] : [{ name, address: parsed }];
   });
   return [...retained, ...added].sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -34,22 +34,22 @@ export function currentServers(
  * Lists the servers to stay connected to: the intended ones, and removed ones that are still
  * members of Raft.
  */
-export function connectedServers(
+export function listConnectedServers(
   configured: readonly ClusterServer[],
   changes: readonly ServerChange[],
   raft: Raft,
 ): readonly ClusterServer[] {
-  const { voters, learners } = membersOf(raft.log);
+  const { voters, learners } = currentMembersOf(raft.log);
   const members = new Set([...voters, ...learners].map(serverOf));
   const leaving = changes.flatMap(({ name, address, removed }) => {
-    const parsed = removed && members.has(name) ? peerAddress(address) : null;
+    const parsed = removed && members.has(name) ? parsePeerAddress(address) : null;
     return parsed === null ? [] : [{ name, address: parsed }];
   });
-  return [...currentServers(configured, changes), ...leaving];
+  return [...listCurrentServers(configured, changes), ...leaving];
 }
 
 /** The current state of the cluster, against which a change of servers is checked. */
-export interface Present {
+export interface MembershipState {
   readonly servers: readonly ClusterServer[];
   readonly changes: readonly ServerChange[];
   readonly raft: Raft;
@@ -61,7 +61,7 @@ export interface Present {
  * Checks a request to add or remove a server, and returns that server's address. Throws the reason
  * if it is refused.
  */
-export function checkServerOptions(options: ServerOptions, cluster: Present): string {
+export function checkServerOptions(options: ServerOptions, cluster: MembershipState): string {
   const { name, removed } = options;
   const { servers, changes } = cluster;
   const known = servers.find((server) => server.name === name);
@@ -79,7 +79,7 @@ export function checkServerOptions(options: ServerOptions, cluster: Present): st
   const text =
     options.address || (known === undefined ? previousAddress : listenText(known.address));
   if (text === undefined) throw new Error(`${name} needs an address, such as 192.0.2.1:5301`);
-  const address = peerAddress(text);
+  const address = parsePeerAddress(text);
   if (address === null) {
     throw new Error(`${text} is not an address with a port that the others can reach`);
   }
@@ -94,8 +94,8 @@ export function checkServerOptions(options: ServerOptions, cluster: Present): st
  * Throws unless the remaining voters have a reachable majority without this server (Q3 of
  * src/state/raft/members.ts).
  */
-function checkQuorumWithout(name: string, { raft, reachable }: Present): void {
-  const remaining = membersOf(raft.log)
+function checkQuorumWithout(name: string, { raft, reachable }: MembershipState): void {
+  const remaining = currentMembersOf(raft.log)
     .voters.map(serverOf)
     .filter((voter) => voter !== name);
   if (remaining.length === 0)

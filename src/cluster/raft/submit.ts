@@ -9,7 +9,7 @@ import { encode } from "@msgpack/msgpack";
 import {
   type ClusterState,
   type Command,
-  currentNumber,
+  currentRevisionNumber,
   type Outcome,
 } from "../../state/revision/changes.ts";
 import type { Agreement } from "../thread/agreement.ts";
@@ -91,7 +91,11 @@ export function createSubmitter(
         const state = leadership.state();
         if (base !== undefined && base !== state.index) {
           // The intervening change may be this very request, so its outcome takes precedence.
-          const conflict = { kind: "conflict", request, current: currentNumber(state) } as const;
+          const conflict = {
+            kind: "conflict",
+            request,
+            current: currentRevisionNumber(state),
+          } as const;
           return await Promise.race([outcome, conflict]);
         }
 

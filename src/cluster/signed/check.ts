@@ -12,7 +12,7 @@ import { digest } from "../../runtime/keys/key-pair.ts";
 import { createSigner } from "../../runtime/keys/signer.ts";
 import { isOfKey, verifyAtApex } from "../../serving/sign/batch.ts";
 import { keyOfDnskey } from "../../serving/sign/key-records.ts";
-import { isKeyState, specOf } from "../../serving/sign/key-state.ts";
+import { isKeyState, signingSpecFromState } from "../../serving/sign/key-state.ts";
 import type { SigningSpec } from "../../serving/sign/types.ts";
 import { type BuiltZone, shardOctets } from "../../serving/table/build/build-zone.ts";
 import { viewsOf } from "../../serving/table/reader.ts";
@@ -25,11 +25,13 @@ import type { StoreReader } from "../../state/store/reader.ts";
  * Returns a lookup of a zone's keys in the store. It returns null on an error, because an
  * unreadable store must not block fresh signatures.
  */
-export function specReader(reader: Pick<StoreReader, "get">): (apex: string) => SigningSpec | null {
+export function createSpecReader(
+  reader: Pick<StoreReader, "get">,
+): (apex: string) => SigningSpec | null {
   return (apex) => {
     try {
       const { state } = readKeyRow(reader, apex) ?? {};
-      return isKeyState(state) ? specOf(state) : null;
+      return isKeyState(state) ? signingSpecFromState(state) : null;
     } catch {
       return null;
     }
@@ -41,7 +43,7 @@ export function specReader(reader: Pick<StoreReader, "get">): (apex: string) => 
  * travel separately. While they are at different steps of a key rollover, the zone's own DNSKEY set
  * is used.
  */
-export function signatureTrouble(
+export function verifyReceivedZone(
   built: BuiltZone,
   inForce: ZoneInForce | null,
   spec: SigningSpec | null,

@@ -52,7 +52,7 @@ export function openSignedZones(host: Host, settled: () => number): SignedZones 
   });
 
   received.use(async () => {
-    const [{ createIntake }, { specReader }] = await Promise.all([
+    const [{ createIntake }, { createSpecReader }] = await Promise.all([
       import("./intake.ts"),
       import("./check.ts"),
     ]);
@@ -60,7 +60,7 @@ export function openSignedZones(host: Host, settled: () => number): SignedZones 
       loop,
       ask: line.ask,
       own: readOwnStamp,
-      specOf: specReader(store.reader),
+      specOf: createSpecReader(store.reader),
       now,
       log,
     });

@@ -5,12 +5,12 @@
  */
 import { sha256 } from "../../base/system/digest.ts";
 import {
+  findPieceProblem,
   isPiece,
   type Outline,
   type Piece,
   pieceKey,
   pieceSize,
-  pieceTrouble,
 } from "../../serving/table/zone-pieces.ts";
 
 export interface Download {
@@ -29,7 +29,7 @@ export interface Download {
 /** The most pieces of one zone in a request. More seldom fit into a reply. */
 const ASKED_MAX = 64;
 
-export function nextPieces({ lacking }: Download): Piece[] {
+export function listNextPieces({ lacking }: Download): Piece[] {
   return lacking.values().take(ASKED_MAX).toArray();
 }
 
@@ -37,7 +37,7 @@ export function nextPieces({ lacking }: Download): Piece[] {
  * Adds the received `parts` to the download. Returns false if the sender no longer has one of the
  * pieces. Throws if a part is not the requested piece.
  */
-export function fill(
+export function addReceivedParts(
   download: Download,
   requested: readonly Piece[],
   parts: readonly unknown[],
@@ -62,7 +62,7 @@ export function fill(
 
     const piece = requested[i]!;
     if (!isPiece(piece, octets, sha256)) throw new Error(DAMAGED);
-    download.trouble ||= pieceTrouble(download.outline, piece, octets);
+    download.trouble ||= findPieceProblem(download.outline, piece, octets);
     download.pieces.set(pieceKey(piece.digest), octets);
     download.lacking.delete(pieceKey(piece.digest));
   }

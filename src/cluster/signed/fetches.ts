@@ -19,14 +19,14 @@ import { fault } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { canBeServed } from "../../reconciler/core/signed-zones.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
-import { signedTable } from "../../reconciler/jobs/table-zones.ts";
+import { createSignedTable } from "../../reconciler/jobs/table-zones.ts";
 import type { SigningSpec } from "../../serving/sign/types.ts";
 import { joinDigests } from "../../serving/table/digest.ts";
 import { decodeFacts } from "../../serving/table/signed-facts.ts";
-import { joinPieces, lackingPieces, type Outline } from "../../serving/table/zone-pieces.ts";
-import { served } from "../../steering/planning/state.ts";
-import { signatureTrouble } from "./check.ts";
-import { type Download, fill, nextPieces } from "./download.ts";
+import { joinPieces, listLackingPieces, type Outline } from "../../serving/table/zone-pieces.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { verifyReceivedZone } from "./check.ts";
+import { addReceivedParts, type Download, listNextPieces } from "./download.ts";
 import type { Offer, OfferPage, OfferStatus, OwnQuestion, Stamp } from "./messages.ts";
 import { isOlder, type Mark } from "./order.ts";
 
@@ -177,7 +177,7 @@ export function createFetches(options: FetchesOptions): Fetches {
       // Waiting jobs are retried whenever anything changes that their obstacles depend on.
       const inputs = [
         core.desired,
-        served(core),
+        servingConfiguration(core),
         stamp.version,
         state.floor,
         state.page,
@@ -202,7 +202,7 @@ const isWanted = ({ loop }: FetchState, apex: string): boolean =>
   loop.received.has(apex) && loop.core.zones.get(apex)?.expired === false;
 
 const findServedZone = ({ loop }: FetchState, apex: string) =>
-  signedTable(() => loop.publisher.image).zoneOf(apex);
+  createSignedTable(() => loop.publisher.image).zoneOf(apex);
 
 function takePage(
   state: FetchState,
@@ -270,7 +270,7 @@ function collectBatch(state: FetchState): Job[] {
     // A partly received piece can only be continued as the first of a request.
     if (batch.length > 0 && job.download!.cut !== null) break;
     batch.push(job);
-    pieceCount += nextPieces(job.download!).length;
+    pieceCount += listNextPieces(job.download!).length;
   }
   return batch;
 }
@@ -343,7 +343,7 @@ function tryToFinish(state: FetchState, job: Job): boolean {
 function assembleZone(state: FetchState, job: Job, outline: Outline) {
   const { apex } = job.offer;
   const inForce = findServedZone(state, apex);
-  const lacking = lackingPieces(outline, inForce?.header ?? null);
+  const lacking = listLackingPieces(outline, inForce?.header ?? null);
   const downloaded = state.pieces.get(apex)?.entries() ?? [];
   const pieces = new Map([...downloaded].filter(([key]) => lacking.delete(key)));
   state.pieces.set(apex, pieces);
@@ -353,7 +353,7 @@ function assembleZone(state: FetchState, job: Job, outline: Outline) {
   if (lacking.size > 0) return null;
 
   const built = joinPieces(outline, pieces);
-  const trouble = pieces.size === 0 ? "" : signatureTrouble(built, inForce, state.specOf(apex));
+  const trouble = pieces.size === 0 ? "" : verifyReceivedZone(built, inForce, state.specOf(apex));
   if (trouble !== "") throw new Error(trouble);
   return built;
 }
@@ -402,7 +402,7 @@ function setStatus(state: FetchState, apex: string, { faults, lag }: OfferStatus
 }
 
 async function requestPieces(state: FetchState, batch: readonly Job[]): Promise<void> {
-  const requested = batch.map((job) => nextPieces(job.download!));
+  const requested = batch.map((job) => listNextPieces(job.download!));
   const zones = batch.map(({ offer: { apex, sequence } }, i) => {
     return { apex, sequence, digests: joinDigests(requested[i]!.map(({ digest }) => digest)) };
   });
@@ -419,7 +419,7 @@ async function requestPieces(state: FetchState, batch: readonly Job[]): Promise<
     nextPart += parts.length;
 
     const { apex } = job.offer;
-    if (!fill(job.download!, requested[i]!, parts)) {
+    if (!addReceivedParts(job.download!, requested[i]!, parts)) {
       job.obstacle = GONE;
       job.isGone = true;
     } else if (job.download!.trouble !== "") abandonDownload(state, job);

@@ -22,7 +22,7 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { uncoveredZones } from "../../reconciler/core/signed-zones.ts";
+import { listUncoveredZones } from "../../reconciler/core/signed-zones.ts";
 import { NOT_ARRIVED } from "../../reconciler/desired/unserved-text.ts";
 import type { Supplier } from "../../reconciler/jobs/received-zones.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
@@ -390,7 +390,7 @@ function refuseSteering(state: IntakeState): void {
 
   const isRefused = core.steeringRefusal.length > 0;
   if (trouble === "" || !state.loop.serving.hasNewSteering() || isRefused) return;
-  const apex = uncoveredZones(core).find(received.has);
+  const apex = listUncoveredZones(core).find(received.has);
   if (apex === undefined) return;
 
   const detail = `${apex} is not signed for the new pools and policies: ${trouble}`;

@@ -22,7 +22,7 @@ import {
   takeHold,
 } from "../../runtime/dataplane/publisher.ts";
 import { segmentLength } from "../../serving/table/reader.ts";
-import { headerOf, readZoneHeader } from "../../serving/table/table-image.ts";
+import { findHeaderRef, readZoneHeader } from "../../serving/table/table-image.ts";
 import { pieceKey, pieceRefs } from "../../serving/table/zone-pieces.ts";
 
 /** How long an offer is kept after its last use (K2). */
@@ -112,7 +112,7 @@ function newZone(): KeptZone {
  */
 function syncWithTable({ image }: Publisher, apex: string, zone: KeptZone): void {
   const { views } = image;
-  const header = headerOf(image, nameFromText(apex)!);
+  const header = findHeaderRef(image, nameFromText(apex)!);
   if (header === zone.header) return;
 
   const { keys: previousKeys, pieces } = zone;

@@ -10,11 +10,11 @@ import { errorsFirst } from "../../base/common/faults.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { ZoneRecord } from "../../reconciler/core/state.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
-import { signedTable } from "../../reconciler/jobs/table-zones.ts";
+import { createSignedTable } from "../../reconciler/jobs/table-zones.ts";
 import { DIGEST_SIZE } from "../../serving/table/digest.ts";
-import { outlineOf, PIECES_FORMAT, pieceKey } from "../../serving/table/zone-pieces.ts";
+import { outlineSignedZone, PIECES_FORMAT, pieceKey } from "../../serving/table/zone-pieces.ts";
 import { apexOfScope } from "../../state/store/zone-rows.ts";
-import { paced } from "../publish/paced.ts";
+import { paceWork } from "../publish/paced.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
 import { createKeptPieces, type KeptPieces } from "./kept-pieces.ts";
 import {
@@ -88,7 +88,7 @@ export function createOffers(options: OffersOptions): Offers {
     last: options.standing(),
     waiting: new Set(),
     kept: createKeptPieces(loop.publisher, now),
-    answerSoon: paced(() => answerNext(state)),
+    answerSoon: paceWork(() => answerNext(state)),
   };
 
   for (const apex of openSignedTable(state).allSigned().keys()) recordChange(state, apex);
@@ -130,7 +130,7 @@ export function createOffers(options: OffersOptions): Offers {
   };
 }
 
-const openSignedTable = ({ loop }: OffersState) => signedTable(() => loop.publisher.image);
+const openSignedTable = ({ loop }: OffersState) => createSignedTable(() => loop.publisher.image);
 
 function recordChange(state: OffersState, apex: string): void {
   state.sequence += 1;
@@ -214,7 +214,7 @@ function buildOffer(state: OffersState, apex: string, sequence: number): Offer {
   const { core, rows } = state.loop;
   const record = core.zones.get(apex);
   const zone = openSignedTable(state).zoneOf(apex);
-  const outline = zone && outlineOf(zone.header, zone.policies);
+  const outline = zone && outlineSignedZone(zone.header, zone.policies);
   if (outline !== null) state.kept.offer(apex, sequence);
   else if (record === undefined) state.latest.delete(apex);
 

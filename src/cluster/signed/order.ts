@@ -12,7 +12,7 @@ import type { Cursor } from "./messages.ts";
  * The inputs of a signed version: its SOA serial, the step of its key rollover, and how much
  * signing has added to the serial.
  */
-export interface Making {
+export interface VersionInputs {
   readonly serial: number;
   readonly step: number;
   readonly serialOffset: number;
@@ -25,7 +25,7 @@ export interface Mark extends Cursor {
   readonly version: number | null;
 }
 
-export interface Offered extends Mark, Making {
+export interface Offered extends Mark, VersionInputs {
   /** The last revision that its sender has finished loading. */
   readonly settled: number;
 }
@@ -37,7 +37,7 @@ export interface Offered extends Mark, Making {
 export function isOlder(
   offer: Offered,
   mark: Mark,
-  inForce: Making | null,
+  inForce: VersionInputs | null,
   rowStep: number,
 ): boolean {
   if (offer.life === mark.life) return offer.sequence < mark.sequence;
@@ -63,7 +63,7 @@ export function isOlder(
  * True if the offer has the same records with fresher signatures. A signer that has refused a
  * revision still makes those.
  */
-function renews(offer: Making, inForce: Making): boolean {
+function renews(offer: VersionInputs, inForce: VersionInputs): boolean {
   const gain = offer.serialOffset - inForce.serialOffset;
   return gain > 0 && offer.serial === serialAdd(inForce.serial, gain);
 }

@@ -44,7 +44,7 @@ export function decodeBatch(pieces: Batch["pieces"]): readonly Transaction[] {
  * Splits a batch into pieces. They are copies, because a view would take its whole buffer along to
  * another thread.
  */
-export function piecesOf(bytes: Uint8Array): readonly Uint8Array[] {
+export function splitIntoPieces(bytes: Uint8Array): readonly Uint8Array[] {
   return Array.from(
     { length: Math.ceil(bytes.length / PIECE_SIZE) },
     (_, i) => new Uint8Array(bytes.subarray(i * PIECE_SIZE, (i + 1) * PIECE_SIZE)),

@@ -17,7 +17,7 @@
 import { randomInt } from "node:crypto";
 import type { Head } from "../../state/store/transaction.ts";
 import { type EtcdClient, keyAfter } from "../etcd/client.ts";
-import { piecesOf } from "./batch.ts";
+import { splitIntoPieces } from "./batch.ts";
 
 /** Pieces in one request, of which etcd accepts 1.5 MiB. */
 const PIECES_AT_ONCE = 4;
@@ -89,7 +89,7 @@ export function positionAfter(previous: number): number {
 const pieceKey = (prefix: string, i: number): string => `${prefix}${String(i).padStart(4, "0")}`;
 
 export async function putPieces(client: EtcdClient, prefix: string, bytes: Uint8Array) {
-  const puts = piecesOf(bytes).map((value, i) => ({
+  const puts = splitIntoPieces(bytes).map((value, i) => ({
     key: pieceKey(prefix, i),
     value,
   }));

@@ -17,7 +17,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { EtcdClient, EtcdEvent } from "../etcd/client.ts";
 import { stateKey } from "../etcd/state.ts";
-import { diskReason, isDiskError } from "../thread/disk.ts";
+import { describeDiskError, isDiskError } from "../thread/disk.ts";
 import { createTurns } from "../thread/notifier.ts";
 import type { Served } from "../thread/status.ts";
 import { createEtcdApplier, type EtcdApplier, type EtcdApplierOptions } from "./etcd-applier.ts";
@@ -25,9 +25,9 @@ import { type LogEntry, type StoreKeys, storeKeys, type Tip } from "./etcd-keys.
 import { createEtcdRequests } from "./etcd-requests.ts";
 import { snapshotIfDue } from "./etcd-snapshot.ts";
 import { type StoreFile } from "./file.ts";
-import { absenceOf, type Replica } from "./replica.ts";
+import { findAbsenceReason, type Replica } from "./replica.ts";
 import { createServing, type Report, type Serving } from "./serving.ts";
-import { CHECK_MS, coalesce, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
+import { awaitUnless, CHECK_MS, coalesce, REFUSAL_MS, RESULT_MS, stopwatch } from "./waiting.ts";
 
 /** How often the watch is compared with the tip (X1). */
 const REFRESH_MS = 3000;
@@ -95,7 +95,7 @@ export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
   });
 
   const others = () =>
-    new Map([...options.others()].map(([name, status]) => [name, absenceOf(status)]));
+    new Map([...options.others()].map(([name, status]) => [name, findAbsenceReason(status)]));
   const serving = createServing({ file, others });
   const publish = createPublisher(parts, serving);
 
@@ -143,8 +143,8 @@ function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: Et
       } catch (error) {
         if (!isDiskError(error)) throw error;
         if (diskTrouble === "")
-          log.error(`this server accepts no changes, because ${diskReason(error)}`);
-        diskTrouble = diskReason(error);
+          log.error(`this server accepts no changes, because ${describeDiskError(error)}`);
+        diskTrouble = describeDiskError(error);
         throw new Error(`this server accepts no changes, because ${diskTrouble}`);
       }
     });
@@ -181,14 +181,14 @@ async function confirm(parts: Parts, applier: EtcdApplier, inTurn: InTurn): Prom
   const attempt = async (): Promise<void> => {
     const others = [...parts.others()];
     const before = file.head().position;
-    const tip = await unless(readTipPosition(parts), () => elapsed() > REFUSAL_MS + 500);
+    const tip = await awaitUnless(readTipPosition(parts), () => elapsed() > REFUSAL_MS + 500);
     if (tip === null) throw new Error("etcd does not answer in time");
 
     const isUpToDate = (): boolean =>
       applier.end() !== null && before <= tip.position && tip.position <= file.head().position;
     if (parts.removal() !== "" || !isUpToDate()) {
       const caughtUp = inTurn(async () => (isUpToDate() ? undefined : applier.catchUp()));
-      if ((await unless(caughtUp, () => elapsed() > RESULT_MS)) === null) {
+      if ((await awaitUnless(caughtUp, () => elapsed() > RESULT_MS)) === null) {
         throw new Error(`the store of ${parts.name} is not up to date: it is catching up`);
       }
     }

@@ -12,7 +12,11 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
-import { currentNumber, NOTHING_SAVED, type SavedCluster } from "../../state/revision/changes.ts";
+import {
+  currentRevisionNumber,
+  NOTHING_SAVED,
+  type SavedCluster,
+} from "../../state/revision/changes.ts";
 import type { Result } from "../../state/store/transaction.ts";
 import { type EtcdComparison, EtcdError } from "../etcd/client.ts";
 import { PIECE_SIZE } from "./batch.ts";
@@ -20,13 +24,13 @@ import type { EtcdApplier } from "./etcd-applier.ts";
 import { type Content, type LogEntry, positionAfter, putPieces, type Tip } from "./etcd-keys.ts";
 import { encodeTip, readSnapshot, SNAPSHOT_STEP, type SnapshotOptions } from "./etcd-snapshot.ts";
 import {
+  awaitUnless,
   CHECK_MS,
   MAY_BE_MADE,
   REFUSAL_MS,
   RESULT_MS,
   stopwatch,
   transportMs,
-  unless,
   WRITE_MS,
 } from "./waiting.ts";
 
@@ -101,7 +105,7 @@ export function createEtcdRequests(options: EtcdRequestsOptions) {
       pendingById.set(id, pending);
       const isLate = (): boolean =>
         elapsed() > (pending.isAgreed ? WRITE_MS : RESULT_MS) + transportMs(batch);
-      await unless(appendWithRetries(pending), isLate).catch((error) => {
+      await awaitUnless(appendWithRetries(pending), isLate).catch((error) => {
         failure = error;
       });
 
@@ -144,7 +148,7 @@ function createAppender(options: EtcdRequestsOptions) {
     const saved =
       stateEntry === undefined ? NOTHING_SAVED : (decode(stateEntry.value) as SavedCluster);
     const unchanged = { key: stateKey, modified: stateEntry?.modified ?? 0 };
-    return { revision: currentNumber(saved), unchanged };
+    return { revision: currentRevisionNumber(saved), unchanged };
   };
 
   /** Appends an entry after the tip. Returns null if a comparison has failed. */

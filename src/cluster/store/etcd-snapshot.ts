@@ -13,7 +13,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { decode, encode } from "@msgpack/msgpack";
-import { type Page, readPage } from "../../state/store/copy.ts";
+import { type Page, readCopyPage } from "../../state/store/copy.ts";
 import type { Cursor } from "../../state/store/reader.ts";
 import { type EtcdChange, type EtcdClient, keyAfter } from "../etcd/client.ts";
 import { getPieces, putPieces, type Snapshot, type StoreKeys, type Tip } from "./etcd-keys.ts";
@@ -112,7 +112,7 @@ async function uploadPages({ client, keys, file, signal }: SnapshotOptions) {
 
   for (let pageNumber = 0; ; pageNumber += 1) {
     signal.throwIfAborted();
-    const page = readPage(file.reader, after);
+    const page = readCopyPage(file.reader, after);
     const { version, digest, position } = page.head;
     if (page.head.resets !== resets || version < file.head().version) {
       throw new Error("the store was replaced while it was sent to etcd");

@@ -15,11 +15,11 @@ import type { Log } from "../../runtime/telemetry/log.ts";
 import type { RaftData, StoreChanged } from "../../runtime/threads/messages.ts";
 import {
   type CopyTarget,
-  copyAll,
   copyStore,
+  copyWholeStore,
   type Page,
   type PageSource,
-  readPage,
+  readCopyPage,
 } from "../../state/store/copy.ts";
 import {
   EMPTY_HEAD,
@@ -131,7 +131,7 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
   const isOfSingleServer = (): boolean => state.head().position === 0 && state.head().version > 0;
   const replace: StoreFile["replace"] = async (source) => {
     if (isOfSingleServer()) await setAside();
-    return write(() => copyAll(source, target));
+    return write(() => copyWholeStore(source, target));
   };
 
   return {
@@ -140,7 +140,7 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
     replace,
     openOther: (folder) => openStoreFile({ ...options, stateFolder: folder, post() {} }),
     apply: (batches, position) => write(() => call("apply", batches, position)),
-    page: (after) => guarded(async () => readPage(state.reader, after)),
+    page: (after) => guarded(async () => readCopyPage(state.reader, after)),
     hasDamaged: () => existsSync(join(stateFolder, DAMAGED_FILE)),
     async renumber(version, position) {
       const { digest } = state.head();

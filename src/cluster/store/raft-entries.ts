@@ -20,7 +20,7 @@ import type { Log } from "../../state/raft/log.ts";
 import type { Entry } from "../../state/raft/types.ts";
 import type { Command } from "../../state/revision/changes.ts";
 import type { Head } from "../../state/store/transaction.ts";
-import { type Batch, piecesOf } from "./batch.ts";
+import { type Batch, splitIntoPieces } from "./batch.ts";
 
 export interface BatchOrigin {
   readonly id: string;
@@ -60,13 +60,13 @@ function encodeEntry(store: StoreCommand, data: Uint8Array): Uint8Array {
   return encode({ kind: "part", digest: "", at: 1, size: 0, data, store });
 }
 
-export function batchEntries(origin: BatchOrigin, batch: Uint8Array): readonly Uint8Array[] {
-  return piecesOf(batch).map((data, piece, { length: pieces }) =>
+export function encodeBatchEntries(origin: BatchOrigin, batch: Uint8Array): readonly Uint8Array[] {
+  return splitIntoPieces(batch).map((data, piece, { length: pieces }) =>
     encodeEntry({ kind: "batch", piece, pieces, ...origin }, data),
   );
 }
 
-export function beginEntry(begin: Begin): Uint8Array {
+export function encodeBeginEntry(begin: Begin): Uint8Array {
   return encodeEntry({ kind: "begin", ...begin }, new Uint8Array(0));
 }
 

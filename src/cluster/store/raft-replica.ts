@@ -6,7 +6,7 @@
  * which may run a version without the store.
  */
 import { reasonOf } from "../../base/common/reason.ts";
-import { currentNumber } from "../../state/revision/changes.ts";
+import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import { FEW_COPIES, hasFewCopies } from "../../state/revision/served.ts";
 import type { Cursor } from "../../state/store/reader.ts";
 import type { Driver } from "../raft/driver.ts";
@@ -17,14 +17,14 @@ import { type Applier, type ApplierOptions, createApplier } from "./raft-applier
 import { createRequests } from "./raft-requests.ts";
 import {
   createSeeker,
-  fileState,
+  describeStoreFile,
   type PlacedPage,
   type SeekerOptions,
   type StoreQuestion,
 } from "./raft-seeker.ts";
-import { absenceOf, type Replica } from "./replica.ts";
+import { findAbsenceReason, type Replica } from "./replica.ts";
 import { createServing, type Report, type Serving } from "./serving.ts";
-import { coalesce, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
+import { awaitUnless, coalesce, REFUSAL_MS, RESULT_MS, stopwatch } from "./waiting.ts";
 
 /** The pause between two searches for a copy of the store. */
 const SEARCH_MS = 100;
@@ -62,7 +62,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     origin() {
       const state = leadership.state();
       const seen = Math.max(driver.applied(), state.index);
-      return { term: raft.term, seen, revision: currentNumber(state) };
+      return { term: raft.term, seen, revision: currentRevisionNumber(state) };
     },
   });
   const applier = createApplier({ ...options, ...requests, log: raft.log, history: raft.id });
@@ -96,7 +96,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     async answer(from, question) {
       if (question.kind === "store-report") return serving.take(from, question.report);
       if (question.kind === "store-page") return inTurn(() => readPlacedPage(question.after));
-      return fileState(file, applier);
+      return describeStoreFile(file, applier);
     },
     poll() {
       loop.poll();
@@ -110,7 +110,9 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
 /** Maps each other server to the reason why changes do not wait for it, or to "". */
 function listOtherServers({ name, servers, statuses }: ClusterView): ReadonlyMap<string, string> {
   const others = servers.filter((server) => server.name !== name);
-  return new Map(others.map((server) => [server.name, absenceOf(statuses.get(server.name))]));
+  return new Map(
+    others.map((server) => [server.name, findAbsenceReason(statuses.get(server.name))]),
+  );
 }
 
 function createCopiesWarning({ view, log }: RaftReplicaOptions): () => void {
@@ -179,7 +181,7 @@ function createLoop(
       const elapsed = stopwatch();
       const isHopeless = (): boolean => failure !== "" || seeker.trouble() !== "";
       waiters.add(check);
-      await unless(promise, () => elapsed() > (isHopeless() ? REFUSAL_MS : RESULT_MS));
+      await awaitUnless(promise, () => elapsed() > (isHopeless() ? REFUSAL_MS : RESULT_MS));
       waiters.delete(check);
       if (isReached()) return;
 

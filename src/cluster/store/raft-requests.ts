@@ -8,15 +8,15 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Result } from "../../state/store/transaction.ts";
 import type { Leadership } from "../raft/submit.ts";
-import { type BatchOrigin, batchEntries } from "./raft-entries.ts";
+import { type BatchOrigin, encodeBatchEntries } from "./raft-entries.ts";
 import {
+  awaitUnless,
   CHECK_MS,
   MAY_BE_MADE,
   REFUSAL_MS,
   RESULT_MS,
   stopwatch,
   transportMs,
-  unless,
   WRITE_MS,
 } from "./waiting.ts";
 
@@ -65,7 +65,7 @@ export function createRequests({ leadership, origin, reach, hasDiskTrouble }: Re
     const pending: PendingBatch = { term: batchOrigin.term, isAgreed: false, resolve };
     sent.set(batchOrigin.id, pending);
 
-    leadership.proposeBatch(leader, batchEntries(batchOrigin, batch)).then(
+    leadership.proposeBatch(leader, encodeBatchEntries(batchOrigin, batch)).then(
       (isAccepted) => isAccepted || resolve("again"),
       () => {
         isInDoubt = true;
@@ -76,7 +76,10 @@ export function createRequests({ leadership, origin, reach, hasDiskTrouble }: Re
       if (pending.isAgreed && !hasDiskTrouble()) return WRITE_MS;
       return isInDoubt || leadership.leader() === "" ? REFUSAL_MS : RESULT_MS;
     };
-    const outcome = await unless(promise, () => elapsed() > chooseTimeoutMs() + transportMs(batch));
+    const outcome = await awaitUnless(
+      promise,
+      () => elapsed() > chooseTimeoutMs() + transportMs(batch),
+    );
     sent.delete(batchOrigin.id);
 
     if (outcome === null || outcome === "unknown") throw new Error(MAY_BE_MADE);
@@ -87,7 +90,7 @@ export function createRequests({ leadership, origin, reach, hasDiskTrouble }: Re
     async confirm(): Promise<void> {
       const elapsed = stopwatch();
       const read = (leader: string): Promise<number | null> =>
-        unless(
+        awaitUnless(
           leadership.read(leader),
           () => leadership.leader() !== leader || elapsed() > RESULT_MS,
         );

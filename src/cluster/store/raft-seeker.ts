@@ -14,10 +14,10 @@ import type { Persist } from "../thread/disk.ts";
 import type { ClusterView } from "../thread/status.ts";
 import { DAMAGED_FILE, raisedVersion, type StoreFile } from "./file.ts";
 import type { Applier } from "./raft-applier.ts";
-import { beginEntry, type Place } from "./raft-entries.ts";
-import { type FileState, type Other, type Source, sourceOf } from "./raft-source.ts";
+import { encodeBeginEntry, type Place } from "./raft-entries.ts";
+import { chooseStoreSource, type FileState, type Other, type Source } from "./raft-source.ts";
 import type { Report } from "./serving.ts";
-import { REFUSAL_MS, stopwatch, unless } from "./waiting.ts";
+import { awaitUnless, REFUSAL_MS, stopwatch } from "./waiting.ts";
 
 /** A server that has been unreachable for this long is away, and not merely connecting. */
 const AWAY_MS = 3000;
@@ -44,7 +44,7 @@ export interface SeekerOptions {
 
 export type PlacedPage = Page & { readonly place: Place };
 
-export function fileState(file: StoreFile, applier: Applier): FileState {
+export function describeStoreFile(file: StoreFile, applier: Applier): FileState {
   const { position } = applier.place();
   return { isShared: file.isShared(), position, version: file.head().version };
 }
@@ -58,7 +58,7 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
     const elapsed = stopwatch();
     const request = statuses.has(name) ? ask(name, { kind: "store-file" }) : Promise.reject();
     const reply = request.then((state) => (state as FileState | null) ?? "earlier");
-    const state = await unless(reply, () => elapsed() > REFUSAL_MS).catch(() => null);
+    const state = await awaitUnless(reply, () => elapsed() > REFUSAL_MS).catch(() => null);
 
     const isAway = !statuses.has(name) && Date.now() - (since.get(name) ?? 0) > AWAY_MS;
     return { name, state: state ?? (isAway ? "away" : "silent") };
@@ -96,8 +96,8 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
       );
 
     const elapsed = stopwatch();
-    const entry = beginEntry({ seen, head: { version, digest }, version: newVersion });
-    await unless(leadership.propose(leader, [entry]), () => elapsed() > REFUSAL_MS);
+    const entry = encodeBeginEntry({ seen, head: { version, digest }, version: newVersion });
+    await awaitUnless(leadership.propose(leader, [entry]), () => elapsed() > REFUSAL_MS);
   };
 
   return {
@@ -105,12 +105,16 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
     trouble: (): string => (file.isShared() ? "" : trouble),
     /** Makes one attempt. Returns true if the file is shared afterwards. */
     async seek(isClosed: () => boolean): Promise<boolean> {
-      const [leader, cluster, ownFile] = [leadership.leader(), view(), fileState(file, applier)];
+      const [leader, cluster, ownFile] = [
+        leadership.leader(),
+        view(),
+        describeStoreFile(file, applier),
+      ];
       if (leader === "" || ownFile.position === 0) return false;
 
       const names = cluster.servers.map(({ name }) => name).filter((name) => name !== cluster.name);
       const others = await Promise.all(names.map((name) => askFileState(name, cluster)));
-      const source = sourceOf({ own: ownFile, isNew: applier.isNew(), leader, others });
+      const source = chooseStoreSource({ own: ownFile, isNew: applier.isNew(), leader, others });
 
       const previousTrouble = trouble;
       trouble = describeTrouble(source, others, ownFile.version === 0 && file.hasDamaged());

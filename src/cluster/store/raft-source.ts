@@ -41,7 +41,7 @@ export type Source =
   /** `missing`: the servers that may have the store, and do not answer. */
   | { readonly kind: "wait"; readonly missing: readonly string[] };
 
-export function sourceOf({ own, isNew, leader, others }: Situation): Source {
+export function chooseStoreSource({ own, isNew, leader, others }: Situation): Source {
   const files = others.flatMap(({ name, state }) =>
     typeof state === "string" ? [] : [{ name, ...state }],
   );

@@ -3,8 +3,8 @@
  * The interface through which the transfer thread uses the replicated store of a cluster.
  * raft-replica.ts implements it for Raft, and etcd-replica.ts for etcd.
  */
-import type { StoreStanding } from "../../state/revision/served.ts";
-import { type Made, servedUpTo } from "../../state/store/progress.ts";
+import type { StoreSyncStatus } from "../../state/revision/served.ts";
+import { type StoredChange, servedUpTo } from "../../state/store/progress.ts";
 import type { Result } from "../../state/store/transaction.ts";
 import { UNREACHABLE } from "../publish/follower-progress.ts";
 import type { Figures } from "../thread/figures.ts";
@@ -16,7 +16,7 @@ import type { Serving } from "./serving.ts";
 export type ReplicaCall =
   | { readonly method: "confirm" }
   | { readonly method: "apply"; readonly batch: Uint8Array }
-  | { readonly method: "served"; readonly change: Made };
+  | { readonly method: "served"; readonly change: StoredChange };
 
 /**
  * A request on the socket of the cluster thread. The reply has the same id, and may overtake
@@ -42,20 +42,20 @@ export function answerCall(replica: Replica, call: ReplicaCall): Promise<unknown
 }
 
 /** Describes the file for the status of this server. */
-export function storeStanding(file: Pick<StoreFile, "head" | "isShared">): StoreStanding {
+export function describeStoreStatus(file: Pick<StoreFile, "head" | "isShared">): StoreSyncStatus {
   const { version, digest } = file.head();
   return { version, digest: digest.toString(16).padStart(12, "0"), isShared: file.isShared() };
 }
 
 /** Returns why changes do not wait for a server with this status; "" if they do. */
-export function absenceOf(status: Served | undefined): string {
+export function findAbsenceReason(status: Served | undefined): string {
   if (status === undefined) return UNREACHABLE;
   if (status.store === undefined)
     return "it runs an earlier version, which does not receive changes made at run time";
   return status.diskTrouble ?? "";
 }
 
-export function storeFigures(file: StoreFile, serving: Serving): Partial<Figures> {
+export function collectStoreFigures(file: StoreFile, serving: Serving): Partial<Figures> {
   const { version } = file.head();
   const served = servedUpTo(serving.own().progress);
   return {

@@ -12,22 +12,22 @@
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import {
+  checkChangeServed,
   compileMsOf,
-  failsOfDisk,
-  type Made,
+  failsOnlyByDisk,
   NO_PROGRESS,
   type Progress,
-  servingOf,
+  type StoredChange,
   type Unserved,
 } from "../../state/store/progress.ts";
 import {
   type FollowersProgress,
+  listUnservedFollowers,
   NO_FOLLOWERS,
   UNREACHABLE,
-  unservedFollowers,
 } from "../publish/follower-progress.ts";
 import type { StoreFile } from "./file.ts";
-import { stopwatch, unless } from "./waiting.ts";
+import { awaitUnless, stopwatch } from "./waiting.ts";
 
 /** How long another server has to start compiling a change, and a follower to serve it. */
 const TAKEN_MS = 2000;
@@ -53,7 +53,7 @@ export interface Serving {
   followed(followers: FollowersProgress): void;
   take(name: string, report: Report): void;
   /** Waits for a change, and returns the other servers and the followers that do not serve it. */
-  served(change: Made): Promise<readonly Unserved[]>;
+  served(change: StoredChange): Promise<readonly Unserved[]>;
   /** Servers and followers that are known to be disconnected. It asks and awaits none of them. */
   unreachable(): readonly string[];
   /** The highest version that another server has reported. */
@@ -72,11 +72,11 @@ export interface ServingOptions {
  */
 function createFollowerJudge() {
   /** By server and follower: the change that was not served in time (G1). */
-  const missed = new Map<string, Made>();
+  const missed = new Map<string, StoredChange>();
 
   /** `ms` is the time since the server began to serve the change. */
-  return (server: string, followers: FollowersProgress, change: Made, ms: number) => {
-    const unserved = unservedFollowers(followers, change);
+  return (server: string, followers: FollowersProgress, change: StoredChange, ms: number) => {
+    const unserved = listUnservedFollowers(followers, change);
     if (unserved === null) {
       const reason = "they have not reported";
       const allFollowers = {
@@ -91,7 +91,7 @@ function createFollowerJudge() {
     const newlyLate = unserved.filter(({ name, isLate }) => {
       const earlier = missed.get(`${server} ${name}`);
       const { progress } = followers.exceptions.find((follower) => follower.name === name)!;
-      return isLate && (earlier === undefined || servingOf(progress, earlier) !== false);
+      return isLate && (earlier === undefined || checkChangeServed(progress, earlier) !== false);
     });
     if (newlyLate.length > 0 && ms < TAKEN_MS) return null;
 
@@ -108,11 +108,16 @@ function createServerJudge() {
   /** By server: the version that it did not apply in time (G1). */
   const missed = new Map<string, number>();
 
-  return (name: string, progress: Progress, change: Made, ms: number): Unserved[] | null => {
-    const serving = servingOf(progress, change);
+  return (
+    name: string,
+    progress: Progress,
+    change: StoredChange,
+    ms: number,
+  ): Unserved[] | null => {
+    const serving = checkChangeServed(progress, change);
     if (serving === true) return [];
     if (serving !== false)
-      return [{ name, reason: serving, isAbsent: failsOfDisk(progress, change) }];
+      return [{ name, reason: serving, isAbsent: failsOnlyByDisk(progress, change) }];
 
     if (progress.version >= change.version) {
       return ms < compileMsOf(change)
@@ -135,14 +140,14 @@ function createServerJudge() {
 function createJudges(reports: ReadonlyMap<string, Report>, readOwn: () => Report) {
   const [judgeServer, judgeFollowers] = [createServerJudge(), createFollowerJudge()];
 
-  return (change: Made) => {
+  return (change: StoredChange) => {
     const elapsed = stopwatch();
     /** By server: when it was first seen to be done with the change. */
     const doneAtMs = new Map<string, number>();
 
     const listFollowers = (server: string, { progress, followers = NO_FOLLOWERS }: Report) => {
       const ms = elapsed();
-      const isDone = servingOf(progress, change) !== false || ms >= compileMsOf(change);
+      const isDone = checkChangeServed(progress, change) !== false || ms >= compileMsOf(change);
       const since = isDone ? getOrCompute(doneAtMs, server, () => ms) : ms;
       return judgeFollowers(server, followers, change, ms - since);
     };
@@ -237,7 +242,7 @@ export function createServing({ file, others }: ServingOptions): Serving {
       };
 
       waiters.add(check);
-      if (!check(others())) await unless(promise, () => check(others()));
+      if (!check(others())) await awaitUnless(promise, () => check(others()));
       return promise;
     },
     unreachable: () => listUnreachable(others(), reports, own),

@@ -23,7 +23,7 @@ export const MAY_BE_MADE =
  * Resolves with the result of `work`, or with null as soon as `isOver`, which is polled, returns
  * true.
  */
-export function unless<T>(work: Promise<T>, isOver: () => boolean): Promise<T | null> {
+export function awaitUnless<T>(work: Promise<T>, isOver: () => boolean): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const timer = setInterval(() => {
       if (!isOver()) return;

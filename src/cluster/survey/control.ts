@@ -11,7 +11,7 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Survey, SurveyQuestion } from "../../state/documents/survey.ts";
 import { openLine } from "../signed/line.ts";
 import { SURVEY_LINE } from "./messages.ts";
-import { createTally, tallyOf } from "./tally.ts";
+import { createTally, tallyFromPart } from "./tally.ts";
 import type { Surveyed } from "./thread.ts";
 
 /**
@@ -35,7 +35,7 @@ export function openSurveys({ data, stateFolder, services }: Host) {
   const cache = new Map<string, Promise<Survey>>();
   const surveyOnlyThisServer = async (question: SurveyQuestion): Promise<Surveyed> => {
     const part = await services.surveyPart(question);
-    const tally = part === null ? createTally() : tallyOf(data.node.name, part);
+    const tally = part === null ? createTally() : tallyFromPart(data.node.name, part);
     tally.missing.set(REST_OF_CLUSTER, "the cluster thread does not answer");
     return { tally, pauseMs: 0 };
   };

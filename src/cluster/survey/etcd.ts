@@ -8,7 +8,13 @@ import { decode, encode } from "@msgpack/msgpack";
 import { createPending, type Pending } from "../../runtime/net/pending.ts";
 import { EARLIER } from "../fixed-texts.ts";
 import type { ServerStatus } from "../thread/status.ts";
-import { type BranchSurvey, FORGOTTEN, refused, replyOf, type SurveyReply } from "./messages.ts";
+import {
+  type BranchSurvey,
+  buildSurveyReply,
+  createRefusedAnswer,
+  FORGOTTEN,
+  type SurveyReply,
+} from "./messages.ts";
 import type { OtherServers } from "./thread.ts";
 
 type Message = (BranchSurvey & { readonly id: number }) | (SurveyReply & { readonly to: string });
@@ -38,7 +44,7 @@ export function createEtcdSurveys({ name, statuses, write, answer }: EtcdSurveyO
     const sent = answering.length === 0 ? null : send({ ...survey, id });
 
     return names.map((other) => {
-      if (!answering.includes(other)) return refused(other, EARLIER);
+      if (!answering.includes(other)) return createRefusedAnswer(other, EARLIER);
 
       const key = `${id} ${other}`;
       const pending = createPending({ timeout: FORGOTTEN, lastId: id - 1 });
@@ -57,7 +63,7 @@ export function createEtcdSurveys({ name, statuses, write, answer }: EtcdSurveyO
         pendingByKey.get(`${message.id} ${from}`)?.settle(message);
       } else if (message.kind === "branch-survey") {
         // If the reply cannot be written, the asker reports this server as missing.
-        replyOf(message.id, answer(message))
+        buildSurveyReply(message.id, answer(message))
           .then((reply) => send({ ...reply, to: from }))
           .catch(() => {});
       }

@@ -31,7 +31,7 @@ export interface SurveyReply {
 }
 
 /** A pending answer of one server. `behind` lists the followers that it should include. */
-export interface Asked {
+export interface PendingAnswer {
   readonly name: string;
   readonly tally: Promise<unknown>;
   readonly behind?: readonly string[];
@@ -43,14 +43,14 @@ export const SURVEY_LINE = "surveys";
 export const UNREACHABLE = "it cannot be reached";
 export const LATE = "it does not answer in time";
 
-export function replyOf(id: number, tally: Promise<Uint8Array>): Promise<SurveyReply> {
+export function buildSurveyReply(id: number, tally: Promise<Uint8Array>): Promise<SurveyReply> {
   return tally.then(
     (value) => ({ kind: "survey-reply", id, value, error: "" }),
     (error: Error) => ({ kind: "survey-reply", id, value: null, error: error.message }),
   );
 }
 
-export const refused = (name: string, reason: string): Asked => ({
+export const createRefusedAnswer = (name: string, reason: string): PendingAnswer => ({
   name,
   tally: Promise.reject(new Error(reason)),
 });

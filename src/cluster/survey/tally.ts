@@ -36,7 +36,7 @@ export function createTally(): Tally {
 }
 
 /** Makes a tally of one server's answer. */
-export function tallyOf(name: string, { sums, notes = new Map() }: SurveyPart): Tally {
+export function tallyFromPart(name: string, { sums, notes = new Map() }: SurveyPart): Tally {
   const shared = Array.from(
     notes,
     ([key, note]) => [key, { ...note, servers: [name], count: 1 }] as const,

@@ -17,16 +17,23 @@ import type { AbsentFollower } from "../../state/revision/followers.ts";
 import { EARLIER, isUnknownQuestion } from "../fixed-texts.ts";
 import { openLine } from "../signed/line.ts";
 import {
-  type Asked,
   type BranchSurvey,
+  buildSurveyReply,
   LATE,
-  replyOf,
+  type PendingAnswer,
   SURVEY_LINE,
   type SurveyReply,
   UNREACHABLE,
   type WholeSurvey,
 } from "./messages.ts";
-import { createTally, decodeTally, encodeTally, mergeTally, type Tally, tallyOf } from "./tally.ts";
+import {
+  createTally,
+  decodeTally,
+  encodeTally,
+  mergeTally,
+  type Tally,
+  tallyFromPart,
+} from "./tally.ts";
 
 /** How long a server waits for the others. A follower waits a little longer for the cluster. */
 const WAIT_MS = 3000;
@@ -47,7 +54,7 @@ export interface Surveyed {
 
 export interface OtherServers {
   /** Asks these servers, which are reachable. */
-  ask(names: readonly string[], survey: BranchSurvey): readonly Asked[];
+  ask(names: readonly string[], survey: BranchSurvey): readonly PendingAnswer[];
   /** The traffic that surveys of one topic may cause between the servers. */
   readonly octetsPerSecond: number;
 }
@@ -65,7 +72,7 @@ interface Server {
   readonly stateFolder: string;
 }
 
-type AskFollowers = (survey: BranchSurvey) => readonly Asked[];
+type AskFollowers = (survey: BranchSurvey) => readonly PendingAnswer[];
 
 export interface MemberParts {
   readonly others: OtherServers;
@@ -129,7 +136,7 @@ export function deferSurveys(opened: Promise<Surveys>): Surveys {
  * Asks the other servers over the connections of Raft. Earlier versions send an empty reply to an
  * unknown request.
  */
-export function askEach(
+export function surveyOverRaft(
   ask: (name: string, survey: BranchSurvey) => Promise<unknown>,
 ): OtherServers {
   return {
@@ -173,7 +180,7 @@ export function openFollowerSurveys(
     whole: (survey) => upward(survey) as Promise<Uint8Array>,
     // If the connection has ended, the followed server reports this one as missing.
     answer: (survey) =>
-      void replyOf(survey.id, ownBranch.branch(survey))
+      void buildSurveyReply(survey.id, ownBranch.branch(survey))
         .then(upward)
         .catch(() => {}),
     close: ownBranch.close,
@@ -196,7 +203,7 @@ function openBranch(
     const waitMs = WAIT_RATIO * Math.min(askerWaitMs, WAIT_MS);
     const ownAnswer = line.ask(question).then((part) => {
       if (part === null) throw new Error(EARLIER);
-      return encodeTally(tallyOf(name, part as SurveyPart));
+      return encodeTally(tallyFromPart(name, part as SurveyPart));
     });
 
     const asked = [
@@ -219,11 +226,11 @@ function openBranch(
 /**
  * Merges each answer as it arrives, because merging all at once would delay the heartbeats of Raft.
  */
-async function gatherAnswers(pending: readonly Asked[], waitMs: number) {
+async function gatherAnswers(pending: readonly PendingAnswer[], waitMs: number) {
   const tally = createTally();
   let octets = 0;
 
-  const take = async ({ name, tally: answer, behind = [] }: Asked): Promise<void> => {
+  const take = async ({ name, tally: answer, behind = [] }: PendingAnswer): Promise<void> => {
     try {
       const encoded = await withTimeout(waitMs, answer);
       mergeTally(tally, decodeTally(encoded));

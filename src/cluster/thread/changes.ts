@@ -14,7 +14,7 @@ import { findRefusal, requireRoom } from "../../base/system/budget/room.ts";
 import { REQUEST_WAIT_MS, type WorkOrder, withWork } from "../../base/system/budget/work.ts";
 import {
   type Command,
-  currentNumber,
+  currentRevisionNumber,
   PART_MAX,
   type ServerChange,
 } from "../../state/revision/changes.ts";
@@ -25,7 +25,11 @@ import {
   type RevisionFiles,
 } from "../../state/revision/documents.ts";
 import { type FileDigest, parseTree, treeText } from "../../state/revision/revision.ts";
-import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../state/revision/rollout.ts";
+import {
+  checkRolloutStages,
+  type RolloutMove,
+  type RolloutPlan,
+} from "../../state/revision/rollout.ts";
 import { UNKNOWN_FILE } from "../fixed-texts.ts";
 import type { Agreement } from "./agreement.ts";
 import { digestOf } from "./files.ts";
@@ -111,7 +115,7 @@ export function createChangeService(
 }
 
 async function listRevisionFiles(store: Store, wanted: number | null): Promise<RevisionFiles> {
-  const number = wanted ?? currentNumber(store.state);
+  const number = wanted ?? currentRevisionNumber(store.state);
   if (number === 0) return { revision: null, files: [] };
 
   const revision = store.state.revisions.find((candidate) => candidate.number === number);
@@ -197,7 +201,7 @@ function buildRolloutPlan(
 
   const stages = staged?.stages ?? defaults.stages;
   const stageSecs = staged?.stageSecs ?? defaults.stageMs / 1000;
-  const trouble = stagesTrouble(stages);
+  const trouble = checkRolloutStages(stages);
   if (trouble !== "") throw new Error(trouble);
 
   const limits: RolloutPlan["limits"] = {

@@ -94,7 +94,9 @@ export function createPeerTime(
 
     offsets.set(name, Date.now() - now);
     const names = view().servers.map((server) => server.name);
-    const majorityOffset = usualClock(names.sort().map((server) => offsets.get(server) ?? null));
+    const majorityOffset = findMajorityClock(
+      names.sort().map((server) => offsets.get(server) ?? null),
+    );
     return majorityOffset === null ? null : now + majorityOffset;
   };
 }
@@ -103,7 +105,7 @@ export function createPeerTime(
  * Returns the clock that most servers have; in a tie, the first. Returns null while the unknown
  * ones (null) could change the result.
  */
-export function usualClock(clocks: readonly (number | null)[]): number | null {
+export function findMajorityClock(clocks: readonly (number | null)[]): number | null {
   const known = clocks.filter((clock) => clock !== null);
   const counts = known.map(
     (clock) => known.filter((other) => Math.abs(clock - other) < CLOCK_TOLERANCE_MS).length,

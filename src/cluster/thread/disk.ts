@@ -32,7 +32,7 @@ export function isDiskError(error: unknown): boolean {
   return TRANSIENT_CODES.has(code) || (cause !== undefined && isDiskError(cause));
 }
 
-export function diskReason(error: unknown): string {
+export function describeDiskError(error: unknown): string {
   return `its state folder cannot be written: ${reasonOf(error)}`;
 }
 
@@ -50,7 +50,7 @@ export function createDisk(log: Pick<Log, "error" | "info">): Disk {
             return await write();
           } catch (error) {
             if (!isDiskError(error) || closed.signal.aborted) throw error;
-            const reason = diskReason(error);
+            const reason = describeDiskError(error);
             if (reasons.size === 0) log.error(`this server accepts no changes, because ${reason}`);
             reasons.set(write, reason);
             await pause(RETRY_MS, null, { signal: closed.signal }).catch(() => {});

@@ -15,12 +15,12 @@ import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, logReadProblem, parseRows } from "../../state/files/state-file.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 import type { SavedCluster } from "../../state/revision/changes.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import { UPGRADED_FILE } from "../../state/revision/revision.ts";
-import type { Standing } from "../../state/revision/served.ts";
+import type { ServerSyncStatus } from "../../state/revision/served.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 
 const FILE_NAME = "earlier-servers.json";
@@ -37,7 +37,7 @@ export interface Earlier {
   readonly revision: number;
 }
 
-const file = stateFile<Earlier>(FILE_NAME, {
+const file = defineStateFile<Earlier>(FILE_NAME, {
   sizeMax: 4 * 1024 * 1024,
   parse(document) {
     const rows = parseRows(document, "servers", ({ name }) =>
@@ -83,7 +83,7 @@ export function openEarlierServers(
   inEtcd: () => readonly FollowerLists[],
 ): EarlierServers {
   const saved = file.read(stateFolder);
-  logProblem(log, FILE_NAME, saved);
+  logReadProblem(log, FILE_NAME, saved);
 
   const latestRevision = (): number => state.revisions.at(-1)?.number ?? 0;
   const wasEarlier = latestRevision() > 0 && !existsSync(join(stateFolder, UPGRADED_FILE));
@@ -148,7 +148,7 @@ export function openEarlierServers(
 function listAllServers(
   { members, subscribers, absentSubscribers = [] }: ClusterDocument,
   inEtcd: () => readonly FollowerLists[],
-): (Standing & { name: string })[] {
+): (ServerSyncStatus & { name: string })[] {
   const followers = subscribers ?? inEtcd().flatMap((lists) => [...lists.present, ...lists.absent]);
   return [...members, ...followers, ...absentSubscribers];
 }

@@ -72,7 +72,7 @@ export function createFigureBoard(): FigureBoard {
   };
 }
 
-export function figureOf(shared: SharedArrayBuffer, name: keyof Figures): number {
+export function readClusterFigure(shared: SharedArrayBuffer, name: keyof Figures): number {
   return new Float64Array(shared)[NAMES.indexOf(name)]!;
 }
 

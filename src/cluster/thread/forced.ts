@@ -16,7 +16,7 @@ import type { Log } from "../../runtime/telemetry/log.ts";
 import { peekForced } from "../../state/files/forced-file.ts";
 import { lastIndex } from "../../state/raft/log.ts";
 import type { Raft } from "../../state/raft/state.ts";
-import { type Command, currentNumber } from "../../state/revision/changes.ts";
+import { type Command, currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { ClusterAnswers, ClusterQuestion } from "../../state/revision/documents.ts";
 import type { ForcedState } from "../../steering/health/verdict.ts";
 import { expireForced, shiftForced, subjectText } from "../../steering/planning/forced.ts";
@@ -88,7 +88,7 @@ export function createForcedAgreement(
       const agreed = readList();
 
       // The guards use the endpoints that this server has loaded, so wait for the latest revision.
-      const revision = currentNumber(state);
+      const revision = currentRevisionNumber(state);
       const deadline = performance.now() + LOAD_WAIT_MS;
       while ((view().own.loaded ?? 0) < revision && performance.now() < deadline)
         await pause(POLL_MS);

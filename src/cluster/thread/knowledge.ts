@@ -12,22 +12,28 @@ import type { Raft } from "../../state/raft/state.ts";
 import type { Message } from "../../state/raft/types.ts";
 import type { ClusterState } from "../../state/revision/changes.ts";
 import { type WithRoster } from "../identity/roster.ts";
-import { type History, hasCaughtUp, historyOf, isForeign, mayElect } from "../raft/history.ts";
+import {
+  type History,
+  hasCaughtUp,
+  isForeign,
+  mayElect,
+  summariseHistory,
+} from "../raft/history.ts";
 import type { LogOrigin } from "../raft/log-origin.ts";
 import { Moves } from "../raft/moves.ts";
 import type { Peers } from "../raft/peers.ts";
-import { connectedServers, currentServers } from "../raft/servers.ts";
+import { listConnectedServers, listCurrentServers } from "../raft/servers.ts";
 import { createShutOut } from "../raft/shut-out.ts";
 import { openSuccession, type Succession } from "../raft/succession.ts";
 import type { Disk } from "./disk.ts";
 import {
+  applyServedReport,
   type ClusterView,
-  historyTrouble,
+  describeHistoryTrouble,
   isOutsider,
   type Served,
   type ServedReport,
   type ServerStatus,
-  servedAfter,
 } from "./status.ts";
 
 const SUSPECT =
@@ -65,7 +71,7 @@ export function createKnowledge(options: KnowledgeOptions) {
     const { peers: _, ...measured } = options.present();
     const isMember = lastIndex(raft.log) > 0;
     const ofState = {
-      history: historyOf(raft, state),
+      history: summariseHistory(raft, state),
       servers: state.servers,
       shutOut: shutOut.list(),
     };
@@ -86,7 +92,7 @@ export function createKnowledge(options: KnowledgeOptions) {
       diskTrouble: status.diskTrouble,
       portTrouble: peers?.portTrouble() ?? "",
       isSuspect: origin.isSuspect(),
-      servers: currentServers(cluster.servers, state.servers),
+      servers: listCurrentServers(cluster.servers, state.servers),
       since: peers?.since ?? new Map(),
       troubles: peers?.troubles ?? new Map(),
       refusedBy: peers?.refusedBy ?? new Set(),
@@ -108,7 +114,7 @@ export function createKnowledge(options: KnowledgeOptions) {
     shutOut,
     /** The servers to connect to. */
     connected: (current = view()) =>
-      moves.redirect(connectedServers(cluster.servers, findLatestServers(current), raft)),
+      moves.redirect(listConnectedServers(cluster.servers, findLatestServers(current), raft)),
     /** Whether a Raft message may be sent or processed. */
     passes(message: Message): boolean {
       if (succession.successor() !== "") return false;
@@ -129,12 +135,12 @@ export function createKnowledge(options: KnowledgeOptions) {
       belongs(current);
       if (current.isSuspect && hasCaughtUp(raft, current.statuses)) origin.accept();
 
-      const trouble = historyTrouble(current);
+      const trouble = describeHistoryTrouble(current);
       if (trouble !== "" && trouble !== loggedTrouble) log.error(trouble);
       loggedTrouble = trouble;
     },
     take(update: ServedReport): void {
-      served = servedAfter(served, update);
+      served = applyServedReport(served, update);
     },
   };
 }

@@ -7,7 +7,11 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { RaftReport, RevisionLoaded, StagedRevision } from "../../runtime/threads/messages.ts";
-import { currentNumber, type Outcome, type SavedCluster } from "../../state/revision/changes.ts";
+import {
+  currentRevisionNumber,
+  type Outcome,
+  type SavedCluster,
+} from "../../state/revision/changes.ts";
 import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";
 
@@ -53,7 +57,7 @@ const ROWS_MS_MAX = 5000;
  * of a changed zone file depends on them.
  */
 async function showAfterRows(store: Store, rows?: UpToDate): Promise<boolean> {
-  if (rows !== undefined && currentNumber(store.state) > store.shown()) {
+  if (rows !== undefined && currentRevisionNumber(store.state) > store.shown()) {
     await Promise.race([rows().catch(() => {}), pause(ROWS_MS_MAX, null, { ref: false })]);
   }
   return store.show();
@@ -68,13 +72,13 @@ export function createNotifier(
 ): Notifier {
   let announced = 0;
   const announceRevision = (): void => {
-    announced = currentNumber(store.state);
+    announced = currentRevisionNumber(store.state);
     post({ kind: "revision", revision: announced });
   };
 
   const show = async (): Promise<void> => {
     // After the list of revisions was lost, the files of the same revision may be in place already.
-    if ((await showAfterRows(store, rows)) || announced !== currentNumber(store.state))
+    if ((await showAfterRows(store, rows)) || announced !== currentRevisionNumber(store.state))
       announceRevision();
   };
 
@@ -84,7 +88,8 @@ export function createNotifier(
   const pending = new Set<Pending>();
   const stages = createStageNotifier(store, post);
   const all = async (): Promise<void> => {
-    if ((await showAfterRows(store, rows)) || currentNumber(store.state) > 0) announceRevision();
+    if ((await showAfterRows(store, rows)) || currentRevisionNumber(store.state) > 0)
+      announceRevision();
     // Announce even "no rollout", because the control thread may know of one from this thread's
     // predecessor.
     stages.notify(await store.showStaged());
@@ -115,7 +120,7 @@ export function createNotifier(
       pending.clear();
     },
     async begin(isByEntries = false): Promise<void> {
-      const [current, shown] = [currentNumber(store.state), store.shown()];
+      const [current, shown] = [currentRevisionNumber(store.state), store.shown()];
       pending.add("all");
       const wasCatchingUp = isByEntries && current > 0 && shown !== current;
       if (!wasCatchingUp) await all().catch(ignoreDiskError);
@@ -132,7 +137,7 @@ export function createNotifier(
       try {
         if (stages.isNotified()) await stages.poll();
         // Once the latest revision is in force, the files that only older ones had can be removed.
-        const isLatest = inForce && number === currentNumber(store.state);
+        const isLatest = inForce && number === currentRevisionNumber(store.state);
         if (isLatest && store.tidy()) announceRevision();
       } catch (error) {
         // Leftover files are not served, and are removed with the next revision.
@@ -166,7 +171,8 @@ function createStageNotifier(store: Store, post: Post) {
       // A promoted revision stays staged for its clients until the server has loaded it for all
       // clients.
       const isAwaited =
-        notified?.revision === currentNumber(store.state) && notified.revision !== loadedLast;
+        notified?.revision === currentRevisionNumber(store.state) &&
+        notified.revision !== loadedLast;
       if (next === null && isAwaited) return;
 
       if (next?.revision !== notified?.revision || next?.share !== notified?.share) notify(next);

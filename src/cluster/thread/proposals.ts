@@ -6,10 +6,10 @@
  */
 import { randomUUID } from "node:crypto";
 import type { PromotionProposed, RevisionProposed } from "../../runtime/threads/messages.ts";
-import { currentNumber } from "../../state/revision/changes.ts";
+import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { ChangeRequest, PromotionDocument } from "../../state/revision/documents.ts";
-import { type FileDigest, SHARED_CONFIG_NAME, treeChanges } from "../../state/revision/revision.ts";
-import { unreviewed } from "../../state/revision/rollout.ts";
+import { diffTrees, type FileDigest, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
+import { createFailedReview } from "../../state/revision/rollout.ts";
 import { digestOf } from "./files.ts";
 import type { Store } from "./store.ts";
 
@@ -56,9 +56,9 @@ export function createProposals(
     async prepare({ base, files, contents }) {
       // Nothing is prepared for the first revision, or for a change with an outdated base, which
       // will be a conflict.
-      if (base === 0 || base < currentNumber(store.state)) return;
+      if (base === 0 || base < currentRevisionNumber(store.state)) return;
 
-      const changes = treeChanges(store.state.tree, new Map(files));
+      const changes = diffTrees(store.state.tree, new Map(files));
       const contentByDigest = new Map(contents.map((octets) => [digestOf(octets), octets]));
       const heads = new Map<FileDigest, Uint8Array>();
       for (const [path, digest] of changes) {
@@ -80,7 +80,7 @@ export function createProposals(
     async reviewPromotion() {
       const proposal = { kind: "promotion-proposed", id: randomUUID() } as const;
       const review = await ask<PromotionDocument>(proposal, REVIEW_MS_MAX);
-      return review ?? unreviewed("the review takes too long");
+      return review ?? createFailedReview("the review takes too long");
     },
     take: (report) => waiting.get(report.id)?.(report),
   };

@@ -18,19 +18,19 @@ import type {
 } from "../../state/revision/documents.ts";
 import type { Revision } from "../../state/revision/revision.ts";
 import {
+  describeRolloutState,
   isRunning,
   nextStage,
-  placeText,
   type Rollout,
   type RolloutMove,
 } from "../../state/revision/rollout.ts";
 import type { StageFigures } from "../../state/revision/rollout-guard.ts";
 import {
+  computeStageLeftMs,
   decideStage,
-  guardsOf,
-  lateWithdrawals,
-  leftMs,
-  obstacles,
+  evaluateStageGuards,
+  listLateWithdrawals,
+  listRolloutObstacles,
   type StageServer,
   type StageStatus,
   type StageWatch,
@@ -234,7 +234,9 @@ function resolvePercent(
     throw new Error(`revision ${number} is being rolled out, not ${revision}: nothing was changed`);
   }
   if ((after ?? current) !== current) {
-    throw new Error(`${placeText(number, current)}, not ${after} %: nothing was changed`);
+    throw new Error(
+      `${describeRolloutState(number, current)}, not ${after} %: nothing was changed`,
+    );
   }
 
   const wanted = percent ?? nextStage(rollout) ?? 100;
@@ -372,7 +374,7 @@ function describeLastRollout(revisions: readonly Revision[], prefix: string): st
   const last = revisions.findLast(({ rollout }) => rollout !== undefined);
   return last?.rollout === undefined
     ? ""
-    : `${prefix}${placeText(last.number, last.rollout.percent)}`;
+    : `${prefix}${describeRolloutState(last.number, last.rollout.percent)}`;
 }
 
 function describeRollout(
@@ -403,18 +405,18 @@ function describeRollout(
     next:
       next === null
         ? null
-        : { percent: next, inSecs: Math.ceil(leftMs(number, rollout, servers) / 1000) },
+        : { percent: next, inSecs: Math.ceil(computeStageLeftMs(number, rollout, servers) / 1000) },
     ...(isInProgress && policies && { policies }),
     obstacles: isInProgress
-      ? [...(trouble === "" ? [] : [trouble]), ...obstacles(number, rollout, servers)]
-      : lateWithdrawals(number, rollout, servers),
+      ? [...(trouble === "" ? [] : [trouble]), ...listRolloutObstacles(number, rollout, servers)]
+      : listLateWithdrawals(number, rollout, servers),
     servers: isInProgress
       ? servers.map(({ name, stage }) => {
           const hasRevision = stage?.revision === number;
           return {
             name,
             percent: hasRevision ? stage.percent : 0,
-            guards: hasRevision ? guardsOf(stage, rollout) : [],
+            guards: hasRevision ? evaluateStageGuards(stage, rollout) : [],
           };
         })
       : [],

@@ -29,7 +29,7 @@ import type { Publishing } from "../publish/publishing.ts";
 import type { RecoverQuestion, Recovery, RecoveryPlan } from "../raft/recover.ts";
 import { openMemberPost, type Signers } from "../signed/thread.ts";
 import { openStoreFile, type StoreFile } from "../store/file.ts";
-import { answerCall, type Replica, storeFigures } from "../store/replica.ts";
+import { answerCall, collectStoreFigures, type Replica } from "../store/replica.ts";
 import {
   deferSurveys,
   type OtherServers,
@@ -54,11 +54,11 @@ import { createProposals, type Proposals } from "./proposals.ts";
 import { createRolloutService, type RolloutService } from "./rollout.ts";
 import { openMemberCopies } from "./secondary-copies.ts";
 import {
-  ableToSave,
-  rolloutOf,
+  keepServersThatSave,
   type Served,
   type ServedReport,
   type ServerStatus,
+  summariseRollout,
   withDifferences,
 } from "./status.ts";
 import { openStore, type Store } from "./store.ts";
@@ -236,8 +236,8 @@ function startPolling(
   return backend.startTimer(() => {
     board.write({
       ...backend.poll(),
-      ...storeFigures(storeFile, replica.serving),
-      rolloutShare: (rolloutOf(store.state)?.percent ?? 0) / 100,
+      ...collectStoreFigures(storeFile, replica.serving),
+      rolloutShare: (summariseRollout(store.state)?.percent ?? 0) / 100,
       withdrawn: rollout.withdrawn(),
       subscribers: publishing?.count() ?? 0,
     });
@@ -394,7 +394,7 @@ export function createServices(
     state: store.state,
     log,
     now: () => performance.now(),
-    statuses: () => ableToSave(options.view().statuses),
+    statuses: () => keepServersThatSave(options.view().statuses),
     decides,
     confirmed: agreement.confirmed,
     submit: changes.moveRollout,

@@ -7,18 +7,22 @@
 
 import type { ClusterReport } from "../../runtime/threads/messages.ts";
 import { type ListenAddress, listenText } from "../../state/config/listen.ts";
-import { membersOf, termAt } from "../../state/raft/log.ts";
+import { currentMembersOf, termAt } from "../../state/raft/log.ts";
 import { serverOf } from "../../state/raft/members.ts";
 import type { Raft } from "../../state/raft/state.ts";
 import type { NodeId } from "../../state/raft/types.ts";
-import { type ClusterState, currentNumber, stagedRevision } from "../../state/revision/changes.ts";
+import {
+  type ClusterState,
+  currentRevisionNumber,
+  stagedRevision,
+} from "../../state/revision/changes.ts";
 import type { ClusterDocument, ClusterMember } from "../../state/revision/documents.ts";
 import type { StageStatus } from "../../state/revision/rollout-progress.ts";
 import {
   compareServers,
   type ServerReport,
-  type Standing,
-  type StoreStanding,
+  type ServerSyncStatus,
+  type StoreSyncStatus,
 } from "../../state/revision/served.ts";
 import type { VantageReport } from "../../steering/health/types.ts";
 import { isRefusal } from "../fixed-texts.ts";
@@ -40,13 +44,13 @@ export interface Served {
   /** Why the server cannot save changes; "" or absent if it can. */
   readonly diskTrouble?: string;
   /** Earlier versions omit it. */
-  readonly store?: StoreStanding;
+  readonly store?: StoreSyncStatus;
 }
 
 export type ServedReport = Extract<ClusterReport, { readonly kind: "loaded" | "serving" }>;
 
 /** Returns `served` updated by a report of the control thread. */
-export function servedAfter(served: Served, update: ServedReport): Served {
+export function applyServedReport(served: Served, update: ServedReport): Served {
   if (update.kind === "serving") return { ...served, report: update.report };
 
   const { revision, inForce, reasons } = update;
@@ -56,7 +60,10 @@ export function servedAfter(served: Served, update: ServedReport): Served {
 }
 
 /** Describes a server's state for operators. `latest` is the number of the latest revision. */
-export function standingOf(served: Served, latest: number): Standing & Pick<Served, "reasons"> {
+export function describeServed(
+  served: Served,
+  latest: number,
+): ServerSyncStatus & Pick<Served, "reasons"> {
   const { loaded = latest, report, store, diskTrouble = "" } = served;
   // The faults of an earlier revision are hidden, or they would look like a refusal of the one that
   // corrects them.
@@ -73,7 +80,9 @@ export function withDifferences(cluster: ClusterDocument): ClusterDocument {
   const { members, subscribers } = cluster;
   const differencesOf = compareServers(members, subscribers ?? []);
 
-  const mark = <T extends Standing & Pick<Served, "revision" | "reasons">>(server: T): T => {
+  const mark = <T extends ServerSyncStatus & Pick<Served, "revision" | "reasons">>(
+    server: T,
+  ): T => {
     const marked = { ...server, differs: differencesOf(server) };
     // Such a server keeps a revision of an earlier cluster, whose number may by chance equal the
     // latest one.
@@ -158,10 +167,10 @@ export function clusterDocument(view: ClusterView): ClusterDocument {
   // A leader accepts changes once an entry of its own term is committed.
   const isReady = leader !== "" && termAt(raft.log, raft.commit) === raft.term;
   const acceptsChanges = isReady && !isOutsider(view) && !view.diskTrouble && !view.portTrouble;
-  const trouble = acceptsChanges ? "" : troubleOf(view);
+  const trouble = acceptsChanges ? "" : describeClusterTrouble(view);
 
-  const revision = latestNumber(state, view.statuses);
-  const rollout = rolloutOf(state);
+  const revision = findLatestRevisionNumber(state, view.statuses);
+  const rollout = summariseRollout(state);
   const refused = [view.own, ...view.statuses.values()].flatMap((status) => status.shutOut ?? []);
   const shutOut = [...new Set(refused)].filter((caller) => !view.statuses.has(caller)).sort();
 
@@ -181,28 +190,33 @@ export function clusterDocument(view: ClusterView): ClusterDocument {
 /**
  * The number of the latest revision. A server that cannot apply it learns of it from the others.
  */
-export function latestNumber(
+export function findLatestRevisionNumber(
   state: Pick<ClusterState, "revisions">,
   statuses: ReadonlyMap<string, Served>,
 ): number {
-  return Math.max(currentNumber(state), ...[...statuses.values()].map(({ revision }) => revision));
+  return Math.max(
+    currentRevisionNumber(state),
+    ...[...statuses.values()].map(({ revision }) => revision),
+  );
 }
 
 /**
  * Drops the servers that cannot save changes. A rollout does not wait for them, just as for
  * unreachable ones.
  */
-export function ableToSave<T extends Served>(
+export function keepServersThatSave<T extends Served>(
   statuses: ReadonlyMap<string, T>,
 ): ReadonlyMap<string, T> {
   return new Map([...statuses].filter(([, { diskTrouble }]) => !diskTrouble));
 }
 
-export function diskText(name: string, diskTrouble: string): string {
+export function describeDiskRefusal(name: string, diskTrouble: string): string {
   return `${name} accepts no changes, because ${diskTrouble}. Make them on another server`;
 }
 
-export function rolloutOf(state: Pick<ClusterState, "revisions">): ClusterDocument["rollout"] {
+export function summariseRollout(
+  state: Pick<ClusterState, "revisions">,
+): ClusterDocument["rollout"] {
   const staged = stagedRevision(state);
   return staged && { revision: staged.number, percent: staged.rollout.percent };
 }
@@ -215,10 +229,10 @@ function describeRaftMember(
   const sinceMs = server.name === name ? startedAtMs : (since.get(server.name) ?? startedAtMs);
   const identity = { name: server.name, address: listenText(server.address) };
 
-  const isVoter = status !== null && membersOf(raft.log).voters.includes(status.id);
+  const isVoter = status !== null && currentMembersOf(raft.log).voters.includes(status.id);
   const membership = isVoter ? "follower" : "learner";
   const role = raft.leader === status?.id ? "leader" : membership;
-  const member = memberOf(identity, role, status, sinceMs, currentNumber(state));
+  const member = describeMember(identity, role, status, sinceMs, currentRevisionNumber(state));
   if (!foreign.includes(server.name)) return member;
 
   return {
@@ -228,7 +242,7 @@ function describeRaftMember(
 }
 
 /** Describes one server for operators. A null `status` means that it cannot be reached. */
-export function memberOf(
+export function describeMember(
   identity: Pick<ClusterMember, "name" | "address">,
   role: ClusterMember["role"],
   status: Served | null,
@@ -243,14 +257,14 @@ export function memberOf(
 
   const { revision } = status;
   const revisionSince = revision === 0 ? null : iso(status.sinceMs);
-  return { ...identity, since, role, revision, revisionSince, ...standingOf(status, latest) };
+  return { ...identity, since, role, revision, revisionSince, ...describeServed(status, latest) };
 }
 
 /**
  * Returns the suffix of an error message that names the revision still in use; "" if there is none.
  */
-export function staysText(state: Pick<ClusterState, "revisions">): string {
-  const revision = currentNumber(state);
+export function describeRevisionInUse(state: Pick<ClusterState, "revisions">): string {
+  const revision = currentRevisionNumber(state);
   return revision === 0 ? "" : `; revision ${revision} stays in use`;
 }
 
@@ -264,7 +278,7 @@ export function isOutsider({ foreign, servers, outdated = 0, successor }: Cluste
 /**
  * Why this server cannot take part until an operator has decided which data is valid; "" if it can.
  */
-export function historyTrouble(view: ClusterView): string {
+export function describeHistoryTrouble(view: ClusterView): string {
   const { name, own, statuses, foreign, servers, raft } = view;
   if (view.successor) {
     return `the cluster was recovered without ${name}, and continues with ${view.successor}. To join it, stop ${name}, move the folder \`cluster\` out of its state folder, and use \`azimuth join\`. If you use your own certificates, start ${name} instead of joining, and run \`azimuth fleet add ${name}\` on a voter of that cluster`;
@@ -290,14 +304,14 @@ export function historyTrouble(view: ClusterView): string {
 }
 
 /** Explains to the operator why this server accepts no changes, and what to do. */
-export function troubleOf(view: ClusterView): string {
+export function describeClusterTrouble(view: ClusterView): string {
   if (view.portTrouble) return view.portTrouble;
-  const historyProblem = historyTrouble(view);
+  const historyProblem = describeHistoryTrouble(view);
   if (historyProblem !== "") return historyProblem;
 
   const { name, servers, raft, refusedBy, statuses, state, troubles } = view;
-  const stays = staysText(state);
-  if (view.diskTrouble) return diskText(name, view.diskTrouble);
+  const stays = describeRevisionInUse(state);
+  if (view.diskTrouble) return describeDiskRefusal(name, view.diskTrouble);
   if (refusedBy.size > 0 || !servers.some((server) => server.name === name)) {
     return `${name} is not a member of the cluster, or was removed${stays}. To add it, use \`azimuth join\`, or with your own certificates \`azimuth fleet add ${name}\` on a voter`;
   }
@@ -309,10 +323,10 @@ export function troubleOf(view: ClusterView): string {
     .map((other) => (troubles.has(other) ? `${other} (${troubles.get(other)})` : other))
     .join(", ");
 
-  if (membersOf(raft.log).voters.length === 0 && state.index > 0 && list !== "") {
+  if (currentMembersOf(raft.log).voters.length === 0 && state.index > 0 && list !== "") {
     return `${name} has no Raft log, and does not reach ${list}${stays}. If the others are lost for good, run \`azimuth fleet recover\``;
   }
-  if (membersOf(raft.log).voters.length === 0) {
+  if (currentMembersOf(raft.log).voters.length === 0) {
     return `the cluster begins when all its servers can be reached; ${list === "" ? "waiting for their replies" : `${name} does not reach ${list}`}`;
   }
 

@@ -49,18 +49,18 @@ import {
   NOTHING_SAVED,
   type Outcome,
   type SavedCluster,
-  savedOf,
   stagedRevision,
+  toSavedCluster,
 } from "../../state/revision/changes.ts";
 import {
   FILES_FOLDER,
   type FileDigest,
+  findRestoredRevision,
+  formatRevisionStamp,
   JOINED_FILE,
-  loadedText,
-  loadedTree,
+  parseStampTree,
   parseTree,
   type Revision,
-  restoredBy,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   SHARED_INCOMPLETE,
@@ -150,7 +150,7 @@ async function readStore(stateFolder: string): Promise<Store> {
   };
 
   const save = (toSave = state): void => {
-    writePieces(listPath, [encode(savedOf(toSave))]);
+    writePieces(listPath, [encode(toSavedCluster(toSave))]);
   };
   const sweep = createSweeper(state, treeOf, retain);
 
@@ -182,7 +182,7 @@ async function readStore(stateFolder: string): Promise<Store> {
       if (outcome?.kind !== "accepted") return outcome;
 
       await persist(async () => {
-        await inTurn([...outcome.files], ([digest, octets]) => keep(digest, octets));
+        await forEachInBatches([...outcome.files], ([digest, octets]) => keep(digest, octets));
         // The list is saved only after the files (K1).
         save();
         if (hasDroppedRevision(revisions, state.revisions)) await sweep();
@@ -259,7 +259,11 @@ async function showInForce(
   // A server that has lost its list of revisions keeps serving its files.
   if (latest === undefined) return false;
 
-  const wantedText = loadedText(latest.number, treeText(tree), restoredBy(revisions, latest));
+  const wantedText = formatRevisionStamp(
+    latest.number,
+    treeText(tree),
+    findRestoredRevision(revisions, latest),
+  );
   const loadedPath = join(stateFolder, SHARED_LOADED);
   const presentText = readTextOrEmpty(loadedPath);
   const marker = join(stateFolder, SHARED_INCOMPLETE);
@@ -268,7 +272,7 @@ async function showInForce(
   const isOutdated = wantedText !== presentText || isMixed;
 
   if (isOutdated) {
-    const before = isMixed ? new Map() : loadedTree(presentText);
+    const before = isMixed ? new Map() : parseStampTree(presentText);
     const writes = listChangedFiles(join(stateFolder, SHARED_FOLDER), before, tree, read);
     await replaceAll(
       stateFolder,
@@ -304,7 +308,7 @@ async function showStaged(
 
   const { number, rollout } = revision;
   const folder = join(stateFolder, STAGED_FOLDER);
-  const wantedText = loadedText(number, treeText(state.staged));
+  const wantedText = formatRevisionStamp(number, treeText(state.staged));
   const loadedPath = join(stateFolder, STAGED_LOADED);
   if (wantedText !== readTextOrEmpty(loadedPath)) {
     // A zone folder must not contain files of another revision.
@@ -366,7 +370,7 @@ async function replaceAll(
   const moves = files.map((file, i) => ({ ...file, from: join(nextFolder, String(i)) }));
 
   try {
-    await inTurn(moves, async ({ from, read }) => writeDurable(from, await read()));
+    await forEachInBatches(moves, async ({ from, read }) => writeDurable(from, await read()));
 
     if (marker !== null) writePieces(marker, []);
     for (const [i, { from, folder, path }] of moves.entries()) {
@@ -403,7 +407,7 @@ function listFilesBelow(folder: string): readonly string[] {
 }
 
 /** Runs `act` for all items, `atOnce` at a time. */
-export async function inTurn<T>(
+export async function forEachInBatches<T>(
   list: readonly T[],
   act: (one: T) => Promise<void>,
   atOnce = AT_ONCE,

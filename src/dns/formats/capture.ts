@@ -52,7 +52,7 @@ export interface CapturedQuery {
   readonly bits: number;
 }
 
-export function* capturedQueries(reader: OctetReader): Generator<CapturedQuery> {
+export function* readCapturedQueries(reader: OctetReader): Generator<CapturedQuery> {
   const isNg = viewOf(reader.peek(4)).getUint32(0) === PCAPNG_SECTION_HEADER;
   for (const { link, frame } of isNg ? readPcapngPackets(reader) : readPcapPackets(reader)) {
     const query = readQueryFromIp(stripLinkHeader(link, frame));
@@ -60,8 +60,8 @@ export function* capturedQueries(reader: OctetReader): Generator<CapturedQuery> 
   }
 }
 
-export function* capturedClients(octets: Uint8Array): Generator<Uint8Array> {
-  for (const { client } of capturedQueries(readerOfOctets(octets))) yield client;
+export function* readCapturedClients(octets: Uint8Array): Generator<Uint8Array> {
+  for (const { client } of readCapturedQueries(readerOfOctets(octets))) yield client;
 }
 
 interface Packet {
@@ -132,14 +132,14 @@ function readQueryFromIp(ip: Uint8Array): CapturedQuery | null {
   if (protocol !== UDP || ip.length < header + 8) return null;
 
   const source = version === 4 ? ip.subarray(12, 16) : ip.subarray(8, 24);
-  return queryOf(ip.subarray(header + 8), source);
+  return parseCapturedQuery(ip.subarray(header + 8), source);
 }
 
 /**
  * Parses a DNS query and finds its client. Returns null for any other message, such as a response
  * or an UPDATE.
  */
-export function queryOf(message: Uint8Array, source: Uint8Array): CapturedQuery | null {
+export function parseCapturedQuery(message: Uint8Array, source: Uint8Array): CapturedQuery | null {
   const query = readMessage(message);
   if (!isMessage(query) || query.qr || query.opcode !== 0 || query.questions.length !== 1)
     return null;

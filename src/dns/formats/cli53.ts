@@ -4,12 +4,12 @@
  * records. cli53 writes an alias as an `AWS ALIAS` line, and a policy as a comment. Both become
  * Route 53 record sets, which `route53-plain.ts` converts.
  */
-import { type Entry, nameOf } from "./entries.ts";
+import { type Entry, resolveWrittenName } from "./entries.ts";
 import { type PlainRecords, Unreadable } from "./records.ts";
 import { ALIAS_TTL_SECS, type Route53Set, type Routing } from "./route53.ts";
-import { plainRecords } from "./route53-plain.ts";
+import { flattenRoute53Sets } from "./route53-plain.ts";
 
-export const isOfCli53 = (entry: Entry): boolean => isAlias(entry) || isRouted(entry);
+export const isCli53Entry = (entry: Entry): boolean => isAlias(entry) || isRouted(entry);
 
 const isAlias = ({ words, type }: Entry): boolean => type === "ALIAS" && words.includes("AWS");
 const isRouted = ({ comment }: Entry): boolean => /^;\s?AWS routing=/.test(comment);
@@ -24,7 +24,9 @@ const rrsetKey = ({ name, type }: { name: string; type: string }): string =>
  * Converts the RRsets that have an alias or a routing policy. `replaced` lists their entries, which
  * the caller removes.
  */
-export function cli53Records(entries: readonly Entry[]): PlainRecords & { replaced: Entry[] } {
+export function convertCli53Entries(
+  entries: readonly Entry[],
+): PlainRecords & { replaced: Entry[] } {
   const sets = entries.map(entryToRoute53Set);
   const convertedKeys = new Set(
     sets.filter(({ alias, routing }) => alias ?? routing).map(rrsetKey),
@@ -41,7 +43,7 @@ export function cli53Records(entries: readonly Entry[]): PlainRecords & { replac
       `is an export of cli53, but line ${incomplete.line + 1} is not a complete record with a TTL`,
     );
 
-  const { records, notes } = plainRecords(sets);
+  const { records, notes } = flattenRoute53Sets(sets);
   return {
     records: records.filter((record) => convertedKeys.has(rrsetKey(record))),
     notes,
@@ -61,7 +63,7 @@ function entryToRoute53Set(entry: Entry): Route53Set {
   if (target === undefined)
     throw new Unreadable(`is an export of cli53 whose line ${entry.line + 1} is truncated`);
   const alias = {
-    target: nameOf(target, origin),
+    target: resolveWrittenName(target, origin),
     hostedZoneId,
     evaluatesHealth: health === "true",
   };

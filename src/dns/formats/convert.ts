@@ -12,13 +12,13 @@
 
 import { ROOT_NAME } from "../protocol/names.ts";
 import { scanZone } from "../zone/scan.ts";
-import { zoneNameIn } from "./entries.ts";
-import { googleRecords, isGoogleSet } from "./google.ts";
-import { isOctodnsZone, octodnsRecords } from "./octodns.ts";
-import { isPowerDnsZone, powerDnsRecords } from "./powerdns.ts";
+import { findZoneNameInLines } from "./entries.ts";
+import { isGoogleSet, readGoogleRecords } from "./google.ts";
+import { isOctodnsZone, readOctodnsRecords } from "./octodns.ts";
+import { isPowerDnsZone, readPowerDnsRecords } from "./powerdns.ts";
 import {
-  escapeOf,
-  lineOf,
+  formatPlainRecord,
+  octetToEscape,
   type PlainRecords,
   parseJson,
   type RecordNote,
@@ -26,10 +26,10 @@ import {
   Unreadable,
 } from "./records.ts";
 import { repairZoneFile } from "./repair.ts";
-import { route53Sets } from "./route53.ts";
-import { plainRecords } from "./route53-plain.ts";
-import { tinydnsRecords } from "./tinydns.ts";
-import { yamlDocuments } from "./yaml.ts";
+import { readRoute53Sets } from "./route53.ts";
+import { flattenRoute53Sets } from "./route53-plain.ts";
+import { readTinydnsRecords } from "./tinydns.ts";
+import { parseYamlDocuments } from "./yaml.ts";
 
 export interface Export {
   readonly text: string;
@@ -51,7 +51,7 @@ const NON_ASCII_IN_DATA = /^[^;"\n]*(?:"[^\n]*)?[\x80-\xff]/m;
 const NOT_UTF8 = "The file is not valid UTF-8, and its bytes are served as they are";
 
 /** Converts an export to a zone file. `apex` is absolute and in lower case. */
-export function* convert(exported: Export, apex: string): Generator<void, Converted> {
+export function* convertZoneExport(exported: Export, apex: string): Generator<void, Converted> {
   const text = normalizeNewlines(exported.text);
   const foreign = yield* readForeignFormat({ ...exported, text }, apex);
   if (foreign === null) {
@@ -65,7 +65,7 @@ export function* convert(exported: Export, apex: string): Generator<void, Conver
     return {
       ...rest,
       notes,
-      text: [...lines, ...records.map(lineOf)].join("\n"),
+      text: [...lines, ...records.map(formatPlainRecord)].join("\n"),
       ownLines: lines.length,
     };
   }
@@ -76,17 +76,17 @@ export function* convert(exported: Export, apex: string): Generator<void, Conver
 
   const lines = new Set<string>();
   for (const record of records) {
-    lines.add(lineOf(record));
+    lines.add(formatPlainRecord(record));
     yield;
   }
   return { format, text: `${[...lines].join("\n")}\n`, ownLines: 0, notes };
 }
 
 /** The name that an export gives its zone; null if it gives none, or several. */
-export function* zoneNameOf(exported: Export): Generator<void, string | null> {
+export function* findExportedZoneName(exported: Export): Generator<void, string | null> {
   const text = normalizeNewlines(exported.text);
   const foreign = yield* readForeignFormat({ ...exported, text }, null);
-  if (foreign === null) return yield* zoneNameIn(text.split("\n"));
+  if (foreign === null) return yield* findZoneNameInLines(text.split("\n"));
 
   const soaRecords = foreign.records.filter(
     ({ type, name }) => type === "SOA" && name.endsWith("."),
@@ -108,7 +108,7 @@ const normalizeNewlines = (text: string): string =>
 function escapeHighOctets(text: string, { encoding }: Export): string {
   if (encoding === undefined) return text;
   return text.replace(/\\\\|\\?([\x80-\xff])/g, (all, high?: string) =>
-    high === undefined ? all : escapeOf(high.charCodeAt(0)),
+    high === undefined ? all : octetToEscape(high.charCodeAt(0)),
   );
 }
 
@@ -137,9 +137,9 @@ function* readForeignFormat(
 
   if (/^[{[]/.test(firstLine)) return readDocuments([parseJson(text)], "JSON");
   if (TINYDNS.test(firstLine))
-    return { format: "tinydns", ...(yield* tinydnsRecords(text, encoding ?? "utf8", apex)) };
+    return { format: "tinydns", ...(yield* readTinydnsRecords(text, encoding ?? "utf8", apex)) };
   if (!YAML.test(firstLine) || ZONE_FILE_MARKER.test(text)) return null;
-  return readDocuments(yield* yamlDocuments(text), "YAML");
+  return readDocuments(yield* parseYamlDocuments(text), "YAML");
 }
 
 /** Recognises the provider by the keys of the parsed JSON or YAML, and reads the records. */
@@ -150,18 +150,19 @@ function readDocuments(documents: readonly unknown[], syntax: "JSON" | "YAML"): 
   const items = Array.isArray(rrsets) ? rrsets : documents.flat();
 
   if (has(first, "ResourceRecordSets") || (has(items[0], "Name") && has(items[0], "Type"))) {
-    const sets = route53Sets(documents.length === 1 ? first : documents);
-    return { format: `Route 53 (${syntax})`, ...plainRecords(sets) };
+    const sets = readRoute53Sets(documents.length === 1 ? first : documents);
+    return { format: `Route 53 (${syntax})`, ...flattenRoute53Sets(sets) };
   }
 
   if (isGoogleSet(items[0])) {
     if (has(first, "nextPageToken"))
       throw new Unreadable("is only one page of a Google Cloud DNS record list");
-    return { format: `Google Cloud DNS (${syntax})`, ...googleRecords(items) };
+    return { format: `Google Cloud DNS (${syntax})`, ...readGoogleRecords(items) };
   }
 
-  if (isPowerDnsZone(first)) return { format: `PowerDNS (${syntax})`, ...powerDnsRecords(first) };
+  if (isPowerDnsZone(first))
+    return { format: `PowerDNS (${syntax})`, ...readPowerDnsRecords(first) };
   if (syntax === "YAML" && documents.length === 1 && isOctodnsZone(first))
-    return { format: "octoDNS", ...octodnsRecords(first) };
+    return { format: "octoDNS", ...readOctodnsRecords(first) };
   throw new Unreadable(UNKNOWN);
 }

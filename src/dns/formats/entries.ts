@@ -47,7 +47,7 @@ export function* readEntries(lines: readonly string[], apex: string): Generator<
     if (writtenOrigin !== undefined) {
       const newOrigin = lacksDot(writtenOrigin, origin, apex)
         ? apex
-        : nameOf(writtenOrigin, origin);
+        : resolveWrittenName(writtenOrigin, origin);
       entries.push({
         line,
         owner: "",
@@ -64,7 +64,7 @@ export function* readEntries(lines: readonly string[], apex: string): Generator<
 
     const record = code.startsWith("$") ? null : splitRecord(code);
     if (record === null) continue;
-    if (record.owner !== "") name = nameOf(record.owner, origin);
+    if (record.owner !== "") name = resolveWrittenName(record.owner, origin);
     entries.push({ ...record, line, name, origin, comment });
   }
   return entries;
@@ -98,7 +98,7 @@ function splitLine(text: string): { code: string; comment: string; opens: number
  */
 const NAME_TEXT_MAX = 1024;
 
-export function nameOf(written: string, origin: string): string {
+export function resolveWrittenName(written: string, origin: string): string {
   if (written === "@") return origin;
   const whole = written.endsWith(".") ? written : `${written}.${origin.replace(/^\.$/, "")}`;
   return whole.slice(-NAME_TEXT_MAX).toLowerCase();
@@ -110,14 +110,14 @@ export function nameOf(written: string, origin: string): string {
  */
 export function lacksDot(written: string, origin: string, apex: string): boolean {
   const isApex = written.includes(".") && absolute(written).toLowerCase() === apex;
-  return isApex && nameOf(written, origin) !== apex;
+  return isApex && resolveWrittenName(written, origin) !== apex;
 }
 
 /**
  * Finds the zone's name: the owner of the SOA, or else the first `$ORIGIN`. Returns null if neither
  * gives one.
  */
-export function* zoneNameIn(lines: readonly string[]): Generator<void, string | null> {
+export function* findZoneNameInLines(lines: readonly string[]): Generator<void, string | null> {
   const entries = yield* readEntries(lines, "");
   const soa = entries.find(({ type }) => type === "SOA");
   if (soa !== undefined && lacksDot(soa.owner, soa.origin, soa.origin)) return soa.origin;

@@ -10,10 +10,10 @@ import {
   number,
   type PlainRecord,
   type PlainRecords,
+  parseWithShape,
   type RecordNote,
   ROUTED,
   recordText,
-  shaped,
   UNCHOSEN,
   withAbsoluteNames,
 } from "./records.ts";
@@ -69,11 +69,11 @@ type Policy = NonNullable<z.infer<typeof setShape>["routingPolicy"]>;
 export const isGoogleSet = (value: unknown): boolean =>
   Object(value).kind === "dns#resourceRecordSet" || Array.isArray(Object(value).rrdatas);
 
-export function googleRecords(sets: readonly unknown[]): PlainRecords {
+export function readGoogleRecords(sets: readonly unknown[]): PlainRecords {
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
 
-  for (const set of shaped(z.array(setShape), sets, "an export of Google Cloud DNS")) {
+  for (const set of parseWithShape(z.array(setShape), sets, "an export of Google Cloud DNS")) {
     const { type, ttl, rrdatas, routingPolicy } = set;
     const name = absolute(set.name);
     const { chosen, all } = routingPolicy

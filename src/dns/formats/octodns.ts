@@ -8,13 +8,13 @@ import * as z from "zod";
 import { NEW_ZONE_BODY_MAX } from "../../base/common/new-zone.ts";
 import {
   number,
+  octetsToQuotedStrings,
   type PlainRecord,
   type PlainRecords,
-  quoted,
+  parseWithShape,
   type RecordNote,
   ROUTED,
   recordText,
-  shaped,
   UNCHOSEN,
   Unreadable,
   withAbsoluteNames,
@@ -102,7 +102,7 @@ export function isOctodnsZone(document: unknown): document is object {
   return records.some((record) => typeof Object(record).type === "string");
 }
 
-export function octodnsRecords(zone: object): PlainRecords {
+export function readOctodnsRecords(zone: object): PlainRecords {
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
   let expandedSize = 0;
@@ -115,7 +115,7 @@ export function octodnsRecords(zone: object): PlainRecords {
       if (expandedSize > EXPANDED_MAX)
         throw new Unreadable("is too large when its anchors are expanded");
 
-      convertRecord(name, shaped(recordShape, rawRecord, description), records, notes);
+      convertRecord(name, parseWithShape(recordShape, rawRecord, description), records, notes);
     }
   }
 
@@ -170,7 +170,8 @@ function listRoutedValues({ dynamic, geo = {} }: OctodnsRecord): string[] {
   return [...pools.map(({ value }) => value), ...Object.values(geo).flat()];
 }
 
-const inQuotes = (text: string, size?: number) => quoted(new TextEncoder().encode(text), size);
+const inQuotes = (text: string, size?: number) =>
+  octetsToQuotedStrings(new TextEncoder().encode(text), size);
 
 function valueToRdataText(name: string, type: string, value: Value): string {
   if (typeof value === "string") {

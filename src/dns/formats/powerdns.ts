@@ -7,9 +7,9 @@ import * as z from "zod";
 import {
   type PlainRecord,
   type PlainRecords,
+  parseWithShape,
   type RecordNote,
   recordText,
-  shaped,
 } from "./records.ts";
 
 const zoneShape = z.object({
@@ -29,11 +29,14 @@ const LUA = "Left out, because they are LUA records. `azimuth import powerdns` c
 export const isPowerDnsZone = (document: unknown): boolean =>
   Array.isArray(Object(document).rrsets) && Object(document).rrsets[0]?.records !== undefined;
 
-export function powerDnsRecords(document: unknown): PlainRecords {
+export function readPowerDnsRecords(document: unknown): PlainRecords {
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
-  for (const { records: members, ...set } of shaped(zoneShape, document, "a zone of PowerDNS")
-    .rrsets) {
+  for (const { records: members, ...set } of parseWithShape(
+    zoneShape,
+    document,
+    "a zone of PowerDNS",
+  ).rrsets) {
     for (const { content: data, disabled } of members) {
       const record = { ...set, data };
       if (!disabled && set.type !== "LUA") records.push(record);

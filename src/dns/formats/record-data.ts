@@ -52,7 +52,7 @@ function findDoubt(type: number, text: string, rdata: Uint8Array): string | null
   if (hasComment(text)) return COMMENT;
 
   for (const [i, name] of extractNames(type, rdata).entries()) {
-    if (!isAscii(text) && name.some((octet) => octet > 127)) return notAscii(text);
+    if (!isAscii(text) && name.some((octet) => octet > 127)) return describeNonAsciiName(text);
     if (hasOriginSign(text, name)) return ORIGIN_SIGN;
     if (labelCount(name) > 1 || !isRelative(type, text, i)) continue;
     const written = name.length === 1 ? "@" : nameToText(name).slice(0, -1);
@@ -74,7 +74,7 @@ export function hasOriginSign(text: string, name: Uint8Array): boolean {
 export const isAscii = (text: string): boolean => !/\P{ASCII}/u.test(text);
 
 /** Returns the error message for a text with an internationalised name. */
-export function notAscii(text: string): string {
+export function describeNonAsciiName(text: string): string {
   const ascii = domainToASCII(text.split(/\s+/).find((word) => !isAscii(word)) ?? "");
   return `has a name that is not ASCII: write it in Punycode${ascii === "" ? "" : `, ${ascii}`}`;
 }

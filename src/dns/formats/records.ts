@@ -43,7 +43,7 @@ export const number = z.union([z.number(), z.string().regex(/^-?\d+(\.\d+)?$/)])
  * Validates `value` against a schema, or throws `Unreadable`. `description` is for the message,
  * such as "a list of Route 53".
  */
-export function shaped<T>(shape: z.ZodType<T>, value: unknown, description: string): T {
+export function parseWithShape<T>(shape: z.ZodType<T>, value: unknown, description: string): T {
   const { data, error } = shape.safeParse(value);
   if (error === undefined) return data;
   const { path, message } = error.issues[0]!;
@@ -59,9 +59,9 @@ export function parseJson(text: string): unknown {
   }
 }
 
-export const escapeOf = (octet: number): string => `\\${String(octet).padStart(3, "0")}`;
+export const octetToEscape = (octet: number): string => `\\${String(octet).padStart(3, "0")}`;
 
-const escapeChar = (char: string): string => escapeOf(char.charCodeAt(0));
+const escapeChar = (char: string): string => octetToEscape(char.charCodeAt(0));
 
 export const absolute = (name: string): string => (name.endsWith(".") ? name : `${name}.`);
 
@@ -85,7 +85,7 @@ export const recordText = ({ name, type, data }: Omit<PlainRecord, "ttl">): stri
  * Formats a record as one zone file line, without a line end. Line breaks, and comment signs and
  * parentheses outside quotes, are escaped.
  */
-export function lineOf({ name, type, ttl, data }: PlainRecord): string {
+export function formatPlainRecord({ name, type, ttl, data }: PlainRecord): string {
   const escapeWord = (text: string) =>
     text.replace(/\\[^\r\n]|[ \t\r\n;()"\\]|^\$/g, escapeIfSingleChar);
   const escapedData = data
@@ -103,7 +103,7 @@ const escapeIfSingleChar = (match: string): string =>
   match.length > 1 ? match : escapeChar(match);
 
 /** Octets as quoted strings of at most `size` octets each. */
-export function quoted(octets: Uint8Array, size = 255): string {
+export function octetsToQuotedStrings(octets: Uint8Array, size = 255): string {
   const strings: string[] = [];
   for (let offset = 0; offset < Math.max(1, octets.length); offset += size) {
     const text = String.fromCharCode(...octets.subarray(offset, offset + size));

@@ -4,7 +4,7 @@
  * numbers, so that an error names the line that the user sees. New records are appended after them.
  */
 import { ZONE_FILE } from "../../base/common/new-zone.ts";
-import { cli53Records, isOfCli53 } from "./cli53.ts";
+import { convertCli53Entries, isCli53Entry } from "./cli53.ts";
 import { type Entry, lacksDot, readEntries, splitRecord } from "./entries.ts";
 import { PROVIDERS, type Repair, USUAL_REPAIRS, type Zone } from "./providers.ts";
 import {
@@ -28,7 +28,7 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
 
   const soa = entries.find(({ type }) => type === "SOA")?.data ?? "";
   const provider = PROVIDERS.find(({ inSoa, inText }) => inSoa.test(soa) || inText?.test(text));
-  const cli53 = entries.some(isOfCli53) ? cli53Records(entries) : null;
+  const cli53 = entries.some(isCli53Entry) ? convertCli53Entries(entries) : null;
   yield;
 
   const zone = { apex, types: groupTypesByName(entries) };

@@ -54,7 +54,7 @@ type Sets = readonly Route53Set[];
 type FindSets = (name: string, type: string) => Sets | undefined;
 
 /** Converts the sets. An alias target that is not among them counts as outside the zone. */
-export function plainRecords(sets: Sets): Route53Records {
+export function flattenRoute53Sets(sets: Sets): Route53Records {
   const records: PlainRecord[] = [];
   const notes: Route53Note[] = [];
   const note = (outcome: Outcome, notedSets: Sets): void => {
@@ -104,7 +104,7 @@ function convertGroup(group: Sets, find: FindSets, records: PlainRecord[]): Outc
 
     const hasSameTarget = alias?.target === target || lastAlias?.target === target;
     if (!hasSameTarget) return UNFIT;
-    const isDangling = lastAlias && familiesAt(lastAlias.target, find)?.length === 0;
+    const isDangling = lastAlias && findTargetFamilies(lastAlias.target, find)?.length === 0;
     return isDangling ? DANGLING : ALIASED;
   }
   if (lastAlias) return UNFIT;
@@ -119,7 +119,7 @@ function convertGroup(group: Sets, find: FindSets, records: PlainRecord[]): Outc
  * Returns the address types (A, AAAA) of a target, also through wildcards. Returns null if the zone
  * cannot decide: the target is a CNAME, delegated, or outside the zone.
  */
-export function familiesAt(target: string, find: FindSets): string[] | null {
+export function findTargetFamilies(target: string, find: FindSets): string[] | null {
   const addressTypesAt = (name: string) => FAMILIES.filter((type) => find(name, type));
   let families = addressTypesAt(target);
   let isCname = find(target, "CNAME") !== undefined;

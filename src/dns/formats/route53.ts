@@ -6,7 +6,14 @@
  * decimal escapes and final dots of a zone file.
  */
 import * as z from "zod";
-import { absolute, escapeOf, number, shaped, Unreadable, withAbsoluteNames } from "./records.ts";
+import {
+  absolute,
+  number,
+  octetToEscape,
+  parseWithShape,
+  Unreadable,
+  withAbsoluteNames,
+} from "./records.ts";
 
 export type Routing =
   | { readonly kind: "failover"; readonly isPrimary: boolean }
@@ -99,9 +106,9 @@ const listShape = z.object({
 });
 
 /** Reads a parsed document, or the bare list that `--query ResourceRecordSets` prints. Throws `Unreadable`. */
-export function route53Sets(document: unknown): Route53Set[] {
+export function readRoute53Sets(document: unknown): Route53Set[] {
   const whole = Array.isArray(document) ? { ResourceRecordSets: document } : document;
-  const list = shaped(listShape, whole, "a list of Route 53");
+  const list = parseWithShape(listShape, whole, "a list of Route 53");
   if (list.IsTruncated || list.NextToken || list.NextRecordName)
     throw new Unreadable("is only one page of a list of Route 53: list it without --max-items");
   return list.ResourceRecordSets.map(convertSet);
@@ -160,6 +167,6 @@ const normalizeName = (text: string): string => absolute(octalToDecimalEscapes(t
 function octalToDecimalEscapes(text: string): string {
   return text.replace(/\\\\|\\([0-3][0-7]{2})/g, (all, octal?: string) => {
     if (octal === undefined) return all;
-    return octal === "052" ? "*" : escapeOf(Number.parseInt(octal, 8));
+    return octal === "052" ? "*" : octetToEscape(Number.parseInt(octal, 8));
   });
 }

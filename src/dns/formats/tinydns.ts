@@ -7,10 +7,10 @@
  */
 import { Type, typeText } from "../protocol/iana.ts";
 import {
-  escapeOf,
+  octetsToQuotedStrings,
+  octetToEscape,
   type PlainRecord,
   type PlainRecords,
-  quoted,
   type RecordNote,
   recordText,
   Unreadable,
@@ -50,7 +50,7 @@ const OF_CHILD = "Left out, because they belong to a zone below this one. Import
 type LineRecord = Omit<PlainRecord, "ttl"> & { readonly ttl?: number };
 
 /** Reads the records of the zone `apex`, or of all zones if it is null. Yields before each line. */
-export function* tinydnsRecords(
+export function* readTinydnsRecords(
   text: string,
   encoding: "utf8" | "latin1",
   apex: string | null,
@@ -200,7 +200,9 @@ function parseLine(kind: string, fields: readonly string[]): LineRecord[] | null
     case "^":
       return [{ name, type: kind === "C" ? "CNAME" : "PTR", data: fieldToName(first) }];
     case "'":
-      return [{ name, type: "TXT", data: quoted(unescapeField(first), STRING_SIZE) }];
+      return [
+        { name, type: "TXT", data: octetsToQuotedStrings(unescapeField(first), STRING_SIZE) },
+      ];
     case ":": {
       if (!/^\d{1,5}$/.test(first) || Number(first) === Type.SOA) return null;
       const octets = unescapeField(second);
@@ -224,7 +226,7 @@ function fieldToName(field = ""): string {
   const labels = (field.match(/(?:\\.|[^.])+/gs) ?? []).map((label) =>
     unescapeField(label)
       .toString("latin1")
-      .replace(/[^\w*/-]/g, (char) => escapeOf(char.charCodeAt(0))),
+      .replace(/[^\w*/-]/g, (char) => octetToEscape(char.charCodeAt(0))),
   );
   return `${labels.join(".").toLowerCase()}.`;
 }

@@ -11,7 +11,7 @@ import { Unreadable } from "./records.ts";
 const ALIASES_MAX = 1000;
 
 /** Returns the values of all non-empty documents in the text. Throws `Unreadable`. */
-export function* yamlDocuments(text: string): Generator<void, unknown[]> {
+export function* parseYamlDocuments(text: string): Generator<void, unknown[]> {
   const parser = new Parser();
   // The library's check for duplicate keys takes quadratic time, so `documentToValue` checks the
   // top level itself.

@@ -10,7 +10,7 @@
  * RFC 1706 NSAP.
  */
 import { hexDigit } from "../../base/common/address.ts";
-import { type Field, present, tokenText } from "./fields.ts";
+import { expectToken, type Field, tokenText } from "./fields.ts";
 import { BASE32_DIGITS } from "./hash-label.ts";
 import { get16, put8, put16, refuse, type Sink } from "./sink.ts";
 import type { TokenList } from "./tokens.ts";
@@ -50,7 +50,7 @@ export function readHex(tokens: TokenList, index: number, last: number, sink: Si
 export const hex: Field = {
   kind: "hex",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "hexadecimal data")) return -1;
+    if (!expectToken(tokens, index, sink, "hexadecimal data")) return -1;
     const start = sink.at;
     const next = readHex(tokens, index, tokens.count, sink);
     return next >= 0 && sink.at === start ? refuse(sink, index, "hexadecimal data is empty") : next;
@@ -65,7 +65,7 @@ export const hex: Field = {
 export const salt: Field = {
   kind: "salt",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a salt")) return -1;
+    if (!expectToken(tokens, index, sink, "a salt")) return -1;
     const lengthOffset = sink.at;
     put8(sink, 0);
     if (tokenText(tokens, index) === "-") return index + 1;
@@ -141,7 +141,7 @@ function base64Field(kind: string, sizeMin: number): Field {
     kind,
     read(tokens, index, sink) {
       if (index >= tokens.count && sizeMin === 0) return index;
-      if (!present(tokens, index, sink, "Base64 data")) return -1;
+      if (!expectToken(tokens, index, sink, "Base64 data")) return -1;
       const start = sink.at;
       const next = readBase64(tokens, index, tokens.count, sink);
       return next >= 0 && sink.at - start < sizeMin
@@ -162,7 +162,7 @@ export const base64Optional = base64Field("base64Optional", 0);
 export const base32: Field = {
   kind: "base32",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a Base32 hash")) return -1;
+    if (!expectToken(tokens, index, sink, "a Base32 hash")) return -1;
     const lengthOffset = sink.at;
     put8(sink, 0);
 
@@ -210,7 +210,7 @@ function euiField(width: number): Field {
   return {
     kind: `eui${width * 8}`,
     read(tokens, index, sink) {
-      if (!present(tokens, index, sink, `an EUI-${width * 8}`)) return -1;
+      if (!expectToken(tokens, index, sink, `an EUI-${width * 8}`)) return -1;
       const text = tokenText(tokens, index);
       if (!form.test(text)) return refuse(sink, index, `not an EUI-${width * 8}`);
       for (const pair of text.split("-")) put8(sink, Number.parseInt(pair, 16));
@@ -228,7 +228,7 @@ export const eui64 = euiField(8);
 export const locator64: Field = {
   kind: "locator64",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a 64-bit locator")) return -1;
+    if (!expectToken(tokens, index, sink, "a 64-bit locator")) return -1;
     const text = tokenText(tokens, index);
     if (!/^[0-9a-f]{1,4}(:[0-9a-f]{1,4}){3}$/i.test(text)) {
       return refuse(sink, index, "not four groups of hexadecimal digits");
@@ -251,7 +251,7 @@ export const locator64: Field = {
 export const nsap: Field = {
   kind: "nsap",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "an NSAP address")) return -1;
+    if (!expectToken(tokens, index, sink, "an NSAP address")) return -1;
     const text = tokenText(tokens, index);
     const digits = text.slice(2).replaceAll(".", "");
     if (!/^0x/i.test(text) || digits.length % 2 !== 0 || !/^[0-9a-f]+$/i.test(digits)) {

@@ -8,7 +8,7 @@
  *
  * RFC 4034 §3.2 times, §4.1.2 bitmaps, appendix A algorithms; RFC 4398 §2.1 certificate types.
  */
-import { type Field, present, tokenNumber, tokenText, u8, u16, u32 } from "./fields.ts";
+import { expectToken, type Field, tokenNumber, tokenText, u8, u16, u32 } from "./fields.ts";
 import { typeNumber, typeText } from "./iana.ts";
 import { put8, put16, put32, refuse } from "./sink.ts";
 import type { TokenList } from "./tokens.ts";
@@ -24,7 +24,7 @@ function mnemonicField(
     ...base,
     kind: `mnemonic${width * 8}`,
     read(tokens, index, sink) {
-      if (!present(tokens, index, sink, "a number or mnemonic")) return -1;
+      if (!expectToken(tokens, index, sink, "a number or mnemonic")) return -1;
       let value = tokenNumber(tokens, index, max);
       if (value < 0) value = numberByMnemonic[tokenText(tokens, index).toUpperCase()] ?? -1;
       if (value < 0) return refuse(sink, index, "neither a number in range nor a known mnemonic");
@@ -93,7 +93,7 @@ export const coveredType: Field = {
   ...u16,
   kind: "coveredType",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a type")) return -1;
+    if (!expectToken(tokens, index, sink, "a type")) return -1;
     const type = typeNumber(tokenText(tokens, index));
     if (type < 0) return refuse(sink, index, "not an RR type");
     put16(sink, type);
@@ -188,7 +188,7 @@ export const time: Field = {
   ...u32,
   kind: "time",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a time")) return -1;
+    if (!expectToken(tokens, index, sink, "a time")) return -1;
     const secs = tokenTime(tokens, index);
     if (secs < 0) return refuse(sink, index, "not a time of the form YYYYMMDDHHmmSS");
     put32(sink, secs);

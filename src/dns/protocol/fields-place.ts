@@ -9,7 +9,7 @@
  * RFC 1876 LOC; RFC 3123 APL; RFC 4025 §2, §3 IPSECKEY; RFC 8777 §4 AMTRELAY.
  */
 import { ipv4Text, ipv6Text, writeIPv4, writeIPv6 } from "../../base/common/address.ts";
-import { type Field, ipv4, ipv6, name, present, tokenText } from "./fields.ts";
+import { expectToken, type Field, ipv4, ipv6, name, tokenText } from "./fields.ts";
 import { get16, get32, put8, put16, put32, refuse, type Sink } from "./sink.ts";
 import type { TokenList } from "./tokens.ts";
 
@@ -31,7 +31,7 @@ function readArc(tokens: TokenList, index: number, sink: Sink, letters: string):
   let arc = 0;
   for (let part = 0; part <= 3; part += 1) {
     const i = index + part;
-    if (!present(tokens, i, sink, "a direction")) return -1;
+    if (!expectToken(tokens, i, sink, "a direction")) return -1;
     const text = tokenText(tokens, i).toUpperCase();
     if (part > 0 && text.length === 1 && letters.includes(text)) {
       if (arc > degreesMax * DEGREE) return refuse(sink, index, `more than ${degreesMax} degrees`);
@@ -101,7 +101,7 @@ export const location: Field = {
     i = readArc(tokens, i, sink, "EW");
     if (i < 0) return -1;
 
-    if (!present(tokens, i, sink, "an altitude")) return -1;
+    if (!expectToken(tokens, i, sink, "an altitude")) return -1;
     const altitude = parseCentimetres(tokens, i) + ALTITUDE_ZERO;
     if (!(altitude >= 0 && altitude <= 0xffff_ffff)) return refuse(sink, i, "not an altitude");
     put32(sink, altitude);
@@ -201,7 +201,7 @@ const GATEWAYS = [null, ipv4, ipv6, name] as const;
 
 /** A gateway of kind `type`: none (written `.`), IPv4, IPv6, name. */
 function readGateway(tokens: TokenList, index: number, sink: Sink, type: number): number {
-  if (!present(tokens, index, sink, "a gateway")) return -1;
+  if (!expectToken(tokens, index, sink, "a gateway")) return -1;
   const field = GATEWAYS[type];
   if (field === undefined) return refuse(sink, index, "a gateway type above 3");
   if (field !== null) return field.read(tokens, index, sink);
@@ -232,7 +232,7 @@ export const gateway: Field = {
 export const relay: Field = {
   kind: "relay",
   read(tokens, index, sink) {
-    if (!present(tokens, index + 1, sink, "a relay type")) return -1;
+    if (!expectToken(tokens, index + 1, sink, "a relay type")) return -1;
     const discoveryBit = tokenText(tokens, index);
     const type = tokenText(tokens, index + 1);
     if (discoveryBit !== "0" && discoveryBit !== "1") return refuse(sink, index, "neither 0 nor 1");

@@ -8,7 +8,7 @@
  *
  * RFC 8005 §5 HIP; RFC 1035 §3.4.2 WKS; RFC 2535 §5.2 NXT; RFC 2874 §3.1 A6; ATM Forum af-saa-0069 ATMA.
  */
-import { type Field, ipv4, ipv6, name, present, tokenNumber, tokenText } from "./fields.ts";
+import { expectToken, type Field, ipv4, ipv6, name, tokenNumber, tokenText } from "./fields.ts";
 import { base64Text, hexText, readBase64, readHex } from "./fields-code.ts";
 import { typeNumber, typeText } from "./iana.ts";
 import { get16, put8, put32, refuse, type Sink } from "./sink.ts";
@@ -21,7 +21,7 @@ import type { TokenList } from "./tokens.ts";
 export const hostIdentity: Field = {
   kind: "hostIdentity",
   read(tokens, index, sink) {
-    if (!present(tokens, index + 2, sink, "algorithm, host identity tag or key")) return -1;
+    if (!expectToken(tokens, index + 2, sink, "algorithm, host identity tag or key")) return -1;
     const algorithm = tokenNumber(tokens, index, 0xff);
     if (algorithm < 0) return refuse(sink, index, "not a number of 0 to 255");
 
@@ -147,7 +147,7 @@ export const services: Field = {
   kind: "services",
   read(tokens, index, sink) {
     if (ipv4.read(tokens, index, sink) < 0) return -1;
-    if (!present(tokens, index + 1, sink, "a protocol")) return -1;
+    if (!expectToken(tokens, index + 1, sink, "a protocol")) return -1;
     const protocol = parseNumberOrName(tokens, index + 1, 0xff, PROTOCOLS);
     if (protocol < 0) return refuse(sink, index + 1, "not a protocol: write its number");
     put8(sink, protocol);
@@ -176,7 +176,7 @@ export const services: Field = {
 export const oldBitmap: Field = {
   kind: "oldBitmap",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a type")) return -1;
+    if (!expectToken(tokens, index, sink, "a type")) return -1;
     const types: number[] = [];
     for (let i = index; i < tokens.count; i += 1) {
       const type = typeNumber(tokenText(tokens, i));
@@ -203,7 +203,7 @@ export const oldBitmap: Field = {
 export const chainedAddress: Field = {
   kind: "chainedAddress",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "the length of a prefix")) return -1;
+    if (!expectToken(tokens, index, sink, "the length of a prefix")) return -1;
     const prefixLength = tokenNumber(tokens, index, 128);
     if (prefixLength < 0) return refuse(sink, index, "not a number of 0 to 128");
     put8(sink, prefixLength);
@@ -246,7 +246,7 @@ export const chainedAddress: Field = {
 export const atmAddress: Field = {
   kind: "atmAddress",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "an ATM address")) return -1;
+    if (!expectToken(tokens, index, sink, "an ATM address")) return -1;
     const text = tokenText(tokens, index);
     const isPhone = text.startsWith("+");
     const digits = (isPhone ? text.slice(1) : text).replace(/\.(?=.)/g, "");
@@ -274,7 +274,7 @@ export const atmAddress: Field = {
 export const dataOrDash: Field = {
   kind: "dataOrDash",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "Base64 data, or -")) return -1;
+    if (!expectToken(tokens, index, sink, "Base64 data, or -")) return -1;
     if (tokens.count === index + 1 && tokenText(tokens, index) === "-") return index + 1;
     return readBase64(tokens, index, tokens.count, sink);
   },
@@ -288,7 +288,7 @@ export const dataOrDash: Field = {
  */
 export const nodeNumber: Pick<Field, "read"> = {
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a node number")) return -1;
+    if (!expectToken(tokens, index, sink, "a node number")) return -1;
 
     const text = tokenText(tokens, index);
     const parts = /^\d{1,20}(\.\d{1,10})?$/.test(text) ? text.split(".").map(BigInt) : [];

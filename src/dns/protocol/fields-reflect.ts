@@ -6,7 +6,7 @@
  *
  * On the wire it is two octets: the mode, and a bit for each type that is answered. src/serving/answer/reflect.ts reads them.
  */
-import { type Field, present, tokenText } from "./fields.ts";
+import { expectToken, type Field, tokenText } from "./fields.ts";
 import { put8, refuse } from "./sink.ts";
 
 export const REFLECT_MODES = { CLIENT: 1, RESOLVER: 2, SUBNET: 3, BOTH: 4 } as const;
@@ -22,7 +22,7 @@ const MODE_WORDS = "client, resolver, subnet or both";
 export const reflection: Field = {
   kind: "reflection",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, `the mode (${MODE_WORDS})`)) return -1;
+    if (!expectToken(tokens, index, sink, `the mode (${MODE_WORDS})`)) return -1;
     const mode = modes.get(tokenText(tokens, index).toUpperCase());
     if (mode === undefined) return refuse(sink, index, `not a mode: write ${MODE_WORDS}`);
 

@@ -40,7 +40,7 @@ export interface Field {
 }
 
 /** Whether there is a token at `index`; if not, reports an error. */
-export function present(tokens: TokenList, index: number, sink: Sink, what: string): boolean {
+export function expectToken(tokens: TokenList, index: number, sink: Sink, what: string): boolean {
   if (index < tokens.count) return true;
   refuse(sink, index, `${what} is missing`);
   return false;
@@ -118,7 +118,7 @@ function integerField(kind: string, width: 1 | 2 | 4, max: number): Field {
   return {
     kind,
     read(tokens, index, sink) {
-      if (!present(tokens, index, sink, "a number")) return -1;
+      if (!expectToken(tokens, index, sink, "a number")) return -1;
       const value = tokenNumber(tokens, index, max);
       if (value < 0) return refuse(sink, index, `not a number of 0 to ${max}`);
       if (width === 1) put8(sink, value);
@@ -143,7 +143,7 @@ export const period: Field = {
   ...u32,
   kind: "period",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a period")) return -1;
+    if (!expectToken(tokens, index, sink, "a period")) return -1;
     const value = tokenTtl(tokens, index);
     if (value < 0) return refuse(sink, index, "not a period in seconds or units");
     put32(sink, value);
@@ -154,7 +154,7 @@ export const period: Field = {
 export const ipv4: Field = {
   kind: "ipv4",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "an IPv4 address")) return -1;
+    if (!expectToken(tokens, index, sink, "an IPv4 address")) return -1;
     const { start, end, octets } = tokens;
     if (!writeIPv4(octets, start[index]!, end[index]!, sink.octets, sink.at)) {
       return refuse(sink, index, "not an IPv4 address");
@@ -169,7 +169,7 @@ export const ipv4: Field = {
 export const ipv6: Field = {
   kind: "ipv6",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "an IPv6 address")) return -1;
+    if (!expectToken(tokens, index, sink, "an IPv6 address")) return -1;
     const { start, end, octets } = tokens;
     if (!writeIPv6(octets, start[index]!, end[index]!, sink.octets, sink.at)) {
       return refuse(sink, index, "not an IPv6 address");
@@ -184,7 +184,7 @@ export const ipv6: Field = {
 export const name: Field = {
   kind: "name",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a name")) return -1;
+    if (!expectToken(tokens, index, sink, "a name")) return -1;
     const { start, end, octets } = tokens;
     const size = writeName(octets, start[index]!, end[index]!, sink.origin, sink.octets, sink.at);
     if (size < 0) return refuse(sink, index, nameErrorText(size));
@@ -259,7 +259,7 @@ function stringSize(octets: Uint8Array, at: number, end: number): number {
 export const string: Field = {
   kind: "string",
   read(tokens, index, sink) {
-    return present(tokens, index, sink, "a string") ? readString(tokens, index, sink) : -1;
+    return expectToken(tokens, index, sink, "a string") ? readString(tokens, index, sink) : -1;
   },
   size: stringSize,
   text: (octets, at, size) => quotedText(octets, at + 1, size - 1),
@@ -291,7 +291,7 @@ function stringListField(kind: string, countMin: number): Field {
   return {
     kind,
     read(tokens, index, sink) {
-      if (countMin > 0 && !present(tokens, index, sink, "a string")) return -1;
+      if (countMin > 0 && !expectToken(tokens, index, sink, "a string")) return -1;
       for (let i = index; i < tokens.count; i += 1) {
         if (sink.at > sink.limit) return refuse(sink, i, "RDATA longer than 65535 octets");
         const isLong = tokens.end[i]! - tokens.start[i]! > 255;
@@ -327,7 +327,7 @@ export const stringsOptional = stringListField("stringsOptional", 0);
 export const restText: Field = {
   kind: "restText",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a string")) return -1;
+    if (!expectToken(tokens, index, sink, "a string")) return -1;
     return writeDecoded(tokens, index, sink, sink.limit - sink.at) < 0 ? -1 : index + 1;
   },
   size: (_octets, at, end) => end - at,
@@ -343,7 +343,7 @@ function isAlphanumeric(octet: number): boolean {
 export const tag: Field = {
   kind: "tag",
   read(tokens, index, sink) {
-    if (!present(tokens, index, sink, "a tag")) return -1;
+    if (!expectToken(tokens, index, sink, "a tag")) return -1;
     const at = sink.at;
     if (readString(tokens, index, sink) < 0) return -1;
     return tag.size(sink.octets, at, sink.at, at) < 0

@@ -7,7 +7,7 @@ import { Type } from "./iana.ts";
 import { concat } from "./message.ts";
 import { lowerName, nameSize } from "./names.ts";
 import { get16 } from "./sink.ts";
-import { isAutoHint, KEY_IPV4HINT, paramsOf } from "./svcb.ts";
+import { isAutoHint, iterateSvcParams, KEY_IPV4HINT } from "./svcb.ts";
 
 /**
  * Returns well-formed SVCB or HTTPS RDATA with its automatic hints filled in. `findAddresses` gets
@@ -23,7 +23,7 @@ export function fillHints(
   const target = rdata[2] === 0 ? owner : lowerName(rdata.subarray(2, targetEnd));
   const parts = [rdata.subarray(0, targetEnd)];
 
-  for (const { key, at, size } of paramsOf(rdata)) {
+  for (const { key, at, size } of iterateSvcParams(rdata)) {
     if (!isAutoHint(key, size)) {
       parts.push(rdata.subarray(at, at + 4 + size));
       continue;

@@ -103,7 +103,7 @@ interface Cursor {
 
 /** Parses a message. Octets after the last record are an error. */
 export function readMessage(octets: Uint8Array): Message | MessageError {
-  return lendAnswers(octets, null);
+  return readMessageStreamingAnswers(octets, null);
 }
 
 /** Records that follow each other in a message. */
@@ -132,7 +132,7 @@ interface AnswerConsumer {
  * error follows. Two new arrays for each record would take a quarter of the time of a large
  * transfer.
  */
-export function lendAnswers(
+export function readMessageStreamingAnswers(
   octets: Uint8Array,
   consumer: AnswerConsumer | null,
 ): Message | MessageError {

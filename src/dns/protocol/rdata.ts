@@ -18,12 +18,12 @@
  */
 import { sameOctets } from "../../base/common/octets.ts";
 import {
+  expectToken,
   type Field,
   ipv4,
   ipv6,
   name,
   period,
-  present,
   restText,
   string,
   strings,
@@ -273,7 +273,7 @@ export function isGeneric(tokens: TokenList, index: number): boolean {
  * type.
  */
 function readGeneric(tokens: TokenList, index: number, sink: Sink): number {
-  if (!present(tokens, index + 1, sink, "the size")) return -1;
+  if (!expectToken(tokens, index + 1, sink, "the size")) return -1;
   const size = tokenNumber(tokens, index + 1, RDATA_SIZE_MAX);
   if (size < 0) return refuse(sink, index + 1, "not a size of 0 to 65535");
 

@@ -255,7 +255,7 @@ export function isAutoHint(key: number, size: number): boolean {
  * Iterates over the parameters of well-formed SVCB or HTTPS RDATA. `at` is the offset of the key,
  * `size` that of the value in octets.
  */
-export function* paramsOf(
+export function* iterateSvcParams(
   rdata: Uint8Array,
 ): Generator<{ readonly key: number; readonly at: number; readonly size: number }> {
   let at = 2;
@@ -275,13 +275,13 @@ export function endsInParam(rdata: Uint8Array): boolean {
   let end = 2;
   while (rdata[end]! > 0) end += 1 + rdata[end]!;
   end += 1;
-  for (const { at, size } of paramsOf(rdata)) end = at + 4 + size;
+  for (const { at, size } of iterateSvcParams(rdata)) end = at + 4 + size;
   return end === rdata.length;
 }
 
 /** Whether well-formed SVCB or HTTPS RDATA has an `auto` hint. */
 export function hasAutoHint(rdata: Uint8Array): boolean {
-  for (const { key, size } of paramsOf(rdata)) if (isAutoHint(key, size)) return true;
+  for (const { key, size } of iterateSvcParams(rdata)) if (isAutoHint(key, size)) return true;
   return false;
 }
 

@@ -357,7 +357,7 @@ export function shiftTokens(tokeniser: Tokeniser, delta: number): void {
 }
 
 /** Makes the tokeniser ready for another text from its beginning. Lines count from `line`. */
-export function restart(tokeniser: Tokeniser, line: number): void {
+export function restartTokeniser(tokeniser: Tokeniser, line: number): void {
   tokeniser.at = 0;
   tokeniser.start = 0;
   tokeniser.line = line;

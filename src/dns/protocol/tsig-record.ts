@@ -149,7 +149,7 @@ export function tsigName(algorithm: TsigAlgorithm): Uint8Array {
  * Parses an algorithm name in any case, also in the form that messages use. Returns null if it is
  * not supported.
  */
-export function tsigAlgorithmOf(text: string): TsigAlgorithm | null {
+export function parseTsigAlgorithm(text: string): TsigAlgorithm | null {
   const name = text.toLowerCase().replace(/\.$/, "");
   return name === MD5_NAME
     ? "hmac-md5"
@@ -160,28 +160,31 @@ export function tsigAlgorithmOf(text: string): TsigAlgorithm | null {
  * Classifies a MAC by its length. A truncated one ("cut") must keep at least half of the hash and
  * ten octets (§5.2.2.1).
  */
-export function macCut(mac: Uint8Array, algorithm: TsigAlgorithm): "whole" | "cut" | "malformed" {
+export function classifyMacLength(
+  mac: Uint8Array,
+  algorithm: TsigAlgorithm,
+): "whole" | "cut" | "malformed" {
   const fullSize = MAC_SIZES[algorithm];
   if (mac.length === fullSize) return "whole";
   return mac.length > fullSize || mac.length < Math.max(10, fullSize / 2) ? "malformed" : "cut";
 }
 
 /** The fields of a TSIG record that its MAC covers. */
-export type Signed = Pick<TsigRecord, "timeSecs" | "fudgeSecs" | "error" | "other">;
+export type SignedTsigFields = Pick<TsigRecord, "timeSecs" | "fudgeSecs" | "error" | "other">;
 
 /** Encodes the TSIG variables for the MAC, with uncompressed names in lower case (§4.3.3). */
-export function variables(
+export function encodeTsigVariables(
   keyName: Uint8Array,
   algorithm: TsigAlgorithm,
-  signed: Signed,
+  signed: SignedTsigFields,
 ): Uint8Array {
   const { error, other } = signed;
   return concat([
     keyName,
     new Uint8Array([0, Class.ANY, 0, 0, 0, 0]),
     tsigName(algorithm),
-    timers(signed),
-    words(error, other.length),
+    encodeTsigTimers(signed),
+    encodeUint16s(error, other.length),
     other,
   ]);
 }
@@ -190,47 +193,47 @@ export function variables(
  * Encodes the timers. After the first message of a stream, the MAC covers them in place of all
  * variables (§5.3.1).
  */
-export function timers({
+export function encodeTsigTimers({
   timeSecs,
   fudgeSecs,
-}: Pick<Signed, "timeSecs" | "fudgeSecs">): Uint8Array {
-  return concat([time48(timeSecs), words(fudgeSecs)]);
+}: Pick<SignedTsigFields, "timeSecs" | "fudgeSecs">): Uint8Array {
+  return concat([encodeTime48(timeSecs), encodeUint16s(fudgeSecs)]);
 }
 
-export function time48(timeSecs: number): Uint8Array {
+export function encodeTime48(timeSecs: number): Uint8Array {
   const low = timeSecs % 2 ** 32;
-  return words(Math.floor(timeSecs / 2 ** 32), Math.floor(low / 65536), low & 0xffff);
+  return encodeUint16s(Math.floor(timeSecs / 2 ** 32), Math.floor(low / 65536), low & 0xffff);
 }
 
-export function words(...values: readonly number[]): Uint8Array {
+export function encodeUint16s(...values: readonly number[]): Uint8Array {
   const out = new Uint8Array(values.length * 2);
   for (const [i, value] of values.entries()) set16(out, i * 2, value);
   return out;
 }
 
 /** Prefixes a MAC with its length, as in the record and in the input of the next MAC (§5.3). */
-export function lengthAnd(mac: Uint8Array): Uint8Array {
-  return concat([words(mac.length), mac]);
+export function prefixMacLength(mac: Uint8Array): Uint8Array {
+  return concat([encodeUint16s(mac.length), mac]);
 }
 
 /** Returns a copy of the message with a TSIG record appended, and ARCOUNT raised. */
-export function withRecord(
+export function appendTsigRecord(
   octets: Uint8Array,
   keyName: Uint8Array,
   algorithm: Uint8Array,
-  signed: Signed,
+  signed: SignedTsigFields,
   mac: Uint8Array,
 ): Uint8Array {
   const { error, other } = signed;
   const rdata = concat([
     algorithm,
-    timers(signed),
-    lengthAnd(mac),
-    words(get16(octets, 0), error, other.length),
+    encodeTsigTimers(signed),
+    prefixMacLength(mac),
+    encodeUint16s(get16(octets, 0), error, other.length),
     other,
   ]);
 
-  const fixed = words(Type.TSIG, Class.ANY, 0, 0, rdata.length);
+  const fixed = encodeUint16s(Type.TSIG, Class.ANY, 0, 0, rdata.length);
   const out = concat([octets, keyName, fixed, rdata]);
   set16(out, 10, get16(octets, 10) + 1);
   return out;

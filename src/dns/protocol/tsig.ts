@@ -17,10 +17,14 @@ import { sameOctets } from "../../base/common/octets.ts";
 import { HEADER_SIZE } from "./message.ts";
 import { get16 } from "./sink.ts";
 import {
+  appendTsigRecord,
+  classifyMacLength,
+  encodeTime48,
+  encodeTsigTimers,
+  encodeTsigVariables,
   findTsig,
-  lengthAnd,
-  macCut,
-  type Signed,
+  prefixMacLength,
+  type SignedTsigFields,
   set16,
   TSIG_FUDGE_SECS,
   TSIG_UNSIGNED_MAX,
@@ -28,11 +32,7 @@ import {
   TsigError,
   type TsigKey,
   type TsigRecord,
-  time48,
-  timers,
   tsigName,
-  variables,
-  withRecord,
 } from "./tsig-record.ts";
 
 export {
@@ -98,12 +98,12 @@ export function verifyRequest(
 
   const key = findKey(record.keyName);
   if (key === null || !usesKeyAlgorithm(record, key)) return failed(TsigError.BADKEY);
-  const macLength = macCut(record.mac, key.algorithm);
+  const macLength = classifyMacLength(record.mac, key.algorithm);
   if (macLength === "malformed") return { status: "malformed" };
 
   const mac = crypto.begin(key.algorithm, key.secret);
   putMessage(mac, octets, record);
-  mac.update(variables(record.keyName, key.algorithm, record));
+  mac.update(encodeTsigVariables(record.keyName, key.algorithm, record));
   if (!sameMac(mac, record.mac, crypto)) return failed(TsigError.BADSIG);
 
   if (isOutsideFudge(record, nowSecs)) return failed(TsigError.BADTIME, key);
@@ -152,7 +152,7 @@ export function signRequest(
   return signWithAllVariables(octets, key, null, fieldsWithoutError(nowSecs), crypto);
 }
 
-function fieldsWithoutError(nowSecs: number): Signed {
+function fieldsWithoutError(nowSecs: number): SignedTsigFields {
   return { timeSecs: nowSecs, fudgeSecs: TSIG_FUDGE_SECS, error: 0, other: new Uint8Array(0) };
 }
 
@@ -160,15 +160,15 @@ function signWithAllVariables(
   octets: Uint8Array,
   key: TsigKey,
   requestMac: Uint8Array | null,
-  signed: Signed,
+  signed: SignedTsigFields,
   crypto: TsigCrypto,
 ): SignedMessage {
   const running = crypto.begin(key.algorithm, key.secret);
-  if (requestMac !== null) running.update(lengthAnd(requestMac));
+  if (requestMac !== null) running.update(prefixMacLength(requestMac));
   running.update(octets);
-  running.update(variables(key.name, key.algorithm, signed));
+  running.update(encodeTsigVariables(key.name, key.algorithm, signed));
   const mac = new Uint8Array(running.digest());
-  return { octets: withRecord(octets, key.name, tsigName(key.algorithm), signed, mac), mac };
+  return { octets: appendTsigRecord(octets, key.name, tsigName(key.algorithm), signed, mac), mac };
 }
 
 /** Signs the response to a request: one message, or a stream of them (§5.3, §5.3.1). */
@@ -190,11 +190,11 @@ export function createSigner(key: TsigKey, requestMac: Uint8Array, crypto: TsigC
       }
 
       const running = crypto.begin(key.algorithm, key.secret);
-      running.update(lengthAnd(previousMac));
+      running.update(prefixMacLength(previousMac));
       running.update(octets);
-      running.update(timers(signed));
+      running.update(encodeTsigTimers(signed));
       previousMac = new Uint8Array(running.digest());
-      return withRecord(octets, key.name, algorithm, signed, previousMac);
+      return appendTsigRecord(octets, key.name, algorithm, signed, previousMac);
     },
   };
 }
@@ -213,15 +213,15 @@ export function signError(
 ): Uint8Array {
   const { error, record, key } = check;
   const { timeSecs, fudgeSecs } = record;
-  const other = error === TsigError.BADTIME ? time48(nowSecs) : new Uint8Array(0);
-  const signed: Signed =
+  const other = error === TsigError.BADTIME ? encodeTime48(nowSecs) : new Uint8Array(0);
+  const signed: SignedTsigFields =
     error === TsigError.BADTIME
       ? { timeSecs, fudgeSecs, error, other }
       : { ...fieldsWithoutError(nowSecs), error, other };
 
   if (key !== null) return signWithAllVariables(octets, key, record.mac, signed, crypto).octets;
   const emptyMac = new Uint8Array(0);
-  return withRecord(octets, record.keyName, record.algorithmName, signed, emptyMac);
+  return appendTsigRecord(octets, record.keyName, record.algorithmName, signed, emptyMac);
 }
 
 /** The result of verifying one message of a stream. */
@@ -243,7 +243,7 @@ export function createVerifier(
   crypto: TsigCrypto,
 ): StreamVerifier {
   let running = crypto.begin(key.algorithm, key.secret);
-  running.update(lengthAnd(requestMac));
+  running.update(prefixMacLength(requestMac));
   let isFirst = true;
   let unsignedCount = 0;
   const failure = (reason: string, error = 0): StreamCheck => ({ good: false, error, reason });
@@ -266,11 +266,12 @@ export function createVerifier(
         return failure("the server returned an unsigned error", record.error);
       const isSameKey = sameOctets(record.keyName, key.name) && usesKeyAlgorithm(record, key);
       if (!isSameKey) return failure("the message is signed with another key");
-      if (macCut(record.mac, key.algorithm) !== "whole") return failure("the MAC is truncated");
+      if (classifyMacLength(record.mac, key.algorithm) !== "whole")
+        return failure("the MAC is truncated");
 
       putMessage(running, octets, record);
-      if (isFirst) running.update(variables(record.keyName, key.algorithm, record));
-      else running.update(timers(record));
+      if (isFirst) running.update(encodeTsigVariables(record.keyName, key.algorithm, record));
+      else running.update(encodeTsigTimers(record));
       if (!sameMac(running, record.mac, crypto)) return failure("the MAC is wrong");
       if (record.error !== 0) return failure("the server rejected our signature", record.error);
       if (isOutsideFudge(record, nowSecs))
@@ -280,7 +281,7 @@ export function createVerifier(
         );
 
       running = crypto.begin(key.algorithm, key.secret);
-      running.update(lengthAnd(record.mac));
+      running.update(prefixMacLength(record.mac));
       isFirst = false;
       unsignedCount = 0;
       return { good: true, signed: true };

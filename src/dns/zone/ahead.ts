@@ -18,7 +18,10 @@ export interface Ahead {
 }
 
 /** `fileSize` returns the size of an included file in octets, or 0 if it is missing. */
-export function lookAhead(text: Uint8Array, fileSize: (path: string) => number): Ahead {
+export function estimateDirectiveOutput(
+  text: Uint8Array,
+  fileSize: (path: string) => number,
+): Ahead {
   let records = 0;
   let generatedOctets = 0;
   let octets = 0;

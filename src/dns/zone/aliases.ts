@@ -17,15 +17,15 @@ import {
 import type { Fault } from "../../base/common/faults.ts";
 import { Type, typeText } from "../protocol/iana.ts";
 import { lowerName, nameToText } from "../protocol/names.ts";
-import { coverOf } from "./check-steered.ts";
+import { describeOcclusion } from "./check-steered.ts";
 import { isAliasTarget } from "./exclusion.ts";
 import { createFaultList } from "./fault-list.ts";
-import { type Check, describe, report, reportZone } from "./findings.ts";
+import { type Check, describeOwnerAndType, report, reportZone } from "./findings.ts";
 import {
+  filterZoneRecords,
   findRRset,
   type MakeBuffer,
   rrsetEnd,
-  withRecords,
   type ZoneIndex,
 } from "./owner-index.ts";
 import { recordOwner, recordRdata, recordTtl, recordType } from "./records.ts";
@@ -101,7 +101,7 @@ export function steerAliases(
       // Release 0.3.0 accepted `ALIAS .`.
       const isError = isNamed(record) && (isLenient ? isAmbiguous : !isToRoot);
       const key = isError ? "ZONE_ALIAS_UNFIT" : "ZONE_ALIAS_OPAQUE";
-      report(check, key, record, `${describe(check, record)} ${obstacle}`);
+      report(check, key, record, `${describeOwnerAndType(check, record)} ${obstacle}`);
       if (!isError) opaqueOwners.add(name);
       continue;
     }
@@ -111,7 +111,7 @@ export function steerAliases(
         check,
         "ZONE_ALIAS_OPAQUE",
         record,
-        `${describe(check, record)}: ${tooManyAliases(count)}`,
+        `${describeOwnerAndType(check, record)}: ${tooManyAliases(count)}`,
       );
       opaqueOwners.add(name);
       continue;
@@ -139,7 +139,7 @@ export function steerAliases(
   const isKept = (record: number): boolean =>
     recordType(zone, record) !== Type.ALIAS || !owners.has(nameToText(recordOwner(zone, record)));
   const steered = withSteered(input.steered, rows, make);
-  return { ...withRecords(zone, isKept, make), steered, faults: check.faults, opaqueOwners };
+  return { ...filterZoneRecords(zone, isKept, make), steered, faults: check.faults, opaqueOwners };
 }
 
 /** A secondary follows no ALIAS. Warns of each one whose name is left without addresses. */
@@ -159,7 +159,7 @@ export function checkReceivedAliases({ zone, index, steered }: AliasedZone): rea
     if (CONFLICTING_TYPES.some(isAnswered)) continue;
 
     const advice = "let the primary send addresses, or steer the name here";
-    const detail = `${describe(check, record)} gives no addresses on a secondary: ${advice}`;
+    const detail = `${describeOwnerAndType(check, record)} gives no addresses on a secondary: ${advice}`;
     report(check, "ZONE_ALIAS_OPAQUE", record, detail);
   }
   return check?.faults ?? [];
@@ -196,10 +196,12 @@ function findExcessAliases(
 }
 
 /** Why one of the ALIAS records of a zone cannot be followed; null if all can. */
-export function aliasError(zone: ZoneValue, index: ZoneIndex, steered: Steered): string | null {
+export function findAliasError(zone: ZoneValue, index: ZoneIndex, steered: Steered): string | null {
   const check = createCheck(zone, index, steered);
   const found = listAliases(check).find(({ obstacle, isToRoot }) => obstacle !== null && !isToRoot);
-  return found === undefined ? null : `${describe(check, found.record)} ${found.obstacle}`;
+  return found === undefined
+    ? null
+    : `${describeOwnerAndType(check, found.record)} ${found.obstacle}`;
 }
 
 function createCheck(zone: ZoneValue, index: ZoneIndex, steered: Steered): Check {
@@ -253,6 +255,6 @@ function findObstacle(check: Check, record: number, owner: number): string | nul
   }
 
   if (isSigned(zone, index)) return "is in a zone that was signed elsewhere";
-  const cover = coverOf(check, name);
+  const cover = describeOcclusion(check, name);
   return cover && `is ${cover}`;
 }

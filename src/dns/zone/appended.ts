@@ -20,7 +20,7 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { hexText } from "../protocol/fields-code.ts";
 import { Type } from "../protocol/iana.ts";
 import { nameFromText, nameToText } from "../protocol/names.ts";
-import { linesOf } from "./master.ts";
+import { rrsetToLines } from "./master.ts";
 import { findRRset, indexZone, type MakeBuffer, type ZoneIndex } from "./owner-index.ts";
 import { type RRset, recordLine, recordOwnerAt, recordOwnerSize, recordRdata } from "./records.ts";
 import { scanZone } from "./scan.ts";
@@ -59,7 +59,7 @@ export function differenceText(
 ): Uint8Array {
   let text = `${DIFFERENCE_MARK}${at} from ${from} to ${to}\n`;
   for (const { owner, after } of changes) {
-    const lines = after.map(linesOf).join("");
+    const lines = after.map(rrsetToLines).join("");
     text += `;= ${nameToText(owner)}\n${lines.replace(/^(?=.)/gm, ";+ ")}`;
   }
   return new TextEncoder().encode(`${text}${endLine(text, checksum)}\n`);
@@ -77,7 +77,7 @@ export interface ScannedZone {
 }
 
 /** Applies the differences in a zone's text, which start at offset `at`, to the scanned zone. */
-export function withDifferences(
+export function applyAppendedDifferences(
   scanned: ScannedZone,
   { text, at }: { readonly text: Uint8Array; readonly at: number },
   checksum: Checksum,

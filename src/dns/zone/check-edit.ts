@@ -24,7 +24,7 @@ import { hashOfName } from "./check-signed.ts";
 import type { ZoneDiff } from "./diff.ts";
 import { FAULTS_MAX } from "./fault-list.ts";
 import { fitZone } from "./fit.ts";
-import { linesOf } from "./master.ts";
+import { rrsetToLines } from "./master.ts";
 import { indexZone } from "./owner-index.ts";
 import type { RRset } from "./records.ts";
 import { scanZone } from "./scan.ts";
@@ -66,7 +66,7 @@ export function keepsFindings(zone: EditedZone, changes: readonly OwnerChange[])
 }
 
 function rrsetsToText(rrsets: readonly RRset[]): string {
-  return rrsets.map(linesOf).join("");
+  return rrsets.map(rrsetToLines).join("");
 }
 
 /** The records of the unchanged owners of the excerpt. */

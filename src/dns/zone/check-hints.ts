@@ -16,17 +16,17 @@ import { isSubdomain, lowerName, nameToText } from "../protocol/names.ts";
 import { get16 } from "../protocol/sink.ts";
 import {
   isAutoHint,
+  iterateSvcParams,
   KEY_IPV4HINT,
   KEY_IPV6HINT,
   KEY_MANDATORY,
   keyText,
-  paramsOf,
 } from "../protocol/svcb.ts";
-import { coverOf } from "./check-steered.ts";
-import { type Check, describe, report } from "./findings.ts";
+import { describeOcclusion } from "./check-steered.ts";
+import { type Check, describeOwnerAndType, report } from "./findings.ts";
 import { findRRset, ownerName } from "./owner-index.ts";
 import { recordRdata } from "./records.ts";
-import { isSigned, signaturesOf } from "./signed.ts";
+import { findSignatureRange, isSigned } from "./signed.ts";
 
 /** Checks the SVCB or HTTPS records `index.order[from, to)` of one owner. */
 export function checkHints(
@@ -43,17 +43,17 @@ export function checkHints(
 
   const record = index.order[from]!;
   if (autoHintCount > HINTS_MAX) {
-    const detail = `${describe(check, record)} has ${autoHintCount} auto hints, but the maximum is ${HINTS_MAX}`;
+    const detail = `${describeOwnerAndType(check, record)} has ${autoHintCount} auto hints, but the maximum is ${HINTS_MAX}`;
     report(check, "ZONE_HINTS_MANY", record, detail);
   }
 
-  const [signaturesStart, signaturesEnd] = signaturesOf(zone, index, owner, type);
+  const [signaturesStart, signaturesEnd] = findSignatureRange(zone, index, owner, type);
   if (signaturesStart === signaturesEnd && !isSigned(zone, index)) return;
   report(
     check,
     "ZONE_HINT_SIGNED",
     record,
-    `${describe(check, record)} has auto hints, which would invalidate its signature`,
+    `${describeOwnerAndType(check, record)} has auto hints, which would invalidate its signature`,
   );
 }
 
@@ -64,7 +64,7 @@ function checkRecord(check: Check, owner: number, record: number): number {
   const isServiceMode = get16(rdata, 0) !== 0;
   const mandatory = new Set<number>();
   let autoHintCount = 0;
-  for (const { key, at, size } of paramsOf(rdata)) {
+  for (const { key, at, size } of iterateSvcParams(rdata)) {
     if (key === KEY_MANDATORY) {
       for (let i = at + 4; i < at + 4 + size; i += 2) mandatory.add(get16(rdata, i));
     }
@@ -75,7 +75,7 @@ function checkRecord(check: Check, owner: number, record: number): number {
 
     const type = key === KEY_IPV4HINT ? Type.A : Type.AAAA;
     const target = readServiceTarget(check, owner, rdata);
-    const subject = `${describe(check, record)} has ${keyText(key)}`;
+    const subject = `${describeOwnerAndType(check, record)} has ${keyText(key)}`;
     const { steered: policy, none: missingReason } = findAddressSource(check, target, type);
     const name = `${nameToText(target)} ${typeText(type)}`;
 
@@ -119,7 +119,7 @@ function findAddressSource(
   const name = nameToText(target);
   const none = (why: string) => ({ steered: "", none: why });
   if (!isSubdomain(target, zone.apex)) return none(`${name} is outside the zone`);
-  const cover = coverOf(check, target);
+  const cover = describeOcclusion(check, target);
   if (cover !== null) return none(`${name} is ${cover}`);
 
   const [policy] = check.steered.policiesOf(target, type);

@@ -13,8 +13,8 @@
  */
 import { Type } from "../protocol/iana.ts";
 import { isSubdomainAt, labelCount, lowerName, nameSize, nameToText } from "../protocol/names.ts";
-import { coverOf } from "./check-steered.ts";
-import { type Check, describe, report, wildcardOf } from "./findings.ts";
+import { describeOcclusion } from "./check-steered.ts";
+import { type Check, describeOwnerAndType, findCoveringWildcard, report } from "./findings.ts";
 import { recordOwnerAt, recordRdataAt, recordRdataSize, recordType } from "./records.ts";
 
 /** The offset of the target name in the RDATA of each type. */
@@ -39,12 +39,16 @@ export function checkNames(check: Check): void {
     const first = index.start[owner]!;
     if (isDoubled(zone.apex, zone.octets, index.ownerAt[owner]!, index.ownerSize[owner]!)) {
       const record = index.order[first]!;
-      reportDot(check, record, `${describe(check, record)} contains the zone name twice`);
+      reportMissingDot(
+        check,
+        record,
+        `${describeOwnerAndType(check, record)} contains the zone name twice`,
+      );
     }
     checkNonAscii(check, index.order[first]!, zone.octets, index.ownerAt[owner]!);
     if (isRemark(zone.octets, index.ownerAt[owner]!)) {
       const record = index.order[first]!;
-      const detail = `${describe(check, record)} is served as a record: a comment begins with ";", not with "#"`;
+      const detail = `${describeOwnerAndType(check, record)} is served as a record: a comment begins with ";", not with "#"`;
       report(check, "ZONE_NAME_REMARK", record, detail);
     }
 
@@ -82,7 +86,7 @@ function checkNonAscii(check: Check, record: number, octets: Uint8Array, at: num
       if (octets[next]! > 0 && octets[next + 1] === 0x5f) break;
       const isSpace = octets[i] === 0xc2 && octets[i + 1] === 0xa0;
       const what = isSpace ? "a no-break space" : "characters that are not ASCII";
-      const detail = `${describe(check, record)} has ${what} in the name ${nameToText(octets, at)}`;
+      const detail = `${describeOwnerAndType(check, record)} has ${what} in the name ${nameToText(octets, at)}`;
       report(check, "ZONE_NAME_LETTERS", record, detail);
       return;
     }
@@ -114,7 +118,7 @@ export function isDoubled(apex: Uint8Array, octets: Uint8Array, at: number, size
 }
 
 /** Reports a finding, and suggests that a final dot is missing. */
-export function reportDot(check: Check, record: number, detail: string): void {
+export function reportMissingDot(check: Check, record: number, detail: string): void {
   report(check, "ZONE_DOT_MISSING", record, `${detail}: is its final dot missing?`);
 }
 
@@ -124,10 +128,10 @@ interface DanglingName {
 }
 
 function reportTarget(check: Check, { record, name }: DanglingName): void {
-  reportDot(
+  reportMissingDot(
     check,
     record,
-    `${describe(check, record)} points at ${nameToText(name)}, which does not exist`,
+    `${describeOwnerAndType(check, record)} points at ${nameToText(name)}, which does not exist`,
   );
 }
 
@@ -141,7 +145,11 @@ function checkSoa(check: Check, record: number): void {
   for (let i = 0; i < 2; i += 1) {
     const size = nameSize(octets, at, end);
     if (isDoubled(check.zone.apex, octets, at, size)) {
-      reportDot(check, record, `${describe(check, record)} has ${nameToText(octets, at)}`);
+      reportMissingDot(
+        check,
+        record,
+        `${describeOwnerAndType(check, record)} has ${nameToText(octets, at)}`,
+      );
     }
     if (i === 1) checkMailbox(check, record, at);
     at += size;
@@ -154,7 +162,7 @@ function checkMailbox(check: Check, record: number, at: number): void {
   const firstLabel = octets.subarray(at + 1, at + 1 + octets[at]!);
   if (!firstLabel.includes(0x40)) return;
   const suggestion = nameToText(octets, at).replace(/\\?@/, ".");
-  const detail = `${describe(check, record)} has an @ in its mailbox: write ${suggestion}`;
+  const detail = `${describeOwnerAndType(check, record)} has an @ in its mailbox: write ${suggestion}`;
   report(check, "ZONE_SOA_MAILBOX", record, detail);
 }
 
@@ -171,7 +179,9 @@ function findDanglingTarget(check: Check, record: number, at: number): Uint8Arra
 
   const name = lowerName(octets.subarray(at, at + size));
   if (check.index.find(name, 0, size) >= 0 || check.steered.typesOf(name).length > 0) return null;
-  return coverOf(check, name) !== null || wildcardOf(check, name) !== null ? null : name;
+  return describeOcclusion(check, name) !== null || findCoveringWildcard(check, name) !== null
+    ? null
+    : name;
 }
 
 function isChallenge(check: Check, record: number): boolean {

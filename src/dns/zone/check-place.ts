@@ -12,8 +12,8 @@
 import { Type } from "../protocol/iana.ts";
 import { isSubdomainAt, lowerName, nameToText } from "../protocol/names.ts";
 import { rdataTarget } from "../protocol/rdata.ts";
-import { isDoubled, reportDot } from "./check-names.ts";
-import { type Check, describe, report, wildcardOf } from "./findings.ts";
+import { isDoubled, reportMissingDot } from "./check-names.ts";
+import { type Check, describeOwnerAndType, findCoveringWildcard, report } from "./findings.ts";
 import { findRRset } from "./owner-index.ts";
 import { recordRdata, recordType } from "./records.ts";
 
@@ -126,7 +126,7 @@ function checkOccluded(check: Check, marks: Marks, owner: number): void {
       check,
       "ZONE_BELOW_DNAME",
       record,
-      `${describe(check, record)} is below the DNAME ${dname}`,
+      `${describeOwnerAndType(check, record)} is below the DNAME ${dname}`,
     );
     return;
   }
@@ -144,7 +144,7 @@ function checkOccluded(check: Check, marks: Marks, owner: number): void {
       zone.octets,
       index.ownerAt[hidingAncestor < 0 ? owner : hidingAncestor]!,
     );
-    const detail = `${describe(check, record)} is at or below the delegation ${cut}`;
+    const detail = `${describeOwnerAndType(check, record)} is at or below the delegation ${cut}`;
     report(check, "ZONE_OCCLUDED", record, detail);
     return;
   }
@@ -185,7 +185,7 @@ function checkTarget(
       check,
       "ZONE_TARGET_CNAME",
       record,
-      `${describe(check, record)} points at the alias ${text}`,
+      `${describeOwnerAndType(check, record)} points at the alias ${text}`,
     );
     return;
   }
@@ -203,7 +203,11 @@ function checkTarget(
   if (cut < 0 && targetOwner < 0 && hasWildcard(check, target)) return;
 
   if (isDoubled(check.zone.apex, target, 0, target.length)) {
-    reportDot(check, record, `${describe(check, record)} points at ${text}, which does not exist`);
+    reportMissingDot(
+      check,
+      record,
+      `${describeOwnerAndType(check, record)} points at ${text}, which does not exist`,
+    );
     return;
   }
   report(check, "ZONE_GLUE_MISSING", record, `${text} has neither A nor AAAA in this zone`);
@@ -211,7 +215,7 @@ function checkTarget(
 
 /** Whether a wildcard with an address or a CNAME answers for a name that does not exist. */
 function hasWildcard(check: Check, name: Uint8Array): boolean {
-  const source = wildcardOf(check, name);
+  const source = findCoveringWildcard(check, name);
   if (source === null) return false;
   const owner = check.index.find(source, 0, source.length);
   return [Type.A, Type.AAAA, Type.CNAME].some(

@@ -6,7 +6,7 @@
  */
 import { readReflectedTypes } from "../protocol/fields-reflect.ts";
 import { typeNumber } from "../protocol/iana.ts";
-import { type Check, describe, report } from "./findings.ts";
+import { type Check, describeOwnerAndType, report } from "./findings.ts";
 import { findRRset, ownerName } from "./owner-index.ts";
 import { recordRdata } from "./records.ts";
 import { isSigned } from "./signed.ts";
@@ -21,7 +21,12 @@ export function checkReflect(check: Check, owner: number, from: number, to: numb
   if (record === undefined) return;
 
   const warn = (problem: string): void =>
-    report(check, "ZONE_REFLECT_UNUSED", record, `${describe(check, record)} ${problem}`);
+    report(
+      check,
+      "ZONE_REFLECT_UNUSED",
+      record,
+      `${describeOwnerAndType(check, record)} ${problem}`,
+    );
   const steered = check.steered.typesOf(ownerName(zone, index, owner));
   const conflictingTypes = readTypes(record).filter(
     (type) =>

@@ -18,10 +18,16 @@ import { Type, typeText } from "../protocol/iana.ts";
 import { compareNames, nameToText } from "../protocol/names.ts";
 import { get32 } from "../protocol/sink.ts";
 import { hasRoom } from "./fault-list.ts";
-import { type Check, describe, report, reportZone } from "./findings.ts";
+import { type Check, describeOwnerAndType, report, reportZone } from "./findings.ts";
 import { findRRset, ownerName, rrsetEnd, rrsetTtl } from "./owner-index.ts";
 import { coveredType, recordRdata, recordType } from "./records.ts";
-import { type DenialForm, denialForm, isOfChain, isSigned, signaturesOf } from "./signed.ts";
+import {
+  type DenialForm,
+  findDenialForm,
+  findSignatureRange,
+  isOfChain,
+  isSigned,
+} from "./signed.ts";
 import { type SteeredIndex, steeredName } from "./steered.ts";
 
 /**
@@ -40,7 +46,7 @@ export function checkSigned(
     return;
   }
 
-  const form = denialForm(zone, index);
+  const form = findDenialForm(zone, index);
   for (let i = 0; i < steered.count && hasRoom(check, "ZONE_STEERED_SIGNED"); i += 1) {
     for (const { policy } of steered.kinds[steered.kindOf[i]!]!) {
       const subject = `${nameToText(steeredName(steered, i))} of policy ${policy}`;
@@ -77,7 +83,7 @@ function checkLeftOver(check: Check): void {
       check,
       "ZONE_UNSIGNED",
       record,
-      `${describe(check, record)} is present, but the SOA of ${apex} is not signed`,
+      `${describeOwnerAndType(check, record)} is present, but the SOA of ${apex} is not signed`,
     );
     return;
   }
@@ -86,7 +92,7 @@ function checkLeftOver(check: Check): void {
 function checkParameters(check: Check, { iterations, salt }: DenialForm): void {
   const { zone, index } = check;
   const record = index.order[findRRset(zone, index, check.apex, Type.NSEC3PARAM)]!;
-  const subject = `${describe(check, record)} asks for ${iterations} iterations`;
+  const subject = `${describeOwnerAndType(check, record)} asks for ${iterations} iterations`;
   if (iterations > NSEC3_ITERATIONS_MAX) {
     report(check, "ZONE_NSEC3_ITERATIONS", record, `${subject}, more than ${NSEC3_ITERATIONS_MAX}`);
   } else if (iterations > 0 || salt.length > 0) {
@@ -144,9 +150,14 @@ function checkOwner(
 function checkCovered(check: Check, owner: number, type: number, from: number, to: number): void {
   const { zone, index } = check;
   const record = index.order[from]!;
-  const [signaturesStart, signaturesEnd] = signaturesOf(zone, index, owner, type);
+  const [signaturesStart, signaturesEnd] = findSignatureRange(zone, index, owner, type);
   if (signaturesStart === signaturesEnd)
-    report(check, "ZONE_RRSIG_MISSING", record, `${describe(check, record)} has no RRSIG`);
+    report(
+      check,
+      "ZONE_RRSIG_MISSING",
+      record,
+      `${describeOwnerAndType(check, record)} has no RRSIG`,
+    );
 
   if (type !== Type.NSEC && type !== Type.NSEC3) return;
   const ttl = rrsetTtl(zone, index, from, to);
@@ -156,7 +167,7 @@ function checkCovered(check: Check, owner: number, type: number, from: number, t
     check,
     "ZONE_DENIAL_TTL",
     record,
-    `${describe(check, record)} has the TTL ${ttl}, but negative answers have ${ttlMax}`,
+    `${describeOwnerAndType(check, record)} has the TTL ${ttl}, but negative answers have ${ttlMax}`,
   );
 }
 
@@ -174,7 +185,7 @@ function checkStray(check: Check, owner: number, from: number, to: number): void
     const type = coveredType(zone, index.order[i]!);
     if (findRRset(zone, index, owner, type) >= 0) continue;
     const record = index.order[i]!;
-    const detail = `${describe(check, record)} covers ${typeText(type)}, which does not exist`;
+    const detail = `${describeOwnerAndType(check, record)} covers ${typeText(type)}, which does not exist`;
     report(check, "ZONE_RRSIG_STRAY", record, detail);
   }
 }
@@ -196,7 +207,12 @@ function checkNsec3(
     const record = index.order[i]!;
     const rdata = recordRdata(zone, record);
     if (form?.kind !== "nsec3" || !isOfChain(rdata, form)) {
-      report(check, "ZONE_NSEC3_STRAY", record, `${describe(check, record)} matches no NSEC3PARAM`);
+      report(
+        check,
+        "ZONE_NSEC3_STRAY",
+        record,
+        `${describeOwnerAndType(check, record)} matches no NSEC3PARAM`,
+      );
       continue;
     }
 
@@ -204,7 +220,12 @@ function checkNsec3(
     const next = rdata.subarray(hashAt + 1, hashAt + 1 + rdata[hashAt]!);
     const key = hashOfLabel(zone.octets, index.ownerAt[owner]!);
     if (key === null || next.length !== SHA1_SIZE) {
-      report(check, "ZONE_DENIAL_BROKEN", record, `${describe(check, record)} is not a SHA-1 hash`);
+      report(
+        check,
+        "ZONE_DENIAL_BROKEN",
+        record,
+        `${describeOwnerAndType(check, record)} is not a SHA-1 hash`,
+      );
     } else chain.push({ record, key, next });
   }
 }
@@ -232,7 +253,7 @@ function checkChain(check: Check, form: DenialForm, chain: ChainRow[]): void {
 
   for (const [i, { record, next }] of chain.entries()) {
     if (compare(next, chain[(i + 1) % chain.length]!.key) === 0) continue;
-    const detail = `${describe(check, record)} does not point to the next name`;
+    const detail = `${describeOwnerAndType(check, record)} does not point to the next name`;
     report(check, "ZONE_DENIAL_BROKEN", record, detail);
   }
 }

@@ -13,16 +13,16 @@
 import { isSteerable, Type, typeText } from "../protocol/iana.ts";
 import { isSubdomain, isSubdomainAt, nameToText } from "../protocol/names.ts";
 import { hasRoom } from "./fault-list.ts";
-import { type Check, reportZone, standsBesideCname } from "./findings.ts";
+import { type Check, mayCoexistWithCname, reportZone } from "./findings.ts";
 import { findRRset } from "./owner-index.ts";
 import { recordFile, recordLine, recordOwnerSize, recordType } from "./records.ts";
 import { type SteeredIndex, type SteeredKind, steeredName } from "./steered.ts";
 
 export function checkSteered(check: Check, steered: SteeredIndex): void {
-  for (const owner of doubtfulOwners(check, steered)) {
+  for (const owner of listSuspectSteeredOwners(check, steered)) {
     if (!hasRoom(check, "ZONE_STEERED_STATIC")) return;
     const name = steeredName(steered, owner);
-    for (const row of steered.kinds[steered.kindOf[owner]!]!) checkRow(check, name, row);
+    for (const row of steered.kinds[steered.kindOf[owner]!]!) checkSteeredRow(check, name, row);
   }
 }
 
@@ -30,7 +30,7 @@ export function checkSteered(check: Check, steered: SteeredIndex): void {
  * Yields the index of each steered owner that may have a finding. Most have no static records, and
  * are skipped cheaply.
  */
-export function* doubtfulOwners(check: Check, steered: SteeredIndex): Generator<number> {
+export function* listSuspectSteeredOwners(check: Check, steered: SteeredIndex): Generator<number> {
   const { count, octets, starts, hashes, kindOf } = steered;
   if (count === 0) return;
   const isKindConsistent = steered.kinds.map(isSoundKind);
@@ -43,7 +43,7 @@ export function* doubtfulOwners(check: Check, steered: SteeredIndex): Generator<
       isKindConsistent[kindOf[owner]!] &&
       isSubdomainAt(octets, at, size, check.zone.apex) &&
       check.index.findHashed(hashes[owner]!, octets, at, size) < 0 &&
-      !(mayBeCovered && coverOf(check, steeredName(steered, owner)) !== null);
+      !(mayBeCovered && describeOcclusion(check, steeredName(steered, owner)) !== null);
     if (!isPlain) yield owner;
   }
 }
@@ -69,7 +69,7 @@ function hasCutOrDname({ zone }: Check): boolean {
 }
 
 /** Checks one policy with its types at one steered owner. */
-export function checkRow(check: Check, owner: Uint8Array, row: SteeredKind[number]): void {
+export function checkSteeredRow(check: Check, owner: Uint8Array, row: SteeredKind[number]): void {
   const subject = (): string => `${nameToText(owner)} of policy ${row.policy}`;
   if (!isSubdomain(owner, check.zone.apex)) {
     reportZone(
@@ -81,7 +81,7 @@ export function checkRow(check: Check, owner: Uint8Array, row: SteeredKind[numbe
   }
 
   for (const type of row.types) checkType(check, row, owner, type);
-  const cover = coverOf(check, owner);
+  const cover = describeOcclusion(check, owner);
   if (cover !== null) reportZone(check, "ZONE_STEERED_OCCLUDED", `${subject()} is ${cover}`);
 }
 
@@ -139,7 +139,7 @@ function findCnameConflict(
   if (ownerId < 0) return null;
   for (let i = index.start[ownerId]!; i < index.start[ownerId + 1]!; i += 1) {
     const staticType = recordType(zone, index.order[i]!);
-    if (!standsBesideCname(staticType))
+    if (!mayCoexistWithCname(staticType))
       return `the ${typeText(staticType)} ${describeLocation(check, i)}`;
   }
   return null;
@@ -153,7 +153,7 @@ function describeLocation(check: Check, position: number): string {
 /**
  * Describes the cut or DNAME that hides an owner, such as "below the DNAME x."; null if none does.
  */
-export function coverOf(check: Check, owner: Uint8Array): string | null {
+export function describeOcclusion(check: Check, owner: Uint8Array): string | null {
   const { zone, index, apex } = check;
   for (let from = 0; owner.length - from >= zone.apex.length; from += 1 + owner[from]!) {
     const ownerId = index.find(owner, from, owner.length - from);

@@ -21,7 +21,7 @@ import { rrsetSizeMax } from "../../base/layout/limits.ts";
 import { Type, typeText } from "../protocol/iana.ts";
 import { nameSize, nameToText } from "../protocol/names.ts";
 import { get16 } from "../protocol/sink.ts";
-import { KEY_ALPN, KEY_NO_DEFAULT_ALPN, paramsOf } from "../protocol/svcb.ts";
+import { iterateSvcParams, KEY_ALPN, KEY_NO_DEFAULT_ALPN } from "../protocol/svcb.ts";
 import { checkHints } from "./check-hints.ts";
 import { checkNames } from "./check-names.ts";
 import { checkPlaces } from "./check-place.ts";
@@ -29,7 +29,13 @@ import { checkReflect } from "./check-reflect.ts";
 import { checkSigned } from "./check-signed.ts";
 import { checkSteered } from "./check-steered.ts";
 import { createFaultList } from "./fault-list.ts";
-import { type Check, describe, report, reportZone, standsBesideCname } from "./findings.ts";
+import {
+  type Check,
+  describeOwnerAndType,
+  mayCoexistWithCname,
+  report,
+  reportZone,
+} from "./findings.ts";
 import { findRRset, indexZone, rrsetEnd, type ZoneIndex } from "./owner-index.ts";
 import {
   recordLine,
@@ -70,7 +76,12 @@ export function checkZone(
   checkApex(check);
   checkTtlRange(check);
   for (const record of index.duplicates) {
-    report(check, "ZONE_DUPLICATE", record, `${describe(check, record)} appears more than once`);
+    report(
+      check,
+      "ZONE_DUPLICATE",
+      record,
+      `${describeOwnerAndType(check, record)} appears more than once`,
+    );
   }
   for (let owner = 0; owner < index.ownerCount; owner += 1) checkOwner(check, owner);
 
@@ -113,7 +124,7 @@ function checkTtlRange(check: Check): void {
       check,
       "ZONE_TTL_RANGE",
       record,
-      `${describe(check, record)} has the TTL ${ttl}, which is too large`,
+      `${describeOwnerAndType(check, record)} has the TTL ${ttl}, which is too large`,
     );
   }
 }
@@ -126,7 +137,7 @@ function checkOwner(check: Check, owner: number): void {
     const to = rrsetEnd(zone, index, owner, from);
     const type = recordType(zone, index.order[from]!);
     if (type === Type.CNAME) cnamePosition = from;
-    else if (!standsBesideCname(type) && conflictPosition < 0) conflictPosition = from;
+    else if (!mayCoexistWithCname(type) && conflictPosition < 0) conflictPosition = from;
     if (to - from > 1) checkMultiRecordRRset(check, type, from, to);
     checkRRset(check, owner, type, from, to);
     from = to;
@@ -153,7 +164,7 @@ function checkMultiRecordRRset(check: Check, type: number, from: number, to: num
       check,
       "ZONE_CNAME_MANY",
       second,
-      `${describe(check, second)} is the second record of this type`,
+      `${describeOwnerAndType(check, second)} is the second record of this type`,
     );
   }
   if (type === Type.DNAME) {
@@ -161,7 +172,7 @@ function checkMultiRecordRRset(check: Check, type: number, from: number, to: num
       check,
       "ZONE_DNAME_MANY",
       second,
-      `${describe(check, second)} is the second record of this type`,
+      `${describeOwnerAndType(check, second)} is the second record of this type`,
     );
   }
   if (type === Type.SOA) {
@@ -169,7 +180,7 @@ function checkMultiRecordRRset(check: Check, type: number, from: number, to: num
       check,
       "ZONE_SOA_MANY",
       second,
-      `${describe(check, second)} is the second record of this type`,
+      `${describeOwnerAndType(check, second)} is the second record of this type`,
     );
   }
 
@@ -184,7 +195,7 @@ function checkMultiRecordRRset(check: Check, type: number, from: number, to: num
 
   // Each RRSIG has the TTL of the RRset that it covers (RFC 4034 §3).
   if (recordWithOtherTtl >= 0 && type !== Type.RRSIG) {
-    const detail = `${describe(check, recordWithOtherTtl)} has the TTLs ${recordTtl(zone, recordWithOtherTtl)} and ${ttl}`;
+    const detail = `${describeOwnerAndType(check, recordWithOtherTtl)} has the TTLs ${recordTtl(zone, recordWithOtherTtl)} and ${ttl}`;
     report(check, "ZONE_TTL_MIXED", recordWithOtherTtl, detail);
   }
 
@@ -196,7 +207,7 @@ function checkMultiRecordRRset(check: Check, type: number, from: number, to: num
       check,
       "ZONE_RRSET_TOO_LARGE",
       first,
-      `${describe(check, first)} has ${size} bytes, which do not fit into one message`,
+      `${describeOwnerAndType(check, first)} has ${size} bytes, which do not fit into one message`,
     );
   }
 }
@@ -206,12 +217,22 @@ function checkRRset(check: Check, owner: number, type: number, from: number, to:
   const { zone, index } = check;
   const record = index.order[from]!;
   if (type === Type.SOA && owner !== check.apex) {
-    report(check, "ZONE_SOA_NOT_AT_APEX", record, `${describe(check, record)} is below the apex`);
+    report(
+      check,
+      "ZONE_SOA_NOT_AT_APEX",
+      record,
+      `${describeOwnerAndType(check, record)} is below the apex`,
+    );
   }
   if (type === Type.NS) {
     const at = index.ownerAt[owner]!;
     if (zone.octets[at] === 1 && zone.octets[at + 1] === 0x2a) {
-      report(check, "ZONE_WILDCARD_NS", record, `${describe(check, record)} is a wildcard`);
+      report(
+        check,
+        "ZONE_WILDCARD_NS",
+        record,
+        `${describeOwnerAndType(check, record)} is a wildcard`,
+      );
     }
   }
   if (type === Type.SVCB || type === Type.HTTPS) {
@@ -237,14 +258,14 @@ function checkAliasMode(check: Check, record: number): void {
       check,
       "ZONE_ALIAS_PARAMS",
       record,
-      `${describe(check, record)} has parameters, although its priority is 0`,
+      `${describeOwnerAndType(check, record)} has parameters, although its priority is 0`,
     );
   }
 }
 
 function checkAlpn(check: Check, record: number): void {
   let hasNoDefaultAlpn = false;
-  for (const { key } of paramsOf(recordRdata(check.zone, record))) {
+  for (const { key } of iterateSvcParams(recordRdata(check.zone, record))) {
     if (key === KEY_ALPN) return;
     if (key === KEY_NO_DEFAULT_ALPN) hasNoDefaultAlpn = true;
   }
@@ -253,6 +274,6 @@ function checkAlpn(check: Check, record: number): void {
     check,
     "ZONE_ALPN_MISSING",
     record,
-    `${describe(check, record)} has no-default-alpn, but no alpn`,
+    `${describeOwnerAndType(check, record)} has no-default-alpn, but no alpn`,
   );
 }

@@ -190,7 +190,10 @@ function guessContexts(
 }
 
 /** How much memory all chunks take together: octets of the pool, words of records. */
-export function roomOf(chunks: readonly ZoneChunk[]): { octets: number; words: number } {
+export function measureChunkMemory(chunks: readonly ZoneChunk[]): {
+  octets: number;
+  words: number;
+} {
   const last = chunks.at(-1)!;
   return { octets: last.poolAt + last.poolSize, words: last.wordsAt + last.wordsSize };
 }

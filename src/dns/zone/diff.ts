@@ -29,7 +29,7 @@ import {
   recordRdataSize,
   recordType,
 } from "./records.ts";
-import { signaturesOf } from "./signed.ts";
+import { findSignatureRange } from "./signed.ts";
 import type { ZoneValue } from "./value.ts";
 
 export interface ZoneDiff {
@@ -88,7 +88,7 @@ function findCounterpart(
   const type = recordType(a, record);
   if (type !== Type.RRSIG) return findRRset(b, bIndex, owner, type);
   if (owner < 0) return -1;
-  const [from, to] = signaturesOf(b, bIndex, owner, coveredType(a, record));
+  const [from, to] = findSignatureRange(b, bIndex, owner, coveredType(a, record));
   return from < to ? from : -1;
 }
 

@@ -11,14 +11,14 @@ import { tokenText, tokenTtl, writeDecoded } from "../protocol/fields.ts";
 import { NAME_SIZE_MAX, nameErrorText, writeName } from "../protocol/names.ts";
 import { beginRdata, RDATA_SIZE_MAX } from "../protocol/sink.ts";
 import type { Tokeniser } from "../protocol/tokens.ts";
-import { generate } from "./generate.ts";
+import { runGenerateDirective } from "./generate.ts";
 import { addFault, FILES_MAX, INCLUDE_DEPTH_MAX, type ScanState, setOrigin } from "./state.ts";
 
 /** Scans an included file. `scan.ts` passes it in, since importing it would form a cycle. */
 export type ScanFile = (s: ScanState, octets: Uint8Array) => void;
 
 /** Executes the directive whose tokens the tokeniser holds. */
-export function directive(state: ScanState, tokeniser: Tokeniser, scanFile: ScanFile): void {
+export function runDirective(state: ScanState, tokeniser: Tokeniser, scanFile: ScanFile): void {
   const count = tokeniser.list.count;
   switch (tokenText(tokeniser.list, 0).toUpperCase()) {
     case "$ORIGIN": {
@@ -49,7 +49,7 @@ export function directive(state: ScanState, tokeniser: Tokeniser, scanFile: Scan
       runInclude(state, tokeniser, scanFile);
       return;
     case "$GENERATE":
-      generate(state, tokeniser);
+      runGenerateDirective(state, tokeniser);
       return;
     default:
       addFault(

@@ -377,7 +377,10 @@ function lastCheckpointUpTo(checkpoints: readonly Checkpoint[], at: number): num
  * Lists the NS targets inside the zone, or returns null if one has no address. As long as an edit
  * leaves these owners alone, it cannot remove glue.
  */
-export function addressedServers(zone: ZoneValue, index: ZoneIndex): readonly Uint8Array[] | null {
+export function listAddressedServers(
+  zone: ZoneValue,
+  index: ZoneIndex,
+): readonly Uint8Array[] | null {
   const servers: Uint8Array[] = [];
   for (let record = 0; record < zone.recordCount; record += 1) {
     if (recordType(zone, record) !== Type.NS) continue;

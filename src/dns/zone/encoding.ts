@@ -68,7 +68,7 @@ function findZeroSector(octets: Uint8Array): number {
  * Returns the reason why these octets cannot be part of a zone file, or null. `at` is their offset
  * in the file, a multiple of the sector size.
  */
-export function refuseForm(octets: Uint8Array, at = 0): string | null {
+export function findZoneFileRefusal(octets: Uint8Array, at = 0): string | null {
   const format = at === 0 ? detectFormat(octets) : null;
   if (format !== null && typeof format !== "string") return format.text;
 
@@ -81,8 +81,8 @@ export function refuseForm(octets: Uint8Array, at = 0): string | null {
  * Returns the file's text in UTF-8, without a copy if it already is. A string result is the reason
  * why it is not a zone file.
  */
-export function masterText(octets: Uint8Array): Uint8Array | string {
-  const refusal = refuseForm(octets);
+export function decodeMasterFile(octets: Uint8Array): Uint8Array | string {
+  const refusal = findZoneFileRefusal(octets);
   if (refusal !== null) return refusal;
 
   const format = detectFormat(octets);

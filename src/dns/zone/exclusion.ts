@@ -5,13 +5,15 @@
  */
 import { isSteerable, Type } from "../protocol/iana.ts";
 import { rdataNames } from "../protocol/rdata.ts";
-import { standsBesideCname } from "./findings.ts";
+import { mayCoexistWithCname } from "./findings.ts";
 import type { RRset } from "./records.ts";
 
 /** Whether one name cannot have both types (RFC 2181 §10.1). */
 export function excludes(a: number, b: number): boolean {
   if (a === b) return false;
-  return (a === Type.CNAME && !standsBesideCname(b)) || (b === Type.CNAME && !standsBesideCname(a));
+  return (
+    (a === Type.CNAME && !mayCoexistWithCname(b)) || (b === Type.CNAME && !mayCoexistWithCname(a))
+  );
 }
 
 /**
@@ -47,7 +49,7 @@ export const isAliasTarget = (rdata: Uint8Array): boolean =>
  * Whether these RRsets of one name have an ALIAS that cannot be followed because of A or AAAA
  * records beside it.
  */
-export function blockAlias(sets: readonly RRset[]): boolean {
+export function hasBlockedAlias(sets: readonly RRset[]): boolean {
   const target = sets.find(({ type }) => type === Type.ALIAS)?.rdatas[0];
   const isName = target !== undefined && isAliasTarget(target);
   return isName && sets.some(({ type }) => isAddress(type));

@@ -43,14 +43,14 @@ export function reportZone(check: Check, key: FaultKey, detail: string): void {
 }
 
 /** Returns the owner and type of a record for a message, such as `www.example.org. A`. */
-export function describe(check: Check, record: number): string {
+export function describeOwnerAndType(check: Check, record: number): string {
   const { zone } = check;
   const name = nameToText(zone.octets, recordOwnerAt(zone, record));
   return `${name} ${typeText(recordType(zone, record))}`;
 }
 
 /** Whether a type may coexist with a CNAME (RFC 2181 §10.1, RFC 4034 §3, §4). */
-export function standsBesideCname(type: number): boolean {
+export function mayCoexistWithCname(type: number): boolean {
   return (
     type === Type.CNAME ||
     type === Type.RRSIG ||
@@ -65,7 +65,7 @@ export function standsBesideCname(type: number): boolean {
  * Finds the static or steered wildcard that answers for a name that does not exist; null if none
  * does.
  */
-export function wildcardOf(check: Check, name: Uint8Array): Uint8Array | null {
+export function findCoveringWildcard(check: Check, name: Uint8Array): Uint8Array | null {
   const { zone, index } = check;
   for (let from = 0; name.length - from > zone.apex.length; ) {
     from += 1 + name[from]!;

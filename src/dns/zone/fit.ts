@@ -25,7 +25,7 @@ import { Type, typeText } from "../protocol/iana.ts";
 import { nameSize, nameToText } from "../protocol/names.ts";
 import { createFaultList, type FaultList } from "./fault-list.ts";
 import { report } from "./findings.ts";
-import { type MakeBuffer, withRecords, type ZoneIndex } from "./owner-index.ts";
+import { filterZoneRecords, type MakeBuffer, type ZoneIndex } from "./owner-index.ts";
 import { coveredType, recordOwnerAt, recordRdataSize, recordType } from "./records.ts";
 import {
   createSteeredTypes,
@@ -88,7 +88,7 @@ export function fitZone(
 
   const { left: removed, faults } = job;
   if (removed.size === 0) return { zone, index, faults };
-  return { ...withRecords(zone, (record) => !removed.has(record), make), faults };
+  return { ...filterZoneRecords(zone, (record) => !removed.has(record), make), faults };
 }
 
 interface FitJob extends FaultList {

@@ -16,13 +16,19 @@ import {
   createTokeniser,
   Entry,
   nextEntry,
-  restart,
+  restartTokeniser,
   TOKEN_QUOTED,
   type Tokeniser,
 } from "../protocol/tokens.ts";
 import { takeLast } from "./fault-list.ts";
 import { scanRecord } from "./record.ts";
-import { addFault, GENERATE_STEPS_MAX, type ScanState, sizeWith, stopTooLarge } from "./state.ts";
+import {
+  addFault,
+  estimateSizeWith,
+  GENERATE_STEPS_MAX,
+  type ScanState,
+  stopTooLarge,
+} from "./state.ts";
 
 /** A wider number fits no name. */
 const WIDTH_MAX = 255;
@@ -125,7 +131,7 @@ export function expandTemplate(template: string, iterator: number): string | nul
 }
 
 /** Executes the $GENERATE whose tokens the tokeniser holds. */
-export function generate(state: ScanState, tokeniser: Tokeniser): void {
+export function runGenerateDirective(state: ScanState, tokeniser: Tokeniser): void {
   const { list } = tokeniser;
   const words: string[] = [];
   for (let i = 0; i < list.count; i += 1) words.push(tokenText(list, i));
@@ -162,7 +168,7 @@ export function generate(state: ScanState, tokeniser: Tokeniser): void {
     return;
   }
   // Fail at once if the records would exceed the zone's size limit.
-  if (sizeWith(state, steps) > state.sizeMax) {
+  if (estimateSizeWith(state, steps) > state.sizeMax) {
     stopTooLarge(state, tokeniser);
     return;
   }
@@ -204,7 +210,7 @@ function scanGeneratedRecord(
   text: string,
 ): boolean {
   const octets = new TextEncoder().encode(text);
-  restart(tokeniser, line);
+  restartTokeniser(tokeniser, line);
   if (nextEntry(tokeniser, octets, octets.length, true) !== Entry.READY) return false;
   if (tokeniser.at !== octets.length || tokeniser.list.count === 0) return false;
   return scanRecord(state, tokeniser, line);

@@ -15,7 +15,7 @@ import { addFault, type ScanState } from "./state.ts";
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Whether any token from `index` on has a non-ASCII octet. */
-export function hasLetters({ octets, start, end, count }: TokenList, index: number): boolean {
+export function hasNonAsciiToken({ octets, start, end, count }: TokenList, index: number): boolean {
   let combinedBits = 0;
   for (let i = index; i < count; i += 1) {
     const to = end[i]!;
@@ -27,7 +27,7 @@ export function hasLetters({ octets, start, end, count }: TokenList, index: numb
 /**
  * Warns of curly quotes or invalid UTF-8 in the tokens from `index` on, at most once for a record.
  */
-export function checkLetters(state: ScanState, tokeniser: Tokeniser, index: number): void {
+export function checkTextCharacters(state: ScanState, tokeniser: Tokeniser, index: number): void {
   const { octets, start, end, flags, count } = tokeniser.list;
   for (let i = index; i < count; i += 1) {
     const from = start[i]!;

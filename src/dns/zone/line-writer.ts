@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Writes the records of an incoming zone transfer as zone file lines. The output equals that of
- * `lineOfReceived` (master.ts), but goes straight into a buffer, because building a million strings
+ * `receivedRecordToLine` (master.ts), but goes straight into a buffer, because building a million strings
  * takes longer than compiling the records.
  */
 import { type Field, ipv4, name as nameField } from "../protocol/fields.ts";
@@ -9,9 +9,9 @@ import { isPrivateType, typeText } from "../protocol/iana.ts";
 import { nameToText } from "../protocol/names.ts";
 import { rdataRow, validRdata } from "../protocol/rdata.ts";
 import { createSink, reserve, type Sink } from "../protocol/sink.ts";
-import { lineOfReceived } from "./master.ts";
+import { receivedRecordToLine } from "./master.ts";
 
-type Received = Parameters<typeof lineOfReceived>[0];
+type Received = Parameters<typeof receivedRecordToLine>[0];
 
 export interface LineWriter {
   /**
@@ -66,7 +66,7 @@ export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWrit
       const { owner, ttl, type, rdata } = record;
       const fields = isPrivateType(type) ? undefined : rdataRow(type)?.fields;
       const isValid = validRdata(type, rdata);
-      if (fields === undefined || !isValid) putText(sink, lineOfReceived(record));
+      if (fields === undefined || !isValid) putText(sink, receivedRecordToLine(record));
       else {
         if (ttl !== lastTtl || type !== lastType) {
           [lastTtl, lastType, ttlAndType.at] = [ttl, type, 0];

@@ -23,11 +23,11 @@ import { compareRRsets, type RRset } from "./records.ts";
 const PIECE_SIZE = 64 * 1024;
 
 /** Yields the text of a zone in pieces: its SOA, then `rrsets`, in which that SOA is skipped. */
-export function* masterFile(soa: RRset, rrsets: Iterable<RRset>): Generator<string> {
-  let piece = linesOf(soa);
+export function* generateMasterFile(soa: RRset, rrsets: Iterable<RRset>): Generator<string> {
+  let piece = rrsetToLines(soa);
   for (const rrset of rrsets) {
     if (rrset.type === Type.SOA && equalName(rrset.owner, soa.owner)) continue;
-    piece += linesOf(rrset);
+    piece += rrsetToLines(rrset);
     if (piece.length < PIECE_SIZE) continue;
     yield piece;
     piece = "";
@@ -36,8 +36,9 @@ export function* masterFile(soa: RRset, rrsets: Iterable<RRset>): Generator<stri
 }
 
 /** One line for each record: `www.example.org. 300 IN A 192.0.2.1`. */
-export function linesOf({ owner, ttl, type, rdatas, isOpaque }: RRset): string {
-  if (isOpaque) return rdatas.map((rdata) => lineOfReceived({ owner, ttl, type, rdata })).join("");
+export function rrsetToLines({ owner, ttl, type, rdatas, isOpaque }: RRset): string {
+  if (isOpaque)
+    return rdatas.map((rdata) => receivedRecordToLine({ owner, ttl, type, rdata })).join("");
   const head = `${nameToText(owner)} ${ttl} IN ${typeText(type)}`;
   let lines = "";
   for (const rdata of rdatas) lines += `${head} ${rdataToText(type, rdata)}\n`;
@@ -50,7 +51,9 @@ export function linesOf({ owner, ttl, type, rdatas, isOpaque }: RRset): string {
  * number, so that type 65401 does not become an ALIAS and a release without their mnemonic can read
  * the file.
  */
-export function lineOfReceived(record: Omit<RRset, "rdatas"> & { rdata: Uint8Array }): string {
+export function receivedRecordToLine(
+  record: Omit<RRset, "rdatas"> & { rdata: Uint8Array },
+): string {
   const { owner, ttl, type, rdata } = record;
   if (isPrivateType(type))
     return `${nameToText(owner)} ${ttl} IN TYPE${type} ${genericText(rdata)}\n`;
@@ -61,7 +64,7 @@ export function lineOfReceived(record: Omit<RRset, "rdatas"> & { rdata: Uint8Arr
 /** A removed or added record. */
 export interface DiffLine {
   readonly sign: "-" | "+";
-  /** As `linesOf` writes it, without the line end. */
+  /** As `rrsetToLines` writes it, without the line end. */
   readonly text: string;
 }
 
@@ -70,7 +73,8 @@ export interface DiffLine {
  * that is on both sides of `diff`, only the records that differ are listed.
  */
 export function diffLines({ removed, added }: ZoneDiff): readonly DiffLine[] {
-  const listLines = (rrset: RRset): readonly string[] => linesOf(rrset).split("\n").slice(0, -1);
+  const listLines = (rrset: RRset): readonly string[] =>
+    rrsetToLines(rrset).split("\n").slice(0, -1);
   const before = new Set(removed.flatMap(listLines));
   const after = new Set(added.flatMap(listLines));
   const sides = [

@@ -396,7 +396,7 @@ export function rrsetValue(zone: ZoneValue, index: ZoneIndex, from: number, to: 
 }
 
 /** All RRsets of a zone, owners by first appearance. RDATA are views. */
-export function* rrsetsOf(zone: ZoneValue, index: ZoneIndex): Generator<RRset> {
+export function* iterateRRsets(zone: ZoneValue, index: ZoneIndex): Generator<RRset> {
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     for (let from = index.start[owner]!; from < index.start[owner + 1]!; ) {
       const to = rrsetEnd(zone, index, owner, from);
@@ -407,7 +407,7 @@ export function* rrsetsOf(zone: ZoneValue, index: ZoneIndex): Generator<RRset> {
 }
 
 /** Returns a zone with only the records that pass `isKept`, and its index. */
-export function withRecords(
+export function filterZoneRecords(
   zone: ZoneValue,
   isKept: (record: number) => boolean,
   make: MakeBuffer | null = null,

@@ -67,7 +67,7 @@ export function createCollector(apex: Uint8Array): Collector {
  * Adds a record with a lower-case owner and valid RDATA, whose line begins at `textAt`. False if it is
  * outside of the zone (R1).
  */
-export function collect(
+export function collectReceivedRecord(
   collector: Collector,
   { owner, type, ttl, rdata }: Omit<RRset, "rdatas"> & { readonly rdata: Uint8Array },
   textAt: number,

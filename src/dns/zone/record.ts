@@ -23,16 +23,16 @@ import {
 import { isGeneric, servesAsOpaque, validRdata, writeRdata } from "../protocol/rdata.ts";
 import { get32, reserve } from "../protocol/sink.ts";
 import type { Tokeniser } from "../protocol/tokens.ts";
-import { checkLetters, hasLetters } from "./letters.ts";
+import { checkTextCharacters, hasNonAsciiToken } from "./letters.ts";
 import { CLASS_FLAG, mnemonicCode } from "./mnemonics.ts";
 import {
   addFault,
+  estimateSizeWith,
   mayGrow,
   OWNER_NONE,
   OWNER_OUTSIDE,
   OWNER_REFUSED,
   type ScanState,
-  sizeWith,
   stopTooLarge,
 } from "./state.ts";
 import {
@@ -122,8 +122,8 @@ export function scanRecord(state: ScanState, tokeniser: Tokeniser, line: number)
     );
     return false;
   }
-  if ((type === Type.TXT || type === Type.CAA) && hasLetters(list, index)) {
-    checkLetters(state, tokeniser, index);
+  if ((type === Type.TXT || type === Type.CAA) && hasNonAsciiToken(list, index)) {
+    checkTextCharacters(state, tokeniser, index);
   }
 
   ttl = resolveTtl(state, tokeniser, ttl, type, size);
@@ -277,7 +277,7 @@ function appendRecord(
 ): boolean {
   if (
     state.recordCount >= state.recordsMax ||
-    (sizeWith(state, 1) > state.sizeAllowed && !mayGrow(state))
+    (estimateSizeWith(state, 1) > state.sizeAllowed && !mayGrow(state))
   ) {
     stopTooLarge(state, tokeniser);
     return false;

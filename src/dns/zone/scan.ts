@@ -30,13 +30,13 @@ import {
   TOKEN_QUOTED,
   type Tokeniser,
 } from "../protocol/tokens.ts";
-import { directive } from "./directives.ts";
+import { runDirective } from "./directives.ts";
 import { FAULTS_MAX } from "./fault-list.ts";
 import { scanRecord } from "./record.ts";
-import { causeOf } from "./slips.ts";
+import { explainLikelyCause } from "./slips.ts";
 import {
   addFaultAt,
-  contextOf,
+  captureScanContext,
   createState,
   type ScanContext,
   type ScanOptions,
@@ -128,7 +128,7 @@ export function createScanner(options: ScanOptions): Scanner {
       if (!state.stopped) scan(pending, pendingSize, true);
       return { value: buildZoneValue(state), faults: state.faults };
     },
-    context: () => contextOf(state),
+    context: () => captureScanContext(state),
     position: () => pushedSize - pendingSize,
     line: () => tokeniser.line,
   };
@@ -179,7 +179,7 @@ function scanEntry(state: ScanState, tokeniser: Tokeniser): void {
   const { list } = tokeniser;
   const startsWithDollar = list.octets[list.start[0]!] === 0x24;
   if (startsWithDollar && !tokeniser.blank && (list.flags[0]! & TOKEN_QUOTED) === 0)
-    directive(state, tokeniser, scanFile);
+    runDirective(state, tokeniser, scanFile);
   else scanRecord(state, tokeniser, tokeniser.startLine);
 }
 
@@ -194,7 +194,7 @@ const TOO_LONG = "the entry that begins here is too long";
 
 function reportBrokenEntry(state: ScanState, tokeniser: Tokeniser, status: Entry): void {
   const { line, column } = placeInEntry(tokeniser, tokeniser.errorAt);
-  const cause = causeOf(tokeniser.list);
+  const cause = explainLikelyCause(tokeniser.list);
   switch (status) {
     case Entry.UNBALANCED_CLOSE:
       addFaultAt(state, "ZONE_PARENTHESES", line, column, `this ) has no matching (${cause}`);

@@ -12,10 +12,10 @@ import { HASH_LABEL_SIZE, putHashLabel } from "../protocol/hash-label.ts";
 import { Type } from "../protocol/iana.ts";
 import { get16 } from "../protocol/sink.ts";
 import {
+  filterZoneRecords,
   findRRset,
   type MakeBuffer,
   rrsetEnd,
-  withRecords,
   type ZoneIndex,
 } from "./owner-index.ts";
 import { coveredType, recordRdata, recordType } from "./records.ts";
@@ -57,7 +57,7 @@ export function signaturesFrom(
 }
 
 /** The signatures of an owner that cover `type`, as a run of `index.order`. */
-export function signaturesOf(
+export function findSignatureRange(
   zone: ZoneValue,
   index: ZoneIndex,
   owner: number,
@@ -74,7 +74,7 @@ export function signaturesOf(
  */
 export function isSigned(zone: ZoneValue, index: ZoneIndex): boolean {
   const apex = index.find(zone.apex, 0, zone.apex.length);
-  const [from, to] = apex < 0 ? [0, 0] : signaturesOf(zone, index, apex, Type.SOA);
+  const [from, to] = apex < 0 ? [0, 0] : findSignatureRange(zone, index, apex, Type.SOA);
   return from < to;
 }
 
@@ -83,7 +83,7 @@ export function isSigned(zone: ZoneValue, index: ZoneIndex): boolean {
  * complete, so it takes precedence over an NSEC chain that is being built or removed (RFC 5155
  * §10.4, §10.5).
  */
-export function denialForm(zone: ZoneValue, index: ZoneIndex): DenialForm | null {
+export function findDenialForm(zone: ZoneValue, index: ZoneIndex): DenialForm | null {
   const apex = index.find(zone.apex, 0, zone.apex.length);
   if (apex < 0) return null;
 
@@ -112,7 +112,7 @@ export function withoutNsec3(
   zone: ZoneValue,
   make?: MakeBuffer,
 ): { readonly zone: ZoneValue; readonly index: ZoneIndex } {
-  return withRecords(zone, (record) => !isNsec3Data(zone, record), make);
+  return filterZoneRecords(zone, (record) => !isNsec3Data(zone, record), make);
 }
 
 /** Whether the record is an NSEC3, or the signature of one. */

@@ -9,7 +9,7 @@ import { TOKEN_QUOTED, type TokenList } from "../protocol/tokens.ts";
  * Returns the hint for the entry in `list`, to be appended to its error message; "" if there is
  * none.
  */
-export function causeOf(list: TokenList): string {
+export function explainLikelyCause(list: TokenList): string {
   if (list.count === 0) return "";
   const { octets, start, end, flags } = list;
   const first = start[0]!;

@@ -12,7 +12,7 @@ import { isSubdomain } from "../protocol/names.ts";
 import { createSink, type Sink } from "../protocol/sink.ts";
 import { placeInEntry, type Tokeniser } from "../protocol/tokens.ts";
 import { addToList, createFaultList, type FaultList, hasRoom } from "./fault-list.ts";
-import { causeOf } from "./slips.ts";
+import { explainLikelyCause } from "./slips.ts";
 import { RECORD_WORDS } from "./value.ts";
 
 /** Files open at once, the zone file not counted; NSD has the same bound. */
@@ -187,7 +187,7 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
  * Estimates the zone's size in octets after `more` further records, each with at least one octet in
  * the pool.
  */
-export function sizeWith(state: ScanState, more: number): number {
+export function estimateSizeWith(state: ScanState, more: number): number {
   return state.sink.at + (state.recordCount + more) * RECORD_WORDS * 4 + more;
 }
 
@@ -196,7 +196,7 @@ const GROWTH_STEP = 2 * 1024 * 1024;
 
 /** Whether there is room for one more record. */
 export function mayGrow(state: ScanState): boolean {
-  const size = sizeWith(state, 1);
+  const size = estimateSizeWith(state, 1);
   if (size > state.sizeMax) return false;
 
   if (size > GROWTH_STEP)
@@ -217,7 +217,7 @@ export function stopTooLarge(state: ScanState, tokeniser: Tokeniser): void {
 }
 
 /** What the next line would inherit. */
-export function contextOf(state: ScanState): ScanContext {
+export function captureScanContext(state: ScanState): ScanContext {
   return {
     origin: state.sink.origin,
     ttlDefault: state.ttlDefault < 0 ? null : state.ttlDefault,
@@ -263,6 +263,6 @@ export function addFault(
   else if (list.count > 0) offset = list.end[list.count - 1]!;
 
   const { line, column } = placeInEntry(tokeniser, offset);
-  const cause = faults[key].severity === "error" ? causeOf(list) : "";
+  const cause = faults[key].severity === "error" ? explainLikelyCause(list) : "";
   addFaultAt(state, key, line, column, `${detail}${cause}`);
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for ACME challenges: `azimuth acme <verb>`. */
 
-import { absentLines } from "../../base/common/absent-text.ts";
+import { describeAbsentServers } from "../../base/common/absent-text.ts";
 import { durationCheck, nameCheck } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
 import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import { type ArgumentRow, type GroupRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
-import { challengeName } from "../../state/documents/challenge-name.ts";
+import { toChallengeOwner } from "../../state/documents/challenge-name.ts";
 import type { ChallengeStatus } from "../../state/documents/documents.ts";
 
 const PATH = "/api/v1/acme";
@@ -114,11 +114,11 @@ function runAcmeAdd(
   return ask(context, {
     method: "POST",
     path: `${PATH}/present`,
-    body: { fqdn: challengeName(name), value, for: duration },
+    body: { fqdn: toChallengeOwner(name), value, for: duration },
     read: ({ challenge }) => challenge,
     print: ({ name, until, warnings = [], ...servers }) => {
       const lines = [
-        [`${name} is served until ${until}.`, ...absentLines(servers)].join(" "),
+        [`${name} is served until ${until}.`, ...describeAbsentServers(servers)].join(" "),
         ...warnings.map((warning) => `warning: ${warning}`),
       ];
       return lines.map((line) => `${printable(line)}\n`).join("");
@@ -130,7 +130,7 @@ function runAcmeRemove(context: ServerContext, name: string, value: string): Pro
   return ask(context, {
     method: "POST",
     path: `${PATH}/cleanup`,
-    body: { fqdn: challengeName(name), value },
+    body: { fqdn: toChallengeOwner(name), value },
     read: ({ challenge }) => challenge,
     print: ({ name, missing = false }) => {
       const result = missing

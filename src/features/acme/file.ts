@@ -8,13 +8,13 @@
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
-import { updatesFinder } from "../../state/files/updates-file.ts";
+import { defineStateFile, logReadProblem, parseRows } from "../../state/files/state-file.ts";
+import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import {
   CHALLENGE_SCOPE,
   type Challenge,
+  challengeRowKey,
   challengeShape,
-  keyOf,
   putChallenge,
 } from "../../state/store/challenge-rows.ts";
 
@@ -22,7 +22,7 @@ const FILE_NAME = "challenges.json";
 /** Enough for a thousand challenges, each with the copied records of a large wildcard. */
 const SIZE_MAX = 16 * 1024 * 1024;
 
-const file = stateFile(FILE_NAME, {
+const file = defineStateFile(FILE_NAME, {
   sizeMax: SIZE_MAX,
   parse: (document) =>
     parseRows(document, "challenges", (row) => challengeShape.safeParse(row).data ?? null),
@@ -38,13 +38,13 @@ export interface OldChallenges {
 export function openOldChallenges(host: Host, isFollower: boolean): OldChallenges {
   const { stateFolder, log, store, loop } = host;
   const loaded = file.read(stateFolder);
-  logProblem(log, FILE_NAME, loaded);
+  logReadProblem(log, FILE_NAME, loaded);
   let waiting = loaded.value ?? [];
 
   const commit = async (challenges: readonly Challenge[]): Promise<boolean> => {
     const result = await store.commit(() => {
       const isNew = (challenge: Challenge): boolean =>
-        store.reader.get({ scope: CHALLENGE_SCOPE, key: keyOf(challenge) }) === null;
+        store.reader.get({ scope: CHALLENGE_SCOPE, key: challengeRowKey(challenge) }) === null;
       const writes = challenges.filter(isNew).map(putChallenge);
       return writes.length === 0 ? { declined: null } : { transaction: { reads: [], writes } };
     });
@@ -56,7 +56,7 @@ export function openOldChallenges(host: Host, isFollower: boolean): OldChallenge
     async takeOver() {
       if (waiting.length === 0) return;
 
-      const findJournal = updatesFinder(stateFolder);
+      const findJournal = createUpdatesFinder(stateFolder);
       const ready = waiting.filter(({ zone }) => {
         const record = loop.core.zones.get(zone);
         return record === undefined || findJournal(record.zone) === null;

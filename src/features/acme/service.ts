@@ -20,11 +20,11 @@ import { attempts } from "../../base/system/attempts.ts";
 import type { ResourceRecord } from "../../dns/protocol/message.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { StoreChanges } from "../../reconciler/desired/store.ts";
-import { changedTypes } from "../../reconciler/live-review/rollout.ts";
+import { listChangedTypes } from "../../reconciler/live-review/rollout.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import { createTurns } from "../../runtime/http/turns.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { CHALLENGE_LABEL, challengeName } from "../../state/documents/challenge-name.ts";
+import { CHALLENGE_LABEL, toChallengeOwner } from "../../state/documents/challenge-name.ts";
 import type {
   ChallengeReply,
   ChallengeRequest,
@@ -34,17 +34,17 @@ import {
   CHALLENGE_SCOPE,
   type Challenge,
   type ChallengePlace,
-  challengeOf,
+  challengeKeyPrefix,
+  challengeRowKey,
+  checkChallengeLimit,
+  createChallenge,
   decodeChallenge,
   deleteChallenge,
-  endingOf,
-  keyOf,
+  listChallengeRecords,
+  planChallengeRemoval,
   putChallenge,
-  recordsOf,
-  whyFull,
-  zoneKeys,
 } from "../../state/store/challenge-rows.ts";
-import { servingOf } from "../../state/store/progress.ts";
+import { checkChangeServed } from "../../state/store/progress.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import { zoneScope } from "../../state/store/zone-rows.ts";
 import { type OldChallenges, openOldChallenges } from "./file.ts";
@@ -92,7 +92,7 @@ export const service = defineService("acme", (host): ChallengeService => {
   const state: AcmeState = { host, rows: new Map(), old, inTurn: createTurns(), offsetMs: 0 };
   const listAll = (): Challenge[] => [
     ...state.rows.values(),
-    ...old.waiting().filter((challenge) => !state.rows.has(keyOf(challenge))),
+    ...old.waiting().filter((challenge) => !state.rows.has(challengeRowKey(challenge))),
   ];
 
   readRows(state, null);
@@ -100,7 +100,9 @@ export const service = defineService("acme", (host): ChallengeService => {
   return {
     list: () => listAll().map(challengeToStatus),
     temporary: (zone) =>
-      listAll().flatMap((challenge) => (challenge.zone === zone ? recordsOf(challenge) : [])),
+      listAll().flatMap((challenge) =>
+        challenge.zone === zone ? listChallengeRecords(challenge) : [],
+      ),
     add: (request) => addChallenge(state, request).catch(errorToReply),
     remove: (request) => removeChallenge(state, request).catch(errorToReply),
     onStore: (changes) => readRows(state, changes),
@@ -141,7 +143,7 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
   const { fqdn, value, forMs, by } = request;
   const initialPlace = findPlace(state, fqdn, request);
   if ("refusal" in initialPlace) return initialPlace;
-  const denied = checkRights(request, challengeOf(initialPlace, value, ""));
+  const denied = checkRights(request, createChallenge(initialPlace, value, ""));
   if (denied !== null) return denied;
 
   return retryOnConflict(state, initialPlace.zone, async (base) => {
@@ -149,7 +151,7 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
     const place = findPlace(state, fqdn, request);
     if ("refusal" in place) return place;
 
-    const newChallenge = challengeOf(
+    const newChallenge = createChallenge(
       place,
       value,
       new Date(readClusterTimeMs(state) + forMs).toISOString(),
@@ -157,9 +159,11 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
     const deniedNow = checkRights(request, newChallenge);
     if (deniedNow !== null) return deniedNow;
 
-    const existing = state.rows.get(keyOf(newChallenge));
+    const existing = state.rows.get(challengeRowKey(newChallenge));
     const limitReason =
-      existing === undefined ? whyFull([...state.rows.values()], newChallenge.zone) : null;
+      existing === undefined
+        ? checkChallengeLimit([...state.rows.values()], newChallenge.zone)
+        : null;
     if (limitReason !== null) return { refusal: limitReason, outcome: "unavailable" };
 
     const challenge = {
@@ -167,7 +171,12 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
       beside: [...(existing?.beside ?? []), ...newChallenge.beside],
     };
     const writes = [putChallenge(challenge)];
-    return commitChange(state, challenge, { base, by, writes, records: recordsOf(challenge) });
+    return commitChange(state, challenge, {
+      base,
+      by,
+      writes,
+      records: listChallengeRecords(challenge),
+    });
   });
 }
 
@@ -179,12 +188,14 @@ async function removeChallenge(
   const now = new Date(readClusterTimeMs(state)).toISOString();
   const candidates = [fqdn, toggleChallengeLabel(fqdn)].map((name) => {
     const place = findPlace(state, name, request);
-    return "refusal" in place ? place : challengeOf(place, value, now);
+    return "refusal" in place ? place : createChallenge(place, value, now);
   });
 
-  const keys = candidates.flatMap((candidate) => ("refusal" in candidate ? [] : keyOf(candidate)));
+  const keys = candidates.flatMap((candidate) =>
+    "refusal" in candidate ? [] : challengeRowKey(candidate),
+  );
   if (keys.length > 0) await catchUp(state);
-  if (state.old.waiting().some((challenge) => keys.includes(keyOf(challenge)))) {
+  if (state.old.waiting().some((challenge) => keys.includes(challengeRowKey(challenge)))) {
     return errorToReply(
       new Error(
         "the zone's journal from an earlier version is not moved into the store yet: try again",
@@ -235,7 +246,7 @@ function endChallenge(
 ): Promise<ChallengeReply> {
   const missing = { challenge: { ...challengeToStatus(target), missing: true } } as const;
   return retryOnConflict(state, target.zone, async (base) => {
-    const challenge = state.rows.get(keyOf(target));
+    const challenge = state.rows.get(challengeRowKey(target));
     if (challenge === undefined || !isDue(challenge)) return missing;
 
     const others = [...state.rows.values()].filter(
@@ -244,7 +255,7 @@ function endChallenge(
     const reply = await commitChange(state, challenge, {
       base,
       by,
-      ...endingOf(challenge, others),
+      ...planChallengeRemoval(challenge, others),
     });
     if (reply === null || "challenge" in reply || reply.outcome !== "refused") return reply;
 
@@ -284,14 +295,18 @@ async function commitChange(
   { base, by, records, writes }: Change,
 ): ReturnType<Attempt> {
   const { zone } = challenge;
-  const also = { base, reads: [{ scope: CHALLENGE_SCOPE, prefix: zoneKeys(zone) }], writes };
+  const also = {
+    base,
+    reads: [{ scope: CHALLENGE_SCOPE, prefix: challengeKeyPrefix(zone) }],
+    writes,
+  };
   const result = await host.transfer.change(zone, { serial: null, sets: [], records, by, also });
   host.store.poll();
 
   const { outcome, reason, isOutdated, unserved = [] } = result;
   if (outcome !== "done") return isOutdated ? null : { refusal: reason, outcome };
 
-  const warnings = await host.rollout.losses(zone, () => changedTypes(result), true);
+  const warnings = await host.rollout.losses(zone, () => listChangedTypes(result), true);
   const extraFields = {
     ...(unserved.length > 0 && listAbsent(unserved)),
     ...(warnings.length > 0 && { warnings }),
@@ -314,7 +329,7 @@ function retryOnConflict(
       // of the zone.
       const made = { version, scopes: [zoneScope(zone)] };
       const isTableBehind = (): boolean =>
-        !servingOf({ version, lagging: services.storeLags() }, made);
+        !checkChangeServed({ version, lagging: services.storeLags() }, made);
       while (isTableBehind() && performance.now() < deadline) await pause(POLL_MS);
 
       const reply = await attempt(version);
@@ -359,7 +374,7 @@ function findPlace(
  */
 function toggleChallengeLabel(fqdn: string): string {
   const bare = fqdn.replace(CHALLENGE_LABEL, "");
-  return bare === fqdn ? challengeName(fqdn) : bare;
+  return bare === fqdn ? toChallengeOwner(fqdn) : bare;
 }
 
 const readClusterTimeMs = ({ offsetMs }: AcmeState): number => Date.now() + offsetMs;

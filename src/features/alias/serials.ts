@@ -14,17 +14,17 @@
 import { indexById } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
-import { transferredAliases } from "../../reconciler/desired/wanted-transfers.ts";
+import { listTransferredAliases } from "../../reconciler/desired/wanted-transfers.ts";
 import type { Aliases } from "../../reconciler/jobs/aliases.ts";
 import type { Host, OtherRows } from "../../reconciler/service-host/service.ts";
 import { textDigest } from "../../serving/sign/offers.ts";
-import { served } from "../../steering/planning/state.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
-import { namesIn } from "../../steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Pool, Zone } from "../../steering/resource/types.ts";
-import { choiceOf, isFlattened } from "../../steering/rules/flatten.ts";
+import { createFlattenedChoice, isFlattened } from "../../steering/rules/flatten.ts";
 import { listOrders, NO_ORDERS, type Orders } from "../../steering/rules/orders.ts";
 
 export interface Serials {
@@ -69,7 +69,10 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
   const flattened = createFilter(apexOf, isFlattened);
 
   const listApexes = (): Set<string> =>
-    new Set([...aliases.zones.keys(), ...flattened(served(core).desired.zones).keys()]);
+    new Set([
+      ...aliases.zones.keys(),
+      ...flattened(servingConfiguration(core).desired.zones).keys(),
+    ]);
 
   let orders = NO_ORDERS;
   // Follows the orders: the drains and other forced states that take endpoints out of transfers.
@@ -91,7 +94,7 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
 
   // Queues each primary zone that allows transfers, and whose digest differs from the stored one.
   const walkZones = (): void => {
-    const computeDigest = createZoneDigester(served(core).desired, orders, aliases);
+    const computeDigest = createZoneDigester(servingConfiguration(core).desired, orders, aliases);
     const apexes = listApexes();
     for (const apex of storedDigests.keys()) if (!apexes.has(apex)) storedDigests.delete(apex);
 
@@ -109,7 +112,8 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
 
   return {
     tick() {
-      const isIdle = aliases.zones.size + flattened(served(core).desired.zones).size === 0;
+      const isIdle =
+        aliases.zones.size + flattened(servingConfiguration(core).desired.zones).size === 0;
       if (!isIdle) followOrders();
       if (isIdle || !isWriter()) {
         walkedPublication = -1;
@@ -119,7 +123,7 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
       }
 
       const now = host.now();
-      const { desired } = served(core);
+      const { desired } = servingConfiguration(core);
       const isUnchanged = walkedPublication === last.publications && walkedState === desired;
       if (running > 0 || now < walkAt || isUnchanged || core.policies.size === 0) return;
 
@@ -144,7 +148,9 @@ const zonePolicies = new WeakMap<Zone, readonly string[]>();
 
 function listFlattenedPolicies(zone: Zone): readonly string[] {
   if (!zonePolicies.has(zone)) {
-    const names = isFlattened(zone) ? namesIn(zone.steered).map(({ policy }) => policy) : [];
+    const names = isFlattened(zone)
+      ? iterateSteeredNames(zone.steered).map(({ policy }) => policy)
+      : [];
     zonePolicies.set(zone, [...new Set(names)].sort());
   }
   return zonePolicies.get(zone)!;
@@ -155,10 +161,14 @@ function listFlattenedPolicies(zone: Zone): readonly string[] {
  * null while the zone waits for the first lookup of an ALIAS.
  */
 function createZoneDigester(state: DesiredState, orders: Orders, aliases: Aliases) {
-  const records = transferredAliases(state, orders);
+  const records = listTransferredAliases(state, orders);
   const digestDiscovered = createDiscoveryDigester(state);
   const listWithheld = (id: string): readonly string[] =>
-    choiceOf({ pools: state.pools, orders }, indexById(state.policies), id).listWithheld();
+    createFlattenedChoice(
+      { pools: state.pools, orders },
+      indexById(state.policies),
+      id,
+    ).listWithheld();
 
   const cache = new Map<string, string | null>();
   return (zone: Zone): string | null => {
@@ -190,7 +200,7 @@ function createDiscoveryDigester(state: DesiredState): (policy: string) => reado
 
   const computeDigest = (id: string): readonly string[] => {
     const policy = byId.get(id);
-    const reached = policy && reachOf(policy, byId).pools;
+    const reached = policy && collectPolicyReach(policy, byId).pools;
     const policyPools = pools.filter((pool) => reached?.has(pool.id));
     const values = policyPools
       .flatMap(({ endpoints }) => endpoints)

@@ -13,20 +13,20 @@ import { askServer } from "../../runtime/terminal/client.ts";
 import type { AnycastConfig } from "../../state/config/node/anycast.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import type { AnycastOrder } from "../../state/documents/documents.ts";
-import { type AgentLog, createTroubles } from "../../steering/agent/log.ts";
+import { type AgentLog, createTroubleReporter } from "../../steering/agent/log.ts";
 import {
   type AnnouncementState,
+  createAnnouncementState,
   type Decision,
-  decide,
+  decideAnnouncement,
   type Finding,
   isOwnTurn,
-  judge,
-  newSite,
+  updateSiteHealth,
   wantsToLeave,
 } from "./decide.ts";
 import { createKeeper, type Keeper } from "./keeper.ts";
 import { openRoute } from "./route.ts";
-import { createSelfTest, targetsOf } from "./self-test.ts";
+import { createSelfTest, findTestTargets } from "./self-test.ts";
 import { openSites, type Sites } from "./sites.ts";
 
 export interface Announcer {
@@ -78,7 +78,7 @@ export async function startAnnouncer(
     log,
     test: createSelfTest(node.workers),
     names: anycast.sites.map(({ name }) => name),
-    site: newSite(wasAnnounced ?? true, performance.now()),
+    site: createAnnouncementState(wasAnnounced ?? true, performance.now()),
     isSettled: wasAnnounced !== null,
     order: null,
     isAsking: false,
@@ -87,7 +87,7 @@ export async function startAnnouncer(
   };
 
   const isAnnounced = (): boolean => state.site.announced && keeper.inForce() === true;
-  const sites = openSites(anycast, node.name, isAnnounced, createTroubles(log));
+  const sites = openSites(anycast, node.name, isAnnounced, createTroubleReporter(log));
   const running = runRounds(state, sites);
 
   return {
@@ -126,7 +126,7 @@ async function runRound(state: State, sites: Sites): Promise<Decision | null> {
   await Promise.all([exchangeWithServer(state), sites.listen()]);
 
   const finding = await testServer(state);
-  state.site = judge(state.site, finding, performance.now(), anycast);
+  state.site = updateSiteHealth(state.site, finding, performance.now(), anycast);
   const forced = state.order?.forced ?? null;
   state.isSettled ||= finding.kind === "sound" || !state.site.isWell;
   if (!state.isSettled) return null;
@@ -135,7 +135,7 @@ async function runRound(state: State, sites: Sites): Promise<Decision | null> {
   // same time (N3 of decide.ts).
   const isTurn = names.length === 0 || isOwnTurn(names, node.name, Date.now());
   const others = wantsToLeave(state.site, forced) ? await sites.countAnnounced() : 0;
-  return decide(state.site, finding, { forced, others, isOwnTurn: isTurn }, anycast);
+  return decideAnnouncement(state.site, finding, { forced, others, isOwnTurn: isTurn }, anycast);
 }
 
 /**
@@ -146,7 +146,7 @@ async function testServer({ node, anycast, order, silence, test }: State): Promi
   const prefixes = anycast.prefixes.map(({ text }) => text);
   const zone = anycast.ask === "" ? (order?.ask ?? null) : anycast.ask;
   const mayRefuse = anycast.ask === "" && order?.mayRefuse === true;
-  const finding = await test(await targetsOf(node.listen, prefixes), zone ?? ".", mayRefuse);
+  const finding = await test(await findTestTargets(node.listen, prefixes), zone ?? ".", mayRefuse);
   if (finding.kind === "dead" || finding.kind === "partial") return finding;
 
   if (order !== null && !order.ready.ok) {

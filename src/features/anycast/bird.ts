@@ -9,7 +9,7 @@
  */
 import { connect } from "node:net";
 import type { AnycastConfig } from "../../state/config/node/anycast.ts";
-import { holdingOf, type Route } from "./daemon.ts";
+import { type Route, summarizeAnnounced } from "./daemon.ts";
 
 /** How long BIRD may take for a reply. Milliseconds. */
 const REPLY_MS_MAX = 5000;
@@ -42,7 +42,7 @@ export function createBird({
         socket,
         protocols.map((name) => `show protocols "${name}"`),
       );
-      const enabled = holdingOf(replies.map(isUp));
+      const enabled = summarizeAnnounced(replies.map(isUp));
       if (enabled !== "all") return enabled;
 
       for (const commands of lookups) {

@@ -18,7 +18,7 @@ export interface Route {
 export type Run = (command: string, args: readonly string[]) => Promise<string>;
 
 /** Summarizes, from one flag for each prefix, how many of them the daemon announces. */
-export function holdingOf(isAnnounced: readonly boolean[]): Holding {
+export function summarizeAnnounced(isAnnounced: readonly boolean[]): Holding {
   if (!isAnnounced.includes(true)) return "none";
   return isAnnounced.includes(false) ? "some" : "all";
 }

@@ -59,7 +59,7 @@ export interface Decision {
 const CALM_MS = 2500;
 
 /** The state at the start. An existing route is kept as long as the server has no problem. */
-export function newSite(announced: boolean, now: number): AnnouncementState {
+export function createAnnouncementState(announced: boolean, now: number): AnnouncementState {
   const trouble = announced ? null : { from: now, to: now };
   return { announced, isWell: announced, wasWell: announced, trouble };
 }
@@ -68,7 +68,7 @@ export function newSite(announced: boolean, now: number): AnnouncementState {
  * Updates the server's health with the result of a round. It turns unhealthy after `downMs` (N1),
  * and healthy after `upMs` (N2).
  */
-export function judge(
+export function updateSiteHealth(
   site: AnnouncementState,
   { kind }: Finding,
   now: number,
@@ -95,7 +95,7 @@ export function wantsToLeave({ isWell }: AnnouncementState, forced: Forced): boo
  * Decides whether to announce. `others` is the number of other announced sites, or infinite if this
  * one decides alone. It only matters if `wantsToLeave` is true.
  */
-export function decide(
+export function decideAnnouncement(
   site: AnnouncementState,
   finding: Finding,
   { forced, others, isOwnTurn }: { forced: Forced; others: number; isOwnTurn: boolean },

@@ -9,7 +9,7 @@
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import type { AnycastConfig, AnycastPrefix } from "../../state/config/node/anycast.ts";
-import { type Holding, holdingOf, type Route } from "./daemon.ts";
+import { type Holding, type Route, summarizeAnnounced } from "./daemon.ts";
 
 /** Sends a command, and returns the lines of the reply. Rejects if ExaBGP refuses it. */
 export type Ask = (command: string) => Promise<readonly string[]>;
@@ -55,7 +55,7 @@ export function createExabgp(
       if (configuration.includes("adj-rib-out false;")) return confirmed;
 
       const routedPrefixes = (await ask("show adj-rib out extensive")).map(parseRoutePrefix);
-      const holding = holdingOf(prefixes.map(({ text }) => routedPrefixes.includes(text)));
+      const holding = summarizeAnnounced(prefixes.map(({ text }) => routedPrefixes.includes(text)));
       // That option is not known before the first `set`, so an empty list proves nothing.
       return holding === "none" && confirmed === null ? null : holding;
     },

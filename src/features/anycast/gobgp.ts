@@ -4,7 +4,7 @@
  * versions, while the command that is installed with the daemon always matches it.
  */
 import type { AnycastConfig, AnycastPrefix } from "../../state/config/node/anycast.ts";
-import { holdingOf, type Route, type Run } from "./daemon.ts";
+import { type Route, type Run, summarizeAnnounced } from "./daemon.ts";
 
 /**
  * Fields of `gobgp global rib --json` that only a path learned from a peer has: two of version 3,
@@ -31,7 +31,7 @@ export function createGobgp(
     pollMs: POLL_MS,
     async read() {
       const outputs = await Promise.all(prefixes.map((prefix) => runRibCommand("--json", prefix)));
-      return holdingOf(outputs.map((text, i) => hasOwnPath(text, prefixes[i]!.text)));
+      return summarizeAnnounced(outputs.map((text, i) => hasOwnPath(text, prefixes[i]!.text)));
     },
     async set(announced) {
       for (const prefix of prefixes) await runRibCommand(announced ? "add" : "del", prefix);

@@ -12,7 +12,7 @@ import { networkInterfaces } from "node:os";
 /** Timeout for a datagram that a socket sends to itself, which needs no network. Milliseconds. */
 const ECHO_MS_MAX = 200;
 
-export function interfaceAddresses(): readonly string[] {
+export function listInterfaceAddresses(): readonly string[] {
   return Object.values(networkInterfaces()).flatMap((entries) =>
     (entries ?? []).map((entry) => entry.address),
   );

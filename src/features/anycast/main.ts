@@ -34,7 +34,7 @@ export async function runAnnouncer(sources: NodeSources, log: AgentLog): Promise
   let announcer: Announcer | null = await startAnnouncer(node, node.anycast, log);
 
   const reload = async (): Promise<void> => {
-    const next = announcedIn(sources.read());
+    const next = requireAnycastSection(sources.read());
     if (typeof next === "string")
       return log(
         "error",
@@ -72,13 +72,13 @@ type Announced = NodeConfig & { readonly anycast: NonNullable<NodeConfig["anycas
 function readInitialConfig({ read, fallback }: NodeSources, log: AgentLog): Announced | string {
   const node = read();
   const fallbackNode = typeof node === "string" ? fallback() : null;
-  if (!fallbackNode?.anycast) return announcedIn(node);
+  if (!fallbackNode?.anycast) return requireAnycastSection(node);
   log("error", `the configuration has errors; the last good options are used: ${node}`);
-  return announcedIn(fallbackNode);
+  return requireAnycastSection(fallbackNode);
 }
 
 /** Returns the configuration if it has a section `anycast`, and otherwise an error message. */
-export function announcedIn(node: NodeConfig | string): Announced | string {
+export function requireAnycastSection(node: NodeConfig | string): Announced | string {
   if (typeof node === "string" || node.anycast) return node as Announced | string;
   return "the configuration has no node.anycast.through, so there is nothing to announce";
 }

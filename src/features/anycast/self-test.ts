@@ -14,7 +14,7 @@ import { askUdp } from "../../runtime/net/ask-udp.ts";
 import type { ListenAddress } from "../../state/config/listen.ts";
 import { contains, parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
 import type { Finding } from "./decide.ts";
-import { interfaceAddresses, isLocalAddress } from "./local-address.ts";
+import { isLocalAddress, listInterfaceAddresses } from "./local-address.ts";
 
 export interface Target {
   readonly host: string;
@@ -46,10 +46,10 @@ export interface Targets {
  * The anycast addresses that the server listens on. Only those of this machine can be tested: a query
  * to any other one would leave the machine, and another site would answer it.
  */
-export async function targetsOf(
+export async function findTestTargets(
   listen: readonly ListenAddress[],
   prefixes: readonly string[],
-  listed: readonly string[] = interfaceAddresses(),
+  listed: readonly string[] = listInterfaceAddresses(),
   isLocal = isLocalAddress,
 ): Promise<Targets> {
   const wanted = listen
@@ -130,7 +130,7 @@ export function createSelfTest(threads: number) {
       present.map(async (target) => {
         const datagrams = Array.from({ length: count }, () => queryTarget(target, question, false));
         const stream = queryTarget(target, question, true);
-        return findingOf(await Promise.all(datagrams), [await stream]);
+        return summarizeTestAnswers(await Promise.all(datagrams), [await stream]);
       }),
     );
 
@@ -148,7 +148,7 @@ const NO_ANSWER = "no answer";
  * Summarizes the answers of one address over UDP and TCP. Each entry is the fault of one answer, or
  * null if it was right.
  */
-export function findingOf(
+export function summarizeTestAnswers(
   datagrams: readonly (string | null)[],
   streams: readonly (string | null)[],
 ): Finding {

@@ -15,7 +15,7 @@ import type {
   AnycastStatus,
   ForcedStatus,
 } from "../../state/documents/documents.ts";
-import { warned } from "../../state/documents/symptom.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { service as statusService } from "../status/service.ts";
 
 export interface AnycastService {
@@ -52,7 +52,7 @@ export const service = defineService("anycast", (host) => {
       const { state = "announced", reason = "" } = anycast.status() ?? {};
       const isWithdrawnOnPurpose =
         (findForcedServerState(host.loop.core) ?? "up") !== "up" && state === "withdrawn";
-      return warned(
+      return symptomsFromWarnings(
         "anycast",
         state === "announced" || isWithdrawnOnPurpose ? [] : [reason || state],
       );

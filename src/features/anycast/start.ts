@@ -6,7 +6,7 @@ import { guardThread } from "../../runtime/telemetry/guard.ts";
 import { writeStderr } from "../../runtime/telemetry/stderr.ts";
 import { readNode, salvageNode } from "../../state/config/salvage.ts";
 import { createAgentLog } from "../../steering/agent/log.ts";
-import { announcedIn, runAnnouncer } from "./main.ts";
+import { requireAnycastSection, runAnnouncer } from "./main.ts";
 
 /** Returns the exit code. */
 export function announce(configFile: string): Promise<number> {
@@ -20,7 +20,7 @@ export function announce(configFile: string): Promise<number> {
 
 /** `azimuth announce --check`. Returns the exit code. */
 export function checkAnnouncer(configFile: string): number {
-  const node = announcedIn(readNode(configFile));
+  const node = requireAnycastSection(readNode(configFile));
   if (typeof node !== "string") return 0;
 
   writeStderr(`azimuth: ${node}\n`);

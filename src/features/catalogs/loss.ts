@@ -9,13 +9,13 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
-import { readStates } from "../../state/store/catalog-rows.ts";
+import { defineStateFile, logReadProblem, parseRows } from "../../state/files/state-file.ts";
+import { readCatalogStates } from "../../state/store/catalog-rows.ts";
 
 const FILE_NAME = "produced.json";
 
 /** The catalogs that were produced while the store had zones. */
-const file = stateFile(FILE_NAME, {
+const file = defineStateFile(FILE_NAME, {
   sizeMax: 1 << 20,
   parse: (document) =>
     parseRows(document, "catalogs", ({ apex }) => (typeof apex === "string" ? apex : null)),
@@ -32,7 +32,7 @@ export interface LossGuard {
 
 export function openLossGuard({ stateFolder, store, log }: Host): LossGuard {
   const loaded = file.read(stateFolder);
-  logProblem(log, FILE_NAME, loaded);
+  logReadProblem(log, FILE_NAME, loaded);
   let recorded = loaded.value ?? [];
 
   const save = (apexes: readonly string[]): void => {
@@ -52,7 +52,7 @@ export function openLossGuard({ stateFolder, store, log }: Host): LossGuard {
     readonly kept: readonly string[];
   } => {
     try {
-      const states = readStates(store.reader);
+      const states = readCatalogStates(store.reader);
       const hasZones = store.reader.list(ZONES_SCOPE, "", { after: "", limit: 1 }).length > 0;
       const produced = [...states].flatMap(([apex, { phase }]) =>
         phase === "removed" ? [] : apex,

@@ -14,9 +14,9 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { withChanges } from "../../base/common/sorted-list.ts";
 import { createProducer, type Producer } from "../../reconciler/desired/catalog-producer.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
-import { warned } from "../../state/documents/symptom.ts";
-import { CATALOGS_SCOPE, readStates } from "../../state/store/catalog-rows.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
+import { CATALOGS_SCOPE, readCatalogStates } from "../../state/store/catalog-rows.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState, ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 import { openLossGuard } from "./loss.ts";
 
@@ -65,11 +65,13 @@ export const service = defineService("catalogs", (host): Service => {
     tick: writer.retry,
     stopping: writer.stop,
     symptoms() {
-      return warned("catalogs", this.warnings!());
+      return symptomsFromWarnings("catalogs", this.warnings!());
     },
     warnings() {
       const { catalogs = [] } = configuration.state.loaded.state;
-      const clashing = catalogs.filter(({ apex }) => zoneAt(readOwnState(), apex) !== undefined);
+      const clashing = catalogs.filter(
+        ({ apex }) => findZoneByApex(readOwnState(), apex) !== undefined,
+      );
       const texts = clashing.map(
         ({ apex }) => `the catalog ${apex} is not produced: a zone has the same name`,
       );
@@ -94,7 +96,7 @@ function createServedCatalogs({ store }: Host) {
   const readPhases = (): void => {
     ready = null;
     try {
-      const states = [...readStates(store.reader)];
+      const states = [...readCatalogStates(store.reader)];
       complete = new Set(states.flatMap(([apex, { phase }]) => (phase === "complete" ? apex : [])));
       hasRows = states.some(([, { phase }]) => phase !== "removed");
     } catch {
@@ -120,8 +122,10 @@ function createServedCatalogs({ store }: Host) {
 
     // The result is built as a change of the last list, so that its users need not compare all
     // zones with the previous ones.
-    const { removed = [], put = [] } = last === null ? {} : zoneChanges(last.given, given);
-    const catalogZones = ready.zones.filter(({ apex }) => zoneAt(given, apex) === undefined);
+    const { removed = [], put = [] } = last === null ? {} : diffZones(last.given, given);
+    const catalogZones = ready.zones.filter(
+      ({ apex }) => findZoneByApex(given, apex) === undefined,
+    );
     const changes = { removed, put: [...put, ...catalogZones] };
     const zones = withChanges((last?.state ?? given).zones, changes, apexOf);
     last = { given, state: { ...given, zones } };

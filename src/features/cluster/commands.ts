@@ -19,7 +19,7 @@ import {
 import { chooseConfig } from "../../runtime/terminal/config-path.ts";
 import { type OptionRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import type { StagesRequest } from "../../state/revision/documents.ts";
-import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../state/revision/rollout.ts";
+import { checkRolloutStages, STAGE_SECS_MAX, STAGES_WANTED } from "../../state/revision/rollout.ts";
 import { parseDuration, parseSubject } from "../../steering/planning/forced-order.ts";
 import {
   type ChangeOptions,
@@ -115,7 +115,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       },
       {
         flags: "--stages <percentages>",
-        check: must((text) => stagesTrouble(parseStages(text)) === "", `${STAGES_WANTED}.`),
+        check: must((text) => checkRolloutStages(parseStages(text)) === "", `${STAGES_WANTED}.`),
         doc: "Stages of --staged, such as 5,30,100. Default: node.cluster.rollout.",
       },
       {

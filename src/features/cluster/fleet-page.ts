@@ -5,8 +5,8 @@
  */
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import type { FollowerDocument } from "../../state/revision/followers.ts";
-import { progressOf } from "../../state/revision/progress.ts";
-import { commonWarningLines } from "./served-text.ts";
+import { assessRevisionProgress } from "../../state/revision/progress.ts";
+import { listClusterWideWarnings } from "./served-text.ts";
 
 export interface FleetQuery {
   readonly find: string;
@@ -33,11 +33,11 @@ function rankFollower({
   return notes.some((list) => list?.length) ? 4 : 5;
 }
 
-export function fleetPage(cluster: ClusterDocument, query: FleetQuery): ClusterDocument {
+export function buildFleetPage(cluster: ClusterDocument, query: FleetQuery): ClusterDocument {
   const { revision, subscribers, absentSubscribers } = cluster;
-  const withProgress = <T extends Parameters<typeof progressOf>[0]>(server: T) => ({
+  const withProgress = <T extends Parameters<typeof assessRevisionProgress>[0]>(server: T) => ({
     ...server,
-    progress: progressOf(server, revision),
+    progress: assessRevisionProgress(server, revision),
   });
   const present = (subscribers ?? []).map(withProgress);
   const absent = absentSubscribers ?? [];
@@ -61,7 +61,7 @@ export function fleetPage(cluster: ClusterDocument, query: FleetQuery): ClusterD
     ...(absentSubscribers && {
       absentSubscribers: shown.filter((follower) => "seenAt" in follower),
     }),
-    warnings: commonWarningLines(cluster),
+    warnings: listClusterWideWarnings(cluster),
     followers: {
       connected: present.length,
       serving: present.filter(({ progress }) => progress === "serves").length,

@@ -3,17 +3,20 @@
  * Formats followers for `azimuth fleet`. A follower is a server that gets revisions and health from
  * a cluster, but does not vote in it.
  */
-import { partialRevision } from "../../base/common/partial-revision.ts";
+import { findPartialRevision } from "../../base/common/partial-revision.ts";
 import { type Cell, cell, tableText } from "../../runtime/terminal/table.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import type { FollowerDocument, FollowingDocument } from "../../state/revision/followers.ts";
-import { progressOf } from "../../state/revision/progress.ts";
+import { assessRevisionProgress } from "../../state/revision/progress.ts";
 
 /** The most rows that are shown. JSON output has all. */
 const SHOWN_MAX = 40;
 
-export function revisionCell(server: Parameters<typeof partialRevision>[0], latest: number): Cell {
-  const partial = partialRevision(server);
+export function formatRevisionCell(
+  server: Parameters<typeof findPartialRevision>[0],
+  latest: number,
+): Cell {
+  const partial = findPartialRevision(server);
   if (partial !== null) return cell(`${partial}, in part`, "warn");
   return cell(server.revision, server.revision === latest ? "plain" : "warn");
 }
@@ -22,7 +25,7 @@ export function revisionCell(server: Parameters<typeof partialRevision>[0], late
  * Formats the table of connected followers, those with problems first. Returns "" if there are
  * none.
  */
-export function followersText(
+export function formatFollowers(
   { subscribers: followers = [], revision }: ClusterDocument,
   colour: boolean,
   timeText: (iso: string) => string,
@@ -41,7 +44,7 @@ export function followersText(
     .map((follower): Cell[] => [
       cell(follower.name),
       cell(follower.follows),
-      revisionCell(follower, revision),
+      formatRevisionCell(follower, revision),
       cell(timeText(follower.since)),
       cell(follower.generation),
       ...(hasStore
@@ -61,18 +64,18 @@ export function followersText(
 
   const rest = followers.length - rows.length;
   const servingCount = followers.filter(
-    (follower) => progressOf(follower, revision) === "serves",
+    (follower) => assessRevisionProgress(follower, revision) === "serves",
   ).length;
   const more = rest > 0 ? `and ${rest} more; --json lists all\n` : "";
   const all = `${followers.length} servers that follow the cluster`;
-  const partial = followers.filter((follower) => partialRevision(follower) === revision).length;
+  const partial = followers.filter((follower) => findPartialRevision(follower) === revision).length;
   const inPart = partial === 0 ? "" : `, and ${partial} in part`;
   const summary = `${servingCount} of ${all} have revision ${revision}${inPart}.\n`;
   return `\n${tableText(columns, rows, colour)}${more}${summary}`;
 }
 
 /** Formats the status of this server, if it is a follower itself. */
-export function followingText(
+export function formatFollowerStatus(
   name: string,
   { server, generation, ageSecs, doubted, refused, inForce }: FollowingDocument,
   revision: number,

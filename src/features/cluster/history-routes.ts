@@ -20,18 +20,18 @@ import type {
 import { rollbackReason } from "../../state/revision/revision.ts";
 import { changesShape, rollbackShape } from "../../state/revision/schemas.ts";
 import {
-  answer,
   author,
-  authorOf,
-  baseIn,
-  breaksReply,
+  formatAuthor,
+  historyRowToDocument,
   noCluster,
   noMajority,
+  parseBaseRevision,
   reason,
-  resultReply,
-  revisionOf,
+  replyFromCluster,
+  replyWithBreakages,
+  replyWithChangeResult,
 } from "./replies.ts";
-import { warningsOf } from "./review-lines.ts";
+import { listReviewWarnings } from "./review-lines.ts";
 import { service } from "./service.ts";
 
 const params = { revision: "Number of the revision, or `latest` for the one in force." };
@@ -152,7 +152,7 @@ async function withRevision(
     return fieldReply("revision", `${JSON.stringify(text)} is not a revision number.`);
   }
 
-  return answer(view.get(service), { kind: "history" }, (history) => {
+  return replyFromCluster(view.get(service), { kind: "history" }, (history) => {
     const revision = isLatest
       ? currentRevision(history)
       : history.find(({ number }) => number === Number(text));
@@ -235,34 +235,37 @@ async function rollBack(
   const cluster = view.get(service);
 
   // An invalid If-Match gives a reply instead of a number.
-  const base = baseIn(ifMatch) ?? inForce;
+  const base = parseBaseRevision(ifMatch) ?? inForce;
   if (typeof base !== "number") return base;
-  if (base !== inForce) return resultReply(base, { kind: "conflict", current: inForce });
+  if (base !== inForce) return replyWithChangeResult(base, { kind: "conflict", current: inForce });
 
   if (withdraws !== null) {
     const isNamed = body.withdraws === withdraws.revision;
     const isTarget = body.withdraws === revision;
-    if (!isNamed || isTarget) return resultReply(base, { kind: "busy", ...withdraws });
+    if (!isNamed || isTarget) return replyWithChangeResult(base, { kind: "busy", ...withdraws });
   }
-  if (broken.length > 0 && !body.force) return breaksReply(broken);
+  if (broken.length > 0 && !body.force) return replyWithBreakages(broken);
 
   const origin = {
-    author: authorOf(body.author, caller),
+    author: formatAuthor(body.author, caller),
     reason: rollbackReason(revision, body.reason),
   };
   if (withdraws !== null) {
     const move = { kind: "move", percent: 0, revision: withdraws.revision, ...origin } as const;
-    const moved = await answer(cluster, move, jsonReply);
+    const moved = await replyFromCluster(cluster, move, jsonReply);
     if (moved.status !== 200) return moved;
   }
 
   if (changedFiles === 0) {
-    return { ...jsonReply(revisionOf(currentRevision(history)!)), headers: { etag: `"${base}"` } };
+    return {
+      ...jsonReply(historyRowToDocument(currentRevision(history)!)),
+      headers: { etag: `"${base}"` },
+    };
   }
 
   // The cluster thread looks up the list of files by `filesOf`.
   const files = { files: [], contents: [], filesOf: revision };
-  return answer(cluster, { kind: "change", base, ...origin, ...files }, (result) =>
-    resultReply(base, result, warningsOf(plan)),
+  return replyFromCluster(cluster, { kind: "change", base, ...origin, ...files }, (result) =>
+    replyWithChangeResult(base, result, listReviewWarnings(plan)),
   );
 }

@@ -13,19 +13,19 @@ import {
   type Tree,
 } from "../../state/revision/revision.ts";
 
-export function treeOf(folder: string, digest: FileDigest): Tree {
-  return parseTree(readKept(folder, digest).toString()) ?? new Map();
+export function readKeptTree(folder: string, digest: FileDigest): Tree {
+  return parseTree(readKeptFile(folder, digest).toString()) ?? new Map();
 }
 
-export function readKept(folder: string, digest: FileDigest): Buffer {
+export function readKeptFile(folder: string, digest: FileDigest): Buffer {
   if (digest === "") return Buffer.alloc(0);
-  const octets = ofKept(() => readFileSync(join(folder, FILES_FOLDER, digest)));
+  const octets = explainMissingFile(() => readFileSync(join(folder, FILES_FOLDER, digest)));
   if (digestOf(octets) !== digest) throw new Error(`the file with the digest ${digest} is damaged`);
   return octets;
 }
 
 /** Runs `access`, and explains a missing file: a follower gets no files of earlier revisions. */
-export function ofKept<T>(access: () => T): T {
+export function explainMissingFile<T>(access: () => T): T {
   try {
     return access();
   } catch (error) {

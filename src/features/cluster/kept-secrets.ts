@@ -13,7 +13,7 @@ import type { SharedFiles } from "../../cluster/client.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { KEPT_SECRET } from "../../state/config/checkout.ts";
 import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
-import { ask, type ClusterContext } from "./run-context.ts";
+import { askClusterOrExit, type ClusterContext } from "./run-context.ts";
 
 const NAMED_MAX = 5;
 
@@ -56,11 +56,11 @@ export async function restoreKeptSecrets(
 
 /** Null before the first revision. */
 async function fetchConfigInForce(context: ClusterContext): Promise<string | null> {
-  const { files } = await ask(context, { kind: "files", revision: null });
+  const { files } = await askClusterOrExit(context, { kind: "files", revision: null });
   const digest = new Map(files).get(SHARED_CONFIG_NAME);
   if (digest === undefined) return null;
 
-  const [octets] = await ask(context, { kind: "content", digests: [digest] });
+  const [octets] = await askClusterOrExit(context, { kind: "content", digests: [digest] });
   return textOf(octets!);
 }
 

@@ -17,7 +17,7 @@ import {
 import { readZone } from "../../reconciler/compile/zone.ts";
 import {
   type Answering,
-  ownersToKnow,
+  listOwnersToLookUp,
   reviewAddresses,
 } from "../../reconciler/review/addresses.ts";
 import type { EndpointStatus, ForcedStatus } from "../../state/documents/documents.ts";
@@ -29,7 +29,7 @@ import type { FindLookup, Found, Target } from "../../steering/discovery/types.t
 import { addressWithPort } from "../../steering/health/targets.ts";
 import type { ForcedState, JudgedStatus } from "../../steering/health/verdict.ts";
 import type { PresentHealth } from "../../steering/planning/lost-addresses.ts";
-import { zoneAbove } from "../../steering/resource/changes.ts";
+import { findEnclosingZone } from "../../steering/resource/changes.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 
 export interface Revisions {
@@ -54,7 +54,7 @@ interface LookupDocument {
 }
 
 /** Returns one line for each loss, or a string with the reason why the check failed. */
-export async function localLosses(
+export async function computeLossesLocally(
   { before, after, read }: Revisions,
   reported: Reported,
 ): Promise<readonly string[] | string> {
@@ -68,7 +68,7 @@ export async function localLosses(
     if (newConfig === null) return "the new revision has errors";
 
     const [owners, find] = [
-      ownersToKnow(oldConfig.state, newConfig.state),
+      listOwnersToLookUp(oldConfig.state, newConfig.state),
       createLookupFinder(reported.lookups),
     ];
     return reviewAddresses(
@@ -97,7 +97,9 @@ async function loadAnswering(
   find: FindLookup,
 ): Promise<Answering> {
   const types = new Map<string, readonly number[]>();
-  for (const [zone, zoneOwners] of Map.groupBy(owners, (owner) => zoneAbove(state, owner))) {
+  for (const [zone, zoneOwners] of Map.groupBy(owners, (owner) =>
+    findEnclosingZone(state, owner),
+  )) {
     if (zone !== undefined && !hasOwnFile(zone)) continue;
     const file = zone && (await fetchZone(source, pathOf(zone)));
     // Undefined if there is no zone or no file, so that the names have no records. Null if the file

@@ -7,7 +7,7 @@
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
 import { readRegular } from "../../base/system/file.ts";
-import { type SharedFiles, sharedFiles } from "../../cluster/client.ts";
+import { collectSharedFiles, type SharedFiles } from "../../cluster/client.ts";
 import { treeDigest } from "../../cluster/thread/files.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { writePieces } from "../../state/files/write-file.ts";
@@ -22,7 +22,7 @@ const TREE_FILE = "cluster/own-tree";
 
 /** Throws if the files cannot be collected or saved. */
 export function keepOwnFiles(stateFolder: string, configFile: string): void {
-  const shared = sharedFiles(configFile);
+  const shared = collectSharedFiles(configFile);
   if ("error" in shared) throw new Error(shared.error);
 
   const tree = treeDigest(new Map(shared.files.map(({ path, digest }) => [path, digest])));

@@ -20,7 +20,7 @@ import type {
   HistoryRow,
   RevisionDocument,
 } from "../../state/revision/documents.ts";
-import { busyText } from "../../state/revision/rollout.ts";
+import { describeBusyRollout } from "../../state/revision/rollout.ts";
 import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
 import type { ClusterAccess } from "./service.ts";
 
@@ -53,7 +53,7 @@ export const noMajority = one(
  * Asks the cluster thread, and passes its answer to `reply`. A refusal becomes a problem with the
  * HTTP `status`.
  */
-export async function answer<K extends ClusterQuestion["kind"]>(
+export async function replyFromCluster<K extends ClusterQuestion["kind"]>(
   cluster: ClusterAccess,
   question: Extract<ClusterQuestion, { readonly kind: K }>,
   reply: (value: ClusterAnswers[K]) => Reply | Promise<Reply>,
@@ -66,12 +66,12 @@ export async function answer<K extends ClusterQuestion["kind"]>(
 }
 
 /** The name that the client gives is shown beside its verified identity. */
-export function authorOf(name: string, caller: string): string {
+export function formatAuthor(name: string, caller: string): string {
   if (caller === "") return name;
   return name === "" ? caller : `${name} (${caller})`;
 }
 
-export function revisionOf({
+export function historyRowToDocument({
   number,
   atMs,
   author,
@@ -83,7 +83,7 @@ export function revisionOf({
   return { ...summary, rollout: { percent: rollout.percent, why: rollout.why } };
 }
 
-export function resultReply(
+export function replyWithChangeResult(
   base: number,
   result: ChangeResult,
   warnings: readonly string[] = [],
@@ -94,18 +94,18 @@ export function resultReply(
   }
   if (result.kind === "busy") {
     const { revision, percent } = result;
-    return problemReply(409, `${busyText(revision, percent)}.`);
+    return problemReply(409, `${describeBusyRollout(revision, percent)}.`);
   }
 
   const { revision } = result;
-  const document = { ...revisionOf(revision), ...(warnings.length > 0 && { warnings }) };
+  const document = { ...historyRowToDocument(revision), ...(warnings.length > 0 && { warnings }) };
   return { ...jsonReply(document), headers: { etag: `"${revision.number}"` } };
 }
 
 const BREAKS =
   'The files are refused: they would break changes made by API, or harm clients, secondaries or validators. Resolve the listed problems, or use --force (API: "force": true).';
 
-export function breaksReply(broken: readonly string[]): Reply {
+export function replyWithBreakages(broken: readonly string[]): Reply {
   const errors = broken.map((detail) => ({ field: "force", detail }));
   return problemReply(422, BREAKS, broken, errors);
 }
@@ -114,7 +114,7 @@ export function breaksReply(broken: readonly string[]): Reply {
  * Returns the revision that If-Match names, null if any will do, or an error reply if the header is
  * invalid.
  */
-export function baseIn(ifMatch: string | undefined): number | null | Reply {
+export function parseBaseRevision(ifMatch: string | undefined): number | null | Reply {
   if (ifMatch === undefined || ifMatch.trim() === "*") return null;
   const digits = /^\s*"(\d{1,9})"\s*$/.exec(ifMatch)?.[1];
   if (digits !== undefined) return Number(digits);

@@ -5,7 +5,7 @@
  */
 import type { PreviewDocument } from "../../state/revision/documents.ts";
 
-export function warningsOf(review: Partial<PreviewDocument>): readonly string[] {
+export function listReviewWarnings(review: Partial<PreviewDocument>): readonly string[] {
   const { harms = [], losses = [], broken = [], overridden = [], findings = [] } = review;
   const lost = overridden.map((line) => `the files override a change: ${line}`);
   return [...new Set([...harms, ...losses, ...broken, ...lost, ...findings])];

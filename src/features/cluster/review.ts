@@ -13,9 +13,9 @@ import { request } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { isConfirmed } from "../../runtime/terminal/terminal.ts";
 import type { PreviewDocument } from "../../state/revision/documents.ts";
-import { SHARED_CONFIG_NAME, treeChanges } from "../../state/revision/revision.ts";
+import { diffTrees, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import type { Revisions } from "./local-losses.ts";
-import { type ClusterContext, tryAsk } from "./run-context.ts";
+import { type ClusterContext, tryAskCluster } from "./run-context.ts";
 
 export interface ReviewOptions {
   readonly keepAddresses?: true;
@@ -218,7 +218,7 @@ async function requestPreview(
     for (const digest of preview.missing) {
       const data = await read(digest);
       const wholeFile = { digest, size: data.length, offset: 0, data };
-      const kept = await tryAsk(context, { kind: "keep", ...wholeFile });
+      const kept = await tryAskCluster(context, { kind: "keep", ...wholeFile });
       if (kept.kind !== "answer") return kept.detail;
     }
   }
@@ -226,7 +226,7 @@ async function requestPreview(
 }
 
 function listChangedFiles(before: Revisions["before"], after: Revisions["after"]) {
-  const changes = [...treeChanges(new Map(before), new Map(after))];
+  const changes = [...diffTrees(new Map(before), new Map(after))];
   const files = changes.flatMap(([path, digest]) => (digest === null ? [] : { path, digest }));
   const removed = changes.flatMap(([path, digest]) => (digest === null ? path : []));
   return { files, removed };

@@ -10,17 +10,17 @@ import { join } from "node:path";
 import { textOf } from "../../base/common/text.ts";
 import type { ChangesDocument } from "../../state/revision/documents.ts";
 import {
+  diffTrees,
   FILES_FOLDER,
   type FileDigest,
   SHARED_CONFIG_NAME,
   type Tree,
   type TreeChanges,
-  treeChanges,
 } from "../../state/revision/revision.ts";
 import type { Put } from "../../state/store/transaction.ts";
 import { createDiffMasks } from "./diff-mask.ts";
 import type { RepairJob } from "./export-repair/job.ts";
-import { ofKept, readKept, treeOf } from "./kept-files.ts";
+import { explainMissingFile, readKeptFile, readKeptTree } from "./kept-files.ts";
 import { diffTexts } from "./line-diff.ts";
 
 /** The digests of two lists of files; "" before the first revision. */
@@ -62,14 +62,14 @@ export interface RevisionTask {
 }
 
 function listTreeChanges(folder: string, { before, after }: TwoTrees): TreeChanges {
-  return treeChanges(treeOf(folder, before), treeOf(folder, after));
+  return diffTrees(readKeptTree(folder, before), readKeptTree(folder, after));
 }
 
 /** Returns one page of the changed files, with the configuration first. */
 function diffRevisions(folder: string, job: DiffJob): Omit<ChangesDocument, "from" | "to"> {
-  const old = treeOf(folder, job.before);
-  const next = treeOf(folder, job.after);
-  const changed = treeChanges(old, next);
+  const old = readKeptTree(folder, job.before);
+  const next = readKeptTree(folder, job.after);
+  const changed = diffTrees(old, next);
 
   const find = job.find.toLowerCase();
   const sorted = [...changed.keys()].filter((path) => path.toLowerCase().includes(find)).sort();
@@ -77,7 +77,8 @@ function diffRevisions(folder: string, job: DiffJob): Omit<ChangesDocument, "fro
   const paths =
     configIndex < 0 ? sorted : [SHARED_CONFIG_NAME, ...sorted.toSpliced(configIndex, 1)];
 
-  const readConfig = (tree: Tree) => textOf(readKept(folder, tree.get(SHARED_CONFIG_NAME) ?? ""));
+  const readConfig = (tree: Tree) =>
+    textOf(readKeptFile(folder, tree.get(SHARED_CONFIG_NAME) ?? ""));
   const findMask = job.hasLines ? createDiffMasks([old, next].map(readConfig)) : null;
 
   const files: ChangedFile[] = [];
@@ -108,12 +109,12 @@ function diffFile(
   mask: (line: string) => string,
 ): Omit<ChangedFile, "path" | "change"> {
   const [sizeBefore = 0, sizeAfter = 0] = digests.map((digest) =>
-    digest === "" ? 0 : ofKept(() => statSync(join(folder, FILES_FOLDER, digest)).size),
+    digest === "" ? 0 : explainMissingFile(() => statSync(join(folder, FILES_FOLDER, digest)).size),
   );
   const sizes = { sizeBefore, sizeAfter };
   if (Math.max(sizeBefore, sizeAfter) > SIZE_MAX) return { ...sizes, shown: "large" };
 
-  const contents = digests.map((digest) => readKept(folder, digest));
+  const contents = digests.map((digest) => readKeptFile(folder, digest));
   if (contents.some((octets) => octets.includes(0))) return { ...sizes, shown: "binary" };
 
   const lines = [];

@@ -6,14 +6,14 @@
 
 import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { RolloutDocument } from "../../state/revision/documents.ts";
-import { timeText } from "./text.ts";
+import { formatIsoSeconds } from "./text.ts";
 
 /** The notice for a revision that changes no policy. */
 export const NOT_STAGED =
   "It changes no steering, and only steering is rolled out in stages: it takes effect at 100 %.";
 const POLICIES_SHOWN = 5;
 
-export function rolloutText(rollout: RolloutDocument, colour: boolean): string {
+export function formatRollout(rollout: RolloutDocument, colour: boolean): string {
   const { revision, percent } = rollout;
   if (revision === 0) return "No revision was rolled out in stages yet.\n";
 
@@ -46,7 +46,7 @@ function describePolicies({ policies }: RolloutDocument): readonly string[] {
 
 /** Describes the last move, for example ` since 2026-12-20 09:10:11Z, by ada: reason`. */
 function describeLastMove({ since, movedBy, why }: RolloutDocument, word: "at" | "since"): string {
-  const time = since === null ? "" : ` ${word} ${timeText(since)}`;
+  const time = since === null ? "" : ` ${word} ${formatIsoSeconds(since)}`;
   return `${time}${movedBy === "" ? "" : `, by ${movedBy}`}${why === "" ? "" : `: ${why}`}`;
 }
 

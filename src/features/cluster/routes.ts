@@ -20,29 +20,29 @@ import type {
   PreviewDocument,
   RevisionFiles,
 } from "../../state/revision/documents.ts";
-import { isInside, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
+import { isSafeRelativePath, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import {
+  checkRolloutStages,
+  createFailedReview,
   STAGE_SECS_MAX,
   STAGES_WANTED,
-  stagesTrouble,
-  unreviewed,
 } from "../../state/revision/rollout.ts";
 import { idField } from "../../steering/resource/fields.ts";
-import { fleetPage } from "./fleet-page.ts";
+import { buildFleetPage } from "./fleet-page.ts";
 import { historyRoutes } from "./history-routes.ts";
 import {
-  answer,
   author,
-  authorOf,
-  baseIn,
-  breaksReply,
+  formatAuthor,
+  historyRowToDocument,
   noCluster,
   noMajority,
+  parseBaseRevision,
   reason,
-  resultReply,
-  revisionOf,
+  replyFromCluster,
+  replyWithBreakages,
+  replyWithChangeResult,
 } from "./replies.ts";
-import { warningsOf } from "./review-lines.ts";
+import { listReviewWarnings } from "./review-lines.ts";
 import { type ClusterAccess, service } from "./service.ts";
 
 const route = routeOf(service);
@@ -53,7 +53,10 @@ const filePath = z
   .string()
   .min(1)
   .max(4096)
-  .refine(isInside, "must be relative, without `.`, `..`, empty parts or control characters");
+  .refine(
+    isSafeRelativePath,
+    "must be relative, without `.`, `..`, empty parts or control characters",
+  );
 
 const serverBody = deferStrictObject(() => ({
   address: z
@@ -70,7 +73,7 @@ const serverBody = deferStrictObject(() => ({
 const stagedBody = deferStrictObject(() => ({
   stages: z
     .array(z.int().min(1).max(100))
-    .refine((stages) => stagesTrouble(stages) === "", STAGES_WANTED)
+    .refine((stages) => checkRolloutStages(stages) === "", STAGES_WANTED)
     .optional()
     .describe("Percentages of the clients in ascending order, such as `[5, 30, 100]`."),
   stageSecs: z.int().min(1).max(STAGE_SECS_MAX).optional().describe("Seconds for each stage."),
@@ -166,7 +169,7 @@ const stagedRoutes: readonly RouteRow[] = [
     doc: "The revision that is rolled out in stages, or else the last one that was.",
     query: noQuery,
     replies: [one("Rollout", "The rollout; revision 0 if there was none."), noCluster],
-    handle: (cluster) => answer(cluster, { kind: "rollout" }, jsonReply),
+    handle: (cluster) => replyFromCluster(cluster, { kind: "rollout" }, jsonReply),
   }),
   route({
     id: "promoteRollout",
@@ -195,7 +198,9 @@ const stagedRoutes: readonly RouteRow[] = [
     query: noQuery,
     replies: [one("PromotionPreview", "The review; empty without a rollout."), noCluster],
     handle: (cluster) =>
-      answer(cluster, { kind: "rollout" }, async () => jsonReply(await cluster.reviewPromotion())),
+      replyFromCluster(cluster, { kind: "rollout" }, async () =>
+        jsonReply(await cluster.reviewPromotion()),
+      ),
   }),
   route({
     id: "abortRollout",
@@ -228,7 +233,9 @@ export const routes: readonly RouteRow[] = [
     query: fleetQuery,
     replies: [one("Fleet", "The servers."), noCluster, noMajority],
     handle: (cluster, query) =>
-      answer(cluster, { kind: "fleet" }, (fleet) => jsonReply(fleetPage(fleet, query))),
+      replyFromCluster(cluster, { kind: "fleet" }, (fleet) =>
+        jsonReply(buildFleetPage(fleet, query)),
+      ),
   }),
   route({
     id: "addServer",
@@ -249,7 +256,7 @@ export const routes: readonly RouteRow[] = [
       changeServer(cluster, params["server"]!, {
         address,
         removed: false,
-        author: authorOf(fields.author, caller),
+        author: formatAuthor(fields.author, caller),
       }),
   }),
   route({
@@ -270,7 +277,7 @@ export const routes: readonly RouteRow[] = [
       changeServer(cluster, params["server"]!, {
         address: "",
         removed: true,
-        author: authorOf(query.author, caller),
+        author: formatAuthor(query.author, caller),
       }),
   }),
   route({
@@ -282,7 +289,9 @@ export const routes: readonly RouteRow[] = [
     query: noQuery,
     replies: [list("Revision", "The revisions."), noCluster],
     handle: (cluster) =>
-      answer(cluster, { kind: "history" }, (revisions) => jsonReply(revisions.map(revisionOf))),
+      replyFromCluster(cluster, { kind: "history" }, (revisions) =>
+        jsonReply(revisions.map(historyRowToDocument)),
+      ),
   }),
   route({
     id: "createRevision",
@@ -343,7 +352,7 @@ export const routes: readonly RouteRow[] = [
         return fieldReply("revision", `${JSON.stringify(text)} is not a revision number.`);
       }
       const revision = text === "latest" ? null : Number(text);
-      return answer(
+      return replyFromCluster(
         cluster,
         { kind: "files", revision },
         replyWithFiles,
@@ -362,7 +371,7 @@ export const routes: readonly RouteRow[] = [
     replies: [one("FilePart", "The part."), noCluster],
     handle: (cluster, { offset }, { params }) =>
       digest.safeParse(params["digest"]).success
-        ? answer(
+        ? replyFromCluster(
             cluster,
             { kind: "piece", digest: params["digest"]!, offset },
             replyWithFilePart,
@@ -387,7 +396,7 @@ export const routes: readonly RouteRow[] = [
       }
       const octets = Uint8Array.from(Buffer.from(data, "base64"));
       const question = { kind: "keep", digest: params["digest"]!, ...part, data: octets } as const;
-      return answer(cluster, question, doneReply, 422);
+      return replyFromCluster(cluster, question, doneReply, 422);
     },
   }),
   ...stagedRoutes,
@@ -404,17 +413,19 @@ function changeServer(
   if (!idField.safeParse(name).success) {
     return fieldReply("server", `${JSON.stringify(name)} is not a server name.`);
   }
-  return answer(cluster, { kind: "server", name, ...request }, doneReply, 422);
+  return replyFromCluster(cluster, { kind: "server", name, ...request }, doneReply, 422);
 }
 
 function moveRollout(cluster: ClusterAccess, caller: string, request: MoveRequest): Promise<Reply> {
-  const author = authorOf(request.author, caller);
-  return answer(cluster, { kind: "move", ...request, author }, jsonReply, 422);
+  const author = formatAuthor(request.author, caller);
+  return replyFromCluster(cluster, { kind: "move", ...request, author }, jsonReply, 422);
 }
 
 function replyWithFiles({ revision, files }: RevisionFiles): Reply {
   const summary =
-    revision === null ? { number: 0, at: null, author: "", reason: "" } : revisionOf(revision);
+    revision === null
+      ? { number: 0, at: null, author: "", reason: "" }
+      : historyRowToDocument(revision);
   const rows = files.map(([path, digest]) => ({ path, digest }));
   return { ...jsonReply({ ...summary, files: rows }), headers: { etag: `"${summary.number}"` } };
 }
@@ -433,7 +444,7 @@ async function createRevision(
   { caller, ifMatch }: { readonly caller: string; readonly ifMatch?: string | undefined },
   body: z.infer<typeof revisionBody>,
 ): Promise<Reply> {
-  const requestedBase = baseIn(ifMatch);
+  const requestedBase = parseBaseRevision(ifMatch);
   if (requestedBase !== null && typeof requestedBase !== "number") return requestedBase;
 
   const files = body.files.map((file) => [file.path, file.digest] as const);
@@ -443,20 +454,22 @@ async function createRevision(
   const review: Partial<PreviewDocument> =
     preview.kind === "answer"
       ? (preview.value as PreviewDocument)
-      : { harms: unreviewed(preview.detail).warnings };
+      : { harms: createFailedReview(preview.detail).warnings };
   if (review.broken?.length && !body.force && !body.staged?.force)
-    return breaksReply(review.broken);
+    return replyWithBreakages(review.broken);
 
   const proposeOnBase = (base: number): Promise<Reply> => {
-    const origin = { author: authorOf(body.author, caller), reason: body.reason };
+    const origin = { author: formatAuthor(body.author, caller), reason: body.reason };
     const options = { staged: body.staged, ...(body.force && { force: true as const }) };
     const request = { kind: "change", base, ...origin, files, contents: [], ...options } as const;
-    return answer(cluster, request, (result) => resultReply(base, result, warningsOf(review)));
+    return replyFromCluster(cluster, request, (result) =>
+      replyWithChangeResult(base, result, listReviewWarnings(review)),
+    );
   };
 
   if (requestedBase !== null) return proposeOnBase(requestedBase);
   const latest = await cluster.ask({ kind: "files", revision: null });
   if (latest.kind !== "answer")
-    return answer(cluster, { kind: "files", revision: null }, replyWithFiles);
+    return replyFromCluster(cluster, { kind: "files", revision: null }, replyWithFiles);
   return proposeOnBase((latest.value as RevisionFiles).revision?.number ?? 0);
 }

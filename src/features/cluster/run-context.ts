@@ -16,9 +16,9 @@ import { askClusterRemote } from "./remote.ts";
 /** The heavier modules that these commands use. Each is imported on first use. */
 export const ownActions = {
   check: lazy(async () => (await import("../../reconciler/offline/offline.ts")).checkConfig),
-  sharedFiles: lazy(async () => (await import("../../cluster/client.ts")).sharedFiles),
+  sharedFiles: lazy(async () => (await import("../../cluster/client.ts")).collectSharedFiles),
   askCluster: lazy(async () => (await import("../../cluster/client.ts")).askCluster),
-  localLosses: lazy(async () => (await import("./local-losses.ts")).localLosses),
+  localLosses: lazy(async () => (await import("./local-losses.ts")).computeLossesLocally),
   readOwnFiles: lazy(async () => (await import("./own-files.ts")).readOwnFiles),
 };
 
@@ -39,19 +39,19 @@ class CommandEnded extends Error {
 }
 
 /**
- * Asks the cluster. If there is no answer, prints the reason and ends the command (see `endWith`).
+ * Asks the cluster. If there is no answer, prints the reason and ends the command (see `catchCommandEnd`).
  */
-export async function ask<K extends ClusterQuestion["kind"]>(
+export async function askClusterOrExit<K extends ClusterQuestion["kind"]>(
   context: ClusterContext,
   question: Extract<ClusterQuestion, { readonly kind: K }>,
 ): Promise<ClusterAnswers[K]> {
-  const reply = await tryAsk(context, question);
+  const reply = await tryAskCluster(context, question);
   if (reply.kind === "answer") return reply.value as ClusterAnswers[K];
   context.terminal.err(`azimuth: ${printable(reply.detail)}\n`);
   throw new CommandEnded(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
 }
 
-export async function tryAsk(
+export async function tryAskCluster(
   { actions, socketPath, remote = null }: ClusterContext,
   question: ClusterQuestion,
 ): Promise<ClusterReply> {
@@ -61,7 +61,7 @@ export async function tryAsk(
 }
 
 /** Runs a command, and returns its exit code, also if a failed question has ended it early. */
-export async function endWith(run: () => Promise<number>): Promise<number> {
+export async function catchCommandEnd(run: () => Promise<number>): Promise<number> {
   try {
     return await run();
   } catch (error) {

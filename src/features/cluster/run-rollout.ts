@@ -7,14 +7,14 @@ import { request } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { MoveRequest } from "../../state/revision/documents.ts";
-import { rolloutText } from "./rollout-text.ts";
-import { isAwaited, watch, watchStage } from "./run.ts";
-import { ask, type ClusterContext, endWith } from "./run-context.ts";
+import { formatRollout } from "./rollout-text.ts";
+import { isStagePending, waitForRolloutStage, waitUntilRevisionServed } from "./run.ts";
+import { askClusterOrExit, type ClusterContext, catchCommandEnd } from "./run-context.ts";
 
 export function runRollout(context: ClusterContext): Promise<number> {
-  return endWith(async () => {
-    const rollout = await ask(context, { kind: "rollout" });
-    printDocument(context, rollout, rolloutText);
+  return catchCommandEnd(async () => {
+    const rollout = await askClusterOrExit(context, { kind: "rollout" });
+    printDocument(context, rollout, formatRollout);
     const isWithdrawn = rollout.revision > 0 && rollout.percent === 0;
     return isWithdrawn ? exitCodes.NEGATIVE : exitCodes.GOOD;
   });
@@ -29,11 +29,11 @@ export function runRolloutMove(
   { percent, ...flags }: Pick<MoveRequest, "percent" | "after"> & Pick<ChangeFlags, "force">,
   reason = "",
 ): Promise<number> {
-  return endWith(async () => {
+  return catchCommandEnd(async () => {
     const author = context.terminal.user();
     // Fix the target stage first, so that two operators who promote at the same time do not advance
     // it twice.
-    const { next, revision } = await ask(context, { kind: "rollout" });
+    const { next, revision } = await askClusterOrExit(context, { kind: "rollout" });
     const targetPercent = percent ?? next?.percent ?? null;
 
     // Before all clients get the revision, the operator must accept the warnings of a new review.
@@ -43,7 +43,7 @@ export function runRolloutMove(
     if (acceptedWarnings === null) return exitCodes.NEGATIVE;
 
     const options = { ...flags, ...(acceptedWarnings.length > 0 && { force: true, revision }) };
-    const moved = await ask(context, {
+    const moved = await askClusterOrExit(context, {
       kind: "move",
       percent: targetPercent,
       ...options,
@@ -54,16 +54,16 @@ export function runRolloutMove(
     for (const line of warnings?.filter((warning) => !acceptedWarnings.includes(warning)) ?? [])
       context.terminal.err(`azimuth: warning: ${printable(line)}\n`);
 
-    const rollout = await watchStage(context, moved.revision);
-    const isLate = isAwaited(rollout, moved.revision);
+    const rollout = await waitForRolloutStage(context, moved.revision);
+    const isLate = isStagePending(rollout, moved.revision);
     if (moved.percent === 0) {
       // Another rollout may have begun meanwhile.
-      printDocument(context, rollout.revision === moved.revision ? rollout : moved, rolloutText);
+      printDocument(context, rollout.revision === moved.revision ? rollout : moved, formatRollout);
       return isLate ? exitCodes.NEGATIVE : exitCodes.GOOD;
     }
 
-    printDocument(context, { ...rollout, warnings }, rolloutText);
-    if (rollout.percent === 100) return watch(context, rollout.revision);
+    printDocument(context, { ...rollout, warnings }, formatRollout);
+    if (rollout.percent === 100) return waitUntilRevisionServed(context, rollout.revision);
     return rollout.percent === 0 || isLate ? exitCodes.NEGATIVE : exitCodes.GOOD;
   });
 }

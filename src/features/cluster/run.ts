@@ -31,7 +31,7 @@ import type {
   RolloutDocument,
   StagesRequest,
 } from "../../state/revision/documents.ts";
-import { conditionOf, progressOf } from "../../state/revision/progress.ts";
+import { assessClusterCondition, assessRevisionProgress } from "../../state/revision/progress.ts";
 import {
   type FileDigest,
   rollbackReason,
@@ -39,13 +39,22 @@ import {
   treeText,
   wasInForce,
 } from "../../state/revision/revision.ts";
-import { busyText } from "../../state/revision/rollout.ts";
+import { describeBusyRollout } from "../../state/revision/rollout.ts";
 import { restoreKeptSecrets } from "./kept-secrets.ts";
 import { confirmReview, type ReviewOptions } from "./review.ts";
-import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
-import { ask, type ClusterActions, type ClusterContext, endWith } from "./run-context.ts";
-import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
-import { clusterText, diffText, historyText } from "./text.ts";
+import { formatRollout, NOT_STAGED } from "./rollout-text.ts";
+import {
+  askClusterOrExit,
+  type ClusterActions,
+  type ClusterContext,
+  catchCommandEnd,
+} from "./run-context.ts";
+import {
+  describeRevisionObstacles,
+  describeServerDifferences,
+  describeWhereInForce,
+} from "./served-text.ts";
+import { formatFileDiff, formatFleet, formatRevisionHistory } from "./text.ts";
 
 export interface ChangeOptions extends ReviewOptions, RemoteOptions {
   readonly yes?: true;
@@ -81,7 +90,7 @@ export function runApply(
   options: ChangeOptions,
   staged?: StagesRequest,
 ): Promise<number> {
-  return endWith(async () => {
+  return catchCommandEnd(async () => {
     const distrust = chooseDistrust(context, options);
     const { faults, leftToServers = [] } = await context.actions.check(config, true, distrust);
     printFaults(context, faults);
@@ -146,12 +155,12 @@ export function runRollback(
   revision: number,
   options: ChangeOptions,
 ): Promise<number> {
-  return endWith(async () => {
+  return catchCommandEnd(async () => {
     const earlier = await readEarlierFiles(context, revision);
     if ("error" in earlier) return refuse(context, earlier);
 
     const reason = rollbackReason(revision, options.reason);
-    const rollout = await ask(context, { kind: "rollout" });
+    const rollout = await askClusterOrExit(context, { kind: "rollout" });
     const isRollingOut = rollout.percent > 0 && rollout.percent < 100;
     const ends = isRollingOut ? rollout : null;
     if (ends?.revision === revision) {
@@ -168,7 +177,7 @@ export function runRollback(
 /** Revision 0 means the files that this server had before its first revision. */
 async function readEarlierFiles(context: ClusterContext, revision: number) {
   if (revision > 0) {
-    const { files } = await ask(context, { kind: "files", revision });
+    const { files } = await askClusterOrExit(context, { kind: "files", revision });
     return { files, contents: new Map() };
   }
 
@@ -194,23 +203,24 @@ export function runRevision(
   config: string | null,
   options: RemoteOptions = {},
 ): Promise<number> {
-  return endWith(async () => {
+  return catchCommandEnd(async () => {
     const { terminal } = context;
     const print = (revision: number): number => {
       terminal.out(context.json ? jsonText({ revision }) : `${revision}\n`);
       return exitCodes.GOOD;
     };
 
-    const inForce = (await ask(context, { kind: "files", revision: null })).revision?.number ?? 0;
+    const inForce =
+      (await askClusterOrExit(context, { kind: "files", revision: null })).revision?.number ?? 0;
     if (config === null) return print(inForce);
 
     const shared = await readSharedFiles(context, config, chooseDistrust(context, options));
     if ("error" in shared) return refuse(context, { error: shared.error });
 
     const wanted = treeText(new Map(shared.files.map(({ path, digest }) => [path, digest])));
-    const history = await ask(context, { kind: "history" });
+    const history = await askClusterOrExit(context, { kind: "history" });
     for (const { number } of history.filter(wasInForce).reverse()) {
-      const { files } = await ask(context, { kind: "files", revision: number });
+      const { files } = await askClusterOrExit(context, { kind: "files", revision: number });
       if (treeText(new Map(files)) === wanted) return print(number);
     }
 
@@ -220,18 +230,22 @@ export function runRevision(
 }
 
 export function runHistory(context: ClusterContext): Promise<number> {
-  return endWith(async () => {
-    printDocument(context, await ask(context, { kind: "history" }), historyText);
+  return catchCommandEnd(async () => {
+    printDocument(
+      context,
+      await askClusterOrExit(context, { kind: "history" }),
+      formatRevisionHistory,
+    );
     return exitCodes.GOOD;
   });
 }
 
 export function runClusterStatus(context: ClusterContext): Promise<number> {
-  return endWith(async () => {
+  return catchCommandEnd(async () => {
     const cluster = await waitForCluster(
       context,
       SETTLE_MS,
-      (document) => conditionOf(document) !== "unsettled",
+      (document) => assessClusterCondition(document) !== "unsettled",
     );
     if (cluster.lacksPort) {
       context.terminal.err(
@@ -241,8 +255,8 @@ export function runClusterStatus(context: ClusterContext): Promise<number> {
       return context.remote ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE;
     }
 
-    printDocument(context, cluster, clusterText);
-    return conditionOf(cluster) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
+    printDocument(context, cluster, formatFleet);
+    return assessClusterCondition(cluster) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });
 }
 
@@ -252,15 +266,21 @@ export function runMembership(
   name: string,
   address: string | null,
 ): Promise<number> {
-  return endWith(async () => {
+  return catchCommandEnd(async () => {
     const { terminal } = context;
     const removed = address === null;
     const author = terminal.user();
 
     // Another server that is a member already gets a new address.
-    const cluster = address ? await ask(context, { kind: "fleet" }) : null;
+    const cluster = address ? await askClusterOrExit(context, { kind: "fleet" }) : null;
     const before = cluster?.members.find((known) => known.name === name && name !== cluster.name);
-    await ask(context, { kind: "server", name, address: address ?? "", removed, author });
+    await askClusterOrExit(context, {
+      kind: "server",
+      name,
+      address: address ?? "",
+      removed,
+      author,
+    });
 
     const outcome = await waitForMember(context, name, removed, before);
     const { member, role, revision, isDone, lacksRevision } = outcome;
@@ -293,7 +313,7 @@ async function waitForMember(
   const connectMs = before ? MOVE_MS : CONNECT_MS;
 
   for (;;) {
-    const { members, revision } = await ask(context, { kind: "fleet" });
+    const { members, revision } = await askClusterOrExit(context, { kind: "fleet" });
     const member = members.find((known) => known.name === name);
 
     // The connection to its former address stays open for a moment, and proves nothing about the
@@ -302,7 +322,7 @@ async function waitForMember(
     const isFormerConnection = hadAddress && member?.since === before.since;
     const role = isFormerConnection ? "unreachable" : (member?.role ?? null);
 
-    const progress = member && progressOf(member, revision);
+    const progress = member && assessRevisionProgress(member, revision);
     const isMember = role === "leader" || role === "follower" || role === "member";
     const isDone = removed ? role === null : isMember && progress !== "pending";
 
@@ -334,15 +354,15 @@ export function runDiff(
   first: number,
   second: number | null,
 ): Promise<number> {
-  return endWith(async () => {
+  return catchCommandEnd(async () => {
     const [from, to] =
       second === null
-        ? [revisionBefore(await ask(context, { kind: "history" }), first), first]
+        ? [revisionBefore(await askClusterOrExit(context, { kind: "history" }), first), first]
         : [first, second];
     const askFiles = (revision: number): Promise<RevisionFiles> =>
       revision === 0
         ? Promise.resolve({ revision: null, files: [] })
-        : ask(context, { kind: "files", revision });
+        : askClusterOrExit(context, { kind: "files", revision });
 
     const before = await askFiles(from);
     const after = await askFiles(to);
@@ -371,7 +391,7 @@ async function propose(
   { yes, dryRun, reason = "", base: expected, ...reviewOptions }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
-  const before = await ask(context, { kind: "files", revision: null });
+  const before = await askClusterOrExit(context, { kind: "files", revision: null });
   const base = before.revision?.number ?? 0;
   const { files, contents, staged, ends } = next;
   if (isOutdated(context, before, files, expected)) return exitCodes.NEGATIVE;
@@ -384,11 +404,12 @@ async function propose(
   if (!isChange && ends === null) {
     printUnchanged(context, before, `Nothing changes: revision ${base} has the same files.`);
     // A second attempt must not hide that a server has refused the first.
-    return dryRun ? exitCodes.GOOD : watch(context, base);
+    return dryRun ? exitCodes.GOOD : waitUntilRevisionServed(context, base);
   }
 
   const read = async (digest: FileDigest): Promise<Uint8Array> =>
-    contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
+    contents.get(digest) ??
+    (await askClusterOrExit(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
   const prompt = staged ? "Begin the staged rollout of this change?" : "Apply this to all servers?";
   const question = yes || dryRun ? null : prompt;
@@ -402,15 +423,20 @@ async function propose(
   if (dryRun) return exitCodes.GOOD;
 
   const author = terminal.user();
-  if (ends !== null) await ask(context, { kind: "move", percent: 0, author, reason });
+  if (ends !== null) await askClusterOrExit(context, { kind: "move", percent: 0, author, reason });
   if (!isChange) {
     printUnchanged(context, before, `Revision ${base} is in force for all clients.`);
-    return watch(context, base);
+    return waitUntilRevisionServed(context, base);
   }
 
   const newContents = listNewContents(before, next);
   const request = { kind: "change", base, author, reason, files } as const;
-  const result = await ask(context, { ...request, contents: newContents, staged, ...verdict });
+  const result = await askClusterOrExit(context, {
+    ...request,
+    contents: newContents,
+    staged,
+    ...verdict,
+  });
   if (result.kind === "busy" || result.kind === "conflict") {
     terminal.err(`azimuth: ${describeRefusedChange(result, base)}\n`);
     return exitCodes.NEGATIVE;
@@ -419,7 +445,9 @@ async function propose(
   const { number } = result.revision;
   if (context.json) terminal.out(jsonText({ revision: result.revision, changed: true }));
   else terminal.out(`Revision ${number} is agreed on.\n`);
-  return staged === undefined ? watch(context, number) : watchFirstStage(context, number);
+  return staged === undefined
+    ? waitUntilRevisionServed(context, number)
+    : watchFirstStage(context, number);
 }
 
 /** Reports that no revision was made. `line` is for output that is not JSON. */
@@ -441,7 +469,7 @@ function describeRefusedChange(
   result: Extract<ChangeResult, { readonly kind: "busy" | "conflict" }>,
   base: number,
 ): string {
-  if (result.kind === "busy") return busyText(result.revision, result.percent);
+  if (result.kind === "busy") return describeBusyRollout(result.revision, result.percent);
   return `nothing was changed, because revision ${result.current} was made meanwhile. \`azimuth diff ${base} ${result.current}\` shows it; then apply again`;
 }
 
@@ -473,10 +501,13 @@ function isOutdated(
  * Waits until every reachable server and follower serves the revision or refuses it, and prints the result.
  * An unreachable server is named, but is no failure: it gets the revision when it returns.
  */
-export async function watch(context: ClusterContext, revision: number): Promise<number> {
+export async function waitUntilRevisionServed(
+  context: ClusterContext,
+  revision: number,
+): Promise<number> {
   const { terminal } = context;
   const collectProgress = ({ members, subscribers: followers = [] }: ClusterDocument) =>
-    new Set([...members, ...followers].map((server) => progressOf(server, revision)));
+    new Set([...members, ...followers].map((server) => assessRevisionProgress(server, revision)));
   const isFollowerSwitching = createSwitchCheck(revision);
   let refusedSince: number | null = null;
   const isOver = (document: ClusterDocument): boolean => {
@@ -487,9 +518,13 @@ export async function watch(context: ClusterContext, revision: number): Promise<
   const cluster = await waitForCluster(context, SERVED_MS, isOver);
 
   if (!context.json) {
-    for (const line of inForceLines(cluster, revision)) terminal.out(`${printable(line)}\n`);
+    for (const line of describeWhereInForce(cluster, revision))
+      terminal.out(`${printable(line)}\n`);
   }
-  for (const line of [...obstacleLines(cluster, revision), ...differenceLines(cluster)]) {
+  for (const line of [
+    ...describeRevisionObstacles(cluster, revision),
+    ...describeServerDifferences(cluster),
+  ]) {
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
 
@@ -524,7 +559,8 @@ function createSwitchCheck(revision: number): (cluster: ClusterDocument) => bool
   const pendingAt = new Map<string, number>();
   return ({ subscribers = [], absentSubscribers = [] }) => {
     for (const follower of subscribers) {
-      if (progressOf(follower, revision) === "pending") pendingAt.set(follower.name, Date.now());
+      if (assessRevisionProgress(follower, revision) === "pending")
+        pendingAt.set(follower.name, Date.now());
       else pendingAt.delete(follower.name);
     }
 
@@ -542,7 +578,7 @@ async function waitForCluster(
 ): Promise<ClusterDocument> {
   const until = Date.now() + waitMs;
   for (;;) {
-    const cluster = await ask(context, { kind: "fleet" });
+    const cluster = await askClusterOrExit(context, { kind: "fleet" });
     if (isReached(cluster) || Date.now() >= until) return cluster;
     await pause(POLL_MS);
   }
@@ -551,18 +587,18 @@ async function waitForCluster(
 /** Waits for the first stage of a rollout. A server that refuses the revision withdraws it at once. */
 async function watchFirstStage(context: ClusterContext, revision: number): Promise<number> {
   const { terminal } = context;
-  const rollout = await watchStage(context, revision);
+  const rollout = await waitForRolloutStage(context, revision);
   if (rollout.revision === revision && rollout.percent === 0) {
-    terminal.err(`azimuth: ${rolloutText(rollout, false)}`);
+    terminal.err(`azimuth: ${formatRollout(rollout, false)}`);
     return exitCodes.NEGATIVE;
   }
 
   for (const obstacle of rollout.obstacles) terminal.err(`azimuth: ${printable(obstacle)}\n`);
-  if (isAwaited(rollout, revision)) return exitCodes.NEGATIVE;
+  if (isStagePending(rollout, revision)) return exitCodes.NEGATIVE;
 
   // A rollout continues without servers that cannot be reached or cannot save it, so these are only named.
-  const cluster = await ask(context, { kind: "fleet" });
-  for (const line of obstacleLines(cluster, cluster.revision)) {
+  const cluster = await askClusterOrExit(context, { kind: "fleet" });
+  for (const line of describeRevisionObstacles(cluster, cluster.revision)) {
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
 
@@ -577,20 +613,20 @@ async function watchFirstStage(context: ClusterContext, revision: number): Promi
 }
 
 /** Waits until every reachable server gives the revision to the agreed share of its clients. */
-export async function watchStage(
+export async function waitForRolloutStage(
   context: ClusterContext,
   revision: number,
 ): Promise<RolloutDocument> {
   const until = Date.now() + WATCH_MS;
   for (;;) {
-    const rollout = await ask(context, { kind: "rollout" });
-    if (!isAwaited(rollout, revision) || Date.now() >= until) return rollout;
+    const rollout = await askClusterOrExit(context, { kind: "rollout" });
+    if (!isStagePending(rollout, revision) || Date.now() >= until) return rollout;
     await pause(POLL_MS);
   }
 }
 
 /** True while a reachable server gives the revision to a different share than the agreed one. */
-export function isAwaited(rollout: RolloutDocument, revision: number): boolean {
+export function isStagePending(rollout: RolloutDocument, revision: number): boolean {
   const { percent, servers, obstacles } = rollout;
   if (rollout.revision !== revision) return false;
 
@@ -620,7 +656,8 @@ async function showChanges(
   const readText = async (digest: FileDigest | undefined): Promise<string> => {
     if (digest === undefined) return "";
     const octets =
-      contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
+      contents.get(digest) ??
+      (await askClusterOrExit(context, { kind: "content", digests: [digest] }))[0]!;
     return octets.length > SHOWN_MAX
       ? `${octets.length} bytes, SHA-256 ${digest}\n`
       : textOf(octets);
@@ -645,7 +682,7 @@ async function showChanges(
     );
 
     if (context.onDiff) context.onDiff(path, lines);
-    else context.terminal.out(diffText(path, lines, colour));
+    else context.terminal.out(formatFileDiff(path, lines, colour));
   }
   return true;
 }

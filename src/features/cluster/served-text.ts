@@ -5,13 +5,13 @@
  */
 import { refusesAsOlder } from "../../cluster/fixed-texts.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
-import { progressOf } from "../../state/revision/progress.ts";
+import { assessRevisionProgress } from "../../state/revision/progress.ts";
 import {
   type ComparedPart,
   describeSerials,
   FEW_COPIES,
   hasFewCopies,
-  type Standing,
+  type ServerSyncStatus,
 } from "../../state/revision/served.ts";
 
 /** The most servers in one line, and the most lines of one kind. JSON output has all. */
@@ -29,7 +29,7 @@ const PARTS: Readonly<Record<ComparedPart, string>> = {
 };
 
 /** One line for each part in which some servers differ. */
-export function differenceLines({
+export function describeServerDifferences({
   members,
   subscribers: followers = [],
 }: ClusterDocument): readonly string[] {
@@ -43,7 +43,7 @@ export function differenceLines({
 }
 
 /** Describes the forced states that apply to single servers only. */
-export function localForcedLines({
+export function describeLocalForced({
   name,
   members,
   subscribers: followers = [],
@@ -65,7 +65,7 @@ export function localForcedLines({
  * Lists the warnings of all servers and of the cluster. They need attention, but are not errors
  * yet.
  */
-export function warningLines(cluster: ClusterDocument): readonly string[] {
+export function listFleetWarnings(cluster: ClusterDocument): readonly string[] {
   const { name, members, subscribers: followers = [], following } = cluster;
   const servers = [...members, ...followers];
   const warnings = [...servers, { name, report: following?.report }].flatMap((server) =>
@@ -80,13 +80,13 @@ export function warningLines(cluster: ClusterDocument): readonly string[] {
 
   return [
     ...shortenList([...warnings, ...copying]),
-    ...commonWarningLines(cluster),
+    ...listClusterWideWarnings(cluster),
     ...describeAbsentServers(cluster),
   ];
 }
 
 /** The warnings that concern no single server. */
-export function commonWarningLines({
+export function listClusterWideWarnings({
   name,
   members,
   subscribers = [],
@@ -120,7 +120,7 @@ export function commonWarningLines({
  * `signing`.
  */
 function warnOfUnsignedServers(
-  servers: readonly (Standing & { name: string; revision: number })[],
+  servers: readonly (ServerSyncStatus & { name: string; revision: number })[],
 ): string[] {
   if (!servers.some(({ report }) => report?.signedUntil !== undefined)) return [];
   const earlier = servers.filter(({ revision, report }) => revision > 0 && !report?.signing);
@@ -134,14 +134,15 @@ function warnOfUnsignedServers(
  * Describes where a revision is in force: the members of the cluster by name, and the followers as
  * a count.
  */
-export function inForceLines(
+export function describeWhereInForce(
   { members, subscribers: followers = [] }: ClusterDocument,
   revision: number,
 ): readonly string[] {
-  const serving = members.filter((member) => progressOf(member, revision) === "serves");
+  const serving = members.filter((member) => assessRevisionProgress(member, revision) === "serves");
   const count = followers.filter(
     (follower) =>
-      progressOf(follower, revision) === "serves" && !follower.reasons.some(refusesAsOlder),
+      assessRevisionProgress(follower, revision) === "serves" &&
+      !follower.reasons.some(refusesAsOlder),
   ).length;
 
   const names = serving.map(({ name }) => name).join(", ");
@@ -153,11 +154,14 @@ export function inForceLines(
 }
 
 /** Where a revision is not in force, and why. */
-export function obstacleLines(cluster: ClusterDocument, revision: number): readonly string[] {
+export function describeRevisionObstacles(
+  cluster: ClusterDocument,
+  revision: number,
+): readonly string[] {
   const describeServer = (
-    server: Parameters<typeof progressOf>[0] & { readonly name: string },
+    server: Parameters<typeof assessRevisionProgress>[0] & { readonly name: string },
   ): string[] => {
-    const progress = progressOf(server, revision);
+    const progress = assessRevisionProgress(server, revision);
     if (progress === "serves" && !server.reasons.some(refusesAsOlder)) return [];
     if (progress === "unreachable") return [`${server.name}: cannot be reached, and gets it later`];
     const late = progress === "pending" ? ["does not serve it yet"] : [];

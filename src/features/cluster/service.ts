@@ -19,14 +19,14 @@ import { watchCertificates } from "../../reconciler/reload/expiries.ts";
 import { resourceService } from "../../reconciler/resources/service.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import type { ClusterReply, PromotionDocument } from "../../state/revision/documents.ts";
 import type { Tree, TreeChanges } from "../../state/revision/revision.ts";
 import type { ServerReport } from "../../state/revision/served.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
 import { createClusterService } from "./control/cluster.ts";
-import { createFirstRows } from "./control/first-rows.ts";
+import { createFirstStoreWait } from "./control/first-rows.ts";
 import type { Previewer } from "./control/preview.ts";
 import { createRevisions, type Revisions } from "./control/revisions.ts";
 import { createStagedRevision } from "./control/staged-revision.ts";
@@ -78,7 +78,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     { ...host, cluster, certificates, strategies, storeVersion, reportPart, signedZones },
     host.reloadFiles,
   );
-  const awaitsFirstRows = createFirstRows(host, cluster, isFollower(host));
+  const awaitsFirstRows = createFirstStoreWait(host, cluster, isFollower(host));
   const load = openLoadExchange(host);
 
   let pool: ReturnType<typeof createPool> | undefined;
@@ -150,7 +150,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     ],
     symptoms: async () => [
       ...certificates.symptoms(),
-      ...warned("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
+      ...symptomsFromWarnings("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
       ...(await findFleetSymptoms()),
     ],
     reportPart: () => ({ version, ...reportOwnZones(host) }),
@@ -199,7 +199,8 @@ function createReviews(
 ): Pick<ClusterAccess, "preview" | "previewFiles" | "reviewPromotion"> {
   const importPreview = () => import("./control/preview.ts");
   return {
-    preview: async (changes) => (await importPreview()).preview(getPreviewer(), changes),
+    preview: async (changes) =>
+      (await importPreview()).previewRevisionChanges(getPreviewer(), changes),
     previewFiles: async (files) => (await importPreview()).previewFiles(getPreviewer(), files),
     async reviewPromotion() {
       const { reviewPromotion } = await import("./control/promotion.ts");

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats the output of `azimuth fleet`, `azimuth history` and `azimuth diff` for a terminal. */
-import { partialRevision } from "../../base/common/partial-revision.ts";
+import { findPartialRevision } from "../../base/common/partial-revision.ts";
 import { type Cell, cell, paint, type Style, tableText } from "../../runtime/terminal/table.ts";
 import type { ClusterDocument, ClusterMember, HistoryRow } from "../../state/revision/documents.ts";
-import { followersText, followingText, revisionCell } from "./follow-text.ts";
+import { formatFollowerStatus, formatFollowers, formatRevisionCell } from "./follow-text.ts";
 import type { DiffLine } from "./line-diff.ts";
-import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
+import {
+  describeLocalForced,
+  describeServerDifferences,
+  listFleetWarnings,
+} from "./served-text.ts";
 
 const ROLE_STYLES: Readonly<Record<ClusterMember["role"], Style>> = {
   leader: "good",
@@ -15,7 +19,7 @@ const ROLE_STYLES: Readonly<Record<ClusterMember["role"], Style>> = {
   unreachable: "bad",
 };
 
-export function clusterText(cluster: ClusterDocument, colour: boolean): string {
+export function formatFleet(cluster: ClusterDocument, colour: boolean): string {
   const { members, revision, trouble } = cluster;
   // In a cluster that uses etcd, the servers have no addresses of each other.
   const hasAddress = members.some(({ address }) => address !== "");
@@ -27,12 +31,12 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
     // Raft's "follower" is shown as "voter", because here a follower is a server that does not
     // vote.
     cell(member.role === "follower" ? "voter" : member.role, ROLE_STYLES[member.role]),
-    cell(member.since === null ? "" : timeText(member.since)),
-    member.role === "unreachable" ? cell("") : revisionCell(member, revision),
+    cell(member.since === null ? "" : formatIsoSeconds(member.since)),
+    member.role === "unreachable" ? cell("") : formatRevisionCell(member, revision),
     cell(
-      member.revisionSince === null || partialRevision(member)
+      member.revisionSince === null || findPartialRevision(member)
         ? ""
-        : timeText(member.revisionSince),
+        : formatIsoSeconds(member.revisionSince),
     ),
     ...(hasStore ? [cell(member.store?.version ?? ""), cell(member.store?.digest ?? "")] : []),
   ]);
@@ -50,20 +54,20 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
     ...(trouble === "" ? [] : [trouble]),
     ...members.flatMap(({ name, reasons }) => reasons.map((reason) => `${name}: ${reason}`)),
     ...(cluster.following?.reasons ?? []),
-    ...differenceLines(cluster),
-    ...localForcedLines(cluster),
+    ...describeServerDifferences(cluster),
+    ...describeLocalForced(cluster),
   ];
   const lines = [
     ...notes.map((note) => `${paint(note, "bad", colour)}\n`),
-    ...warningLines(cluster).map((note) => `${paint(note, "warn", colour)}\n`),
+    ...listFleetWarnings(cluster).map((note) => `${paint(note, "warn", colour)}\n`),
   ].join("");
 
   const { following } = cluster;
   const table =
     following === undefined
       ? tableText(columns, rows, colour)
-      : followingText(cluster.name, following, revision);
-  return `${table}${lines}${describeRollout(cluster)}${followersText(cluster, colour, timeText)}`;
+      : formatFollowerStatus(cluster.name, following, revision);
+  return `${table}${lines}${describeRollout(cluster)}${formatFollowers(cluster, colour, formatIsoSeconds)}`;
 }
 
 function describeRollout({ rollout = null, following }: ClusterDocument): string {
@@ -73,7 +77,7 @@ function describeRollout({ rollout = null, following }: ClusterDocument): string
   return `Revision ${revision} is in force for ${percent} % of the clients: see \`azimuth rollout\`${where}.\n`;
 }
 
-export function historyText(revisions: readonly HistoryRow[], colour: boolean): string {
+export function formatRevisionHistory(revisions: readonly HistoryRow[], colour: boolean): string {
   if (revisions.length === 0) return "There is no revision yet.\n";
 
   const hasRollouts = revisions.some(({ rollout }) => rollout !== undefined);
@@ -81,7 +85,7 @@ export function historyText(revisions: readonly HistoryRow[], colour: boolean): 
     .toReversed()
     .map(({ number, atMs, author, reason, rollout }): Cell[] => [
       cell(number, "bold"),
-      cell(timeText(new Date(atMs).toISOString())),
+      cell(formatIsoSeconds(new Date(atMs).toISOString())),
       cell(author),
       cell(reason),
       ...(hasRollouts ? [formatRolloutCell(rollout)] : []),
@@ -110,7 +114,7 @@ const SIGN_STYLES: Readonly<Record<DiffLine["sign"], Style>> = {
   "@": "dim",
 };
 
-export function diffText(path: string, lines: readonly DiffLine[], colour: boolean): string {
+export function formatFileDiff(path: string, lines: readonly DiffLine[], colour: boolean): string {
   const shown = lines.map(
     ({ sign, text }) => `${paint(`${sign}${text}`, SIGN_STYLES[sign], colour)}\n`,
   );
@@ -118,6 +122,6 @@ export function diffText(path: string, lines: readonly DiffLine[], colour: boole
 }
 
 /** Formats an ISO time to the second: `2026-12-20 09:10:11Z`. */
-export function timeText(iso: string): string {
+export function formatIsoSeconds(iso: string): string {
   return `${iso.slice(0, 19).replace("T", " ")}Z`;
 }

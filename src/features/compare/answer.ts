@@ -37,7 +37,7 @@ function printRecord({ type, rdata }: ResourceRecord): string {
   return text.replace(/(?<= ipv[46]hint=)\S+/g, (addresses) => addresses.split(",").sort().join());
 }
 
-export function answerOf(message: Message): Answer {
+export function reduceReply(message: Message): Answer {
   const { answers, authorities, rcode, aa } = message;
   const isForName = createOwnerTest(message);
   const ownRecords = answers.filter((record) => record.type !== Type.RRSIG && isForName(record));

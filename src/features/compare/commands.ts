@@ -10,7 +10,7 @@ import {
   type Commands,
   lazy,
   type Outcome,
-  pathOf,
+  resolveArgumentPath,
   type Verb,
   withActions,
 } from "../../runtime/terminal/command.ts";
@@ -19,7 +19,7 @@ import { printDocument, refuse } from "../../runtime/terminal/context.ts";
 import type { Terminal } from "../../runtime/terminal/terminal.ts";
 import { color, exitCodes, json } from "../../runtime/terminal/verb-rows.ts";
 import { parseServer, type ServerAddress } from "../../steering/resource/server-address.ts";
-import { compareText } from "./text.ts";
+import { formatCompareReport } from "./text.ts";
 
 /** The action of the command. Its module is loaded on first use. */
 const compareActions = { compare: lazy(async () => (await import("./compare.ts")).compare) };
@@ -99,7 +99,8 @@ async function runCompare(call: Call<Options, typeof compareActions>): Promise<O
   const config = chooseConfig(terminal, undefined, options.config);
   if ("error" in config && options.queries === undefined) return { misuse: config.error };
 
-  const path = (file: string | undefined) => (file === undefined ? null : pathOf(call, file));
+  const path = (file: string | undefined) =>
+    file === undefined ? null : resolveArgumentPath(call, file);
   const progress = createProgress(terminal);
   const report = await call.actions.compare({
     old: parseServer(args[0]!, 53) as ServerAddress,
@@ -118,7 +119,7 @@ async function runCompare(call: Call<Options, typeof compareActions>): Promise<O
     return exitCodes.USAGE;
   }
 
-  printDocument(call, report, compareText);
+  printDocument(call, report, formatCompareReport);
   const findPart = (verdict: string) =>
     report.findings.find((finding) => !finding.isAccepted && finding.verdict === verdict)?.part;
   const hasMoved = 100 * (findPart("moved") ?? 0) > Number(options.maxMoved);

@@ -8,9 +8,14 @@ import { hasError } from "../../base/common/faults.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
 import { type Compiled, compileAll } from "../../reconciler/offline/compiled.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
-import { zoneAbove } from "../../steering/resource/changes.ts";
+import { findEnclosingZone } from "../../steering/resource/changes.ts";
 import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
-import { type CoveredZones, createZoneTally, isFromHere, listLimits } from "./coverage.ts";
+import {
+  type CoveredZones,
+  createZoneTally,
+  listLimits,
+  mayDependOnSourceAddress,
+} from "./coverage.ts";
 import { createJudge, type Judge, type Task } from "./judge.ts";
 import { createPlans, type Plans } from "./plans.ts";
 import { describeProgress, estimateDuration } from "./progress.ts";
@@ -104,7 +109,7 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
     questions: questions.length,
     queries: oldSide.counts.queries + newSide.counts.queries,
     zones,
-    ...totals.result(showExample, isFromHere(sides)),
+    ...totals.result(showExample, mayDependOnSourceAddress(sides)),
     limits: listLimits(sides, zones, file),
   };
 }
@@ -150,7 +155,7 @@ function findWhyMeaningless(
   // But if all are refused, the comparison is meaningless.
   const isAllRefused = sides.every(({ counts }) => counts.refused === counts.answers);
   const mayBeOwn = ({ name }: Question): boolean =>
-    compiled === null || zoneAbove(compiled.loaded.state, name) !== undefined;
+    compiled === null || findEnclosingZone(compiled.loaded.state, name) !== undefined;
   if (file !== null && isAllRefused && questions.some(mayBeOwn))
     return "both servers refuse every query: ask from an address that may query the zones";
   return null;

@@ -46,7 +46,7 @@ export function createZoneTally(apexes: readonly string[]) {
  * 0, and chooses a view by the source address, so only a scope above 0 shows that the old server
  * uses subnets.
  */
-export function isFromHere(sides: Sides): boolean {
+export function mayDependOnSourceAddress(sides: Sides): boolean {
   return sides.old.counts.withScope === 0 || sides.new.counts.withSubnet === 0;
 }
 

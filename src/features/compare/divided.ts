@@ -8,8 +8,8 @@
  * same answer too many times in a row to be chance.
  */
 import type { Sampler } from "./sampler.ts";
-import { type Draw, differenceOf, factsOf, isSame } from "./statistics.ts";
-import { clientsOf, type Usual } from "./steered.ts";
+import { type Draw, findSampleDifference, isSame, listAnswerFacts } from "./statistics.ts";
+import { listDrawnClients, type RegionSample } from "./steered.ts";
 import type { Clients } from "./types.ts";
 
 /**
@@ -46,10 +46,10 @@ interface Run {
  *
  * `sweep` has one draw from every place, and `usual` the results of the samples of their regions.
  */
-export async function findDivided(
+export async function findDividedPlaces(
   sampler: Sampler,
   sweep: readonly Draw[],
-  usual: ReadonlyMap<string, Usual>,
+  usual: ReadonlyMap<string, RegionSample>,
 ): Promise<Clients[][]> {
   const findUsual = ({ clients }: Draw) => usual.get(clients.region);
   const drawn = sweep.filter((draw) => findUsual(draw)?.isAlike && findUsual(draw)?.isDrawn);
@@ -63,13 +63,13 @@ export async function findDivided(
   const byContinent = Map.groupBy(others, ({ clients }) => clients.region.split("/")[0]);
   const skewed = byContinent
     .values()
-    .filter((draws) => differenceOf(draws, Number.POSITIVE_INFINITY) !== null);
-  return [...byAnswer.values(), ...skewed].map(clientsOf);
+    .filter((draws) => findSampleDifference(draws, Number.POSITIVE_INFINITY) !== null);
+  return [...byAnswer.values(), ...skewed].map(listDrawnClients);
 }
 
 /** Returns no run if the answer is so common that a run would have to be longer than RUN_MAX. */
-function beginRun(first: Draw, usual: Usual): Run[] {
-  const share = Math.min(...factsOf(first.old).map((fact) => usual.new.get(fact) ?? 0));
+function beginRun(first: Draw, usual: RegionSample): Run[] {
+  const share = Math.min(...listAnswerFacts(first.old).map((fact) => usual.new.get(fact) ?? 0));
   const needed = Math.log(CHANCE_MAX) / Math.log(share);
   const isFeasible = needed > 0 && needed <= RUN_MAX;
   return isFeasible ? [{ first, needed, subnets: new Set(), hasNewVaried: false }] : [];

@@ -5,7 +5,7 @@
  */
 import protobuf from "protobufjs/light.js";
 import { type OctetReader, PIECE_SIZE_MAX } from "../../base/system/octet-reader.ts";
-import { type CapturedQuery, queryOf } from "../../dns/formats/capture.ts";
+import { type CapturedQuery, parseCapturedQuery } from "../../dns/formats/capture.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
 import { DNSTAP_CONTENT_TYPE } from "../../runtime/telemetry/dnstap.ts";
 
@@ -33,7 +33,7 @@ export function isDnstap(start: Uint8Array): boolean {
   );
 }
 
-export function* tappedQueries(reader: OctetReader): Generator<CapturedQuery> {
+export function* readDnstapQueries(reader: OctetReader): Generator<CapturedQuery> {
   let isControl = false;
   for (let head = reader.take(4); head.length === 4; head = reader.take(4)) {
     const size = get32(head, 0) >>> 0;
@@ -52,7 +52,7 @@ function decodeQuery(frame: Uint8Array): CapturedQuery | null {
     const { message } = dnstap.decode(frame) as unknown as Frame;
     const isQuery =
       message && RECEIVED.includes(message.type) && [4, 16].includes(message.address.length);
-    return isQuery ? queryOf(message.query, message.address) : null;
+    return isQuery ? parseCapturedQuery(message.query, message.address) : null;
   } catch {
     // The last frame of a file that is still written is incomplete.
     return null;

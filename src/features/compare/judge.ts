@@ -15,8 +15,8 @@ import { RUN_DRAWS } from "./divided.ts";
 import type { Plans, SteeredQuestion } from "./plans.ts";
 import { createSampler, describeDraw, type Sampler } from "./sampler.ts";
 import { followScopes } from "./scopes.ts";
-import { type Sides, Silent } from "./side.ts";
-import { type Draw, differenceOf, isSame, varies } from "./statistics.ts";
+import { NoAnswerError, type Sides } from "./side.ts";
+import { type Draw, findSampleDifference, isSame, varies } from "./statistics.ts";
 import { DRAWS, FIRST_DRAWS, SHARE_DRAWS } from "./steered.ts";
 import { compareSweep, type History, isAmongFirst, type Policy } from "./sweep.ts";
 import { CAUSES, type Clients, type Outcome, type Question } from "./types.ts";
@@ -168,7 +168,7 @@ async function judgeTask(
     const isSpotCheck = outcomes.some(({ cause }) => cause !== null);
     return isSpotCheck && !targetOutcomes.some(isFinding) ? outcomes : targetOutcomes;
   } catch (error) {
-    if (!(error instanceof Silent)) throw error;
+    if (!(error instanceof NoAnswerError)) throw error;
     const [old, next] = [state.old, state.new].map((side) =>
       side === error.side ? error.message : "…",
     );
@@ -208,7 +208,7 @@ async function compareStatic(
   if (APEX_TYPES.includes(question.type) && draws.every(hasRecords)) {
     const differing = draws.find((draw) => !isSame(draw));
     if (differing === undefined) return EQUAL;
-    const { cause } = differenceOf([differing])!;
+    const { cause } = findSampleDifference([differing])!;
     return [describeDraw(question, cause === "signatures" ? cause : "apex", differing)];
   }
 
@@ -219,7 +219,7 @@ async function compareStatic(
   if (!isSame(first) && isStatic(draws)) append(draws, await sampler.sweep(continents));
   if (!isStatic(draws)) return sweepRegions(state, task, sampler, draws);
 
-  if (!isSame(first)) return [describeDraw(question, differenceOf([first])!.cause, first)];
+  if (!isSame(first)) return [describeDraw(question, findSampleDifference([first])!.cause, first)];
   if (first.old.status === "SERVFAIL" || (state.isOwn && first.old.status === "REFUSED"))
     return [describeDraw(question, "unserved", first)];
   return !isThorough && further === state.world.further

@@ -8,7 +8,7 @@ import { getOrCompute } from "../../base/common/remembered.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
 import type { Compiled } from "../../reconciler/offline/compiled.ts";
 import { createExplainer } from "../../reconciler/service-host/explainer.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import { type RegionMap, readRegionMap } from "./regions.ts";
 import type { Clients } from "./types.ts";
 
@@ -81,7 +81,7 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
   };
 
   const ignoresSubnets = (policy: string): boolean =>
-    (resourceOf(core.desired.policies, policy)?.client ?? "ecs") !== "ecs";
+    (findResource(core.desired.policies, policy)?.client ?? "ecs") !== "ecs";
 
   return {
     maps: [...maps.values()],

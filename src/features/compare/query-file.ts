@@ -12,11 +12,11 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { encodingOf } from "../../base/common/text.ts";
 import { openRegular } from "../../base/system/file.ts";
 import { type OctetReader, PIECE_SIZE_MAX, readerOfFile } from "../../base/system/octet-reader.ts";
-import { type CapturedQuery, capturedQueries, isCapture } from "../../dns/formats/capture.ts";
+import { type CapturedQuery, isCapture, readCapturedQueries } from "../../dns/formats/capture.ts";
 import { Class, isMetaType, typeNumber } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
-import { cut, printPrefix } from "../../steering/geo/prefix.ts";
-import { isDnstap, tappedQueries } from "./dnstap.ts";
+import { printPrefix, truncateToPrefix } from "../../steering/geo/prefix.ts";
+import { isDnstap, readDnstapQueries } from "./dnstap.ts";
 import type { Clients, Question } from "./types.ts";
 import { UNASKED_TYPES } from "./zone-questions.ts";
 
@@ -56,8 +56,8 @@ export function readQueryFile(file: string, onRead: (part: number) => void): Que
 
     const start = reader.peek(64);
     const isBinary = isCapture(start) || isDnstap(start);
-    const readOther = isBinary ? tappedQueries : readListedQueries;
-    const read = isCapture(start) ? capturedQueries : readOther;
+    const readOther = isBinary ? readDnstapQueries : readListedQueries;
+    const read = isCapture(start) ? readCapturedQueries : readOther;
     const counted = countQueries(read(reader));
 
     const count = counted.questions.reduce((sum, question) => sum + question.count, counted.rare);
@@ -174,7 +174,7 @@ function sampleClient(
 }
 
 const subnetText = (octets: Uint8Array, bits: number): string =>
-  printPrefix(cut({ family: octets.length === 4 ? 4 : 6, octets }, bits));
+  printPrefix(truncateToPrefix({ family: octets.length === 4 ? 4 : 6, octets }, bits));
 
 function subnetsToClients(subnets: readonly string[]): readonly Clients[] {
   return [...Map.groupBy(subnets, (subnet) => subnet)].map(([subnet, { length }]) => {

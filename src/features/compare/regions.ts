@@ -5,9 +5,9 @@
  * packs its layer (8 bits), its prefix length (8 bits) and its region's number (16 bits).
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
-import { networksOf, v6NetworksOf } from "../../serving/table/map-networks.ts";
+import { readMapNetworks, readMapV6Networks } from "../../serving/table/map-networks.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
-import { geoLayers, regionOf } from "../../steering/geo/layers.ts";
+import { geoLayers, regionFromLeaf } from "../../steering/geo/layers.ts";
 import {
   keyHigh,
   keyLow,
@@ -46,7 +46,7 @@ const readLength = (leaf: number): number => (leaf >>> 16) & 0xff;
 
 /** Reads a map from the answer table. `map` is the reference to its segment. */
 export function readRegionMap(table: TableViews, map: number): RegionMap {
-  const [v4, v6] = [networksOf(table, map), v6NetworksOf(table, map)];
+  const [v4, v6] = [readMapNetworks(table, map), readMapV6Networks(table, map)];
   return createRegionMap(v4.regions, {
     v4Starts: v4.starts,
     v4Leaves: v4.leaves,
@@ -74,13 +74,13 @@ export function createRegionMap(names: readonly string[], columns: Columns): Reg
     const leaf = v4Leaves[rows[0]!]!;
     const size = rows.reduce((sum, row) => sum + 2 ** (24 - readLength(v4Leaves[row]!)), 0);
     return {
-      region: names[regionOf(leaf)]!,
+      region: names[regionFromLeaf(leaf)]!,
       size: leaf >>> 24 === geoLayers.DEFAULT ? 0 : size,
       subnet: sampleNetworks(rows, v4Leaves, v4At),
     };
   });
   const v6 = groupByRegion(v6Leaves, (row) => v6High[row]! >>> 29 === 1).map((rows) => ({
-    region: names[regionOf(v6Leaves[rows[0]!]!)]!,
+    region: names[regionFromLeaf(v6Leaves[rows[0]!]!)]!,
     size: 0,
     subnet: sampleNetworks(rows, v6Leaves, v6At),
   }));
@@ -105,7 +105,8 @@ export function createRegionMap(names: readonly string[], columns: Columns): Reg
       ...rest,
       part: Math.max(SIZE_MIN, size) / total,
     })),
-    findRegion: (subnet) => names[regionOf(findLeaf(columns, parsePrefix(subnet) as Prefix))]!,
+    findRegion: (subnet) =>
+      names[regionFromLeaf(findLeaf(columns, parsePrefix(subnet) as Prefix))]!,
   };
 }
 

@@ -75,7 +75,7 @@ export function createTotals(accepts: Accepts) {
       for (const group of counted) group.questions += 1;
     },
     /**
-     * `isFromHere` means that nothing has shown that both servers steer by the client subnet. Equal
+     * `mayDependOnSourceAddress` means that nothing has shown that both servers steer by the client subnet. Equal
      * answers then count only as "same from here".
      */
     result<Shown>(show: (example: Example, part: number) => Shown, isFromHere: boolean) {

@@ -4,7 +4,7 @@
  * a draw.
  */
 import { append } from "../../base/common/append.ts";
-import { type Sides, Silent } from "./side.ts";
+import { NoAnswerError, type Sides } from "./side.ts";
 import type { Draw } from "./statistics.ts";
 import type { Cause, Clients, Outcome, Question } from "./types.ts";
 
@@ -30,8 +30,8 @@ export function createSampler(sides: Sides, question: Question, onDraw: () => vo
   const drawOne = async (clients: Clients, subnet: string): Promise<Draw> => {
     // Check before sending: the other server's queries would not be awaited, so they would pile up
     // and outlast the report.
-    if (sides.old.isGivenUp()) throw new Silent(sides.old, subnet);
-    if (sides.new.isGivenUp()) throw new Silent(sides.new, subnet);
+    if (sides.old.isGivenUp()) throw new NoAnswerError(sides.old, subnet);
+    if (sides.new.isGivenUp()) throw new NoAnswerError(sides.new, subnet);
 
     const [oldAnswer, newAnswer] = await Promise.all([askOld(subnet), askNew(subnet)]);
     if (oldAnswer.next !== null) targets.add(oldAnswer.next);

@@ -15,9 +15,9 @@ import { nameFromText } from "../../dns/protocol/names.ts";
 import { exchange } from "../../runtime/net/exchange.ts";
 import { fetchZone } from "../../runtime/net/zone-client.ts";
 import type { TransferRecord } from "../../serving/transfer/receive.ts";
-import { remoteAt } from "../../steering/resource/address-remote.ts";
+import { remoteFromAddressId } from "../../steering/resource/address-remote.ts";
 import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
-import { type Answer, answerOf } from "./answer.ts";
+import { type Answer, reduceReply } from "./answer.ts";
 import { createUdpChannel } from "./udp-channel.ts";
 
 export interface Side {
@@ -29,7 +29,7 @@ export interface Side {
   readonly counts: Record<"queries" | "answers" | "refused" | "withSubnet" | "withScope", number>;
   /** Whether the server has failed too often, and is not asked any more. */
   isGivenUp(): boolean;
-  /** Returns a function that asks this question for a client subnet. It rejects with `Silent`. */
+  /** Returns a function that asks this question for a client subnet. It rejects with `NoAnswerError`. */
   prepare(name: string, type: number): (subnet: string) => Promise<Answer>;
   /** Returns false if the server does not transfer the whole zone. */
   transfer(apex: string, onRecord: (record: TransferRecord) => void): Promise<boolean>;
@@ -41,7 +41,7 @@ export interface Sides {
 }
 
 /** Thrown when a server does not answer, even after retries. */
-export class Silent extends Error {
+export class NoAnswerError extends Error {
   readonly side: Side;
   readonly subnet: string;
   constructor(side: Side, subnet: string) {
@@ -68,7 +68,7 @@ const PAUSES_MS = [500, 2000, 5000];
 type ReadReply = (reply: Buffer) => Answer | null;
 
 export function createSide(address: ServerAddress, perSecond: number): Side {
-  const server = { remote: remoteAt(printServer(address))!, key: null };
+  const server = { remote: remoteFromAddressId(printServer(address))!, key: null };
   const askByUdp = createUdpChannel(address, WAIT_MS);
   const counts = { queries: 0, answers: 0, refused: 0, withSubnet: 0, withScope: 0 };
   const failures = { queries: 0, transfers: 0 };
@@ -125,7 +125,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
         );
         if (answer?.status === "FORMERR")
           answer = await send(composeQuery({ name, type }), parseAnswer);
-        if (answer === null) throw new Silent(side, subnet);
+        if (answer === null) throw new NoAnswerError(side, subnet);
 
         counts.answers += 1;
         if (answer.status === "REFUSED") counts.refused += 1;
@@ -190,5 +190,5 @@ function recallAnswer(
 
 function parseAnswer(reply: Buffer): Answer | null {
   const message = readMessage(reply);
-  return isMessage(message) && message.qr ? answerOf(message) : null;
+  return isMessage(message) && message.qr ? reduceReply(message) : null;
 }

@@ -42,7 +42,7 @@ const FACT_KINDS = ["status", "records", "signatures", "ttl"] as const;
  * Splits an answer into facts. Each record is a fact of its own, since choosing two out of eight
  * would make 28 different answers.
  */
-export function factsOf({ status, records, ttl, isSigned }: Answer): readonly string[] {
+export function listAnswerFacts({ status, records, ttl, isSigned }: Answer): readonly string[] {
   return [
     `status ${status}`,
     ...records.map((record) => `records ${record}`),
@@ -53,10 +53,13 @@ export function factsOf({ status, records, ttl, isSigned }: Answer): readonly st
 }
 
 /** Returns, for each fact, the share of the draws in which this server gave it. */
-export function sharesOf(draws: readonly Draw[], which: Which): ReadonlyMap<string, number> {
+export function measureFactShares(
+  draws: readonly Draw[],
+  which: Which,
+): ReadonlyMap<string, number> {
   const shares = new Map<string, number>();
   for (const draw of draws) {
-    for (const fact of factsOf(draw[which]))
+    for (const fact of listAnswerFacts(draw[which]))
       shares.set(fact, (shares.get(fact) ?? 0) + 1 / draws.length);
   }
   return shares;
@@ -82,13 +85,13 @@ function countIndependentDraws(draws: readonly Draw[], which: Which): number {
  * Returns the most serious difference, or null if chance explains everything. A sample that is too
  * small to contain each answer needs a `foreignShareMin` above 1.
  */
-export function differenceOf(
+export function findSampleDifference(
   draws: readonly Draw[],
   foreignShareMin = FOREIGN_SHARE_MIN,
 ): Difference | null {
   if (draws.every(isSame)) return null;
 
-  const [oldShares, newShares] = [sharesOf(draws, "old"), sharesOf(draws, "new")];
+  const [oldShares, newShares] = [measureFactShares(draws, "old"), measureFactShares(draws, "new")];
   const [oldCount, newCount] = [
     countIndependentDraws(draws, "old"),
     countIndependentDraws(draws, "new"),
@@ -128,7 +131,7 @@ const SHOWN_MAX = 4;
  * Describes the answers of the old and the new server, as in `80 % A 192.0.2.1, TTL 60; 20 % …`. If
  * there are many, those that differ most are shown.
  */
-export function sampleTexts(old: readonly string[], next: readonly string[]): [string, string] {
+export function describeSamples(old: readonly string[], next: readonly string[]): [string, string] {
   const [oldGroups, newGroups] = [
     Map.groupBy(old, (text) => text),
     Map.groupBy(next, (text) => text),

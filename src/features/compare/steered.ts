@@ -17,21 +17,21 @@ import type { Sampler } from "./sampler.ts";
 import {
   type Difference,
   type Draw,
-  differenceOf,
-  factsOf,
+  describeSamples,
+  findSampleDifference,
   isSame,
-  sampleTexts,
-  sharesOf,
+  listAnswerFacts,
+  measureFactShares,
   varies,
   type Which,
 } from "./statistics.ts";
 import type { Clients, Outcome, Question } from "./types.ts";
 
 /** The facts that each server has given, with their shares. */
-export type Given = Readonly<Record<Which, ReadonlyMap<string, number>>>;
+export type FactShares = Readonly<Record<Which, ReadonlyMap<string, number>>>;
 
 /** The result of sampling a region: the answers that are usual there. */
-export interface Usual extends Given {
+export interface RegionSample extends FactShares {
   /** Whether the sample has shown no difference between the servers. */
   readonly isAlike: boolean;
   /** Whether the new server has given every endpoint that it has for the region. */
@@ -43,7 +43,7 @@ export interface Usual extends Given {
 export interface Measured {
   readonly outcomes: readonly Outcome[];
   /** By region. */
-  readonly usual: ReadonlyMap<string, Usual>;
+  readonly usual: ReadonlyMap<string, RegionSample>;
   /**
    * Draws that chance cannot explain, but that are too few to show in the statistics of their
    * sample.
@@ -64,17 +64,17 @@ const STRAY_DRAWS = 40;
 /** The most rare draws kept from one sample. A failover during the first sample leaves hundreds. */
 const RARE_MAX = 32;
 
-export const clientsOf = (draws: readonly Draw[]): Clients[] => [
+export const listDrawnClients = (draws: readonly Draw[]): Clients[] => [
   ...new Set(draws.map((draw) => draw.clients)),
 ];
-export const partOf = (draws: readonly Draw[]): number =>
-  clientsOf(draws).reduce((sum, { part }) => sum + part, 0);
-export const listGiven = (draws: readonly Draw[]): Given => ({
-  old: sharesOf(draws, "old"),
-  new: sharesOf(draws, "new"),
+export const sumClientParts = (draws: readonly Draw[]): number =>
+  listDrawnClients(draws).reduce((sum, { part }) => sum + part, 0);
+export const measureBothFactShares = (draws: readonly Draw[]): FactShares => ({
+  old: measureFactShares(draws, "old"),
+  new: measureFactShares(draws, "new"),
 });
 
-export const firstDraws = (sampler: Sampler, clients: readonly Clients[]): Promise<Draw[]> =>
+export const takeFirstDraws = (sampler: Sampler, clients: readonly Clients[]): Promise<Draw[]> =>
   sampler.draw(clients, FIRST_DRAWS * clients.length);
 
 /**
@@ -87,21 +87,21 @@ export async function compareSteered(
   others: readonly Draw[],
 ): Promise<Measured> {
   const samples: (readonly Draw[])[] = [];
-  for (const group of groupsOf(first)) {
+  for (const group of groupDrawsByPlan(first)) {
     const { rest, strays } = splitOffStrays(await extendSample(sampler, group, DRAWS));
     if (rest.length > 0) samples.push(await extendSample(sampler, rest, DRAWS));
     for (const stray of strays) samples.push(await extendSample(sampler, stray, STRAY_DRAWS));
   }
 
-  const allShares = listGiven([...samples, others].flat());
+  const allShares = measureBothFactShares([...samples, others].flat());
   const outcomes: Outcome[] = [];
-  const usual = new Map<string, Usual>();
+  const usual = new Map<string, RegionSample>();
   const rare: Draw[] = [];
   for (const sample of samples) {
     const secondSample =
-      differenceOf(sample) && (await sampler.draw(clientsOf(sample), sample.length));
+      findSampleDifference(sample) && (await sampler.draw(listDrawnClients(sample), sample.length));
     const judged = judgeSample(sampler.question, sample, secondSample, allShares);
-    for (const { region } of clientsOf(sample)) usual.set(region, judged.usual);
+    for (const { region } of listDrawnClients(sample)) usual.set(region, judged.usual);
     append(rare, judged.rare);
     append(outcomes, judged.outcomes);
   }
@@ -113,12 +113,12 @@ function judgeSample(
   question: Question,
   sample: readonly Draw[],
   secondSample: readonly Draw[] | null,
-  allShares: Given,
-): Omit<Measured, "usual"> & { readonly usual: Usual } {
-  const part = partOf(sample);
+  allShares: FactShares,
+): Omit<Measured, "usual"> & { readonly usual: RegionSample } {
+  const part = sumClientParts(sample);
   const draws = secondSample ?? sample;
   const bothSamples = [...(secondSample ?? []), ...sample];
-  const difference = secondSample && differenceOf(secondSample);
+  const difference = secondSample && findSampleDifference(secondSample);
   if (difference !== null) {
     const usual = { ...describeSample(bothSamples), isAlike: false };
     const outcomes: Outcome[] = [
@@ -142,10 +142,10 @@ function judgeSample(
 }
 
 /** Whether the answers differ in a way that no random choice of the new server explains. */
-export function isImpossible(draw: Draw, usual: Omit<Usual, "isAlike">): boolean {
+export function isImpossible(draw: Draw, usual: Omit<RegionSample, "isAlike">): boolean {
   if (isSame(draw)) return false;
   if (!usual.isDrawn) return true;
-  return usual.isComplete && factsOf(draw.old).some((fact) => !usual.new.has(fact));
+  return usual.isComplete && listAnswerFacts(draw.old).some((fact) => !usual.new.has(fact));
 }
 
 /**
@@ -156,29 +156,29 @@ export function describeDifference(
   { name, type }: Pick<Question, "name" | "type">,
   draws: readonly Draw[],
   { cause, size, only }: Difference,
-  allShares: Given,
+  allShares: FactShares,
 ): Outcome {
   const isMove =
     cause === "records" &&
     only.old.every((fact) => allShares.new.has(fact)) &&
     only.new.every((fact) => allShares.old.has(fact));
   const { subnet } = draws.find((draw) => !isSame(draw))!;
-  const [old, next] = sampleTexts(
+  const [old, next] = describeSamples(
     draws.map((draw) => draw.old.text),
     draws.map((draw) => draw.new.text),
   );
 
-  const part = partOf(draws) * size;
+  const part = sumClientParts(draws) * size;
   return { part, cause: isMove ? "moved" : cause, name, type, subnet, old, new: next };
 }
 
-function describeSample(draws: readonly Draw[]): Omit<Usual, "isAlike"> {
+function describeSample(draws: readonly Draw[]): Omit<RegionSample, "isAlike"> {
   const choices = draws.reduce((most, { clients }) => Math.max(most, clients.choices ?? 0), 0);
   const records = new Set(draws.flatMap((draw) => draw.new.records));
   const isVaried = varies(draws, "new");
   // Without a configuration, the number of endpoints is unknown.
   const isComplete = choices === 0 ? !isVaried : records.size >= choices;
-  return { ...listGiven(draws), isComplete, isDrawn: isVaried || !isComplete };
+  return { ...measureBothFactShares(draws), isComplete, isDrawn: isVaried || !isComplete };
 }
 
 /**
@@ -186,7 +186,7 @@ function describeSample(draws: readonly Draw[]): Omit<Usual, "isAlike"> {
  * new server. The plan alone is not enough, because the server may know of failures. This is a
  * union-find.
  */
-export function groupsOf(draws: readonly Draw[]): Draw[][] {
+export function groupDrawsByPlan(draws: readonly Draw[]): Draw[][] {
   const parents = new Map<string, string>();
   const findRoot = (key: string): string => {
     let root = key;
@@ -212,7 +212,7 @@ async function extendSample(
   count: number,
 ): Promise<readonly Draw[]> {
   const drawUpTo = async (known: readonly Draw[], wanted: number) => {
-    const clients = clientsOf(known);
+    const clients = listDrawnClients(known);
     const rounds = Math.ceil(Math.max(0, wanted - known.length) / clients.length);
     return [...known, ...(await sampler.draw(clients, rounds * clients.length))];
   };
@@ -228,10 +228,10 @@ async function extendSample(
 
 /** Separates the strays, and groups them by the facts that only one server has given them. */
 function splitOffStrays(draws: readonly Draw[]): { rest: readonly Draw[]; strays: Draw[][] } {
-  const [old, next] = [sharesOf(draws, "old"), sharesOf(draws, "new")];
+  const [old, next] = [measureFactShares(draws, "old"), measureFactShares(draws, "new")];
   const listForeignFacts = (draw: Draw): string[] => [
-    ...factsOf(draw.old).filter((fact) => !next.has(fact)),
-    ...factsOf(draw.new).filter((fact) => !old.has(fact)),
+    ...listAnswerFacts(draw.old).filter((fact) => !next.has(fact)),
+    ...listAnswerFacts(draw.new).filter((fact) => !old.has(fact)),
   ];
 
   const byClients = [...Map.groupBy(draws, ({ clients }) => clients).values()];

@@ -12,21 +12,28 @@
  *       both give these answers there, or the client is asked again.
  */
 import { append } from "../../base/common/append.ts";
-import { findDivided } from "./divided.ts";
+import { findDividedPlaces } from "./divided.ts";
 import type { SteeredQuestion } from "./plans.ts";
 import { describeDraw, type Sampler } from "./sampler.ts";
-import { type Draw, differenceOf, factsOf, isSame, varies, type Which } from "./statistics.ts";
 import {
-  clientsOf,
+  type Draw,
+  findSampleDifference,
+  isSame,
+  listAnswerFacts,
+  varies,
+  type Which,
+} from "./statistics.ts";
+import {
   compareSteered,
   DRAWS,
   describeDifference,
-  firstDraws,
-  groupsOf,
+  groupDrawsByPlan,
   isImpossible,
-  listGiven,
-  partOf,
-  type Usual,
+  listDrawnClients,
+  measureBothFactShares,
+  type RegionSample,
+  sumClientParts,
+  takeFirstDraws,
 } from "./steered.ts";
 import type { Clients, Outcome } from "./types.ts";
 
@@ -34,7 +41,7 @@ import type { Clients, Outcome } from "./types.ts";
 export interface History {
   questions: number;
   /** By region. */
-  readonly usual: Map<string, Usual>;
+  readonly usual: Map<string, RegionSample>;
   /** The comparisons of its first names. They never reject. */
   readonly firsts: Promise<unknown>[];
 }
@@ -78,7 +85,7 @@ export async function compareSweep(sweep: Sweep): Promise<readonly Outcome[]> {
   const notCompared = [describeDraw(sampler.question, "subnets", draws[0]!)];
   if (ignoresSubnets && new Set(clients.map(({ plan }) => plan)).size > 1) return notCompared;
 
-  const first = await firstDraws(sampler, clients);
+  const first = await takeFirstDraws(sampler, clients);
   return ignoresSubnets && dependsOnClient(first) ? notCompared : measureQuestion(sweep, first);
 }
 
@@ -89,7 +96,7 @@ export async function compareSweep(sweep: Sweep): Promise<readonly Outcome[]> {
 function dependsOnClient(draws: readonly Draw[]): boolean {
   const swapped = draws.map((draw) => ({ ...draw, new: draw.old }));
   const isDivided = (sample: readonly Draw[]) =>
-    sample.some((draw) => draw.new.scope) && groupsOf(sample).length > 1;
+    sample.some((draw) => draw.new.scope) && groupDrawsByPlan(sample).length > 1;
   return isDivided(draws) || isDivided(swapped);
 }
 
@@ -117,18 +124,19 @@ async function judgeBySweep({ sampler, draws, policy }: Sweep): Promise<readonly
   if (needsShares) {
     if (policy === null || policy.turn <= MEASURED.drawn) return null;
     const groups = [...Map.groupBy(drawn, findUsual).values()];
-    if (groups.some((group) => differenceOf(group, Number.POSITIVE_INFINITY) !== null)) return null;
+    if (groups.some((group) => findSampleDifference(group, Number.POSITIVE_INFINITY) !== null))
+      return null;
   }
 
   const { outcomes, loose } = await confirmDifferences(sampler, unexplained, draws);
   if (loose.length > 0) return null;
   if (needsShares)
-    outcomes.push(describeDraw(sampler.question, "weights", drawn[0]!, partOf(drawn)));
+    outcomes.push(describeDraw(sampler.question, "weights", drawn[0]!, sumClientParts(drawn)));
 
   // Add up the equal draws instead of subtracting from 1, which would leave 1e-16 where nothing is
   // equal.
   const isCounted = new Set(needsShares ? [...unexplained, ...drawn] : unexplained);
-  const equalPart = partOf(draws.filter((draw) => !isCounted.has(draw)));
+  const equalPart = sumClientParts(draws.filter((draw) => !isCounted.has(draw)));
   return normalize([...outcomes, { part: equalPart, cause: null, verdict: "equal" }]);
 }
 
@@ -152,18 +160,21 @@ async function measureQuestion(sweep: Sweep, first: readonly Draw[]): Promise<re
   }
 
   const { outcomes: extraOutcomes, loose } = await confirmDifferences(sampler, impossible, draws);
-  const unresolved = clientsOf([...doubtful, ...loose]);
+  const unresolved = listDrawnClients([...doubtful, ...loose]);
   if (unresolved.length > 0) {
-    const again = await firstDraws(sampler, policy?.steering.withPlans(unresolved) ?? unresolved);
+    const again = await takeFirstDraws(
+      sampler,
+      policy?.steering.withPlans(unresolved) ?? unresolved,
+    );
     append(extraOutcomes, (await compareSteered(sampler, again, draws)).outcomes);
   }
 
   // Divided places are measured separately, so their part is taken from that of their regions.
   let remainingPart = 1;
-  for (const clients of await findDivided(sampler, draws, usual)) {
-    const placeDraws = await firstDraws(sampler, clients);
+  for (const clients of await findDividedPlaces(sampler, draws, usual)) {
+    const placeDraws = await takeFirstDraws(sampler, clients);
     append(extraOutcomes, (await compareSteered(sampler, placeDraws, draws)).outcomes);
-    remainingPart -= partOf(placeDraws);
+    remainingPart -= sumClientParts(placeDraws);
   }
 
   const shrink = (outcome: Outcome): Outcome =>
@@ -173,7 +184,7 @@ async function measureQuestion(sweep: Sweep, first: readonly Draw[]): Promise<re
   return normalize([...outcomes.map(shrink), ...extraOutcomes]);
 }
 
-function rememberUsual(history: History, usual: ReadonlyMap<string, Usual>): void {
+function rememberUsual(history: History, usual: ReadonlyMap<string, RegionSample>): void {
   // Keep the samples only if more names need them: a configuration may have thousands of policies
   // with one name each.
   if (history.questions <= MEASURED.first) return;
@@ -182,8 +193,9 @@ function rememberUsual(history: History, usual: ReadonlyMap<string, Usual>): voi
   }
 }
 
-function isUsual(draw: Draw, usual: Usual): boolean {
-  const fits = (which: Which) => factsOf(draw[which]).every((fact) => usual[which].has(fact));
+function isUsual(draw: Draw, usual: RegionSample): boolean {
+  const fits = (which: Which) =>
+    listAnswerFacts(draw[which]).every((fact) => usual[which].has(fact));
   return fits("old") && fits("new");
 }
 
@@ -203,10 +215,10 @@ async function confirmDifferences(
       : "loose",
   );
 
-  const allShares = listGiven(fixed.length > 0 ? allDraws : []);
+  const allShares = measureBothFactShares(fixed.length > 0 ? allDraws : []);
   const byAnswers = Map.groupBy(fixed, (draw) => `${draw.old.text}\n${draw.new.text}`);
   const outcomes = [...byAnswers.values()].map((draws) =>
-    describeDifference(sampler.question, draws, differenceOf(draws)!, allShares),
+    describeDifference(sampler.question, draws, findSampleDifference(draws)!, allShares),
   );
   return { outcomes, loose };
 }

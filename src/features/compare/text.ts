@@ -18,7 +18,7 @@ function formatPercent(part: number): string {
   return part > 0.999 && part < 1 - 1e-9 ? "> 99.9 %" : `${(100 * part).toFixed(1)} %`;
 }
 
-export function compareText(report: CompareReport, colour: boolean): string {
+export function formatCompareReport(report: CompareReport, colour: boolean): string {
   const { old, questions, queries, parts, findings, limits } = report;
 
   const groups = findings.map((finding) => {

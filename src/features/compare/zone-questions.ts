@@ -8,9 +8,9 @@ import { Type, typeNumber } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { Compiled } from "../../reconciler/offline/compiled.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { sourceZone, zoneRRsets } from "../../serving/table/zone-records.ts";
+import { readZoneRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import type { TransferRecord } from "../../serving/transfer/receive.ts";
-import { namesIn } from "../../steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { Side } from "./side.ts";
 import type { Question } from "./types.ts";
@@ -72,12 +72,12 @@ async function listQuestionsOfZone(
   const addRecord = ({ owner, type }: Pick<TransferRecord, "owner" | "type">): void =>
     addType(typesByName, nameToText(lowerName(owner)), ASKED_INSTEAD.get(type) ?? type);
 
-  for (const { owner, types } of namesIn(zone.steered)) {
+  for (const { owner, types } of iterateSteeredNames(zone.steered)) {
     for (const type of types) addType(typesByName, owner.toLowerCase(), typeNumber(type));
   }
 
   const served = sourceZone(memory.table, currentRoot(memory.control), nameFromText(zone.apex)!);
-  for (const rrset of served ? zoneRRsets(memory.table, served) : []) addRecord(rrset);
+  for (const rrset of served ? readZoneRRsets(memory.table, served) : []) addRecord(rrset);
   const isTransferred = await old.transfer(zone.apex, addRecord);
 
   addCommonQuestions(typesByName, isTransferred);

@@ -10,7 +10,7 @@ import { createGunzip } from "node:zlib";
 import { reasonOf } from "../../base/common/reason.ts";
 import { requireRoom } from "../../base/system/budget/room.ts";
 import { FILE_SIZE_MAX } from "../../base/system/file.ts";
-import { metadataStart } from "../../steering/mmdb/guard.ts";
+import { findMetadataMarker } from "../../steering/mmdb/guard.ts";
 
 /** Offset of the word `ustar` in a tar archive. */
 const MAGIC_AT = 257;
@@ -21,7 +21,7 @@ const PIECE_SIZE = 1024 * 1024;
  * Returns the octets of the database, or why there is none. `sizeMax` limits the octets after
  * unpacking.
  */
-export async function databaseIn(
+export async function extractDatabase(
   octets: Uint8Array,
   sizeMax = FILE_SIZE_MAX,
 ): Promise<Uint8Array | string> {
@@ -36,7 +36,7 @@ export async function databaseIn(
 
   const magic = Buffer.from(plain.subarray(MAGIC_AT, MAGIC_AT + 5)).toString("latin1");
   if (magic === "ustar") return findDatabaseInTar(plain);
-  return metadataStart(plain) < 0 ? "it is not a MaxMind database (MMDB)" : plain;
+  return findMetadataMarker(plain) < 0 ? "it is not a MaxMind database (MMDB)" : plain;
 }
 
 /** The first pass only counts, since a small file can unpack to more than the memory of the server. */
@@ -69,7 +69,7 @@ async function findDatabaseInTar(archive: Uint8Array): Promise<Uint8Array | stri
       for await (const part of member) parts.push(part as Uint8Array);
       // One part is a view of the archive; a copy would double the memory.
       const content = parts.length === 1 ? parts[0]! : Buffer.concat(parts);
-      if (member.header.type === "file" && metadataStart(content) >= 0) return content;
+      if (member.header.type === "file" && findMetadataMarker(content) >= 0) return content;
     }
   } catch (error) {
     return `the archive is damaged or incomplete: ${reasonOf(error)}`;

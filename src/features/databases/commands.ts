@@ -4,7 +4,7 @@
 import {
   type Call,
   type Commands,
-  pathOf,
+  resolveArgumentPath,
   type Verb,
   withActions,
   withConfig,
@@ -22,9 +22,9 @@ import {
 } from "../../runtime/terminal/verb-rows.ts";
 import type { DatabaseRequest } from "./install.ts";
 import {
-  changeDatabaseOf,
+  changeRemoteDatabase,
   type DatabaseActions,
-  listDatabasesOf,
+  listRemoteDatabases,
   ownActions,
   runDatabaseChange,
   runDatabaseList,
@@ -64,7 +64,7 @@ const verbs: readonly Verb<DatabaseActions>[] = [
     run: (call) =>
       isLocal(call)
         ? withConfig(call, undefined, (config) => runDatabaseList(call, config))
-        : withServer(call, listDatabasesOf),
+        : withServer(call, listRemoteDatabases),
   },
   {
     name: "database update",
@@ -131,11 +131,11 @@ function createChangeHandler(action: DatabaseRequest["action"]): Verb<DatabaseAc
   return (call: Call<{ readonly force?: true; readonly dryRun?: true }, DatabaseActions>) => {
     const { force = false, dryRun = false } = call.options;
     const [id, fileArgument = "-"] = call.args;
-    const file = fileArgument === "-" ? null : pathOf(call, fileArgument);
+    const file = fileArgument === "-" ? null : resolveArgumentPath(call, fileArgument);
     const request = { action, id: id!, file, force, dryRun };
 
     return isLocal(call)
       ? withConfig(call, undefined, (config) => runDatabaseChange(call, config, request))
-      : withServer(call, (server) => changeDatabaseOf(server, request));
+      : withServer(call, (server) => changeRemoteDatabase(server, request));
   };
 }

@@ -7,8 +7,8 @@
  * minority of addresses in other states of the same country. Equal input gives equal octets.
  */
 import { continentOf } from "../../base/common/countries.ts";
-import { meansOf } from "../../steering/geo/regions.ts";
-import { stateCode, stateName } from "../../steering/geo/states.ts";
+import { computeMeanCoordinates } from "../../steering/geo/regions.ts";
+import { findStateCode, findStateName } from "../../steering/geo/states.ts";
 import type { GeoRecord, WalkedDatabase } from "../../steering/geo/types.ts";
 import { type Branch, NOTHING, writeMmdb } from "../../steering/mmdb/write.ts";
 
@@ -73,12 +73,12 @@ export function condense(v4: WalkedDatabase, v6: WalkedDatabase): Uint8Array {
 
   // The mean coordinates of a place come from IPv4 alone, because IPv6 is allocated in far larger
   // blocks than are used.
-  const means = meansOf({ ...codedV4, v6Records: new Uint32Array(0) });
+  const means = computeMeanCoordinates({ ...codedV4, v6Records: new Uint32Array(0) });
   const records = places.map(({ country, state }) => {
     const point = means.get(`${continentOf(country)}/${country}/${state}`);
     return {
       country_code: country,
-      ...(point && { region_code: state, region: stateName(country, state), ...point }),
+      ...(point && { region_code: state, region: findStateName(country, state), ...point }),
     };
   });
 
@@ -92,7 +92,7 @@ function reduceToStateCodes(database: WalkedDatabase): WalkedDatabase {
     return {
       ...record,
       city: "",
-      subdivision: stateCode(record.country, record.subdivision) ?? "",
+      subdivision: findStateCode(record.country, record.subdivision) ?? "",
     };
   });
   return { ...database, records };

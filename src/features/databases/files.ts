@@ -26,12 +26,12 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { isRunning } from "../../base/system/running.ts";
-import { builtinFile } from "../../reconciler/compile/builtin-map.ts";
+import { chooseBuiltinDatabase } from "../../reconciler/compile/builtin-map.ts";
 import type { Version } from "../../runtime/net/download.ts";
 import type { DatabaseConfig } from "../../state/config/node/databases.ts";
 import type { DatabaseStatus } from "../../state/documents/databases.ts";
 import { syncFolder, writePieces } from "../../state/files/write-file.ts";
-import { buildTime } from "../../steering/mmdb/build-time.ts";
+import { readDatabaseBuildTime } from "../../steering/mmdb/build-time.ts";
 
 /** The outcome of the last version that was checked. */
 const databaseStates = ["none", "updated", "refused", "restored"] as const;
@@ -67,22 +67,22 @@ export const NOTHING_NOTED: DatabaseNote = {
 
 /** Whether the file is a geofeed, a CSV list of networks, rather than an MMDB database. */
 export const isFeed = (file: string): boolean => file.toLowerCase().endsWith(".csv");
-export const previousOf = (file: string): string => `${file}.previous`;
-export const hasPrevious = (file: string): boolean => existsSync(previousOf(file));
-export const agreementOf = (file: string): string => `${file}.cluster`;
+export const previousVersionPath = (file: string): string => `${file}.previous`;
+export const hasPrevious = (file: string): boolean => existsSync(previousVersionPath(file));
+export const clusterAgreementPath = (file: string): string => `${file}.cluster`;
 const notePath = (file: string): string => `${file}.json`;
 
 /** Returns NOTHING_NOTED before the first check, and if the note is unreadable (B2). */
 export function readNote(file: string): DatabaseNote {
   try {
-    return noteIn(JSON.parse(readFileSync(notePath(file), "utf8"))) ?? NOTHING_NOTED;
+    return parseDatabaseNote(JSON.parse(readFileSync(notePath(file), "utf8"))) ?? NOTHING_NOTED;
   } catch {
     return NOTHING_NOTED;
   }
 }
 
 /** Returns null if the value is not a valid note. */
-export function noteIn(value: unknown): DatabaseNote | null {
+export function parseDatabaseNote(value: unknown): DatabaseNote | null {
   const { state, detail, since, lookedAt, error, failures, seen, version, by } = Object(value);
   const { etag, lastModified } = Object(version);
   const isValid =
@@ -116,7 +116,7 @@ export function writeNote(file: string, note: DatabaseNote): void {
  * Returns the path where this process writes a new version, and deletes those of dead processes. It
  * contains the pid, since a command and the server may update at the same time.
  */
-export function candidateOf(file: string): string {
+export function prepareCandidatePath(file: string): string {
   const folder = dirname(file);
   const stem = `${basename(file)}.`;
   for (const name of existsSync(folder) ? readdirSync(folder) : []) {
@@ -128,13 +128,14 @@ export function candidateOf(file: string): string {
 }
 
 /** Returns the path where the server writes a client's upload. */
-export const offeredTo = (file: string): string => `${candidateOf(file)}.sent`;
+export const prepareUploadPath = (file: string): string => `${prepareCandidatePath(file)}.sent`;
 
 /** Returns the path where the server writes a version from another server. */
-export const fetchedTo = (file: string): string => `${candidateOf(file)}.fetched`;
+export const preparePeerFetchPath = (file: string): string =>
+  `${prepareCandidatePath(file)}.fetched`;
 
 /** Returns the status document of one database. */
-export function databaseStatus(database: Pick<DatabaseConfig, "id" | "file" | "isBuiltin">) {
+export function readDatabaseStatus(database: Pick<DatabaseConfig, "id" | "file" | "isBuiltin">) {
   const { id, file } = database;
   const { state, detail, lookedAt, error, by } = readNote(file);
   return {
@@ -158,7 +159,9 @@ function readBuildTime({
   isBuiltin,
 }: Pick<DatabaseConfig, "file" | "isBuiltin">): number | null {
   if (isFeed(file)) return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? null;
-  return buildTime(isBuiltin ? builtinFile({ listFolder: dirname(file) }) : file);
+  return readDatabaseBuildTime(
+    isBuiltin ? chooseBuiltinDatabase({ listFolder: dirname(file) }) : file,
+  );
 }
 
 function timeText(ms: number | null): string | null {
@@ -170,20 +173,20 @@ function timeText(ms: number | null): string | null {
  */
 export function keepPrevious(file: string): void {
   if (!existsSync(file)) return;
-  const aside = `${previousOf(file)}.new`;
+  const aside = `${previousVersionPath(file)}.new`;
   copyFileSync(file, aside, constants.COPYFILE_FICLONE);
-  renameSync(aside, previousOf(file));
+  renameSync(aside, previousVersionPath(file));
 }
 
 /** Puts the previous version in use, and keeps the present one in its place; false if there is none. */
 export function restorePrevious(file: string): boolean {
   if (!hasPrevious(file)) return false;
 
-  const aside = `${previousOf(file)}.new`;
+  const aside = `${previousVersionPath(file)}.new`;
   const hasPresent = existsSync(file);
   if (hasPresent) copyFileSync(file, aside, constants.COPYFILE_FICLONE);
-  renameSync(previousOf(file), file);
-  if (hasPresent) renameSync(aside, previousOf(file));
+  renameSync(previousVersionPath(file), file);
+  if (hasPresent) renameSync(aside, previousVersionPath(file));
 
   syncFolder(dirname(file));
   return true;

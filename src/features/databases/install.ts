@@ -31,11 +31,14 @@ import { hasError, severityOf } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { textOf } from "../../base/common/text.ts";
 import { FILE_SIZE_MAX, readRegular } from "../../base/system/file.ts";
-import { builtinFile, packagedFile } from "../../reconciler/compile/builtin-map.ts";
-import { problemIn } from "../../reconciler/compile/lists.ts";
+import {
+  chooseBuiltinDatabase,
+  findPackagedDatabase,
+} from "../../reconciler/compile/builtin-map.ts";
+import { findListProblem } from "../../reconciler/compile/lists.ts";
 import { GEOFEED } from "../../reconciler/compile/map.ts";
 import { whatIf } from "../../reconciler/what-if/what-if.ts";
-import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import {
   type Downloaded,
   type DownloadRequest,
@@ -46,19 +49,19 @@ import { readToken } from "../../runtime/net/token-file.ts";
 import type { DatabaseConfig } from "../../state/config/node/databases.ts";
 import type { DatabaseOutcome, WhatIfReport } from "../../state/documents/databases.ts";
 import { beginFile, syncFolder } from "../../state/files/write-file.ts";
-import { stateCode } from "../../steering/geo/states.ts";
-import { buildTime } from "../../steering/mmdb/build-time.ts";
+import { findStateCode } from "../../steering/geo/states.ts";
+import { readDatabaseBuildTime } from "../../steering/mmdb/build-time.ts";
 import { readMmdb, walkMmdb } from "../../steering/mmdb/mmdb.ts";
-import { databaseIn } from "./archive.ts";
+import { extractDatabase } from "./archive.ts";
 import { condense } from "./condense.ts";
 import {
-  candidateOf,
   type DatabaseNote,
   databaseStamp,
   isFeed,
   keepPrevious,
   NOTHING_NOTED,
   noteFailure,
+  prepareCandidatePath,
   readNote,
   restorePrevious,
   writeNote,
@@ -195,7 +198,7 @@ export function examineDatabase({ file }: DatabaseConfig): DatabaseOutcome {
  * Installs the cluster's version without a comparison, which the server that published it has
  * already made.
  */
-export function takeDatabase(
+export function installClusterVersion(
   { file }: DatabaseConfig,
   { file: fetched, stamp, keepsPrevious }: TakeOrder,
 ): DatabaseOutcome {
@@ -231,7 +234,7 @@ async function downloadIfNew(
   if (secret instanceof Error) return { kind: "failed", reason: `secretFile: ${secret.message}` };
 
   const month = new Date(Date.now() - PUBLISHED_MS).toISOString().slice(0, 7);
-  const getSecureContext = createAuthorities();
+  const getSecureContext = createTlsContextCache();
   const buildRequest = (url: string, sizeMax: number, timeoutMs: number): DownloadRequest => ({
     url: url.replaceAll("{secret}", encodeURIComponent(secret)).replaceAll("{month}", month),
     credentials: user === "" ? "" : `${user}:${secret}`,
@@ -280,13 +283,13 @@ async function checkAndInstall(
   const { file } = database;
   const skipsNote = dryRun || version === null;
   const stamp = databaseStamp(file);
-  const unpacked = isFeed(file) ? offered : await databaseIn(offered);
+  const unpacked = isFeed(file) ? offered : await extractDatabase(offered);
   const octets =
     database.isBuiltin && typeof unpacked !== "string" ? condenseToBuiltin(unpacked) : unpacked;
   if (typeof octets === "string") return reportFailure(database, octets, skipsNote);
 
   try {
-    const writer = beginFile(file, 0o644, candidateOf(file));
+    const writer = beginFile(file, 0o644, prepareCandidatePath(file));
     try {
       writer.write(octets);
       const candidate = writer.finish();
@@ -353,7 +356,9 @@ function validateVersion(
     const octets = readRegular(candidate, GEOFEED.sizeMax);
     const text = typeof octets === "string" ? "" : textOf(octets);
     const error =
-      typeof octets === "string" ? octets : problemIn(text, GEOFEED.read(text), GEOFEED, file);
+      typeof octets === "string"
+        ? octets
+        : findListProblem(text, GEOFEED.read(text), GEOFEED, file);
     return error === null ? { hasV6: true } : { error: `it is not a usable geofeed: ${error}` };
   }
 
@@ -369,7 +374,7 @@ function condenseToBuiltin(octets: Uint8Array): Uint8Array | string {
   if (value === null) return faults[0]!.detail;
 
   const hasStates = value.records.some(({ country, subdivision }) =>
-    stateCode(country, subdivision),
+    findStateCode(country, subdivision),
   );
   return hasStates ? condense(value, value) : "the database has no states or provinces";
 }
@@ -394,8 +399,11 @@ async function compareWithVersionInUse(
   const validity = validateVersion(file, candidate);
   if ("error" in validity) return { ...validity, isReadable: false };
 
-  const inUse = isBuiltin ? builtinFile({ listFolder: dirname(file) }) : file;
-  if (isBuiltin && buildTime(candidate)! <= buildTime(packagedFile())!)
+  const inUse = isBuiltin ? chooseBuiltinDatabase({ listFolder: dirname(file) }) : file;
+  if (
+    isBuiltin &&
+    readDatabaseBuildTime(candidate)! <= readDatabaseBuildTime(findPackagedDatabase())!
+  )
     return { report: null, moves: "the built-in database is at least as recent, and stays in use" };
   if (!existsSync(inUse)) return { report: null, moves: "it is the first version" };
 

@@ -11,13 +11,13 @@ import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import type { DatabaseConfig } from "../../state/config/node/databases.ts";
 import type { DatabaseOutcome, DatabaseStatus } from "../../state/documents/databases.ts";
-import { databaseStatus } from "./files.ts";
+import { readDatabaseStatus } from "./files.ts";
 import { type DatabaseRequest, putDatabase, rollbackDatabase, updateDatabase } from "./install.ts";
 
 export async function listDatabases(config: string): Promise<readonly DatabaseStatus[] | Refusal> {
   const databases = loadDatabaseConfigs(config);
   if ("error" in databases) return databases;
-  return databases.map(databaseStatus);
+  return databases.map(readDatabaseStatus);
 }
 
 export async function changeDatabase(
@@ -38,7 +38,7 @@ export async function changeDatabase(
   const options = { config, force, dryRun };
   if (action === "update") return updateDatabase(database, options);
 
-  const octets = octetsOf(file);
+  const octets = readFileOrStdin(file);
   if (typeof octets === "string") return { error: octets };
   return putDatabase(database, octets, options);
 }
@@ -49,7 +49,7 @@ function loadDatabaseConfigs(config: string): readonly DatabaseConfig[] | Refusa
 }
 
 /** Reads a file, or standard input if `file` is null. A string is the error. */
-export function octetsOf(file: string | null): Uint8Array | string {
+export function readFileOrStdin(file: string | null): Uint8Array | string {
   if (file !== null) {
     const octets = readRegular(file);
     return typeof octets === "string" ? `${file}: ${octets}` : octets;

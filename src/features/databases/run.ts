@@ -4,7 +4,7 @@
  * the results.
  */
 import { hash } from "node:crypto";
-import { whatIfText } from "../../reconciler/what-if/text.ts";
+import { formatWhatIfReport } from "../../reconciler/what-if/text.ts";
 import { lazy } from "../../runtime/terminal/command.ts";
 import {
   jsonText,
@@ -32,7 +32,7 @@ import type { DatabaseRequest } from "./install.ts";
 export const ownActions = {
   databases: lazy(async () => (await import("./offline.ts")).listDatabases),
   changeDatabase: lazy(async () => (await import("./offline.ts")).changeDatabase),
-  readFile: lazy(async () => (await import("./offline.ts")).octetsOf),
+  readFile: lazy(async () => (await import("./offline.ts")).readFileOrStdin),
 };
 
 export type DatabaseActions = typeof ownActions;
@@ -58,7 +58,7 @@ export async function runDatabaseChange(
 }
 
 /** `azimuth database list` through the API of a server, which reads its own configuration. */
-export function listDatabasesOf(server: ServerContext): Promise<number> {
+export function listRemoteDatabases(server: ServerContext): Promise<number> {
   return ask(server, {
     path: PATH,
     read: ({ databases }) => databases,
@@ -66,7 +66,7 @@ export function listDatabasesOf(server: ServerContext): Promise<number> {
   });
 }
 
-export async function changeDatabaseOf(
+export async function changeRemoteDatabase(
   server: ServerContext<DatabaseActions>,
   request: DatabaseRequest,
 ): Promise<number> {
@@ -126,7 +126,7 @@ function printOutcome(
   if (context.json) terminal.out(jsonText(outcome));
   else {
     const colour = isColoured(terminal, "out", context.color);
-    if (outcome.report !== null) terminal.out(`${whatIfText(outcome.report, colour)}\n`);
+    if (outcome.report !== null) terminal.out(`${formatWhatIfReport(outcome.report, colour)}\n`);
     const line = `${printable(outcomeText(request, outcome))}\n`;
     if (isGood) terminal.out(line);
     else terminal.err(`azimuth: ${line}`);

@@ -17,7 +17,10 @@ import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { receiveFile } from "../../base/system/receive-file.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { builtinFile, packagedFile } from "../../reconciler/compile/builtin-map.ts";
+import {
+  chooseBuiltinDatabase,
+  findPackagedDatabase,
+} from "../../reconciler/compile/builtin-map.ts";
 import type { StoreChanges } from "../../reconciler/desired/store.ts";
 import { defineService } from "../../reconciler/service-host/service.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
@@ -33,10 +36,16 @@ import {
   type DatabaseRequest,
   type DatabaseStatus,
 } from "../../state/documents/databases.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
-import { buildTime } from "../../steering/mmdb/build-time.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
+import { readDatabaseBuildTime } from "../../steering/mmdb/build-time.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
-import { type DatabaseNote, databaseStamp, databaseStatus, offeredTo, readNote } from "./files.ts";
+import {
+  type DatabaseNote,
+  databaseStamp,
+  prepareUploadPath,
+  readDatabaseStatus,
+  readNote,
+} from "./files.ts";
 import { type ClusterPlace, createSharing, type Sharing } from "./sharing.ts";
 import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./thread.ts";
 
@@ -167,7 +176,7 @@ export function createDatabases(options: DatabasesOptions): Databases {
       if (changes?.some(({ scope }) => scope === DATABASE_SCOPE) ?? true)
         steppedAt = Number.NEGATIVE_INFINITY;
     },
-    list: () => configuredDatabases.map(databaseStatus),
+    list: () => configuredDatabases.map(readDatabaseStatus),
     put: (offer) => withDatabase(offer.id, (database) => work.put(database, offer)),
     change: ({ id, action, ...options }) =>
       withDatabase(id, (database) =>
@@ -178,7 +187,7 @@ export function createDatabases(options: DatabasesOptions): Databases {
       ...(sharing?.warnings() ?? []),
     ],
     symptoms() {
-      return warned("databases", [
+      return symptomsFromWarnings("databases", [
         ...this.warnings(),
         ...listAgeWarnings(measureAges(listFiles(), now())),
       ]);
@@ -252,7 +261,7 @@ function createJobRunner({ configFile: config, entry, log, transitions, now }: D
     rollback: (database: DatabaseConfig) => run(database, { kind: "rollback" }),
     put: (database: DatabaseConfig, { content, sha256, force, dryRun }: DatabaseOffer) =>
       runExclusively(async () => {
-        const file = offeredTo(database.file);
+        const file = prepareUploadPath(database.file);
         try {
           const failure = await receiveFile(content, file, sha256);
           if (failure !== null) return { result: "failed", detail: failure, report: null };
@@ -274,7 +283,7 @@ function hashToFraction(text: string): number {
 }
 
 function listDatabaseFiles(map: GeoMap): readonly string[] {
-  const cityFile = map.isBuiltin ? builtinFile(map) : map.cityFile;
+  const cityFile = map.isBuiltin ? chooseBuiltinDatabase(map) : map.cityFile;
   return [cityFile, map.countryFile, map.asnFile].filter((file) => file !== "");
 }
 
@@ -292,7 +301,7 @@ const [OLD_DAYS, OLD_PACKAGED_DAYS] = [45, 365];
 function listAgeWarnings({ samples }: Family): readonly string[] {
   return samples.flatMap(({ labels: { file = "" }, value }) => {
     const days = Math.floor(value / 86_400);
-    if (file === packagedFile()) {
+    if (file === findPackagedDatabase()) {
       const remedy = "upgrade Azimuth, or add `builtin: {}` to node.databases";
       return days > OLD_PACKAGED_DAYS ? `the built-in database is ${days} days old: ${remedy}` : [];
     }
@@ -327,7 +336,8 @@ function createAgeMetric(): (files: readonly string[], now: number) => Family {
       files.flatMap((file) => {
         const stamp = databaseStamp(file);
         const before = known.get(file);
-        const entry = before?.stamp === stamp ? before : { stamp, builtAt: buildTime(file) };
+        const entry =
+          before?.stamp === stamp ? before : { stamp, builtAt: readDatabaseBuildTime(file) };
         known.set(file, entry);
         if (entry.builtAt === null) return [];
         return [{ labels: { file }, value: Math.max(0, Math.round((now - entry.builtAt) / 1000)) }];

@@ -18,7 +18,7 @@ import { sameValue } from "../../base/common/same-value.ts";
 import type { DatabaseConfig } from "../../state/config/node/databases.ts";
 import { DATABASE_SCOPE } from "../../state/documents/databases.ts";
 import type { Key } from "../../state/store/transaction.ts";
-import { type DatabaseNote, noteIn } from "./files.ts";
+import { type DatabaseNote, parseDatabaseNote } from "./files.ts";
 
 export interface SharedVersion {
   /** SHA-256 of the file, in hexadecimal. */
@@ -54,7 +54,11 @@ const UNATTENDED_POLLS = 3;
  * The key of a database's row in the store (same-entry). It leaves out the folder, which may
  * differ, and hashes the URL, which may contain a secret.
  */
-export function rowKey({ id, url, file }: Pick<DatabaseConfig, "id" | "url" | "file">): Key {
+export function buildDatabaseRowKey({
+  id,
+  url,
+  file,
+}: Pick<DatabaseConfig, "id" | "url" | "file">): Key {
   const entry = hash("sha256", JSON.stringify([url, basename(file)])).slice(0, 16);
   return { scope: DATABASE_SCOPE, key: `${id} ${entry}` };
 }
@@ -63,7 +67,7 @@ export function rowKey({ id, url, file }: Pick<DatabaseConfig, "id" | "url" | "f
  * Chooses between `publish`, which writes the local version to the row, `take`, which adopts the
  * row's version and note, and `keep`, which does nothing.
  */
-export function nextStep(
+export function chooseSharingStep(
   entry: Entry,
   row: SharedVersion | null,
   { digest, note, agreed }: OwnVersion,
@@ -91,7 +95,7 @@ export function isUnattended({ url, everyMs }: Entry, row: SharedVersion, nowMs:
 }
 
 /** Builds the row that replaces `row`, and continues its list of past digests. */
-export function successorOf(
+export function buildNextSharedVersion(
   row: SharedVersion | null,
   version: Omit<SharedVersion, "past">,
 ): SharedVersion {
@@ -116,7 +120,7 @@ export function decodeVersion(octets: Uint8Array): SharedVersion | null {
       note: rawNote,
     } = JSON.parse(new TextDecoder().decode(octets));
 
-    const note = noteIn(rawNote);
+    const note = parseDatabaseNote(rawNote);
     const isValid = typeof digest === "string" && Number.isSafeInteger(size) && Array.isArray(past);
     if (!isValid || note === null) return null;
     return { digest, size, ...(hasLineEnd === true && { hasLineEnd }), past, note };

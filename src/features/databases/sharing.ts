@@ -28,23 +28,23 @@ import {
 } from "../../state/documents/databases.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 import {
-  agreementOf,
+  clusterAgreementPath,
   type DatabaseNote,
   databaseStamp,
-  fetchedTo,
   isFeed,
-  previousOf,
+  preparePeerFetchPath,
+  previousVersionPath,
   readNote,
   writeNote,
 } from "./files.ts";
 import {
+  buildDatabaseRowKey,
+  buildNextSharedVersion,
+  chooseSharingStep,
   decodeVersion,
   encodeVersion,
   isUnattended,
-  nextStep,
-  rowKey,
   type SharedVersion,
-  successorOf,
 } from "./shared-version.ts";
 import type { DatabaseOrder } from "./thread.ts";
 
@@ -194,7 +194,7 @@ async function syncDatabase(
   const agreed = readAgreement(database);
   if (databaseStamp(file) !== stamp) return;
 
-  let step = nextStep(database, row, { digest: own.digest, note, agreed });
+  let step = chooseSharingStep(database, row, { digest: own.digest, note, agreed });
   const hasClusterVersion = own.digest === row?.digest;
   if (step === "publish" && !hasClusterVersion) {
     own.isDamaged ??= isTruncatedFeed(file, own, note, row) || (await isDamaged(context, database));
@@ -213,7 +213,7 @@ async function syncDatabase(
     const shared = { ...note, by: note.by ?? context.name, error: "", failures: 0 };
     const { digest, size, hasLineEnd } = own;
     const version = { digest: digest!, size, ...(hasLineEnd && { hasLineEnd }), note: shared };
-    const next = successorOf(row, version);
+    const next = buildNextSharedVersion(row, version);
     await publishVersion(context, database, row, next);
   }
 }
@@ -255,7 +255,11 @@ async function publishVersion(
   before: SharedVersion | null,
   next: SharedVersion,
 ): Promise<void> {
-  const write = { kind: "put", ...rowKey(database), value: encodeVersion(next) } as const;
+  const write = {
+    kind: "put",
+    ...buildDatabaseRowKey(database),
+    value: encodeVersion(next),
+  } as const;
   const result = await context.store.commit(() =>
     sameValue(readRow(context, database), before)
       ? { transaction: { reads: [], writes: [write] } }
@@ -274,7 +278,7 @@ async function adoptClusterVersion(
 ): Promise<void> {
   const { file } = database;
   if (track.own.digest !== row.digest) {
-    const fetched = fetchedTo(file);
+    const fetched = preparePeerFetchPath(file);
     try {
       await fetchVersion(context, file, row, fetched);
       const { own } = track;
@@ -314,7 +318,7 @@ async function fetchVersion(
     throw new Error(`${dirname(file)} has no room for the cluster's version (${size} bytes)`);
   }
 
-  const previous = previousOf(file);
+  const previous = previousVersionPath(file);
   const isPreviousVersion =
     sizeOf(previous) === size && (await measureFile(previous)).digest === digest;
   async function* fetchPieces(): AsyncGenerator<Uint8Array> {
@@ -382,7 +386,7 @@ async function measureFile(file: string): Promise<Measured> {
 }
 
 function readRow({ store }: Context, database: DatabaseConfig): SharedVersion | null {
-  const value = store.reader.get(rowKey(database))?.value ?? null;
+  const value = store.reader.get(buildDatabaseRowKey(database))?.value ?? null;
   return value && decodeVersion(value);
 }
 
@@ -391,17 +395,20 @@ function readRow({ store }: Context, database: DatabaseConfig): SharedVersion | 
  * server behaves as if it had just joined.
  */
 const buildAgreementHeader = (database: DatabaseConfig): Buffer =>
-  Buffer.from(`${rowKey(database).key}\n`);
+  Buffer.from(`${buildDatabaseRowKey(database).key}\n`);
 
 function readAgreement(database: DatabaseConfig): SharedVersion | null {
-  const [head, octets] = [buildAgreementHeader(database), readRegular(agreementOf(database.file))];
+  const [head, octets] = [
+    buildAgreementHeader(database),
+    readRegular(clusterAgreementPath(database.file)),
+  ];
   if (typeof octets === "string" || !head.equals(octets.subarray(0, head.length))) return null;
   return decodeVersion(octets.subarray(head.length));
 }
 
 function writeAgreement(database: DatabaseConfig, row: SharedVersion): void {
   writePieces(
-    agreementOf(database.file),
+    clusterAgreementPath(database.file),
     [buildAgreementHeader(database), encodeVersion(row)],
     0o644,
   );

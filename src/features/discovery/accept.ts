@@ -6,7 +6,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { headWrite } from "../../state/store/lookup-rows.ts";
+import { putLookupHead } from "../../state/store/lookup-rows.ts";
 import type { Answers } from "./answers.ts";
 import type { Looker } from "./looker.ts";
 
@@ -29,7 +29,7 @@ export async function acceptList(
       const stored = answers.book().lookups.get(key);
       if (stored?.state.hold === undefined) return { declined: null };
       const state = { ...stored.state, hold: { ...stored.state.hold, isAccepted: true as const } };
-      return { transaction: { reads: [], writes: [headWrite(key, state, stored.writer)] } };
+      return { transaction: { reads: [], writes: [putLookupHead(key, state, stored.writer)] } };
     });
     if (result.kind === "unavailable") return result.reason;
   }

@@ -20,7 +20,7 @@ import {
   readLookups,
 } from "../../state/store/lookup-rows.ts";
 import type { Lag } from "../../state/store/progress.ts";
-import { type Known, sourceOfKey } from "../../steering/discovery/lookups.ts";
+import { type Known, sourceIdFromLookupKey } from "../../steering/discovery/lookups.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { createExpander, type Expander } from "./expander.ts";
 import { createPace } from "./pace.ts";
@@ -160,9 +160,11 @@ function isSteeringComing({ loop: { serving } }: Host): boolean {
  * its earlier form.
  */
 function addLookupsOfSameSources(keys: readonly string[], expander: Expander): readonly string[] {
-  const sources = new Set(keys.flatMap((key) => sourceOfKey(key) ?? []));
+  const sources = new Set(keys.flatMap((key) => sourceIdFromLookupKey(key) ?? []));
   const wanted = sources.size === 0 ? [] : [...expander.wanted().keys()];
-  return [...new Set([...keys, ...wanted.filter((key) => sources.has(sourceOfKey(key) ?? ""))])];
+  return [
+    ...new Set([...keys, ...wanted.filter((key) => sources.has(sourceIdFromLookupKey(key) ?? ""))]),
+  ];
 }
 
 /**

@@ -12,7 +12,7 @@ import { printDocument, refuse } from "../../runtime/terminal/context.ts";
 import { ask } from "../../runtime/terminal/request.ts";
 import { color, config, exitCodes, json, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import type { SourceStatus } from "./schemas.ts";
-import { sourcesText, triedText } from "./text.ts";
+import { formatSources, formatTriedSource } from "./text.ts";
 
 const PATH = "/api/v1/sources";
 
@@ -35,7 +35,7 @@ const verbs: readonly Verb<SourceActions>[] = [
         ask(server, {
           path: PATH,
           read: () => (document) => (Array.isArray(document) ? (document as SourceStatus[]) : null),
-          print: sourcesText,
+          print: formatSources,
         }),
       ),
   },
@@ -53,7 +53,7 @@ const verbs: readonly Verb<SourceActions>[] = [
           method: "POST",
           path: `${PATH}/${encodeURIComponent(call.args[0]!)}/accept`,
           read: () => (document) => document as SourceStatus,
-          print: (source, colour) => sourcesText([source], colour),
+          print: (source, colour) => formatSources([source], colour),
         }),
       ),
   },
@@ -69,7 +69,7 @@ const verbs: readonly Verb<SourceActions>[] = [
       withConfig(call, undefined, async (file) => {
         const tried = await call.actions.trySource(file, call.args[0]!);
         if ("error" in tried) return refuse(call, tried);
-        printDocument(call, tried, triedText);
+        printDocument(call, tried, formatTriedSource);
         return exitCodes.GOOD;
       }),
   },

@@ -9,9 +9,9 @@
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import { type Cut, createLimiter, type Limits } from "../../reconciler/desired/outside-limits.ts";
-import { onlyAllowed } from "../../steering/discovery/addresses.ts";
-import { foundOf, type Known, lookupKey } from "../../steering/discovery/lookups.ts";
-import { expandPools, keepUnanswered } from "../../steering/discovery/pools.ts";
+import { withAddressFilter } from "../../steering/discovery/addresses.ts";
+import { type Known, lookupKey, snapshotLookup } from "../../steering/discovery/lookups.ts";
+import { expandPools, keepPoolsOfUnansweredSources } from "../../steering/discovery/pools.ts";
 import type { FindLookup, Found, Lookup } from "../../steering/discovery/types.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
@@ -76,8 +76,8 @@ export function createExpander(
     };
 
     excess = 0;
-    const allowed = onlyAllowed(find, from.allowAddresses);
-    const expanded = keepUnanswered(expandPools(from, find), poolsBefore);
+    const allowed = withAddressFilter(find, from.allowAddresses);
+    const expanded = keepPoolsOfUnansweredSources(expandPools(from, find), poolsBefore);
     poolsBefore = expanded.pools;
     const extended = expansions.reduce((state, expansion) => expansion(state, allowed), expanded);
 
@@ -113,7 +113,7 @@ export function createExpander(
   };
 }
 
-const knownToFound = (known: Known | null): Found | null => known && foundOf(known);
+const knownToFound = (known: Known | null): Found | null => known && snapshotLookup(known);
 
 function isSameAnswer(a: Found | null, b: Found | null): boolean {
   if (a === null || b === null) return a === b;

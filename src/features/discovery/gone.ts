@@ -6,7 +6,7 @@
 
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { ForcedState } from "../../steering/health/verdict.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 
 /**
  * How long the state outlives its endpoint, so that a machine that restarts under the same name
@@ -29,7 +29,7 @@ export function createGoneFinder(): (core: Core, now: number) => readonly Forced
     const gone = forced.filter(({ scope, id }) => {
       const pool = scope === "endpoint" ? DISCOVERED_ID.exec(id)?.[1] : undefined;
       return (
-        pool !== undefined && !endpoints.at.has(id) && !resourceOf(desired.pools, pool)?.isPending
+        pool !== undefined && !endpoints.at.has(id) && !findResource(desired.pools, pool)?.isPending
       );
     });
 

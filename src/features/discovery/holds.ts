@@ -10,7 +10,7 @@ import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { isAllowed } from "../../steering/discovery/addresses.ts";
 import { lookupKey } from "../../steering/discovery/lookups.ts";
-import { endpointIdOf, hasMember } from "../../steering/discovery/members.ts";
+import { buildDiscoveredEndpointId, hasMember } from "../../steering/discovery/members.ts";
 import type { Target } from "../../steering/discovery/types.ts";
 import { type Guard, type Probed, reviewHold, type Watch } from "../../steering/discovery/watch.ts";
 import type { DiscoverySource } from "../../steering/resource/types-sources.ts";
@@ -92,7 +92,9 @@ function createProbeLookup(
   const pools = desired.pools.filter(({ discover }) => discover?.includes(source.id));
   return (id) => {
     const statuses = pools.flatMap((pool) => {
-      const index = endpoints.at.get(`${pool.id}/${endpointIdOf(source, watch.targets.get(id)!)}`);
+      const index = endpoints.at.get(
+        `${pool.id}/${buildDiscoveredEndpointId(source, watch.targets.get(id)!)}`,
+      );
       return index === undefined ? [] : [byProbes[index]?.status];
     });
     if (statuses.some((status) => status === "up" || status === "degraded")) return "up";

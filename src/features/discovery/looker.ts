@@ -11,12 +11,12 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { LookupBook } from "../../state/store/lookup-rows.ts";
-import { foundOf, type Known } from "../../steering/discovery/lookups.ts";
+import { type Known, snapshotLookup } from "../../steering/discovery/lookups.ts";
 import type { Lookup } from "../../steering/discovery/types.ts";
 import {
+  applySourceReport,
   createWatch,
   type SourceReport,
-  takeReport,
   type Watch,
 } from "../../steering/discovery/watch.ts";
 import { type Duty, needsHelp, STAND_IN_AFTER_MS, standsIn } from "./duty.ts";
@@ -99,7 +99,10 @@ export function createLooker(options: LookerOptions): Looker {
     watches,
     link: connect({
       entry: host.entries.discovery,
-      contextOf: (key) => ({ resolvers: looker.resolvers, last: foundOf(watches.get(key)!) }),
+      contextOf: (key) => ({
+        resolvers: looker.resolvers,
+        last: snapshotLookup(watches.get(key)!),
+      }),
       onReports: (reports) => handleReports(looker, reports),
       onDeath: (reason, count) => handleThreadDeath(looker, reason, count),
     }),
@@ -227,7 +230,7 @@ function acceptHeldList(looker: State, key: string): void {
 function handleReports(looker: State, reports: readonly SourceReport[]): void {
   const watchedReports = reports.filter(({ key }) => looker.watches.has(key));
   for (const report of watchedReports) {
-    takeReport(
+    applySourceReport(
       looker.watches.get(report.key)!,
       report,
       looker.holds.guardOf(report.key),

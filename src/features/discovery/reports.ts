@@ -10,9 +10,9 @@ import { type Family, family, single } from "../../runtime/telemetry/metrics.ts"
 import type { TransitionInput } from "../../runtime/telemetry/transitions.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 import type { Writer } from "../../state/store/lookup-rows.ts";
-import { allowedPart } from "../../steering/discovery/addresses.ts";
-import { type Known, lookupKey, lookupText } from "../../steering/discovery/lookups.ts";
-import { membersOf } from "../../steering/discovery/members.ts";
+import { removeRefusedAddresses } from "../../steering/discovery/addresses.ts";
+import { type Known, lookupKey, lookupKeyToText } from "../../steering/discovery/lookups.ts";
+import { buildSourceMembers } from "../../steering/discovery/members.ts";
 import type { Found, Lookup } from "../../steering/discovery/types.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { DiscoverySource } from "../../steering/resource/types-sources.ts";
@@ -54,7 +54,7 @@ const timeText = (ms: number | undefined) => (ms === undefined ? null : new Date
 function describeCondition(view: View, key: string) {
   const { failure, hold, facts } = view.known(key)?.state ?? {};
   const found = view.found(key);
-  const { refusals = [] } = found ? allowedPart(found, view.state.allowAddresses) : {};
+  const { refusals = [] } = found ? removeRefusedAddresses(found, view.state.allowAddresses) : {};
   const refused = `allowAddresses does not allow ${refusals.length === 1 ? "1 address" : `${refusals.length} addresses`}: ${joinExamples(refusals)}`;
   const shrunk = hold && `the list has shrunk from ${hold.before} to ${hold.listed} usable targets`;
 
@@ -72,7 +72,7 @@ function describeCondition(view: View, key: string) {
   } as const;
 }
 
-export function lookupStatus(view: View, key: string): LookupStatus {
+export function buildLookupStatus(view: View, key: string): LookupStatus {
   const targets = [...(view.found(key)?.targets.values() ?? [])].map(
     ({ sinceMs: _sinceMs, isHeld: _isHeld, labels = {}, ...target }) => ({
       ...target,
@@ -93,9 +93,9 @@ function buildSourceStatus(view: View, source: DiscoverySource, pools: string[])
   const { state } = view;
   const key = lookupKey(source.lookup);
   const found = view.found(key) ?? { targets: new Map() };
-  const { endpoints, leftOut, idle } = membersOf(
+  const { endpoints, leftOut, idle } = buildSourceMembers(
     source,
-    allowedPart(found, state.allowAddresses),
+    removeRefusedAddresses(found, state.allowAddresses),
     state.pops,
   );
   const cuts = view.cuts.filter(({ from }) => "source" in from && from.source === source.id);
@@ -122,7 +122,7 @@ function buildSourceStatus(view: View, source: DiscoverySource, pools: string[])
 const cutText = ({ pool, count, why }: Cut): string =>
   `pool ${pool} cannot take ${count} of this source's endpoints, because ${why}`;
 
-export function reportOf(view: View): Report {
+export function buildDiscoveryReport(view: View): Report {
   const { sources: configuredSources = [], pools } = view.state;
   const poolsBySource = Map.groupBy(
     pools.flatMap(({ id, discover = [] }) => discover.map((source) => ({ id, source }))),
@@ -135,12 +135,12 @@ export function reportOf(view: View): Report {
   const hosts = [...view.wanted].flatMap(([key, { kind }]) => (kind === "host" ? key : []));
   const failing = hosts.flatMap((key) => {
     const failure = view.known(key)?.state.failure;
-    return failure === undefined ? [] : `${lookupText(key)}: ${failure.reason}`;
+    return failure === undefined ? [] : `${lookupKeyToText(key)}: ${failure.reason}`;
   });
   const refused = hosts.flatMap((key) => {
     const found = view.found(key);
-    const { refusals = [] } = found ? allowedPart(found, view.state.allowAddresses) : {};
-    return refusals.map((refusal) => `${lookupText(key)}: ${refusal}`);
+    const { refusals = [] } = found ? removeRefusedAddresses(found, view.state.allowAddresses) : {};
+    return refusals.map((refusal) => `${lookupKeyToText(key)}: ${refusal}`);
   });
   const cuts = view.cuts.flatMap((cut) =>
     "endpoint" in cut.from ? `endpoint ${cut.from.endpoint}: ${cutText(cut)}` : [],
@@ -181,7 +181,7 @@ function listSourceWarnings({ source, status, reason, warnings, targets, held }:
   return [...statusWarnings, ...warnings.map((warning) => `source ${source}: ${warning}`)];
 }
 
-export function sourceSymptoms(source: SourceStatus): readonly Symptom[] {
+export function listSourceSymptoms(source: SourceStatus): readonly Symptom[] {
   const { source: subject, status, reason, since, warnings: details } = source;
   const incomplete: Symptom[] =
     details.length > 0 ? [{ kind: "source-incomplete", subject, details }] : [];
@@ -190,7 +190,10 @@ export function sourceSymptoms(source: SourceStatus): readonly Symptom[] {
   return [{ kind: `source-${status}`, subject, details: [reason], sinceMs }, ...incomplete];
 }
 
-export function familiesOf({ sources, hosts }: Report, isOwn: boolean): readonly Family[] {
+export function buildDiscoveryMetrics(
+  { sources, hosts }: Report,
+  isOwn: boolean,
+): readonly Family[] {
   const used = sources.filter(({ pools }) => pools.length > 0);
   const bySource = (
     name: Extract<MetricName, `azimuth_source_${string}`>,

@@ -6,9 +6,9 @@
 
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Family } from "../../runtime/telemetry/metrics.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { lookupKey } from "../../steering/discovery/lookups.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import { service as drainService } from "../drain/service.ts";
 import { acceptList } from "./accept.ts";
 import type { Answers } from "./answers.ts";
@@ -17,12 +17,12 @@ import { LOOKUPS_MAX } from "./expander.ts";
 import { createGoneFinder } from "./gone.ts";
 import { createLooker, type Looker } from "./looker.ts";
 import {
+  buildDiscoveryMetrics,
+  buildDiscoveryReport,
+  buildLookupStatus,
   createTransitions,
-  familiesOf,
-  lookupStatus,
+  listSourceSymptoms,
   type Report,
-  reportOf,
-  sourceSymptoms,
   type View,
 } from "./reports.ts";
 import type { LookupStatus, SourceStatus } from "./schemas.ts";
@@ -86,7 +86,7 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     const { pools, sources } = loop.core.desired;
     const inputs = [pools, sources, expander.wanted(), answers.generation()];
     if (!cached?.of.every((input, i) => input === inputs[i]))
-      cached = { of: inputs, report: reportOf(buildView()) };
+      cached = { of: inputs, report: buildDiscoveryReport(buildView()) };
     return cached.report;
   };
 
@@ -103,19 +103,23 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     sources: () => getReport().sources,
     lookups() {
       const present = buildView();
-      return [...present.wanted.keys().map((key) => lookupStatus(present, key))];
+      return [...present.wanted.keys().map((key) => buildLookupStatus(present, key))];
     },
     accept(id) {
-      const { lookup } = resourceOf(loop.core.desired.sources ?? [], id)!;
+      const { lookup } = findResource(loop.core.desired.sources ?? [], id)!;
       return acceptList(host, answers, looker, lookupKey(lookup));
     },
     ownWarnings,
     warnings: () => [...ownWarnings(), ...getReport().warnings, ...excess()],
     symptoms: () => [
-      ...warned("lookups", [...ownWarnings(), ...getReport().hostWarnings, ...excess()]),
-      ...getReport().sources.flatMap(sourceSymptoms),
+      ...symptomsFromWarnings("lookups", [
+        ...ownWarnings(),
+        ...getReport().hostWarnings,
+        ...excess(),
+      ]),
+      ...getReport().sources.flatMap(listSourceSymptoms),
     ],
-    metrics: () => familiesOf(getReport(), whyOwn() !== null),
+    metrics: () => buildDiscoveryMetrics(getReport(), whyOwn() !== null),
     tick() {
       looker.tick();
       if (signed.tick()) answers.apply(true);

@@ -5,7 +5,7 @@
  */
 import { getCluster } from "../../cluster/access.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
-import { onlyAllowed } from "../../steering/discovery/addresses.ts";
+import { withAddressFilter } from "../../steering/discovery/addresses.ts";
 import { type Failure, lookupKey } from "../../steering/discovery/lookups.ts";
 import type { FindLookup, Lookup } from "../../steering/discovery/types.ts";
 import { type Answers, createAnswers } from "./answers.ts";
@@ -68,7 +68,7 @@ export const service = defineService("discovery", (host): Discovery => {
   return {
     use: expander.use,
     refresh: (isAwaited) => answers.apply(true, isAwaited),
-    find: (lookup) => onlyAllowed(findServed, expander.state()?.allowAddresses)(lookup),
+    find: (lookup) => withAddressFilter(findServed, expander.state()?.allowAddresses)(lookup),
     failureOf: (lookup) => answers.known(lookupKey(lookup))?.state.failure ?? null,
     isWriter: () => duty() === "leader",
     running: async () => (await loading) ?? running,

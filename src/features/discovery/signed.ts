@@ -14,14 +14,14 @@
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { uncoveredPolicies, uncoveredZones } from "../../reconciler/core/signed-zones.ts";
+import { listUncoveredPolicies, listUncoveredZones } from "../../reconciler/core/signed-zones.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { markPending } from "../../steering/discovery/pools.ts";
-import { served } from "../../steering/planning/state.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
-import { byCode } from "../../steering/resource/decode/decode-rows.ts";
-import { policiesIn } from "../../steering/resource/steered-names.ts";
+import { markPendingPolicies } from "../../steering/discovery/pools.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
+import { findResource } from "../../steering/resource/changes.ts";
+import { compareByCodeUnits } from "../../steering/resource/decode/decode-rows.ts";
+import { listSteeredPolicyIds } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool } from "../../steering/resource/types.ts";
 
 export interface SignedKeeper {
@@ -81,7 +81,7 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
     isBusy(apex) ||
     core.signingFaults.get(apex)?.key.startsWith("DNSSEC_KEY_") === true;
   const listUnsignedZones = (state: DesiredState): string[] => [
-    ...new Set(uncoveredZones(core, state).filter(cannotSignSoon)),
+    ...new Set(listUncoveredZones(core, state).filter(cannotSignSoon)),
   ];
   const describeCoverage = (): string => JSON.stringify(core.heldBack.map(listUnsignedZones));
 
@@ -93,15 +93,15 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
       holdBack(isKeeping ? [state, ...earlier].slice(0, HELD_BACK_MAX) : []);
       [zones, sharing, lastCoverage] = [[], [], describeCoverage()];
 
-      const policyIds = waiting.flatMap((apex) => uncoveredPolicies(core, apex, state));
+      const policyIds = waiting.flatMap((apex) => listUncoveredPolicies(core, apex, state));
       // Use the endpoints of the most recent state for which all signatures exist.
       for (const old of isKeeping
-        ? new Set([...earlier, core.desired, served(core).desired])
+        ? new Set([...earlier, core.desired, servingConfiguration(core).desired])
         : []) {
         const kept = restoreDiscoveredEndpoints(old, state, policyIds);
         if (listUnsignedZones(kept).length > 0) continue;
         zones = waiting;
-        sharing = zonesWithOtherPools(state, kept).filter((apex) => !waiting.includes(apex));
+        sharing = listZonesWithChangedPools(state, kept).filter((apex) => !waiting.includes(apex));
         return kept;
       }
       return state;
@@ -109,7 +109,7 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
     tick() {
       if (isKeeping) return describeCoverage() !== lastCoverage;
 
-      const apex = hasNewSteering() ? uncoveredZones(core).find(cannotSignSoon) : undefined;
+      const apex = hasNewSteering() ? listUncoveredZones(core).find(cannotSignSoon) : undefined;
       waitsSince = apex === undefined ? null : (waitsSince ?? now());
       if (apex === undefined) return false;
 
@@ -125,19 +125,19 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
 }
 
 /** Lists the zones whose steered names use a pool that differs between the two states. */
-export function zonesWithOtherPools(state: DesiredState, kept: DesiredState): string[] {
+export function listZonesWithChangedPools(state: DesiredState, kept: DesiredState): string[] {
   const changedPools = kept.pools.filter(
-    (pool) => !sameValue(pool, resourceOf(state.pools, pool.id)),
+    (pool) => !sameValue(pool, findResource(state.pools, pool.id)),
   );
   const byId = new Map(state.policies.map((policy) => [policy.id, policy]));
   const affectedPolicies = state.policies.filter((policy) => {
-    const { pools } = reachOf(policy, byId);
+    const { pools } = collectPolicyReach(policy, byId);
     return changedPools.some(({ id }) => pools.has(id));
   });
 
   const ids = new Set(affectedPolicies.map(({ id }) => id));
   return Iterator.from(state.zones)
-    .filter(({ steered }) => policiesIn(steered).some((policy) => ids.has(policy)))
+    .filter(({ steered }) => listSteeredPolicyIds(steered).some((policy) => ids.has(policy)))
     .map(({ apex }) => apex)
     .toArray();
 }
@@ -157,12 +157,12 @@ function restoreDiscoveredEndpoints(
   const oldPolicies = new Map(old.policies.map((policy) => [policy.id, policy]));
   const stagedIds = ids.flatMap((id) => oldPolicies.get(id)?.staged?.policy ?? []);
   const reaches = [...new Set([...ids, ...stagedIds])].flatMap((id) =>
-    oldPolicies.has(id) ? reachOf(oldPolicies.get(id)!, oldPolicies) : [],
+    oldPolicies.has(id) ? collectPolicyReach(oldPolicies.get(id)!, oldPolicies) : [],
   );
 
   const pools = new Map(state.pools.map((pool) => [pool.id, pool]));
   for (const id of new Set(reaches.flatMap((reach) => [...reach.pools]))) {
-    const [oldPool, newPool] = [resourceOf(old.pools, id), pools.get(id)];
+    const [oldPool, newPool] = [findResource(old.pools, id), pools.get(id)];
     if (oldPool === undefined) continue;
     if (isHidden(id)) pools.set(id, oldPool);
     else if (newPool && sameValue(stripLookupResults(oldPool), stripLookupResults(newPool)))
@@ -174,8 +174,8 @@ function restoreDiscoveredEndpoints(
   const policies = state.policies.map(
     (policy) => (aliases.has(policy.id) && oldPolicies.get(policy.id)) || policy,
   );
-  const sorted = [...pools.values()].sort((a, b) => byCode(a.id, b.id));
-  return { ...state, pools: sorted, policies: markPending({ ...state, policies }, sorted) };
+  const sorted = [...pools.values()].sort((a, b) => compareByCodeUnits(a.id, b.id));
+  return { ...state, pools: sorted, policies: markPendingPolicies({ ...state, policies }, sorted) };
 }
 
 /** Returns a pool as it is configured, without anything that lookups have added. */

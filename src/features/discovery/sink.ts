@@ -8,7 +8,7 @@ import { addressFromText, addressText } from "../../base/common/address.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { ENDPOINTS_MAX } from "../../base/layout/limits.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
-import { printable } from "../../steering/discovery/members.ts";
+import { toPrintableText } from "../../steering/discovery/members.ts";
 import type { Lookup, LookupFacts, Sink, Target } from "../../steering/discovery/types.ts";
 import type { SourceReport } from "../../steering/discovery/watch.ts";
 
@@ -62,13 +62,13 @@ export function createCollector(lookup: Lookup, onChange: () => void): Collector
       change(all, [...targets.keys().filter((id) => !ids.has(id))]);
     },
     fail(reason) {
-      status = { ...status, failure: printable(reason, TEXT_SIZE_MAX) };
+      status = { ...status, failure: toPrintableText(reason, TEXT_SIZE_MAX) };
       onChange();
     },
     report() {
       const warning = refusal ?? status.facts?.warning;
       const facts = warning
-        ? { ...status.facts, warning: printable(warning, TEXT_SIZE_MAX) }
+        ? { ...status.facts, warning: toPrintableText(warning, TEXT_SIZE_MAX) }
         : status.facts;
       const next = { ...status, facts };
       if (!isWhole && changed.size === 0 && sameValue(next, reported)) return null;

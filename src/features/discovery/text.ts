@@ -6,7 +6,7 @@ import type { Tried } from "./try.ts";
 
 const STYLES = { ok: "good", pending: "dim", held: "warn", failing: "bad" } as const;
 
-export function sourcesText(sources: readonly SourceStatus[], colour: boolean): string {
+export function formatSources(sources: readonly SourceStatus[], colour: boolean): string {
   if (sources.length === 0) return "There are no sources.\n";
   const numbers = ["TARGETS", "DRAINING", "HELD", "LEFT OUT"];
   const columns = [
@@ -32,7 +32,7 @@ export function sourcesText(sources: readonly SourceStatus[], colour: boolean): 
   return tableText(columns, rows, colour) + (notes.length === 0 ? "" : `\n${notes.join("")}`);
 }
 
-export function triedText({ endpoints, warnings }: Tried, colour: boolean): string {
+export function formatTriedSource({ endpoints, warnings }: Tried, colour: boolean): string {
   const headings = ["ENDPOINT", "POP", "ADDRESS", "WEIGHT", "CAPACITY", "DRAINING"];
   const rows = endpoints.map(({ id, pop, v4, v6, host, weight, capacity, drain }) => [
     cell(id, "bold"),

@@ -8,11 +8,11 @@ import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { sources } from "../../runtime/sources/index.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
-import { allowedPart } from "../../steering/discovery/addresses.ts";
-import { membersOf } from "../../steering/discovery/members.ts";
+import { removeRefusedAddresses } from "../../steering/discovery/addresses.ts";
+import { buildSourceMembers } from "../../steering/discovery/members.ts";
 import type { SourceReport } from "../../steering/discovery/watch.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
-import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import { findResource } from "../../steering/resource/changes.ts";
+import { compareByCodeUnits } from "../../steering/resource/decode/decode-rows.ts";
 import type { Endpoint } from "../../steering/resource/types.ts";
 import { createWatcher } from "./thread.ts";
 
@@ -29,7 +29,7 @@ export async function trySource(config: string, id: string): Promise<Tried | Ref
   if (value === null) return { error: `${config} has errors`, faults };
 
   const { state, node } = value;
-  const source = resourceOf(state.sources ?? [], id);
+  const source = findResource(state.sources ?? [], id);
   if (source === undefined) return { error: `${config} has no source ${id}` };
 
   const firstReport = Promise.withResolvers<Pick<SourceReport, "put" | "failure" | "facts">>();
@@ -47,15 +47,15 @@ export async function trySource(config: string, id: string): Promise<Tried | Ref
   if (failure !== null) return { error: `source ${id} fails: ${failure}` };
 
   const targets = new Map(put.map((target) => [target.id, target]));
-  const allowed = allowedPart({ targets }, state.allowAddresses);
-  const { endpoints, leftOut, idle } = membersOf(source, allowed, state.pops);
+  const allowed = removeRefusedAddresses({ targets }, state.allowAddresses);
+  const { endpoints, leftOut, idle } = buildSourceMembers(source, allowed, state.pops);
   const refused = (allowed.refusals ?? []).map(
     (refusal) => `${refusal}, and not in allowAddresses`,
   );
   const unready =
     idle === 0 ? [] : `targets that are not shown, because they are starting or gone: ${idle}`;
   return {
-    endpoints: endpoints.toSorted((a, b) => byCode(a.id, b.id)),
+    endpoints: endpoints.toSorted((a, b) => compareByCodeUnits(a.id, b.id)),
     warnings: [facts?.warning ?? [], refused, leftOut, unready].flat(),
   };
 }

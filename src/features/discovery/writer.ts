@@ -12,12 +12,12 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import {
-  headWrite,
   LOOKUP_SCOPE,
   type LookupBook,
-  removalWrites,
+  planTargetWrites,
+  putLookupHead,
   type StoredLookup,
-  targetWrites,
+  writesOfRemovedLookup,
 } from "../../state/store/lookup-rows.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import type { Watch } from "../../steering/discovery/watch.ts";
@@ -146,7 +146,7 @@ function collectNextWrites(
   for (const key of unwanted) {
     const size = book().lookups.get(key)?.targets.size;
     if (size === undefined || watches.has(key) || self.duty !== "leader") unwanted.delete(key);
-    else if (writes.push(...removalWrites(key)) + size >= WRITES_MAX) break;
+    else if (writes.push(...writesOfRemovedLookup(key)) + size >= WRITES_MAX) break;
   }
   return writes;
 }
@@ -162,12 +162,12 @@ function buildLookupWrites(
   { name, duty, nowMs }: Self,
   limit: number,
 ): Write[] {
-  const rows = targetWrites(key, stored, watch, limit);
+  const rows = planTargetWrites(key, stored, watch, limit);
   const isStandIn = (duty === "member" && watch.state.failure === undefined) || undefined;
   if (rows.length === 0 && stored !== undefined && stored.writer.isStandIn === isStandIn) {
     const ageMs = Math.abs(nowMs - stored.writer.atMs);
     const isSame = sameValue(stored.state, watch.state, ageMs < REASON_MS ? "reason" : undefined);
     if (isSame && !(isStandIn && ageMs >= STAND_IN_RENEWAL_MS)) return [];
   }
-  return [headWrite(key, watch.state, { by: name, isStandIn, atMs: nowMs }), ...rows];
+  return [putLookupHead(key, watch.state, { by: name, isStandIn, atMs: nowMs }), ...rows];
 }

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { logProblem, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, logReadProblem } from "../../state/files/state-file.ts";
 import { createSigningClock, type SavedClock, type SigningClock } from "./clock.ts";
 
 const NAME = "signing.json";
@@ -18,7 +18,7 @@ interface Saved extends SavedClock {
   readonly lastExpirySecs: number;
 }
 
-const file = stateFile<Saved>(NAME, {
+const file = defineStateFile<Saved>(NAME, {
   sizeMax: 65_536,
   parse(document) {
     const saved = document as Saved;
@@ -41,9 +41,9 @@ export interface KeptClock extends SigningClock {
   save(atOnce?: boolean): Promise<void>;
 }
 
-export function openClock({ stateFolder, log, data }: Host): KeptClock {
+export function openSigningClock({ stateFolder, log, data }: Host): KeptClock {
   const { value: saved, ...status } = file.read(stateFolder);
-  logProblem(log, NAME, status);
+  logReadProblem(log, NAME, status);
 
   const wallSecs = (): number => Date.now() / 1000;
   const hasCluster = Boolean(data.node.cluster);

@@ -14,7 +14,7 @@ import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { dnskeyOf, dnskeyText } from "../../serving/sign/key-records.ts";
 import { isKeyState, signs, type ZoneKey } from "../../serving/sign/key-state.ts";
 import { dateText } from "../../serving/sign/key-status.ts";
-import { stateFolderOf } from "../../state/config/node/written.ts";
+import { readStateFolder } from "../../state/config/node/written.ts";
 import { decodeKeyState, readKeyRow } from "../../state/store/key-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { RSA_FIELDS } from "./import/private-text.ts";
@@ -26,9 +26,9 @@ export function exportKeys(
   folder: string,
 ): { readonly files: readonly string[] } | Refusal {
   try {
-    // Throws with the reason if the file is unreadable; `stateFolderOf` would only return null.
+    // Throws with the reason if the file is unreadable; `readStateFolder` would only return null.
     accessSync(config, constants.R_OK);
-    const stateFolder = stateFolderOf(config);
+    const stateFolder = readStateFolder(config);
     if (stateFolder === null) return { error: `${config} cannot be read` };
 
     const state = readKeyState(stateFolder, apex);
@@ -41,7 +41,7 @@ export function exportKeys(
       if ("detail" in pkcs8 && signs(key)) return { error: pkcs8.detail };
       const stem = join(folder, formatFileStem(apex, key));
       texts.set(`${stem}.key`, `${apex} IN DNSKEY ${dnskeyText(dnskeyOf(key))}\n`);
-      if (!("detail" in pkcs8)) texts.set(`${stem}.private`, privateText(key, pkcs8));
+      if (!("detail" in pkcs8)) texts.set(`${stem}.private`, formatBindPrivateKey(key, pkcs8));
     }
 
     const existingFile = texts.keys().find((file) => existsSync(file));
@@ -75,7 +75,7 @@ function formatFileStem(apex: string, { algorithm, tag }: ZoneKey): string {
   return `K${apex === "." ? "" : zoneFileName(apex)}.+${padded(algorithm, 3)}+${padded(tag, 5)}`;
 }
 
-export function privateText(key: ZoneKey, pkcs8: Uint8Array): string {
+export function formatBindPrivateKey(key: ZoneKey, pkcs8: Uint8Array): string {
   const { name, kind } = algorithmOf(key.algorithm);
   const jwk = privateKeyObject(pkcs8).export({ format: "jwk" });
   const since = dateText(key.since).replaceAll(/\D/g, "");

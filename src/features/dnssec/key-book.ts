@@ -156,7 +156,7 @@ function trackUnservedZones(
 }
 
 /** The fault of a zone that has no key state, and whose policy has `imported`. */
-export function notImported(apex: string): Fault {
+export function createNotImportedFault(apex: string): Fault {
   const detail = `the keys of ${apex} are not imported yet: run \`azimuth dnssec import ${apex} PATH --from SERVER\``;
   return fault("DNSSEC_NOT_IMPORTED", { file: "", line: 0, column: 0 }, detail);
 }

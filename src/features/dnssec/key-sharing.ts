@@ -143,7 +143,7 @@ function unsealKeyPair(
 }
 
 /** The fingerprint of the cluster's secret; "" while it has had no signer. Throws errors of SQLite. */
-export function clusterFingerprint({ reader }: Pick<ControlStore, "reader">): string {
+export function readClusterFingerprint({ reader }: Pick<ControlStore, "reader">): string {
   return textOf(reader.get(SECRET_ROW)?.value ?? new Uint8Array(0));
 }
 
@@ -178,7 +178,7 @@ function watchSecret({ store, secretFile }: KeySharingOptions) {
     const value = new TextEncoder().encode(ownSecret.fingerprint);
     const transaction = { reads: [], writes: [{ kind: "put", ...SECRET_ROW, value }] } as const;
     const result = await store.commit(() =>
-      mayClaim(ownSecret, clusterFingerprint(store)) ? { transaction } : { declined: null },
+      mayClaim(ownSecret, readClusterFingerprint(store)) ? { transaction } : { declined: null },
     );
     if (result.kind === "unavailable") throw new Error(result.reason);
   };
@@ -193,14 +193,14 @@ function watchSecret({ store, secretFile }: KeySharingOptions) {
       const ownSecret = secret;
       if (ownSecret === null) throw new Error(unreadable);
 
-      if (mayClaim(ownSecret, clusterFingerprint(store))) {
+      if (mayClaim(ownSecret, readClusterFingerprint(store))) {
         claiming ??= claim(ownSecret).finally(() => {
           claiming = null;
         });
         await claiming;
       }
 
-      const present = clusterFingerprint(store);
+      const present = readClusterFingerprint(store);
       mismatch = present === ownSecret.fingerprint ? "" : describeMismatch(secretFile(), present);
       if (mismatch !== "") throw new Error(mismatch);
       replaced = ownSecret.replaces;

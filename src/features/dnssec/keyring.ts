@@ -11,11 +11,12 @@
 import type { Fault } from "../../base/common/faults.ts";
 import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { remoteVault } from "../../cluster/keys/vault.ts";
+import { openRemoteVault } from "../../cluster/keys/vault.ts";
 import type { StoreChanges } from "../../reconciler/desired/store.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { createTurns } from "../../runtime/http/turns.ts";
 import {
+  createUnsavedKeyError,
   type FoundKeys,
   findKeys,
   KeyError,
@@ -24,14 +25,13 @@ import {
   readKey,
   retireKey,
   syncKeysFolder,
-  unsaved,
   zoneFolder,
 } from "../../runtime/keys/key-folder.ts";
 import type { KeyPair } from "../../runtime/keys/key-pair.ts";
 import type { PrivateKeys } from "../../serving/sign/types.ts";
 import { apexOfKeyRow, KEY_SCOPES, readKeyRow } from "../../state/store/key-rows.ts";
 import { createKeyKeeper, type KeyKeeper } from "./key-keeper.ts";
-import { clusterFingerprint, createKeySharing, type KeySharing } from "./key-sharing.ts";
+import { createKeySharing, type KeySharing, readClusterFingerprint } from "./key-sharing.ts";
 import { isSigner, secretFileOf } from "./signer-role.ts";
 
 export interface Keyring {
@@ -118,7 +118,7 @@ export function openKeyring(host: Host, pollMs = TRANSIENT_RETRY_MS): Keyring {
 }
 
 function openSharing(host: Host): KeySharing {
-  const vault = remoteVault(async (question) => {
+  const vault = openRemoteVault(async (question) => {
     const reply = await getCluster(host.services).ask(question);
     if (reply.kind !== "answer") throw new Error(reply.detail);
     return reply.value;
@@ -205,7 +205,7 @@ async function addKeys({ host, sharing, inTurn }: Ring, batch: readonly Addition
       if (saved.length === 0) return;
       await syncKeysFolder(stateFolder).catch((error) => {
         for (const { apex, reject } of saved.splice(0)) {
-          reject(unsaved(apex, zoneFolder(stateFolder, apex), error));
+          reject(createUnsavedKeyError(apex, zoneFolder(stateFolder, apex), error));
         }
       });
     });
@@ -304,7 +304,7 @@ const NO_SIGNER =
 
 function hasHadSigner({ store }: Host): boolean {
   try {
-    return clusterFingerprint(store) !== "";
+    return readClusterFingerprint(store) !== "";
   } catch {
     // The store reports that it cannot be read.
     return true;

@@ -18,12 +18,17 @@
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import type { SigningOrder } from "../../reconciler/core/next-signing.ts";
-import { isKeyState, type KeyState, signingKeyIds, specOf } from "../../serving/sign/key-state.ts";
+import {
+  isKeyState,
+  type KeyState,
+  signingKeyIds,
+  signingSpecFromState,
+} from "../../serving/sign/key-state.ts";
 import type { SigningSpec } from "../../serving/sign/types.ts";
 import { DAY_SECS } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { JUMP_SECS, type SigningClock } from "./clock.ts";
-import { notImported } from "./key-book.ts";
+import { createNotImportedFault } from "./key-book.ts";
 import type { Keyring } from "./keyring.ts";
 import type { Stepper } from "./stepper.ts";
 
@@ -102,7 +107,7 @@ function decideOrder(sources: OrderSources, waits: KeyWaits, zone: Zone): Signin
     isKeyState(state) && state.phase === "off" && (state.isHandedOver || !wantsSigning(zone));
   // The signatures of the primary are already dropped, so the zone would be served without any.
   if (isOff && findSigningPolicy(zone)?.replacesSignatures)
-    return { kind: "blocked", fault: notImported(apex) };
+    return { kind: "blocked", fault: createNotImportedFault(apex) };
 
   // O5: a server without keys depends on its signer, unless signing is off.
   if (!isOff && !keyring.isSigner()) {
@@ -153,7 +158,8 @@ function decideWithoutKeys(zone: Zone, obstacle: Fault | null): SigningOrder {
 
   const { apex } = zone;
   const awaitsImport = findSigningPolicy(zone)?.awaitsImport;
-  const reason = obstacle ?? (awaitsImport ? notImported(apex) : createNoKeysFault(apex));
+  const reason =
+    obstacle ?? (awaitsImport ? createNotImportedFault(apex) : createNoKeysFault(apex));
   return { kind: "blocked", fault: reason };
 }
 
@@ -241,7 +247,10 @@ function makeSignOrder(sources: OrderSources, apex: string, state: KeyState): Si
   if ("detail" in privateKeys) return { kind: "blocked", fault: privateKeys };
 
   // While the clock is in doubt, the signatures have to be valid at each time that may be the right one.
-  const spec = backdate(prolong(specOf(state), clock.aheadSecs()), clock.behindSecs());
+  const spec = backdate(
+    prolong(signingSpecFromState(state), clock.aheadSecs()),
+    clock.behindSecs(),
+  );
   const variantsMax = sources.variantsMax();
   return { kind: "sign", spec, privateKeys, nowSecs: clock.nowSecs(), variantsMax };
 }

@@ -12,11 +12,11 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { deleteRetiredKeys } from "../../runtime/keys/key-folder.ts";
 import { isKeyState } from "../../serving/sign/key-state.ts";
 import { signingOf } from "../../state/config/node/section.ts";
-import { parseRows, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, parseRows } from "../../state/files/state-file.ts";
 import { keyRowWrite } from "../../state/store/key-rows.ts";
 import { OWN_DS_SCOPE } from "../../state/store/own-ds-rows.ts";
 import { putText } from "../../state/store/transaction.ts";
-import { baseOf, type Outcome, type Shared, submit } from "./stepping/context.ts";
+import { type Outcome, readChangeBase, type Shared, submitKeyWrites } from "./stepping/context.ts";
 
 /** Records since when a zone that has keys is no longer configured. */
 interface Absence {
@@ -26,7 +26,7 @@ interface Absence {
   readonly version: number;
 }
 
-const absencesFile = stateFile("removed-zones.json", {
+const absencesFile = defineStateFile("removed-zones.json", {
   sizeMax: 256 * 1024 * 1024,
   parse: (document) =>
     parseRows(document, "zones", ({ apex, sinceSecs, version }) =>
@@ -117,7 +117,7 @@ export class RemovedKeys {
     const isDeleted = deleteRetiredKeys(host.stateFolder, apex);
     if (state !== undefined) {
       const writes = [keyRowWrite(apex, null), putText(OWN_DS_SCOPE, apex, null)];
-      if (!isDeleted || !(await submit(host, baseOf(host), writes))) return;
+      if (!isDeleted || !(await submitKeyWrites(host, readChangeBase(host), writes))) return;
     }
 
     this.endAbsence(apex);

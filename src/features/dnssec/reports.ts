@@ -9,7 +9,7 @@ import { dateText } from "../../serving/sign/key-status.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 import type { ServerReport } from "../../state/revision/served.ts";
 import type { Doubt } from "./clock.ts";
-import { CONDITIONS, NO_OPTION, type Standing, ZONE_PHASES } from "./standing.ts";
+import { CONDITIONS, NO_OPTION, type SigningSummary, ZONE_PHASES } from "./standing.ts";
 import type { Watch } from "./watch.ts";
 
 const HEADINGS = {
@@ -24,9 +24,13 @@ const HEADINGS = {
 /**
  * Returns one warning for each condition. Its example is the zone whose signatures expire first.
  */
-export function zoneWarnings(troubled: Watch["troubled"]): string[] {
+export function listSigningWarnings(troubled: Watch["troubled"]): string[] {
   const all = [...troubled];
-  const summarize = (heading: string, matches: (one: Standing) => boolean, advice?: string) => {
+  const summarize = (
+    heading: string,
+    matches: (one: SigningSummary) => boolean,
+    advice?: string,
+  ) => {
     const matching = all.filter(([, standing]) => matches(standing));
     if (matching.length === 0) return [];
     const [apex, { problem }] = matching.reduce((a, b) =>
@@ -56,7 +60,7 @@ const SYMPTOM_KINDS = {
   unsigned: "signing-fails",
 } as const;
 
-export function* zoneSymptoms(zones: Watch["zones"]): Generator<Symptom> {
+export function* listSigningSymptoms(zones: Watch["zones"]): Generator<Symptom> {
   for (const [subject, { condition, problem, lacksOption, hasAction, expiresAt }] of zones) {
     if (condition !== "ok") {
       const sinceMs = condition === "expired" ? 1000 * expiresAt : undefined;
@@ -73,7 +77,7 @@ const WITNESSES: Readonly<Record<Doubt["witness"], string>> = {
   cluster: "the other servers of the cluster",
 };
 
-export function doubtText({ witness, offsetSecs }: Doubt): string {
+export function describeClockDoubt({ witness, offsetSecs }: Doubt): string {
   const hours = Math.round(Math.abs(offsetSecs) / 360) / 10;
   const size = hours > 48 ? `${Math.round(hours / 2.4) / 10} days` : `${hours} hours`;
   const difference = `the clock is ${size} ${offsetSecs > 0 ? "ahead of" : "behind"} ${WITNESSES[witness]}`;
@@ -88,7 +92,12 @@ export interface Figures {
   readonly doubt: Doubt | null;
 }
 
-export function dnssecFamilies({ watch, named, signatures, doubt }: Figures): readonly Family[] {
+export function collectDnssecMetrics({
+  watch,
+  named,
+  signatures,
+  doubt,
+}: Figures): readonly Family[] {
   const phases = new Map(ZONE_PHASES.map((phase) => [phase, 0]));
   const conditions = new Map(CONDITIONS.map((condition) => [condition, 0]));
   let [expiresAt, actions] = [Infinity, 0];

@@ -253,9 +253,9 @@ async function replyWithSignedZones(
   const signing = await dnssec.ifUsed();
   if (signing === null) return jsonReply([]);
 
-  const { statusOf } = await importStatus();
+  const { buildDnssecStatus } = await importStatus();
   const apexes = [...signing.watch.apexes()].filter((apex) => apex > page.cursor).sort();
-  const all = apexes.values().flatMap((apex) => [statusOf(signing, apex) ?? []].flat());
+  const all = apexes.values().flatMap((apex) => [buildDnssecStatus(signing, apex) ?? []].flat());
   const keyOf = ({ zone }: DnssecDocument): string => zone;
   const isShown = ({ zone }: DnssecDocument): boolean => mayRead(request, zone);
   return longPageReply({ all, keyOf, isShown }, page, "/api/v1/dnssec");
@@ -285,7 +285,7 @@ async function replyWithZone(
   if (refusal) return refusal;
   if (change) await waitUntilStepServed(signing, apex);
 
-  const document = (await importStatus()).statusOf(signing, apex);
+  const document = (await importStatus()).buildDnssecStatus(signing, apex);
   return document === null ? missing : jsonReply(document);
 }
 

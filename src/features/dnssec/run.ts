@@ -7,7 +7,7 @@ import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts
 import {
   type Call,
   type Outcome,
-  pathOf,
+  resolveArgumentPath,
   withConfig,
   withServer,
 } from "../../runtime/terminal/command.ts";
@@ -21,7 +21,13 @@ import {
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { type DnssecDocument, dnssecDocument } from "./schemas.ts";
-import { dsRecords, publicRecords, whyNoDs, zonesText, zoneText } from "./text.ts";
+import {
+  formatDsRecords,
+  formatPublicKeyRecords,
+  formatSignedZone,
+  formatSignedZones,
+  whyNoDs,
+} from "./text.ts";
 
 const { shape } = dnssecDocument;
 const read = () => (value: unknown) => shape.safeParse(value).data ?? null;
@@ -36,12 +42,17 @@ export function runStatus(call: Call): Promise<Outcome> {
   const [zone] = call.args;
   return withServer(call, (server) => {
     if (zone !== undefined) {
-      return ask(server, { path: zonePath(zone), read, print: zoneText, code: chooseExitCode });
+      return ask(server, {
+        path: zonePath(zone),
+        read,
+        print: formatSignedZone,
+        code: chooseExitCode,
+      });
     }
     return ask(server, {
       path: "/api/v1/dnssec",
       read: () => (value) => shape.array().safeParse(value).data ?? null,
-      print: zonesText,
+      print: formatSignedZones,
       code: (zones) =>
         zones.reduce((code, document) => Math.max(code, chooseExitCode(document)), 0),
     });
@@ -49,7 +60,7 @@ export function runStatus(call: Call): Promise<Outcome> {
 }
 
 export function runDs(call: Call): Promise<Outcome> {
-  return printRecords(call, dsRecords, whyNoDs);
+  return printRecords(call, formatDsRecords, whyNoDs);
 }
 
 export function runRoll(call: Call): Promise<Outcome> {
@@ -110,7 +121,7 @@ export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Pro
 export function runExport(call: Call<{ readonly private?: string }>): Outcome | Promise<Outcome> {
   const { private: folder, server, socket } = call.options;
   if (folder === undefined) {
-    return printRecords(call, publicRecords, ({ zone }) => `${zone} has no keys`);
+    return printRecords(call, formatPublicKeyRecords, ({ zone }) => `${zone} has no keys`);
   }
 
   if (server !== undefined || socket !== undefined) {
@@ -123,7 +134,7 @@ export function runExport(call: Call<{ readonly private?: string }>): Outcome | 
   const apex = nameToText(lowerName(nameFromText(call.args[0]!)!));
   return withConfig(call, undefined, async (config) => {
     const { exportKeys } = await import("./export-keys.ts");
-    const written = exportKeys(config, apex, pathOf(call, folder));
+    const written = exportKeys(config, apex, resolveArgumentPath(call, folder));
     if ("error" in written) return refuse(call, written);
     printDocument(call, written, ({ files }) => joinLines(files));
     return exitCodes.GOOD;
@@ -135,7 +146,7 @@ function postZoneChange(
   request: Pick<Question<unknown>, "path" | "body">,
 ): Promise<Outcome> {
   return withServer(call, (server) =>
-    ask(server, { ...request, method: "POST", read, print: zoneText }),
+    ask(server, { ...request, method: "POST", read, print: formatSignedZone }),
   );
 }
 

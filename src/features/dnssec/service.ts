@@ -12,7 +12,7 @@ import { createFilter } from "../../base/common/sorted-list.ts";
 import type { SigningOrder } from "../../reconciler/core/next-signing.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { ControlCommand, LastGood } from "../../runtime/threads/messages.ts";
-import { budgetExcess, budgetOf } from "../../serving/sign/budget.ts";
+import { computeSignatureBudget, describeBudgetExcess } from "../../serving/sign/budget.ts";
 import { signingOf } from "../../state/config/node/section.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
@@ -112,7 +112,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
     },
     previewRevision({ state }) {
       const { variantsMax } = signingOf(host.configuration.state.loaded.node);
-      const excess = budgetExcess(budgetOf(state), variantsMax);
+      const excess = describeBudgetExcess(computeSignatureBudget(state), variantsMax);
       return { overridden: [], broken: excess === null ? [] : [excess] };
     },
     storeLags: () => dnssec?.storeLags() ?? (loading === null ? [] : [{ scope: NAME, since: 1 }]),

@@ -6,8 +6,8 @@
  */
 import type { Fault } from "../../base/common/faults.ts";
 import type { ZoneTrouble } from "../../reconciler/service-host/service.ts";
-import { isKeyState, type KeyState, mismatchIn } from "../../serving/sign/key-state.ts";
-import { dateText, describe, KEY_PHASES } from "../../serving/sign/key-status.ts";
+import { isKeyState, type KeyState, keepIfDsMismatch } from "../../serving/sign/key-state.ts";
+import { dateText, describeKeyState, KEY_PHASES } from "../../serving/sign/key-status.ts";
 import type { SignedFacts } from "../../serving/table/signed-facts.ts";
 import { DEFAULT_SIGNING } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
@@ -55,7 +55,7 @@ export interface ZoneFacts {
   readonly isSignedElsewhere?: boolean;
 }
 
-export interface Standing {
+export interface SigningSummary {
   readonly phase: (typeof ZONE_PHASES)[number];
   readonly condition: ZoneCondition;
   /** Empty if the condition is good. */
@@ -73,10 +73,10 @@ export interface Standing {
   readonly servedStep: number;
 }
 
-export function standingOf(zoneFacts: ZoneFacts, nowSecs: number): Standing {
+export function assessZoneSigning(zoneFacts: ZoneFacts, nowSecs: number): SigningSummary {
   const { zone, state, facts, fault, obstacle } = zoneFacts;
   const keys = isKeyState(state) ? state : null;
-  const status = keys && describe(keys, nowSecs);
+  const status = keys && describeKeyState(keys, nowSecs);
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : DEFAULT_SIGNING;
   const { validitySecs, renewSecs } = keys?.schedule ?? policy;
 
@@ -124,12 +124,12 @@ function classifyCause({ fault, obstacle }: ZoneFacts): ZoneCondition {
  */
 function findDsMismatch({ state, obstacle, isSignedElsewhere }: ZoneFacts): string {
   if (isSignedElsewhere) return "";
-  if (!isKeyState(state)) return mismatchIn(obstacle?.text ?? "");
-  return mismatchIn(state.phase === "off" ? state.obstacles.keys : state.obstacles.parent);
+  if (!isKeyState(state)) return keepIfDsMismatch(obstacle?.text ?? "");
+  return keepIfDsMismatch(state.phase === "off" ? state.obstacles.keys : state.obstacles.parent);
 }
 
 /** Converts the standing of a zone that watch.ts lists as troubled into a warning or an error. */
-export function troubleOf(standing: Standing | undefined): ZoneTrouble | null {
+export function standingToTrouble(standing: SigningSummary | undefined): ZoneTrouble | null {
   if (standing === undefined) return null;
   const isGrave = CONDITIONS.indexOf(standing.condition) >= CONDITIONS.indexOf("critical");
   return { severity: isGrave ? "error" : "warning", text: standing.problem || NO_OPTION };

@@ -15,31 +15,31 @@ import {
   dsRdata,
   dsText,
 } from "../../serving/sign/key-records.ts";
-import { isKeyState, type KeyState, specOf } from "../../serving/sign/key-state.ts";
-import { dateText, describe, type KeyStatus } from "../../serving/sign/key-status.ts";
-import { nextRenewal } from "../../serving/sign/windows.ts";
-import { doubtText } from "./reports.ts";
+import { isKeyState, type KeyState, signingSpecFromState } from "../../serving/sign/key-state.ts";
+import { dateText, describeKeyState, type KeyStatus } from "../../serving/sign/key-status.ts";
+import { computeNextRenewal } from "../../serving/sign/windows.ts";
+import { describeClockDoubt } from "./reports.ts";
 import type { DnssecDocument } from "./schemas.ts";
-import { NO_OPTION, standingOf } from "./standing.ts";
+import { assessZoneSigning, NO_OPTION } from "./standing.ts";
 import type { Parts } from "./wiring.ts";
 
 const formatOptionalTime = (secs: number | null | undefined): string | null =>
   Number.isFinite(secs) ? dateText(secs!) : null;
 
 /** Returns null for a zone that is neither signed nor meant to be. */
-export function statusOf(parts: Parts, apex: string): DnssecDocument | null {
+export function buildDnssecStatus(parts: Parts, apex: string): DnssecDocument | null {
   const { host, clock, keyring } = parts;
   const zoneFacts = parts.factsOf(apex);
   if (zoneFacts === null) return null;
 
   const { zone, facts } = zoneFacts;
   const [now, doubt] = [clock.nowSecs(), clock.doubt()];
-  const { phase, condition, problem, lacksOption, expiresAt, servedStep } = standingOf(
+  const { phase, condition, problem, lacksOption, expiresAt, servedStep } = assessZoneSigning(
     zoneFacts,
     now,
   );
   const state = isKeyState(zoneFacts.state) ? zoneFacts.state : null;
-  const status = state && describe(state, now);
+  const status = state && describeKeyState(state, now);
   const expirations = facts?.windows.map(({ expiration }) => expiration) ?? [];
   const owners = host.loop.core.zones.get(apex)?.owners ?? 0;
   const isRenewed = state !== null && expirations.length > 0 && zoneFacts.fault === null;
@@ -61,19 +61,21 @@ export function statusOf(parts: Parts, apex: string): DnssecDocument | null {
       // The keyring's warnings explain why nothing is signed, for example that no server of the
       // cluster is a signer.
       ...(facts === null && !keyring.isSigner() ? keyring.warnings() : []),
-      ...(doubt === null ? [] : [doubtText(doubt)]),
+      ...(doubt === null ? [] : [describeClockDoubt(doubt)]),
     ],
     notes: isRenewed
       ? [...noteKeysWithoutBackup(parts, state), ...noteDifferingSignatures(parts, state)]
       : [],
     keys: state === null ? [] : describeKeys(apex, state, status!),
     dnskeyTtlSecs: state?.policy.dnskeyTtlSecs ?? 0,
-    denial: state && specOf(state).denial,
+    denial: state && signingSpecFromState(state).denial,
     step: state?.step ?? 0,
     servedStep,
     expiresAt: formatOptionalTime(expiresAt),
     renewsAt: isRenewed
-      ? formatOptionalTime(nextRenewal(specOf(state), nameFromText(apex)!, owners, now))
+      ? formatOptionalTime(
+          computeNextRenewal(signingSpecFromState(state), nameFromText(apex)!, owners, now),
+        )
       : null,
     signedUntil:
       expirations.length === 0 ? null : dateText(Math.max(...expirations, clock.lastExpirySecs)),

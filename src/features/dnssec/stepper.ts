@@ -14,13 +14,13 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Fault } from "../../base/common/faults.ts";
-import { changesOf, findRow, type SortedList } from "../../base/common/sorted-list.ts";
+import { diffSortedLists, findRow, type SortedList } from "../../base/common/sorted-list.ts";
 import { createAlarms } from "../../reconciler/jobs/alarms.ts";
 import type { Host, OtherRows, Service } from "../../reconciler/service-host/service.ts";
 import { KEYS_FOLDER, zoneFileName } from "../../runtime/keys/key-folder.ts";
 import type { KeyPair } from "../../runtime/keys/key-pair.ts";
 import { isKeyState, type KeyState } from "../../serving/sign/key-state.ts";
-import { unobserved } from "../../serving/sign/key-steps.ts";
+import { clearKeyObservations } from "../../serving/sign/key-steps.ts";
 import { SERIAL_STEP } from "../../serving/sign/windows.ts";
 import { keyRowWrite, readKeyRow, unreadableKeyState } from "../../state/store/key-rows.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
@@ -55,7 +55,7 @@ export interface Stepper extends Required<Pick<Service, Hooks | "close">> {
   abort(apex: string): Promise<Outcome>;
   forget(apex: string, isForced: boolean): Promise<Outcome>;
   confirm(apex: string, confirmation: Confirmation): Promise<Outcome>;
-  /** Gives a zone the state of `importedState`, and the private keys that it names. */
+  /** Gives a zone the state of `createImportedKeyState`, and the private keys that it names. */
   adopt(apex: string, state: KeyState, keys: readonly KeyPair[]): Promise<Outcome>;
   /** Like `adopt`, but derives the state from the records that another signer serves. */
   importKeys(apex: string, request: KeyImport): Promise<Outcome>;
@@ -110,7 +110,7 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     importKeys: async (apex, request) => (await loadRunner()).importKeys(apex, request),
 
     configured(_, { zones }) {
-      const { removed, put } = changesOf(shared.zones, zones, apexOf);
+      const { removed, put } = diffSortedLists(shared.zones, zones, apexOf);
       // A zone may have been removed while the server was stopped, and have left its DS behind.
       if (shared.zones.length === 0) for (const apex of book.states.keys()) due.add(apex);
       shared.zones = zones;
@@ -263,5 +263,8 @@ function isSerialAhead({ host, keyring }: Shared, apex: string, state: KeyState)
 /** A deleted zone keeps its keys, because the parent may keep the DS. If it is added again, they sign it. */
 function keepKeysAfterDeletion({ store }: Host, apex: string): OtherRows {
   const state = readKeyRow(store.reader, apex)?.state;
-  return { reads: [], writes: isKeyState(state) ? [keyRowWrite(apex, unobserved(state))] : [] };
+  return {
+    reads: [],
+    writes: isKeyState(state) ? [keyRowWrite(apex, clearKeyObservations(state))] : [],
+  };
 }

@@ -10,12 +10,12 @@ import type { DnssecDocument } from "./schemas.ts";
 
 type Key = DnssecDocument["keys"][number];
 
-export function dsRecords({ zone, keys }: DnssecDocument): string[] {
+export function formatDsRecords({ zone, keys }: DnssecDocument): string[] {
   return keys.flatMap(({ ds }) => (ds === null ? [] : `${zone} IN DS ${ds}`));
 }
 
 /** Formats the records that another provider adds to its own (RFC 8901 §2.1.2). */
-export function publicRecords({ zone, keys, dnskeyTtlSecs }: DnssecDocument): string[] {
+export function formatPublicKeyRecords({ zone, keys, dnskeyTtlSecs }: DnssecDocument): string[] {
   const head = `${zone} ${dnskeyTtlSecs} IN`;
   const keysWithDs = keys.filter(({ ds }) => ds !== null);
   return [
@@ -37,7 +37,7 @@ function formatStateCell({ phase, condition, action }: DnssecDocument): Cell {
   return cell(phase, phase === "secure" ? "good" : "plain");
 }
 
-export function zonesText(zones: readonly DnssecDocument[], colour: boolean): string {
+export function formatSignedZones(zones: readonly DnssecDocument[], colour: boolean): string {
   if (zones.length === 0) return "No zone is signed by this server. `dnssec: on` signs one.\n";
 
   const columns = ["ZONE", "STATE", "EXPIRES", "NEXT"].map((heading) => ({ heading }));
@@ -59,7 +59,7 @@ export function zonesText(zones: readonly DnssecDocument[], colour: boolean): st
   return tableText(columns, rows, colour) + faultLines("problems", problems, colour);
 }
 
-export function zoneText(zone: DnssecDocument, colour: boolean): string {
+export function formatSignedZone(zone: DnssecDocument, colour: boolean): string {
   const { since, action, expiresAt, renewsAt, signedUntil, step, servedStep } = zone;
   const rows: (readonly [string, Cell])[] = [
     ["zone", cell(zone.zone, "bold")],
@@ -99,7 +99,10 @@ function listRegistrarRecords(document: DnssecDocument): string[] {
   const { zone, keys, phase } = document;
   if (phase === "signing") return ["nothing yet: resolvers may still have the unsigned zone"];
   const keysWithDs = keys.filter(({ ds }) => ds !== null);
-  return [...dsRecords(document), ...keysWithDs.map(({ dnskey }) => `${zone} IN DNSKEY ${dnskey}`)];
+  return [
+    ...formatDsRecords(document),
+    ...keysWithDs.map(({ dnskey }) => `${zone} IN DNSKEY ${dnskey}`),
+  ];
 }
 
 function formatKeyTable(keys: readonly Key[], colour: boolean): string {

@@ -7,14 +7,14 @@
 
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import { isKeyState } from "../../serving/sign/key-state.ts";
-import { describe } from "../../serving/sign/key-status.ts";
-import { type Standing, standingOf, type ZoneFacts } from "./standing.ts";
+import { describeKeyState } from "../../serving/sign/key-status.ts";
+import { assessZoneSigning, type SigningSummary, type ZoneFacts } from "./standing.ts";
 
 export interface Watch {
   /** The zones that are signed, or are meant to be. */
-  readonly zones: ReadonlyMap<string, Standing>;
+  readonly zones: ReadonlyMap<string, SigningSummary>;
   /** Those with a bad condition, or with keys but no option `dnssec`. */
-  readonly troubled: ReadonlyMap<string, Standing>;
+  readonly troubled: ReadonlyMap<string, SigningSummary>;
   /** The apexes in `zones`, and those that are not assessed yet. */
   apexes(): ReadonlySet<string>;
   /** How often a zone has begun to fail, or has failed for a new cause. */
@@ -35,8 +35,8 @@ export interface WatchOptions {
 const UPDATE_MAX = 1000;
 
 export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Watch {
-  const zones = new Map<string, Standing>();
-  const troubled = new Map<string, Standing>();
+  const zones = new Map<string, SigningSummary>();
+  const troubled = new Map<string, SigningSummary>();
   const dirty = new Set<string>();
   let worseAt = Infinity;
   let failures = 0;
@@ -46,7 +46,7 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
    * Whether the first standing of a zone is worth a transition. Keys are made before it is first
    * assessed, and may need the operator by then.
    */
-  const isNoteworthy = ({ state }: ZoneFacts, { condition, hasAction }: Standing): boolean =>
+  const isNoteworthy = ({ state }: ZoneFacts, { condition, hasAction }: SigningSummary): boolean =>
     condition !== "ok" || (hasAction && isKeyState(state) && state.since >= startedAt);
 
   const assessZone = (apex: string, now: number): void => {
@@ -54,7 +54,7 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
     troubled.delete(apex);
     if (facts === null) return void zones.delete(apex);
 
-    const standing = standingOf(facts, now);
+    const standing = assessZoneSigning(facts, now);
     zones.set(apex, standing);
     if (standing.condition !== "ok" || standing.lacksOption) troubled.set(apex, standing);
 
@@ -97,11 +97,11 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
   };
 }
 
-const standingToWord = ({ phase, condition }: Standing): string =>
+const standingToWord = ({ phase, condition }: SigningSummary): string =>
   condition === "ok" ? phase : condition;
 
 function describeNextStep({ state }: ZoneFacts, nowSecs: number): string {
   if (!isKeyState(state)) return "";
-  const { action, next } = describe(state, nowSecs);
+  const { action, next } = describeKeyState(state, nowSecs);
   return action ?? next;
 }

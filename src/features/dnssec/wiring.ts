@@ -20,20 +20,25 @@ import { dateText } from "../../serving/sign/key-status.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { servedZone } from "../../serving/table/zone-records.ts";
 import { signingOf } from "../../state/config/node/section.ts";
-import { warned } from "../../state/documents/symptom.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { type KeptClock, openClock } from "./clock-file.ts";
+import { type KeptClock, openSigningClock } from "./clock-file.ts";
 import { type Keyring, openKeyring } from "./keyring.ts";
 import { createOrders, type Orders, wantsSigning } from "./orders.ts";
 import {
+  collectDnssecMetrics,
   createExpiryReport,
-  dnssecFamilies,
-  doubtText,
-  zoneSymptoms,
-  zoneWarnings,
+  describeClockDoubt,
+  listSigningSymptoms,
+  listSigningWarnings,
 } from "./reports.ts";
-import { type KeysObstacle, standingOf, troubleOf, type ZoneFacts } from "./standing.ts";
+import {
+  assessZoneSigning,
+  type KeysObstacle,
+  standingToTrouble,
+  type ZoneFacts,
+} from "./standing.ts";
 import { createStepper, type Stepper } from "./stepper.ts";
 import { createWatch, type Watch } from "./watch.ts";
 
@@ -116,31 +121,31 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
     reportPart() {
       // Servers without keys would only repeat the warnings of their signer.
       const signerPart = keyring.isSigner() && {
-        warnings: [...zoneWarnings(watch.troubled), ...keyring.warnings()],
+        warnings: [...listSigningWarnings(watch.troubled), ...keyring.warnings()],
       };
       return { ...stepper.reportPart(), ...reportExpiry(), ...signerPart };
     },
     rowsOfDeletion: stepper.rowsOfDeletion,
-    warnings: () => [...zoneWarnings(watch.troubled), ...listServerWarnings(parts)],
+    warnings: () => [...listSigningWarnings(watch.troubled), ...listServerWarnings(parts)],
     *symptoms() {
-      yield* warned("signing", listServerWarnings(parts));
-      yield* zoneSymptoms(watch.zones);
+      yield* symptomsFromWarnings("signing", listServerWarnings(parts));
+      yield* listSigningSymptoms(watch.zones);
     },
     metrics() {
       const { signing, publisher } = host.loop;
       const named = Array.from(publisher.zoneTallies.zones.values(), (apex) => nameToText(apex));
       const signatures = signing.signaturesMade();
-      return dnssecFamilies({ watch, named, signatures, doubt: clock.doubt() });
+      return collectDnssecMetrics({ watch, named, signatures, doubt: clock.doubt() });
     },
     zonePart(apex) {
       const facts = parts.factsOf(apex);
       if (facts === null) return {};
 
-      const { phase, condition, expiresAt } = standingOf(facts, clock.nowSecs());
+      const { phase, condition, expiresAt } = assessZoneSigning(facts, clock.nowSecs());
       const until = expiresAt === Infinity ? null : dateText(expiresAt);
       return { dnssec: { phase, condition, expiresAt: until } };
     },
-    zoneTrouble: (apex) => troubleOf(watch.troubled.get(apex)),
+    zoneTrouble: (apex) => standingToTrouble(watch.troubled.get(apex)),
     async confirmClock() {
       clock.confirm();
       trackClock();
@@ -157,13 +162,13 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
 /** The warnings that concern the server, not one zone. */
 function listServerWarnings({ clock, keyring }: Parts): readonly string[] {
   const doubt = clock.doubt();
-  return [...(doubt === null ? [] : [doubtText(doubt)]), ...keyring.warnings()];
+  return [...(doubt === null ? [] : [describeClockDoubt(doubt)]), ...keyring.warnings()];
 }
 
 function openParts(host: Host): Parts {
   const { loop, configuration, transitions, now } = host;
   const { signing } = loop;
-  const clock = openClock(host);
+  const clock = openSigningClock(host);
   const keyring = openKeyring(host);
   const stepper = createStepper(host, keyring, clock);
 
@@ -214,7 +219,7 @@ interface FactSources extends Pick<Parts, "host" | "stepper" | "orders"> {
 function gatherFacts(sources: FactSources, apex: string): ZoneFacts | null {
   const { host, stepper, isSigned } = sources;
   const { core, signing, serving } = host.loop;
-  const zone = zoneAt(core.desired, apex);
+  const zone = findZoneByApex(core.desired, apex);
   if (zone === undefined || zone.forward !== undefined) return null;
 
   const state = stepper.stateOf(apex);
@@ -268,9 +273,11 @@ function createConfigTracker(parts: Parts, selectSigned: SelectSigned) {
       return;
     }
 
-    const { removed, put } = zoneChanges(before, last);
+    const { removed, put } = diffZones(before, last);
     const isKnown = (apex: string): boolean =>
-      watch.zones.has(apex) || stepper.stateOf(apex) !== null || wantsSigning(zoneAt(before, apex));
+      watch.zones.has(apex) ||
+      stepper.stateOf(apex) !== null ||
+      wantsSigning(findZoneByApex(before, apex));
     const edited = put.filter((zone) => wantsSigning(zone) || isKnown(zone.apex));
     const gone = removed.filter(isKnown);
     for (const apex of gone) orders.forget(apex);
@@ -298,7 +305,8 @@ function createClockTracker({ host, clock, watch, changed }: Parts): () => void 
     const hasSameError = Math.abs(errorSecs - last.errorSecs) < CLOCK_CHANGE_SECS_MIN;
     if (hasSameStatus && hasSameError) return void clock.save();
 
-    const reason = doubt === null ? "the clock is trusted for signing again" : doubtText(doubt);
+    const reason =
+      doubt === null ? "the clock is trusted for signing again" : describeClockDoubt(doubt);
     const change = { from: last.status, to: status, reason };
     host.transitions.record({ atMs: Date.now(), kind: "dnssec", subject: "clock", ...change });
     last = { status, isTrusted, errorSecs };

@@ -30,7 +30,7 @@ import {
   parseRate,
   RATE_WORDS,
 } from "../../steering/planning/forced-order.ts";
-import { endpointsListText, forcedResultText, summaryText } from "./text.ts";
+import { formatEndpointList, formatEndpointSummary, formatForcedResult } from "./text.ts";
 
 const group: GroupRow = {
   name: "force",
@@ -204,7 +204,7 @@ async function runEndpoints(
     return ask(context, {
       path,
       read: ({ endpoints }) => endpoints,
-      print: all ? endpointsListText : summaryText,
+      print: all ? formatEndpointList : formatEndpointSummary,
     });
 
   const { terminal } = context;
@@ -220,7 +220,7 @@ async function runEndpoints(
   }
 
   const colour = isColoured(terminal, "out", context.color);
-  terminal.out(context.json ? jsonText(selected) : endpointsListText(selected, colour));
+  terminal.out(context.json ? jsonText(selected) : formatEndpointList(selected, colour));
   return exitCodes.GOOD;
 }
 
@@ -296,7 +296,7 @@ function runForced(
     method: "POST",
     path: `/api/v1/forced/${action}?${query}`,
     read: ({ forced }) => forced,
-    print: forcedResultText,
+    print: formatForcedResult,
     code: ({ done, saved, shared = true, forced, lastLiving }) => {
       const isRefused = !done && force === undefined && lastLiving.length > 0;
       const isStillForced = endsState && forced !== null;

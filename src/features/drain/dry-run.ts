@@ -8,15 +8,15 @@ import type { CoreView } from "../../reconciler/core/state.ts";
 import { impactService } from "../../reconciler/impact/service.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { ForcedReply, ForcedStatus } from "../../state/documents/documents.ts";
-import { resumeEndpoints, waitingOf } from "../../steering/planning/delays.ts";
-import { forcedFor, forcedTable, subjectText } from "../../steering/planning/forced.ts";
+import { listWaitingEndpoints, resumeEndpoints } from "../../steering/planning/delays.ts";
+import { buildForcedTable, findForcedState, subjectText } from "../../steering/planning/forced.ts";
 import type { ForcedRequest } from "../../steering/planning/forced-order.ts";
 import {
   decideForced,
   type ForcedDecision,
   listSubjects,
 } from "../../steering/planning/forced-order.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { EndpointIndex, IndexedEndpoint } from "../../steering/rules/endpoints.ts";
 
 const PRESENT_MAX = 5;
@@ -28,7 +28,7 @@ export async function completeDryRun(
   reply: ForcedReply,
   statuses: readonly ForcedStatus[],
 ): Promise<ForcedReply> {
-  const servedCore = served(core);
+  const servedCore = servingConfiguration(core);
   const decided = decideForced(servedCore.desired, core.forced, request, Date.now(), core.drains);
   if ("refusal" in reply || "refusal" in decided) return reply;
 
@@ -37,7 +37,9 @@ export async function completeDryRun(
   // clients go, so nothing can be predicted.
   if (subject?.scope === "server") return reply;
 
-  const waiting = listSubjects(decided).flatMap((target) => waitingOf(servedCore, target));
+  const waiting = listSubjects(decided).flatMap((target) =>
+    listWaitingEndpoints(servedCore, target),
+  );
   const governing = findGoverningSubjects(core, decided);
   const present = statuses.filter((status) => governing.has(status.subject)).slice(0, PRESENT_MAX);
 
@@ -52,10 +54,12 @@ export async function completeDryRun(
  * Returns the subjects whose forced states currently govern the endpoints that the order covers.
  */
 function findGoverningSubjects(core: CoreView, decided: ForcedDecision): ReadonlySet<string> {
-  const { desired, endpoints, drains } = served(core);
-  const table = forcedTable(desired, core.forced, drains);
+  const { desired, endpoints, drains } = servingConfiguration(core);
+  const table = buildForcedTable(desired, core.forced, drains);
   const covered = listEndpointsUnder(endpoints, decided);
-  return new Set(covered.flatMap((endpoint) => forcedFor(table, endpoint) ?? []).map(subjectText));
+  return new Set(
+    covered.flatMap((endpoint) => findForcedState(table, endpoint) ?? []).map(subjectText),
+  );
 }
 
 /**

@@ -11,7 +11,7 @@ import type { EndpointStatus } from "../../state/documents/documents.ts";
 const UNKNOWN_SHOWN = 20;
 
 /** Formats every endpoint that has a load report; "" if there is none. */
-export function loadLines(endpoints: readonly EndpointStatus[], colour: boolean): string {
+export function formatLoads(endpoints: readonly EndpointStatus[], colour: boolean): string {
   const rows = endpoints.flatMap((endpoint) => buildEndpointRows(endpoint));
   return rows.length === 0 ? "" : `\n${formatLoadTable(rows, colour)}`;
 }
@@ -20,7 +20,7 @@ export function loadLines(endpoints: readonly EndpointStatus[], colour: boolean)
  * Formats the first endpoints whose load is unknown or doubted, and counts the rest; "" if there
  * are none.
  */
-export function unknownLoadLines(endpoints: readonly EndpointStatus[], colour: boolean): string {
+export function formatUnknownLoads(endpoints: readonly EndpointStatus[], colour: boolean): string {
   const unknown = endpoints.filter(
     ({ load }) =>
       load?.value === null ||

@@ -8,11 +8,11 @@ import { listText } from "../../base/common/list-text.ts";
 import { indexById } from "../../base/common/remembered.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { ForcedResult } from "../../state/documents/documents.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
-import { policiesIn } from "../../steering/resource/steered-names.ts";
+import { listSteeredPolicyIds } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { choiceOf, isFlattened } from "../../steering/rules/flatten.ts";
+import { createFlattenedChoice, isFlattened } from "../../steering/rules/flatten.ts";
 import type { Orders } from "../../steering/rules/orders.ts";
 
 const NAMED_MAX = 5;
@@ -29,11 +29,14 @@ export function warnOfSecondaries(
   const reachesSecondaries = (zone: Zone): boolean =>
     !isLocal && (isPrimary(zone) || loop.signing.factsOf(zone.apex) !== null);
 
-  const { desired } = served(loop.core);
+  const { desired } = servingConfiguration(loop.core);
   const isConcerned = createPolicyTest(desired, new Map(endpoints.map((id) => [id, "down"])));
   const apexes = [...desired.zones]
     .filter((zone) => isFlattened(zone) && zone.transfer.allowTransfer.length > 0)
-    .filter((zone) => !reachesSecondaries(zone) && [...policiesIn(zone.steered)].some(isConcerned))
+    .filter(
+      (zone) =>
+        !reachesSecondaries(zone) && [...listSteeredPolicyIds(zone.steered)].some(isConcerned),
+    )
     .map(({ apex }) => apex);
   if (apexes.length === 0) return [];
 
@@ -51,7 +54,9 @@ export function warnOfSecondaries(
 function createPolicyTest({ pools, policies }: DesiredState, orders: Orders) {
   const results = new Map<string, boolean>();
   const listWithheld = (id: string, appliedOrders?: Orders) =>
-    choiceOf({ pools, orders: appliedOrders }, indexById(policies), id).listWithheld().join();
+    createFlattenedChoice({ pools, orders: appliedOrders }, indexById(policies), id)
+      .listWithheld()
+      .join();
 
   return (id: string): boolean => {
     if (!results.has(id)) results.set(id, listWithheld(id, orders) !== listWithheld(id));

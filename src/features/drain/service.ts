@@ -22,23 +22,23 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
-import { forcedStatuses } from "../../reconciler/service-host/forced-statuses.ts";
+import { listForcedStatuses } from "../../reconciler/service-host/forced-statuses.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import type { ControlData, ControlReport } from "../../runtime/threads/messages.ts";
 import type { ForcedReply, ForcedStatus } from "../../state/documents/documents.ts";
 import { FORCED_FILE_NAME, readForced, writeForced } from "../../state/files/forced-file.ts";
-import { logProblem } from "../../state/files/state-file.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import type { ForcedState } from "../../steering/health/verdict.ts";
-import { resumeEndpoints, waitingOf } from "../../steering/planning/delays.ts";
+import { listWaitingEndpoints, resumeEndpoints } from "../../steering/planning/delays.ts";
 import {
-  configuredDrains,
+  buildForcedTable,
   expireForced,
   type ForcedTable,
-  forcedFor,
-  forcedTable,
+  findForcedState,
   forcedText,
+  listConfiguredDrains,
   resumeForced,
   shiftForced,
   subjectText,
@@ -53,11 +53,11 @@ import {
 } from "../../steering/planning/forced-order.ts";
 import { warnOfOtherEndpoints, warnOfOtherFamily } from "../../steering/planning/machines.ts";
 import { type Preview, previewForced } from "../../steering/planning/preview.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { IndexedEndpoint } from "../../steering/rules/endpoints.ts";
 import { completeDryRun, listEndpointsUnder } from "./dry-run.ts";
 import { warnOfSecondaries } from "./secondaries.ts";
-import { forcedSymptoms } from "./symptoms.ts";
+import { listForcedSymptoms } from "./symptoms.ts";
 
 export interface ForcedService {
   /** Ends expired states, adjusts to a change of the system clock, and retries a failed save. */
@@ -144,19 +144,19 @@ export const service = defineService("drain", (host): DrainService => {
   let force: Force = local.order;
   // Sources of discovery drain endpoints by the hundred, so those are left to `azimuth endpoints`.
   const listStatuses = () =>
-    forcedStatuses(loop.core).filter(({ source }) => source !== "discovery");
+    listForcedStatuses(loop.core).filter(({ source }) => source !== "discovery");
 
   return {
     tick: local.tick,
     stopping: local.close,
     statusPart: () => ({ forced: listStatuses() }),
-    symptoms: () => forcedSymptoms(host.loop.core, listStatuses(), Date.now()),
+    symptoms: () => listForcedSymptoms(host.loop.core, listStatuses(), Date.now()),
     local,
     forced: listStatuses,
     async force(request) {
       const reply = addSecondaryWarnings(host, await force(request));
       return request.dryRun
-        ? completeDryRun(host, request, reply, forcedStatuses(loop.core))
+        ? completeDryRun(host, request, reply, listForcedStatuses(loop.core))
         : reply;
     },
     delegate(other) {
@@ -341,14 +341,16 @@ function describeSubject(decision: ForcedDecision) {
  */
 function findStatus(core: CoreView, states: States, decision: ForcedDecision): ForcedStatus | null {
   const names = new Set(listSubjects(decision).map(subjectText));
-  return forcedStatuses(core, states).find(({ subject }) => names.has(subject)) ?? null;
+  return listForcedStatuses(core, states).find(({ subject }) => names.has(subject)) ?? null;
 }
 
 /**
  * Lists the subject's endpoints that have recovered, but are still kept out of service by a delay.
  */
 function listWaiting(core: CoreView, decision: ForcedDecision): readonly string[] {
-  return listSubjects(decision).flatMap((subject) => waitingOf(served(core), subject));
+  return listSubjects(decision).flatMap((subject) =>
+    listWaitingEndpoints(servingConfiguration(core), subject),
+  );
 }
 
 /**
@@ -366,7 +368,13 @@ function decideOrder(
   unixMs: number,
 ): ForcedDecision | ForcedRefusal {
   const { core } = options.loop;
-  const decision = decideForced(served(core).desired, core.forced, change, unixMs, core.drains);
+  const decision = decideForced(
+    servingConfiguration(core).desired,
+    core.forced,
+    change,
+    unixMs,
+    core.drains,
+  );
   if ("refusal" in decision || decision.subject?.scope !== "server") return decision;
   const refusal = findServerRefusal(options, change);
   return refusal === null ? decision : { refusal, unknown: false };
@@ -401,7 +409,7 @@ function resumeWaiting(
   // seen.
   loop.feed({ kind: "tick", now: now() });
   const waiting = listWaiting(core, decision);
-  const delays = resumeEndpoints(served(core).delays, waiting, now());
+  const delays = resumeEndpoints(servingConfiguration(core).delays, waiting, now());
   const preview = previewForced(core, core.forced, now(), delays);
 
   if (waiting.length > 0 && !dryRun) {
@@ -480,7 +488,7 @@ function readSavedStates(
 ): ReturnType<typeof readForced> {
   const stored = readForced(options.stateFolder);
   if (stored.isDamaged) reportDamage(options, stored.problem!, unixMs);
-  else logProblem(options.log, FORCED_FILE_NAME, stored);
+  else logReadProblem(options.log, FORCED_FILE_NAME, stored);
   return stored;
 }
 
@@ -549,10 +557,10 @@ function warnOfStillServing(
   if (decision.subject?.scope !== "endpoint" || (action !== "drain" && action !== "down"))
     return [];
 
-  const { desired, endpoints, drains } = served(core);
+  const { desired, endpoints, drains } = servingConfiguration(core);
   const ids = new Set(listSubjects(decision).map(({ id }) => id));
   const verb = action === "drain" ? "drain" : "force down";
-  const table = forcedTable(desired, states, drains);
+  const table = buildForcedTable(desired, states, drains);
   const isByAddress = decision.machine !== undefined;
   return [
     ...warnOfOtherEndpoints(endpoints, table, ids, verb),
@@ -591,8 +599,8 @@ function describeOtherStates(
   const { subject, machine } = decision;
   if (subject === null) return describeConfiguredDrains(core);
 
-  const { desired, endpoints, drains } = served(core);
-  const table = forcedTable(desired, states, drains);
+  const { desired, endpoints, drains } = servingConfiguration(core);
+  const table = buildForcedTable(desired, states, drains);
   const covered = listEndpointsUnder(endpoints, decision);
   const name = nameDecided(decision);
   const ordered = new Set(listSubjects(decision).map(subjectText));
@@ -619,7 +627,7 @@ function countGoverningStates(
 ): Map<ForcedState, number> {
   const counts = new Map<ForcedState, number>();
   for (const endpoint of covered) {
-    const governing = forcedFor(table, endpoint);
+    const governing = findForcedState(table, endpoint);
     if (governing === null || ordered.has(subjectText(governing))) continue;
     counts.set(governing, (counts.get(governing) ?? 0) + 1);
   }
@@ -639,7 +647,7 @@ function describeGoverningState(
 
 /** Names, in one line, the drains in the configuration, which no command can end. */
 function describeConfiguredDrains(core: CoreView): string[] {
-  const names = configuredDrains(served(core).desired)
+  const names = listConfiguredDrains(servingConfiguration(core).desired)
     .filter(({ source }) => source === "configuration")
     .map(subjectText);
   if (names.length === 0) return [];

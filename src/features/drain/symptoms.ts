@@ -20,7 +20,7 @@ const ORIGINS: Readonly<Record<ForcedStatus["source"], string>> = {
 
 const STILL_ANSWERED = "Some clients still get drained endpoints. Do not switch them off yet.";
 
-export function forcedSymptoms(
+export function listForcedSymptoms(
   core: CoreView,
   statuses: readonly ForcedStatus[],
   nowMs: number,

@@ -8,7 +8,7 @@
  * one for each machine. Policies with the same changes share a line too.
  */
 
-import { impactText } from "../../reconciler/impact/text.ts";
+import { formatImpact } from "../../reconciler/impact/text.ts";
 import { countsCell, state } from "../../runtime/terminal/state-text.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import type {
@@ -18,7 +18,7 @@ import type {
 } from "../../state/documents/documents.ts";
 import { downForText } from "../../steering/health/endpoint-status.ts";
 import { SERVER, sourceText } from "../../steering/planning/forced.ts";
-import { loadLines, unknownLoadLines } from "./load-text.ts";
+import { formatLoads, formatUnknownLoads } from "./load-text.ts";
 
 /** How many names of regions or policies are shown. The rest are only counted. */
 const NAMES_SHOWN = 6;
@@ -32,7 +32,7 @@ const UNLOCATED = "unknown location";
 /** How many lines of moves are shown; `--json` has all of them. */
 const MOVES_SHOWN = 20;
 
-export function forcedResultText(result: ForcedResult, colour: boolean): string {
+export function formatForcedResult(result: ForcedResult, colour: boolean): string {
   const { done, saved, shared, warnings, moves, lastLiving } = result;
   const [head, ...rest] = [
     ...describeResultingState(result),
@@ -49,7 +49,7 @@ export function forcedResultText(result: ForcedResult, colour: boolean): string 
   if (losses.length > 0) lines.push("", ...losses.map((loss) => paint(loss, "bad", colour)));
   if (losses.length > 0 && !done) lines.push("Without --force this is refused.");
 
-  const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
+  const predicted = result.impact === undefined ? "" : formatImpact(result.impact, colour);
   const table = predicted || (moves.length === 0 ? "" : formatMoves(moves, colour));
   return `${lines.join("\n")}\n${table && `\n${table}`}`;
 }
@@ -65,7 +65,8 @@ function describeResultingState({
   byProbes,
 }: ForcedResult): readonly string[] {
   const verb = done ? "is" : "would be";
-  if (forced !== null) return [`${subject} ${verb} ${forced.state} (${whyText(forced)}).`];
+  if (forced !== null)
+    return [`${subject} ${verb} ${forced.state} (${describeForcedOrigin(forced)}).`];
   if (subject === "all") {
     const ended = `All states forced by commands ${done ? "have ended" : "would end"}`;
     return [`${ended}${byProbes ? "; the probes decide again" : ""}.`];
@@ -173,7 +174,7 @@ function countText(count: number, singular: string, plural = `${singular}s`): st
 }
 
 /** `kernel update, until 14:00 UTC, by ops`. */
-export function whyText(
+export function describeForcedOrigin(
   { source, author, reason, until, emptyAt = null }: ForcedStatus,
   now = Date.now(),
 ): string {
@@ -195,7 +196,7 @@ function momentText(time: string, now: number): string {
 }
 
 /** Formats the time left until `time`, such as `1 h 58 min` or `12 s`. */
-export function leftText(time: string, now: number): string {
+export function formatTimeLeft(time: string, now: number): string {
   const secs = Math.max(0, Math.ceil((Date.parse(time) - now) / 1000));
   const parts = [
     [Math.floor(secs / 86_400), "d"],
@@ -211,14 +212,18 @@ export function leftText(time: string, now: number): string {
 }
 
 /** The forced states of a server under a heading; "" if there are none. */
-export function forcedLines(forced: readonly ForcedStatus[], now: number, colour: boolean): string {
+export function formatForcedStates(
+  forced: readonly ForcedStatus[],
+  now: number,
+  colour: boolean,
+): string {
   if (forced.length === 0) return "";
   const rows = forced.map((status) => [
     cell(status.subject, "bold"),
     state(status.state),
-    cell(status.until === null ? "-" : leftText(status.until, now)),
+    cell(status.until === null ? "-" : formatTimeLeft(status.until, now)),
     cell(status.configured ? status.endpoints : "not configured"),
-    cell(whyText(status, now)),
+    cell(describeForcedOrigin(status, now)),
   ]);
 
   const headings = ["FORCED", "STATE", "TIME LEFT", "ENDPOINTS", "WHY"];
@@ -243,7 +248,7 @@ function delayText({ phase, until }: NonNullable<EndpointStatus["delay"]>, now: 
 function formatDelays(endpoints: readonly EndpointStatus[], now: number, colour: boolean): string {
   const rows = endpoints.flatMap(({ endpoint, status, delay = null }) => {
     if (delay === null) return [];
-    const left = delay.until === null ? "-" : leftText(delay.until, now);
+    const left = delay.until === null ? "-" : formatTimeLeft(delay.until, now);
     return [[cell(endpoint, "bold"), state(status), cell(left), cell(delayText(delay, now))]];
   });
   if (rows.length === 0) return "";
@@ -270,15 +275,15 @@ function formatRegionalOutages(endpoints: readonly EndpointStatus[], colour: boo
  * Formats the full list: every endpoint with its addresses and its load, and the forced states that
  * apply.
  */
-export function endpointsListText(endpoints: readonly EndpointStatus[], colour: boolean): string {
+export function formatEndpointList(endpoints: readonly EndpointStatus[], colour: boolean): string {
   const forced = endpoints.flatMap((endpoint) => endpoint.forced ?? []);
   const states = new Map(forced.map((status) => [status.subject, status]));
   return [
-    endpointsText(endpoints, colour),
+    formatEndpointTable(endpoints, colour),
     formatRegionalOutages(endpoints, colour),
-    loadLines(endpoints, colour),
+    formatLoads(endpoints, colour),
     formatDelays(endpoints, Date.now(), colour),
-    forcedLines([...states.values()], Date.now(), colour),
+    formatForcedStates([...states.values()], Date.now(), colour),
   ].join("");
 }
 
@@ -286,7 +291,7 @@ export function endpointsListText(endpoints: readonly EndpointStatus[], colour: 
  * Formats the summary: how many endpoints are up, in total and for each pool at each POP with the
  * worst first. Then it lists those that are not up.
  */
-export function summaryText(all: readonly EndpointStatus[], colour: boolean): string {
+export function formatEndpointSummary(all: readonly EndpointStatus[], colour: boolean): string {
   const endpoints = all.filter(({ memberOf }) => memberOf === undefined);
   const serving = new Set(
     endpoints.flatMap((endpoint) => (endpoint.status === "up" ? endpoint.endpoint : [])),
@@ -315,7 +320,7 @@ export function summaryText(all: readonly EndpointStatus[], colour: boolean): st
   const { text, style } = countByStatus(endpoints);
   const table = tableText(headings, rows, colour);
   const trouble =
-    formatNotUp([...endpoints, ...members], colour) + unknownLoadLines(endpoints, colour);
+    formatNotUp([...endpoints, ...members], colour) + formatUnknownLoads(endpoints, colour);
   return `${paint(text, style, colour)}\n\n${table}${trouble}`;
 }
 
@@ -352,7 +357,7 @@ function formatNotUp(endpoints: readonly EndpointStatus[], colour: boolean): str
 function buildForcedRow(forced: ForcedStatus, endpoint: string): Cell[] {
   const { subject } = forced;
   const size = subject === endpoint ? "" : `, ${countText(forced.endpoints, "endpoint")}`;
-  const why = `${forced.state} (${whyText(forced)})${size}`;
+  const why = `${forced.state} (${describeForcedOrigin(forced)})${size}`;
   return [cell(subject, "bold"), cell(why, state(forced.state).style)];
 }
 
@@ -395,7 +400,7 @@ function describeProbe({ probe = "", host }: EndpointStatus["addresses"][number]
 }
 
 /** Formats the table of endpoints, with a line for each probe of each address. */
-export function endpointsText(endpoints: readonly EndpointStatus[], colour: boolean): string {
+export function formatEndpointTable(endpoints: readonly EndpointStatus[], colour: boolean): string {
   if (endpoints.length === 0) return "There are no endpoints.\n";
 
   const allProbes = endpoints.flatMap(listProbes);

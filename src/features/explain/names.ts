@@ -6,7 +6,7 @@
 import { isHidden } from "../../base/common/alias-id.ts";
 import { valuesOf } from "../../base/common/packed-map.ts";
 import type { FoundName } from "../../state/documents/documents.ts";
-import { isPacked, namesIn } from "../../steering/resource/steered-names.ts";
+import { isPacked, iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { SteeredNames, Zone } from "../../steering/resource/types.ts";
 
 export interface NamesQuery {
@@ -35,7 +35,7 @@ export function* findNames(
   for (const { steered } of zones) {
     for (const part of isPacked(steered) ? steered.map((page) => [page]) : [steered]) {
       yield;
-      for (const row of mayContainMatch(part) ? namesIn(part) : []) {
+      for (const row of mayContainMatch(part) ? iterateSteeredNames(part) : []) {
         if (!matchesPolicy(row) || !row.owner.includes(wanted)) continue;
         if (matches.push({ name: row.owner, types: row.types, policy: row.policy }) === limit)
           return matches;

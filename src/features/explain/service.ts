@@ -10,7 +10,7 @@ import type {
   ExplainRefusal,
   FoundName,
 } from "../../state/documents/documents.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import { findNames, type NamesQuery } from "./names.ts";
 
 export interface ExplainService extends Service {
@@ -26,6 +26,7 @@ export const service = defineService(
       currentRoot(memory.control) === 0
         ? { error: "the server has not loaded its zones yet: see `azimuth status`" }
         : explainer().explain(query),
-    steeredNames: (query) => finishInSlices(findNames(served(loop.core).desired.zones, query)),
+    steeredNames: (query) =>
+      finishInSlices(findNames(servingConfiguration(loop.core).desired.zones, query)),
   }),
 );

@@ -11,7 +11,7 @@ import {
   type Commands,
   lazy,
   type Outcome,
-  pathOf,
+  resolveArgumentPath,
   type Verb,
   withActions,
   withServer,
@@ -72,7 +72,7 @@ export const commands: Commands = {
 
 async function runExport(call: ExportCall): Promise<Outcome> {
   const { terminal, actions, args, options } = call;
-  const [folder, force] = [pathOf(call, args[0]!), options.force === true];
+  const [folder, force] = [resolveArgumentPath(call, args[0]!), options.force === true];
   const checkout = options.checkout === true;
   const chosen = chooseServerConfig(terminal, options.config);
 

@@ -18,33 +18,44 @@ import { setTimeout as pause } from "node:timers/promises";
 import { textOf } from "../../base/common/text.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { readStored, type Stored } from "../../reconciler/desired/stored-steering.ts";
+import {
+  readStoredConfiguration,
+  type StoredConfiguration,
+} from "../../reconciler/desired/stored-steering.ts";
 import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
-import { serverIn } from "../../runtime/threads/claim.ts";
+import { findServerPid } from "../../runtime/threads/claim.ts";
 import { findRevisionBounds } from "../../state/config/bounds.ts";
 import { isCheckoutFile, withCheckoutLine } from "../../state/config/checkout.ts";
 import { withExportMark } from "../../state/config/export-mark.ts";
 import { readInlineSecrets, withoutSecrets } from "../../state/config/inline-secrets.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
-import { stateFolderOf } from "../../state/config/node/written.ts";
+import { readStateFolder } from "../../state/config/node/written.ts";
 import { readConfig } from "../../state/config/read-text.ts";
-import { nodeText, sharedStamp, withoutNode } from "../../state/config/shared.ts";
+import { extractNodeText, readSharedStamp, withoutNode } from "../../state/config/shared.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
 import { editYaml } from "../../state/config/yaml-edit.ts";
-import { conflictLines } from "../../state/merge/steering/merge.ts";
+import { describeSteeringConflicts } from "../../state/merge/steering/merge.ts";
 import {
-  isInside,
-  loadedNumbers,
+  isSafeRelativePath,
+  parseStampNumbers,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   SHARED_INCOMPLETE,
 } from "../../state/revision/revision.ts";
-import { HISTORY_SCOPE, pointAt, type StorePoint } from "../../state/store/history-rows.ts";
+import {
+  computeStorePoint,
+  HISTORY_SCOPE,
+  type StorePoint,
+} from "../../state/store/history-rows.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import { hasRRsetRows, ZONE_SCOPES } from "../../state/store/zone-rows.ts";
-import { isChange, keyOf, resourceText } from "../../steering/resource/overlay/keys.ts";
+import {
+  isChange,
+  resourceKeyFromText,
+  resourceText,
+} from "../../steering/resource/overlay/keys.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
@@ -59,7 +70,7 @@ import {
   writeExport,
 } from "./folder.ts";
 import { addKeys, addSteering, addZones, createDraft } from "./sections.ts";
-import { zoneFiles } from "./zone-files.ts";
+import { buildExportedZoneFiles } from "./zone-files.ts";
 
 export interface ExportReport {
   /** The path of the configuration file that was written. */
@@ -192,7 +203,7 @@ function isSameFile(file: string, other: string): boolean {
 /** Whether both configurations name the same state folder. */
 function namesSameState(file: string, other: string): boolean {
   const stateFolder = findNamedState(other);
-  return stateFolder !== null && stateFolder === stateFolderOf(file);
+  return stateFolder !== null && stateFolder === readStateFolder(file);
 }
 
 /** Reads the whole content of an export from one snapshot of the store, and writes nothing (X1). */
@@ -226,7 +237,7 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
 
   const { isMerging, ...rest } = content;
   const isUnsettled = isMerging || hasOtherRevision(loaded);
-  if (needsMerged && isUnsettled && serverIn(stateFolder) !== null) return MERGING;
+  if (needsMerged && isUnsettled && findServerPid(stateFolder) !== null) return MERGING;
   return { ...rest, loaded, revision: loaded.revision ?? 0 };
 }
 
@@ -237,7 +248,7 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
 function hasOtherRevision({ node: { stateFolder }, revision }: Loaded): boolean {
   if (revision === undefined) return false;
   if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return true;
-  return loadedNumbers(sharedStamp(stateFolder)).revision !== revision;
+  return parseStampNumbers(readSharedStamp(stateFolder)).revision !== revision;
 }
 
 /**
@@ -259,7 +270,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
   const raw = value as Written;
 
   // Put the changes of the store into a draft of the configuration.
-  const stored = readStored(file, loaded, reader);
+  const stored = readStoredConfiguration(file, loaded, reader);
   const { state, merged } = stored;
   const draft = createDraft(raw);
   const hasApiZones = addZones(
@@ -272,9 +283,13 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
   const primaries = state.zones.filter(
     (zone) => isPrimary(zone) && (zone.isFromApi || !zone.isFromStore),
   );
-  const point = pointAt(reader, findLastExportedVersion(reader));
+  const point = computeStorePoint(reader, findLastExportedVersion(reader));
   const bounds = findRevisionBounds(loaded);
-  const zones = zoneFiles(primaries, { folder, stateFolder, bounds, reader, point, raw }, draft);
+  const zones = buildExportedZoneFiles(
+    primaries,
+    { folder, stateFolder, bounds, reader, point, raw },
+    draft,
+  );
   if ("error" in zones) return zones;
 
   const keyWarnings = addKeys(draft, raw, state.keys);
@@ -302,7 +317,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
     zones: zones.changed,
     isMerging: zones.isMerging,
     warnings: [
-      ...(merged === null ? [] : conflictLines({ ...merged, held: new Map() })),
+      ...(merged === null ? [] : describeSteeringConflicts({ ...merged, held: new Map() })),
       ...zones.warnings,
       ...warnOfDigests(primaries, reader),
       ...keyWarnings,
@@ -322,31 +337,37 @@ function readOriginalText(
   const localText = textOf(readConfig(file));
   const revisionText =
     revisionFolder === null ? null : textOf(readConfig(join(revisionFolder, SHARED_CONFIG_NAME)));
-  const nodeSection = nodeFile === null ? "" : nodeText(textOf(readConfig(nodeFile)));
+  const nodeSection = nodeFile === null ? "" : extractNodeText(textOf(readConfig(nodeFile)));
   if (revisionText === null && nodeFile === file) return localText;
   return nodeSection + (revisionText ?? withoutNode(localText));
 }
 
-function countChangedResources({ merged }: Stored): number {
+function countChangedResources({ merged }: StoredConfiguration): number {
   if (merged === null) return 0;
   return [...merged.rows.values().filter(isChange)].length + merged.held.size;
 }
 
-function makeExportMark({ lastExport, merged }: Stored, point: StorePoint) {
+function makeExportMark({ lastExport, merged }: StoredConfiguration, point: StorePoint) {
   return {
     exportNumber: lastExport + 1,
     exportPoint: point,
-    exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) => resourceText(keyOf(key))),
+    exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) =>
+      resourceText(resourceKeyFromText(key)),
+    ),
   };
 }
 
 /** Lists the paths below `folder` of the primary zones that the API has deleted. */
-function listDeletedZoneFiles(loaded: Loaded, stored: Stored, folder: string): string[] {
+function listDeletedZoneFiles(
+  loaded: Loaded,
+  stored: StoredConfiguration,
+  folder: string,
+): string[] {
   const deleted = new Set(stored.deleted);
   return loaded.state.zones
     .filter((zone) => deleted.has(zone.apex) && isPrimary(zone))
     .map((zone) => relative(folder, zone.file))
-    .filter((path) => isInside(path));
+    .filter((path) => isSafeRelativePath(path));
 }
 
 /**
@@ -388,7 +409,7 @@ function readFeeds({ state, node }: Loaded, folder: string): [string, Uint8Array
     .flatMap(({ feedFiles = [] }) => feedFiles)
     .flatMap((file) => {
       const path = relative(folder, file);
-      const octets = isInside(path) && !downloaded.has(file) ? readRegular(file) : "";
+      const octets = isSafeRelativePath(path) && !downloaded.has(file) ? readRegular(file) : "";
       return typeof octets === "string" ? [] : [[path, octets]];
     });
 }

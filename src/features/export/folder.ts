@@ -23,8 +23,8 @@ import { makeFolder } from "../../base/system/folder.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { isUsedStateFolder } from "../../state/config/checkout.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
-import { stateFolderOf, writtenNode } from "../../state/config/node/written.ts";
-import { isInside } from "../../state/revision/revision.ts";
+import { readStateFolder, readWrittenNode } from "../../state/config/node/written.ts";
+import { isSafeRelativePath } from "../../state/revision/revision.ts";
 
 export interface ExportContent {
   /** The text of the configuration file. */
@@ -87,8 +87,8 @@ export function writeCheckout(
 
 /** The state folder of a configuration; null if there is no such file, or it has no section `node`. */
 export function findNamedState(config: string): string | null {
-  const hasNode = existsSync(config) && writtenNode(config, readFileSync(config)).isWhole;
-  return hasNode ? stateFolderOf(config) : null;
+  const hasNode = existsSync(config) && readWrittenNode(config, readFileSync(config)).isWhole;
+  return hasNode ? readStateFolder(config) : null;
 }
 
 /**
@@ -117,7 +117,7 @@ function findObstacle(folder: string, path: string, obsolete: readonly string[])
  * Whether a path is inside the folder and outside .git, where a file could make git run a program.
  */
 function isWorkingPath(path: string): boolean {
-  return isInside(path) && !path.toLowerCase().split("/").includes(".git");
+  return isSafeRelativePath(path) && !path.toLowerCase().split("/").includes(".git");
 }
 
 /** Lists the links that `linkFiles` has made for an earlier whole export. */
@@ -151,7 +151,7 @@ export function linkFiles(from: string, to: string, loaded: Loaded): readonly st
 function listNamedFiles(folder: string, { files, folders, node }: Loaded): string[] {
   const named = files.filter((file) => !folders.includes(file));
   if (node.strategiesFolder !== null) named.push(node.strategiesFolder);
-  return named.map((file) => relative(folder, file)).filter(isInside);
+  return named.map((file) => relative(folder, file)).filter(isSafeRelativePath);
 }
 
 /**

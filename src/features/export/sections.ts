@@ -6,15 +6,15 @@
  */
 
 import { nameFromText } from "../../dns/protocol/names.ts";
-import { type Stored } from "../../reconciler/desired/stored-steering.ts";
+import { type StoredConfiguration } from "../../reconciler/desired/stored-steering.ts";
 import { changedFields } from "../../state/merge/settings/home.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
 import { isSame } from "../../state/merge/steering/three-way.ts";
-import { addressId, EXPORTED_REMOTES } from "../../steering/resource/address-remote.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { addressToRemoteId, EXPORTED_REMOTES } from "../../steering/resource/address-remote.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import { canonicalName } from "../../steering/resource/decode/decode-rows.ts";
 import { steeredOwnerText } from "../../steering/resource/decode/decode-zones.ts";
-import { keyOf } from "../../steering/resource/overlay/keys.ts";
+import { resourceKeyFromText } from "../../steering/resource/overlay/keys.ts";
 import { lacksLoad } from "../../steering/resource/overlay/lists.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import type { TsigKey } from "../../steering/resource/types.ts";
@@ -45,7 +45,7 @@ export function createDraft(raw: Written): Draft {
   const remotes = new Map<string, unknown>(Object.entries(raw["remotes"] ?? {}));
   // The name of each zone as the file spells it, by apex.
   const writtenNames = new Map([...zones.keys()].map((key) => [canonicalName(key), key]));
-  // The ids of the remotes that this export has added, by the `addressId` of their address and key.
+  // The ids of the remotes that this export has added, by the `addressToRemoteId` of their address and key.
   const addedRemotes = new Map<string, string>();
   const zoneRow = (apex: string): Written =>
     (zones.get(writtenNames.get(apex) ?? "") ?? {}) as Written;
@@ -60,7 +60,7 @@ export function createDraft(raw: Written): Draft {
       zones.set(writtenNames.get(apex)!, Object.fromEntries(entries));
     },
     remoteFor(text, key) {
-      const addressKey = remotes.has(text) ? null : addressId(text, key);
+      const addressKey = remotes.has(text) ? null : addressToRemoteId(text, key);
       if (addressKey === null || addedRemotes.has(addressKey))
         return addedRemotes.get(addressKey ?? "") ?? text;
 
@@ -89,7 +89,7 @@ export function createDraft(raw: Written): Draft {
  * Applies the zones that the API has created, changed or deleted. Returns false if there are none.
  * `hasUpdates` means that `zoneDefaults` has `allowUpdate`.
  */
-export function addZones(draft: Draft, stored: Stored, hasUpdates: boolean): boolean {
+export function addZones(draft: Draft, stored: StoredConfiguration, hasUpdates: boolean): boolean {
   let hasAny = stored.deleted.length > 0;
   for (const apex of stored.deleted) draft.removeZone(apex);
 
@@ -122,7 +122,10 @@ function settingsToRow(draft: Draft, settings: ZoneSettings, hasUpdates: boolean
 export function addSteering(draft: Draft, merged: Merged): void {
   addSteeringSections(draft, merged);
 
-  const names = [...merged.view.names].map(([text, value]) => ({ ...keyOf(text), value }));
+  const names = [...merged.view.names].map(([text, value]) => ({
+    ...resourceKeyFromText(text),
+    value,
+  }));
   for (const [apex, zoneNames] of Map.groupBy(names, ({ parent }) => parent))
     addSteeredNames(draft, apex, zoneNames);
 }
@@ -134,7 +137,7 @@ function addSteeringSections(draft: Draft, { files, view, parts }: Merged): void
       const row = value as Written;
       // A policy may omit its map only while there is exactly one.
       if (section === "policies" && view.sections.maps.size > 1) {
-        return [id, { map: resourceOf(parts.policies, id)!.map, ...row }];
+        return [id, { map: findResource(parts.policies, id)!.map, ...row }];
       }
       const { load: _load, ...rest } = row;
       return [id, section === "pools" && lacksLoad(view, row) ? rest : row];

@@ -10,31 +10,31 @@ import { type Fault, severityOf } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { lookAhead } from "../../dns/zone/ahead.ts";
-import { masterFile } from "../../dns/zone/master.ts";
-import { rrsetsOf } from "../../dns/zone/owner-index.ts";
+import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
+import { generateMasterFile } from "../../dns/zone/master.ts";
+import { iterateRRsets } from "../../dns/zone/owner-index.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { readChangedZone } from "../../reconciler/compile/zone.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { expandFolders, zoneOfFile } from "../../state/config/folders.ts";
-import { updatesFinder } from "../../state/files/updates-file.ts";
+import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import {
   EXPORTED_FOLDER,
+  formatZoneExportLine,
   isChallengeName,
-  zoneExportLine,
-  zoneExportOf,
+  readZoneExportLine,
 } from "../../state/merge/records/export-line.ts";
-import { rrsetsAt } from "../../state/merge/records/judge.ts";
-import { isInside } from "../../state/revision/revision.ts";
-import { withoutChallenges } from "../../state/store/challenge-rows.ts";
+import { listFileRRsetsAt } from "../../state/merge/records/judge.ts";
+import { isSafeRelativePath } from "../../state/revision/revision.ts";
+import { createChallengeFilter } from "../../state/store/challenge-rows.ts";
 import { type StorePoint, versionAt } from "../../state/store/history-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { canonicalName } from "../../steering/resource/decode/decode-rows.ts";
-import { savedFile } from "../../steering/resource/decode/decode-zones.ts";
+import { buildSavedZonePath } from "../../steering/resource/decode/decode-zones.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
-import { steeringIn } from "../../steering/resource/steered-names.ts";
+import { listSteeringRows } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { Written } from "../../steering/resource/written.ts";
 import type { Draft } from "./sections.ts";
@@ -70,7 +70,7 @@ export interface ZoneFiles {
  * Builds the files of the primary `zones`. Where a zone gets another path, its entry in `draft` is
  * changed.
  */
-export function zoneFiles(
+export function buildExportedZoneFiles(
   zones: readonly Zone[],
   sources: ZoneSources,
   draft: Draft,
@@ -85,7 +85,7 @@ export function zoneFiles(
     for (const [name, octets] of copiedTexts ?? []) files.set(name, octets);
     // A copied zone is parsed only if the API has steered names in it, which may conflict with its
     // records.
-    if (copiedTexts !== null && !steeringIn(zone.steered).some(({ isFromApi }) => isFromApi))
+    if (copiedTexts !== null && !listSteeringRows(zone.steered).some(({ isFromApi }) => isFromApi))
       continue;
 
     const read = readChangedZone({
@@ -114,7 +114,7 @@ type ReadZone = ReturnType<typeof readChangedZone>;
 
 /** The facts about all zones that decide how each one is exported. */
 interface Survey {
-  readonly findUpdateJournal: ReturnType<typeof updatesFinder>;
+  readonly findUpdateJournal: ReturnType<typeof createUpdatesFinder>;
   readonly dropChallenges: (apex: string, rrset: RRset) => RRset;
   readonly zonesByFile: ReadonlyMap<string, readonly Zone[]>;
   readonly isInZoneFolder: (zone: Zone) => boolean;
@@ -130,14 +130,14 @@ interface Survey {
 /** Finds the changed zones and the shared files. It also limits `draft` to local zone folders. */
 function surveyZones(zones: readonly Zone[], sources: ZoneSources, draft: Draft): Survey {
   const { stateFolder, reader } = sources;
-  const findUpdateJournal = updatesFinder(stateFolder);
+  const findUpdateJournal = createUpdatesFinder(stateFolder);
 
   const zonesByFile = Map.groupBy(zones, ({ file }) => file);
   const folderFiles = keepLocalZoneFolders(sources, draft);
   const isInZoneFolder = ({ apex, file }: Zone): boolean =>
     folderFiles.has(file) && canonicalName(zoneOfFile(file)) === apex;
 
-  const dropChallenges = withoutChallenges(reader);
+  const dropChallenges = createChallengeFilter(reader);
   const hasChangedRows = ({ apex }: Zone): boolean => {
     for (const row of readRRsetRows(reader, zoneScope(apex)))
       if (baseOf(dropChallenges(apex, row)) !== row.base) return true;
@@ -161,9 +161,10 @@ function placeZone(zone: Zone, folder: string, survey: Survey, draft: Draft) {
   const needsNewText = changed.has(zone) || isFromStore || rewritten.has(zone.file);
   const copiedTexts = needsNewText ? null : readWithIncludes(folder, path);
 
-  const hasOwnFile = !isFromStore && isInside(path) && zonesByFile.get(zone.file)!.length === 1;
+  const hasOwnFile =
+    !isFromStore && isSafeRelativePath(path) && zonesByFile.get(zone.file)!.length === 1;
   const keepsPath = copiedTexts !== null || hasOwnFile || isInZoneFolder(zone);
-  const exportPath = keepsPath ? path : savedFile(EXPORTED_FOLDER, apex);
+  const exportPath = keepsPath ? path : buildSavedZonePath(EXPORTED_FOLDER, apex);
 
   const configuredPath = draft.zoneRow(apex)["file"];
   const isPathUsable =
@@ -188,12 +189,12 @@ function buildZoneText(
 ): Uint8Array {
   const { basis, opaqueOwners = new Set<string>() } = read;
   const parsed = read.zone!;
-  const soa = rrsetsAt(parsed, parsed.value.apex).find(({ type }) => type === Type.SOA)!;
-  const allSets = Array.from(rrsetsOf(parsed.value, parsed.index), (rrset) =>
+  const soa = listFileRRsetsAt(parsed, parsed.value.apex).find(({ type }) => type === Type.SOA)!;
+  const allSets = Array.from(iterateRRsets(parsed.value, parsed.index), (rrset) =>
     dropChallenges(zone.apex, rrset),
   );
   const rrsets = allSets.filter(({ rdatas }) => rdatas.length > 0);
-  const pieces = masterFile(
+  const pieces = generateMasterFile(
     soa,
     rrsets.map((rrset) => withOpaque(rrset, opaqueOwners)),
   );
@@ -213,7 +214,7 @@ function buildExportLine(
   dropChallenges: (apex: string, rrset: RRset) => RRset,
 ): string {
   const text = isFromStore ? "" : readRegular(file);
-  const earlier = typeof text === "string" ? undefined : zoneExportOf(text);
+  const earlier = typeof text === "string" ? undefined : readZoneExportLine(text);
   const scope = zoneScope(apex);
   // Records that a challenge has added at other names are left out too, and their absence must not
   // look like an edit.
@@ -221,7 +222,7 @@ function buildExportLine(
     (row) =>
       isChallengeName(row.owner) || dropChallenges(apex, row).rdatas.length === row.rdatas.length,
   );
-  return zoneExportLine(reader, scope, isWhole ? point : String(versionAt(point)), {
+  return formatZoneExportLine(reader, scope, isWhole ? point : String(versionAt(point)), {
     digest,
     earlier,
   });
@@ -264,10 +265,10 @@ function readWithIncludes(
   // The set grows during the loop by the included files.
   const paths = new Set([firstPath]);
   for (const path of paths) {
-    const octets = isInside(path) ? readRegular(join(folder, path)) : "";
+    const octets = isSafeRelativePath(path) ? readRegular(join(folder, path)) : "";
     if (typeof octets === "string") return null;
     texts.set(path, octets);
-    lookAhead(octets, (included) => {
+    estimateDirectiveOutput(octets, (included) => {
       paths.add(isAbsolute(included) ? included : join(dirname(path), included));
       return 0;
     });

@@ -11,7 +11,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { createScratchFolder } from "../../base/system/scratch.ts";
 import { checkConfig } from "../../reconciler/offline/offline.ts";
 import type { ImportReport, Progress } from "./offline.ts";
-import { failoverTests } from "./steering/tests.ts";
+import { generateFailoverTests } from "./steering/tests.ts";
 import { dropStrays } from "./strays.ts";
 import { noteWarnings } from "./warnings.ts";
 
@@ -31,7 +31,7 @@ export interface CheckOptions {
  * Adds the errors, warnings and generated tests of the configuration to the report. The check runs
  * in a temporary folder, so all paths in the configuration must be absolute.
  */
-export async function withErrors(
+export async function checkImportReport(
   report: ImportReport,
   options: CheckOptions = {},
 ): Promise<ImportReport> {
@@ -82,7 +82,7 @@ async function writeAndCheck(
 
   const hasTests = errors.length === 0 && Boolean(summary["policies"]);
   if (hasTests) progress?.("generating failover tests");
-  const tests = hasTests ? await failoverTests(file) : null;
+  const tests = hasTests ? await generateFailoverTests(file) : null;
   return {
     ...report,
     notes,

@@ -9,7 +9,7 @@ import {
   type Commands,
   lazy,
   type Outcome,
-  pathOf,
+  resolveArgumentPath,
   type Verb,
   withActions,
   withServer,
@@ -21,7 +21,7 @@ import type { Terminal } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { ImportReport, ImportSource, Progress } from "./offline.ts";
 import type { PowerDnsSource } from "./powerdns/client.ts";
-import { countText, failureText, kindOf, notesText } from "./report.ts";
+import { formatImportFailure, formatImportNotes, formatImportSummary, kindOf } from "./report.ts";
 
 /** The actions of the command. Their modules are loaded on first use. */
 const importActions = {
@@ -33,9 +33,9 @@ const importActions = {
     progress?: Progress,
   ) => {
     const { importConfig } = await import("./offline.ts");
-    const { withErrors } = await import("./check.ts");
+    const { checkImportReport } = await import("./check.ts");
     const report = importConfig(from, file, zonesFolder, view, progress);
-    return withErrors(report, { from, zonesFolder, progress });
+    return checkImportReport(report, { from, zonesFolder, progress });
   },
   importPowerDns: async (
     source: PowerDnsSource | string,
@@ -44,9 +44,9 @@ const importActions = {
   ) => {
     const { importPowerDns } = await import("./powerdns/convert.ts");
     const { withFiles } = await import("./offline.ts");
-    const { withErrors } = await import("./check.ts");
+    const { checkImportReport } = await import("./check.ts");
     const report = withFiles(await importPowerDns(source, zonesFolder, progress));
-    return withErrors(report, { zonesFolder, progress });
+    return checkImportReport(report, { zonesFolder, progress });
   },
   writeImported: lazy(async () => (await import("./files.ts")).writeImported),
   copyPowerDns: lazy(async () => (await import("./powerdns/copy.ts")).copyPowerDns),
@@ -155,7 +155,7 @@ function runImporter(
   if (from !== "powerdns") {
     return actions.importConfig(
       from as ImportSource,
-      pathOf(call, fileOrUrl),
+      resolveArgumentPath(call, fileOrUrl),
       zones,
       call.options.view,
       progress,
@@ -165,7 +165,7 @@ function runImporter(
   // `host:port` counts as a URL too, so that the API client can advise to add `http://`.
   const isUrl = /:\/\/|^[^/]*:\d+(?:\/|$)/.test(fileOrUrl);
   return actions.importPowerDns(
-    isUrl ? buildPowerDnsSource(call) : pathOf(call, fileOrUrl),
+    isUrl ? buildPowerDnsSource(call) : resolveArgumentPath(call, fileOrUrl),
     zones,
     progress,
   );
@@ -193,7 +193,8 @@ function createProgress({ err, errIsTerminal }: Terminal) {
 
 function buildPowerDnsSource(call: Call<Options, ImportActions>): PowerDnsSource {
   const { terminal, args, options } = call;
-  const path = (file: string | undefined) => (file === undefined ? null : pathOf(call, file));
+  const path = (file: string | undefined) =>
+    file === undefined ? null : resolveArgumentPath(call, file);
   const key = terminal.environment["PDNS_API_KEY"] ?? "";
   return { url: args[1] ?? "", key, keyFile: path(options.keyFile), ca: path(options.ca) };
 }
@@ -215,7 +216,7 @@ async function runCopy(call: Call<Options, ImportActions>, config: string): Prom
       (path, body) => request(server, path, body ? "POST" : "GET", body),
     );
 
-    call.terminal.err(notesText(notes));
+    call.terminal.err(formatImportNotes(notes));
     call.terminal.out(`Zones copied: ${copied}${failed > 0 ? `, not copied: ${failed}` : ""}\n`);
     const hasFailed = isAborted || failed > 0 || isRefused(call, notes);
     return hasFailed ? exitCodes.NEGATIVE : exitCodes.GOOD;
@@ -228,7 +229,9 @@ async function runCopy(call: Call<Options, ImportActions>, config: string): Prom
  */
 async function writeTests(call: Call<Options, ImportActions>, text: string): Promise<void> {
   const file = "azimuth.tests.yaml";
-  const [refusal] = await call.actions.writeImported([{ path: pathOf(call, file), text }]);
+  const [refusal] = await call.actions.writeImported([
+    { path: resolveArgumentPath(call, file), text },
+  ]);
   const message = refusal ? `did not write ${file}: ${printable(refusal.text)}` : `wrote ${file}`;
   call.terminal.err(`azimuth: ${message}\n`);
 }
@@ -239,12 +242,12 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
     return { misuse: "--view is only for bind" };
   if (options.into !== undefined) return runCopy(call, options.into);
 
-  const zones = pathOf(call, options.zones);
+  const zones = resolveArgumentPath(call, options.zones);
   const progress = createProgress(terminal);
   const report = await runImporter(call, zones, progress.show).finally(progress.end);
 
   const { yaml, notes, written = [], errors = [], warnings = [] } = report;
-  terminal.err(yaml === null ? failureText(notes) : notesText(notes));
+  terminal.err(yaml === null ? formatImportFailure(notes) : formatImportNotes(notes));
   if (yaml === null) return exitCodes.NEGATIVE;
 
   if (written.length > 0) {
@@ -260,6 +263,6 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
   }
 
   if (report.tests !== undefined) await writeTests(call, report.tests);
-  if (report.zones) terminal.err(countText(notes, report.zones));
+  if (report.zones) terminal.err(formatImportSummary(notes, report.zones));
   return isRefused(call, notes) ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }

@@ -9,19 +9,19 @@
  * with a note, so no client has more rights after a migration than before.
  *
  * Invariants
- *   I1  References lead only to keys and servers in the draft: otherwise `keyId` returns null.
+ *   I1  References lead only to keys and servers in the draft: otherwise `findDraftKeyId` returns null.
  *   I2  No note contains a secret.
  */
 
 import { globSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { Document, isPair, isScalar, visit, type YAMLMap, type YAMLSeq } from "yaml";
-import { tsigAlgorithmOf } from "../../dns/protocol/tsig-record.ts";
+import { parseTsigAlgorithm } from "../../dns/protocol/tsig-record.ts";
 import { parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
 import { LIST_MAX } from "../../steering/resource/schema/schema-transfer.ts";
 import { parseServer } from "../../steering/resource/server-address.ts";
 import { type Sections, STEERING_SECTIONS } from "../../steering/translate/ids.ts";
-import { rightsOf, type ZoneRule } from "./rights.ts";
+import { buildKeyRights, type ZoneRule } from "./rights.ts";
 
 /** A message for the operator about something that was not converted exactly. */
 export interface ImportNote {
@@ -188,7 +188,7 @@ export class ImportError extends Error {
  * Runs an importer's `fill` on a new draft, and returns the result. If it throws an ImportError,
  * that becomes a note and there is no YAML.
  */
-export function imported(
+export function buildImport(
   file: string,
   fill: (draft: Draft) => void,
   zonesFolder?: string,
@@ -204,7 +204,7 @@ export function imported(
   }
 
   const { files, notes, zones } = draft;
-  return { yaml: draftYaml(draft, file), files, notes, zones: [...zones.keys()] };
+  return { yaml: draftToYaml(draft, file), files, notes, zones: [...zones.keys()] };
 }
 
 /**
@@ -259,7 +259,7 @@ export function noteUncertain(draft: Draft, at: Place, text: string): void {
   if (added !== undefined) draft.notes[index] = { ...added, isUncertain: true };
 }
 
-export function leaveZone(draft: Draft, at: Place, zone: string, why: string): void {
+export function noteZoneLeftOut(draft: Draft, at: Place, zone: string, why: string): void {
   note(draft, at, `zone ${zone} is left out: ${why}`, { kind: "lost", zone });
 }
 
@@ -277,10 +277,10 @@ export function addKey(
   at: Place,
   key: { readonly name: string; readonly algorithm: string; readonly secret: string },
 ): void {
-  const wire = wireName(key.name);
-  const algorithm = tsigAlgorithmOf(key.algorithm);
+  const wire = normalizeImportedName(key.name);
+  const algorithm = parseTsigAlgorithm(key.algorithm);
   if (algorithm === null) {
-    const algorithmName = wireName(key.algorithm) || "its algorithm";
+    const algorithmName = normalizeImportedName(key.algorithm) || "its algorithm";
     note(draft, at, `key ${wire} is left out: ${algorithmName} is not supported`);
     return;
   }
@@ -303,15 +303,15 @@ export function addKey(
  * Returns the id of the key with this name, or null if the draft has none, so that no reference
  * dangles (I1).
  */
-export function keyId(draft: Draft, name: string): string | null {
-  return draft.keys.get(wireName(name))?.id ?? null;
+export function findDraftKeyId(draft: Draft, name: string): string | null {
+  return draft.keys.get(normalizeImportedName(name))?.id ?? null;
 }
 
 /**
  * Adds a remote server with one address, unless an equal one exists, and returns its id. Returns
  * null, with a note, if it cannot be expressed.
  */
-export function remoteId(
+export function addRemoteAddress(
   draft: Draft,
   at: Place,
   server: {
@@ -323,14 +323,14 @@ export function remoteId(
   },
 ): string | null {
   const { host, port, ...rest } = server;
-  return serverId(draft, at, { name: null, addresses: [{ host, port }], ...rest });
+  return addRemoteServer(draft, at, { name: null, addresses: [{ host, port }], ...rest });
 }
 
 /**
  * Chooses the local address for messages to `host`: the first of its family in `written`, whose
  * entries may have ports, as in `192.0.2.1@5300`. Returns undefined for "any address".
  */
-export function sourceFor(
+export function chooseSourceAddress(
   draft: Draft,
   at: Place,
   host: string,
@@ -352,7 +352,7 @@ export function sourceFor(
  * several addresses that are tried in order. Returns null if no address is valid or its key is
  * missing.
  */
-export function serverId(
+export function addRemoteServer(
   draft: Draft,
   at: Place,
   server: {
@@ -377,7 +377,7 @@ export function serverId(
     LIST_MAX.addresses,
   );
 
-  const key = server.key === null ? null : keyId(draft, server.key);
+  const key = server.key === null ? null : findDraftKeyId(draft, server.key);
   if (server.key !== null && key === null) {
     const name = server.name ?? server.addresses[0]!.host;
     note(draft, at, `server ${name} is left out: key ${server.key} does not exist`);
@@ -482,12 +482,12 @@ function addressText({ host, port }: { readonly host: string; readonly port: num
 }
 
 /** Builds one rule of an access list. Returns null, with a note, if it cannot be expressed. */
-export function accessRow(
+export function buildAccessRule(
   draft: Draft,
   at: Place,
   rule: { readonly prefix: string | null; readonly key: string | null; readonly tls?: boolean },
 ): string | DraftAccess | null {
-  const key = rule.key === null ? null : keyId(draft, rule.key);
+  const key = rule.key === null ? null : findDraftKeyId(draft, rule.key);
   if (rule.key !== null && key === null) {
     note(draft, at, `an access rule is left out: key ${rule.key} does not exist`);
     return null;
@@ -528,7 +528,7 @@ function isAddress(text: string): boolean {
 /**
  * Writes an address or a network as a network with a prefix length. Returns null if it is neither.
  */
-export function networkOf(text: string): string | null {
+export function toNetworkText(text: string): string | null {
   return typeof parsePrefix(withPrefixLength(text)) === "string" ? null : withPrefixLength(text);
 }
 
@@ -538,7 +538,7 @@ function withPrefixLength(prefix: string): string {
 }
 
 /** Returns the given lists of a zone without the empty ones. */
-export function zoneRules(
+export function omitEmptyZoneLists(
   lists: Pick<
     DraftZone,
     "notify" | "allowTransfer" | "allowNotify" | "allowUpdate" | "allowUpdateForwarding"
@@ -550,12 +550,12 @@ export function zoneRules(
 }
 
 /** Normalizes a domain name: lower case, without the final dot. */
-export function wireName(name: string): string {
+export function normalizeImportedName(name: string): string {
   return name.toLowerCase().replace(/(?<=.)\.$/, "");
 }
 
 /** The draft as azimuth.yaml. */
-export function draftYaml(draft: Draft, source: string): string {
+export function draftToYaml(draft: Draft, source: string): string {
   const toSection = <T>(map: ReadonlyMap<string, { readonly id: string; readonly fields: T }>) =>
     Object.fromEntries([...map.values()].map(({ id, fields }) => [id, fields]));
   const steering = STEERING_SECTIONS.filter((name) => draft.steering[name].size > 0);
@@ -586,7 +586,7 @@ function buildKeysSection({ keys, zones, updateRules }: Draft): object {
   }
 
   const rows = [...keys.values()].map(({ id, fields }) => {
-    return [id, { ...fields, rights: rightsOf(byKey.get(id) ?? new Map()) }];
+    return [id, { ...fields, rights: buildKeyRights(byKey.get(id) ?? new Map()) }];
   });
   return Object.fromEntries(rows);
 }
@@ -607,7 +607,7 @@ function useFlowStyleIfShort(node: YAMLMap | YAMLSeq): void {
  * Returns the files that an include names: the path itself, or the sorted matches of its pattern,
  * without folders.
  */
-export function includedFiles(pattern: string, folder: string): readonly string[] {
+export function listIncludedFiles(pattern: string, folder: string): readonly string[] {
   const path = resolve(folder, pattern);
   return /[*?[{]/.test(path)
     ? globSync(path)

@@ -23,13 +23,13 @@ const formatNote = ({ file, line, text }: ImportNote): string =>
  * Formats the notes of an import that failed. They get no headings, because the last one is the
  * reason for the failure.
  */
-export const failureText = (notes: readonly ImportNote[]): string =>
+export const formatImportFailure = (notes: readonly ImportNote[]): string =>
   notes
     .filter((note) => kindOf(note) !== "none")
     .map(formatNote)
     .join("");
 
-export function notesText(notes: readonly ImportNote[]): string {
+export function formatImportNotes(notes: readonly ImportNote[]): string {
   const byKind = Map.groupBy(notes, kindOf);
   const groups = Object.entries(HEADINGS).flatMap(([kind, heading]) => {
     const group = byKind.get(kind as keyof typeof HEADINGS);
@@ -44,7 +44,10 @@ export function notesText(notes: readonly ImportNote[]): string {
  * Counts the exact, inexact and lost zones and names. `served` are the apexes in the new
  * configuration.
  */
-export function countText(notes: readonly ImportNote[], served: readonly string[]): string {
+export function formatImportSummary(
+  notes: readonly ImportNote[],
+  served: readonly string[],
+): string {
   const effects = notes.flatMap(({ effect }) => (effect && "zone" in effect ? effect : []));
   const lost = effects.filter(({ kind }) => kind === "lost");
   const collectZones = (subset: typeof effects) => new Set(subset.map(({ zone }) => zone));

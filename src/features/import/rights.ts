@@ -8,9 +8,9 @@
 import { isSubdomain, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import {
   endsWithZone,
-  labelsOf,
   type NamePattern,
-  parsePattern,
+  nameToLabels,
+  parseNamePattern,
 } from "../../steering/resource/name-pattern.ts";
 import type { Rights, RightsRule } from "../../steering/resource/types.ts";
 
@@ -28,7 +28,7 @@ const toLiteralPattern = (name: Uint8Array): string =>
  * Converts a name and its reach to a pattern, relative to the zone if that is unambiguous. The list
  * is empty if nothing in the zone matches.
  */
-export function patternsOf(name: string, reach: Reach, zone: string): readonly string[] {
+export function buildNamePatterns(name: string, reach: Reach, zone: string): readonly string[] {
   const base = nameFromText(name);
   const apex = nameFromText(zone)!;
   if (base === null) return [];
@@ -39,7 +39,7 @@ export function patternsOf(name: string, reach: Reach, zone: string): readonly s
   );
   const absolute = `${WILDCARDS[reach]}${baseText}`;
   const relative = absolute.slice(0, absolute.length - apexText!.length).replace(/\.$/, "") || "@";
-  const isAmbiguous = endsWithZone(parsePattern(relative) as NamePattern, labelsOf(apex));
+  const isAmbiguous = endsWithZone(parseNamePattern(relative) as NamePattern, nameToLabels(apex));
   return [isAmbiguous && apexText !== "" ? absolute : relative];
 }
 
@@ -58,7 +58,9 @@ const UNLIMITED_RULES = JSON.stringify([{}]);
  * Builds the `rights` of one key from its rules in each zone that admits it. Returns undefined if
  * no zone limits it.
  */
-export function rightsOf(zones: ReadonlyMap<string, readonly ZoneRule[]>): Rights | undefined {
+export function buildKeyRights(
+  zones: ReadonlyMap<string, readonly ZoneRule[]>,
+): Rights | undefined {
   const zonesByRules = Map.groupBy(zones.keys(), (zone) => JSON.stringify(zones.get(zone)));
   if ([...zonesByRules.keys()].every((rules) => rules === UNLIMITED_RULES)) return undefined;
 

@@ -9,7 +9,7 @@
 import { LIMIT_ALLOW_MAX } from "../../base/layout/limits.ts";
 import { OFF } from "../../state/config/node/schema-edns.ts";
 import { nodeFields } from "../../state/config/schema.ts";
-import { type Draft, networkOf, note, type Place } from "./draft.ts";
+import { type Draft, note, type Place, toNetworkText } from "./draft.ts";
 
 /** A setting of the other server. */
 export interface Origin {
@@ -46,7 +46,7 @@ export function setOption(origin: Origin, path: string, value: unknown): void {
 }
 
 /** Parses a whole number. Anything but digits gives NaN, which no option accepts. */
-export const countOf = (text: string): number =>
+export const parseImportedCount = (text: string): number =>
   /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
 
 /** Sets one field of `node.identity`. An empty text hides it. */
@@ -80,7 +80,7 @@ export function setUdpSize(origin: Origin, v4: number, v6: number): void {
 export function setExempt(origin: Origin, clients: readonly string[]): void {
   const { draft, at, what } = origin;
   const networks = clients.flatMap((text) => {
-    const network = networkOf(text);
+    const network = toNetworkText(text);
     if (network === null) note(draft, at, `${what}: ${text} is left out: write it as networks`);
     return network ?? [];
   });

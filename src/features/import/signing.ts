@@ -11,7 +11,7 @@ import { errorsOf, mainFault } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { equalName, nameFromText } from "../../dns/protocol/names.ts";
-import { linesOf } from "../../dns/zone/master.ts";
+import { rrsetToLines } from "../../dns/zone/master.ts";
 import { recordOwner, recordRdata, recordTtl, recordType } from "../../dns/zone/records.ts";
 import { scanZone } from "../../dns/zone/scan.ts";
 import { zoneFileName } from "../../runtime/keys/key-folder.ts";
@@ -61,14 +61,14 @@ const SECS_MAX = 30 * DAY_SECS;
  * Returns the zone with a signing policy and a file without signatures, and notes that it waits for
  * its keys.
  */
-export function signedZone(
+export function convertSignedZone(
   draft: Draft,
   at: Place,
   apex: string,
   signer: FormerSigner,
   zone: DraftZone,
 ): DraftZone {
-  const command = importCommand(draft, apex, signer);
+  const command = buildKeyImportCommand(draft, apex, signer);
   note(
     draft,
     at,
@@ -77,10 +77,14 @@ export function signedZone(
   );
   const file =
     zone.file === undefined ? {} : { file: removeSignatures(draft, at, apex, zone.file) };
-  return { ...zone, ...file, dnssec: policyId(draft, signer) };
+  return { ...zone, ...file, dnssec: addSigningPolicy(draft, signer) };
 }
 
-export function importCommand({ listen }: Draft, apex: string, { keys }: FormerSigner): string {
+export function buildKeyImportCommand(
+  { listen }: Draft,
+  apex: string,
+  { keys }: FormerSigner,
+): string {
   const [address = "127.0.0.1:53"] = listen;
   const from = address.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace(/^\[::\]/, "[::1]");
   const words = [apex, keys ?? "KEYS", "--from", from, "--offline"]
@@ -90,7 +94,7 @@ export function importCommand({ listen }: Draft, apex: string, { keys }: FormerS
 }
 
 /** Adds the signer's policy to the draft, unless an equal one exists, and returns its id. */
-export function policyId({ signing }: Draft, signer: FormerSigner): string {
+export function addSigningPolicy({ signing }: Draft, signer: FormerSigner): string {
   const fields = buildPolicyFields(signer);
   const baseId = signer.name
     .toLowerCase()
@@ -150,7 +154,7 @@ function removeSignatures(draft: Draft, at: Place, apex: string, file: string): 
   const lines = records.map((i) => {
     const [owner, type] = [recordOwner(zone, i), recordType(zone, i)];
     if (isFromSigner(type, equalName(owner, zone.apex))) return "";
-    return linesOf({ owner, type, ttl: recordTtl(zone, i), rdatas: [recordRdata(zone, i)] });
+    return rrsetToLines({ owner, type, ttl: recordTtl(zone, i), rdatas: [recordRdata(zone, i)] });
   });
 
   const path = join(draft.zonesFolder, `${zoneFileName(apex === "." ? apex : `${apex}.`)}.zone`);
@@ -164,7 +168,7 @@ function removeSignatures(draft: Draft, at: Place, apex: string, file: string): 
 }
 
 /** Parses a duration such as `1d12h`, with these units. Returns undefined for any other text. */
-export function secondsOf(
+export function parseImportedDuration(
   text: string,
   units: Readonly<Record<string, number>>,
 ): number | undefined {

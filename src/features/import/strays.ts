@@ -14,8 +14,8 @@ import { type Document, parseDocument } from "yaml";
 import type { Fault, FaultKey } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { typeNumber } from "../../dns/protocol/iana.ts";
-import { standsBesideCname } from "../../dns/zone/findings.ts";
-import { type ImportedFile, type ImportNote, wireName } from "./draft.ts";
+import { mayCoexistWithCname } from "../../dns/zone/findings.ts";
+import { type ImportedFile, type ImportNote, normalizeImportedName } from "./draft.ts";
 import { writeImported } from "./files.ts";
 import type { ImportReport } from "./offline.ts";
 import {
@@ -87,7 +87,7 @@ function cleanZones(
   const notes: ImportNote[] = [];
   const copies: ImportedFile[] = [];
   for (const zone of findZonesUsing(rows, files)) {
-    const id = wireName(zone.apex);
+    const id = normalizeImportedName(zone.apex);
     const steered = readSteer(zone.apex, rows[id]!);
     const isOurs = written.includes(zone.file);
     const cleaned = cleanZone(zone, steered, isOurs);
@@ -181,7 +181,7 @@ function cleanZone(zone: ZoneFile, steered: Steered, isOurs: boolean) {
   const head = isOurs ? comments : [`; From ${JSON.stringify(file)}.`];
   const dropped = strays.map(({ record }) => `; Left out: ${record}`);
   const notes = strays.map(({ owner, record, why, kind }): ImportNote => {
-    const effect = { kind, zone: wireName(apex), name: wireName(owner) };
+    const effect = { kind, zone: normalizeImportedName(apex), name: normalizeImportedName(owner) };
     return { file, line: 0, text: `${record} is left out: ${why}`, effect };
   });
   return { text: `${[...head, ...dropped].join("\n")}\n${printNodes(nodes)}`, notes };
@@ -265,7 +265,7 @@ function dropSurplus(zone: Cleanup, owner: string): void {
 /** Drops either the CNAME of a name, or the types that cannot coexist with it. */
 function resolveCnameConflict(zone: Cleanup, owner: string): void {
   const types = listTypes(zone, owner);
-  const others = types.filter((type) => !standsBesideCname(typeNumber(type)));
+  const others = types.filter((type) => !mayCoexistWithCname(typeNumber(type)));
   if (!types.includes("CNAME") || others.length === 0) return;
 
   const droppedTypes = others.some((type) => ESSENTIAL_TYPES.includes(type)) ? ["CNAME"] : others;

@@ -9,9 +9,9 @@ import { indexById } from "../../base/common/remembered.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
-import { namesIn } from "../../steering/resource/steered-names.ts";
-import { type ImportNote, type Subject, wireName } from "./draft.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
+import { type ImportNote, normalizeImportedName, type Subject } from "./draft.ts";
 import { findZonesByFile, scanNodes, type ZoneFile } from "./zone-records.ts";
 
 /** Warnings that records are ignored, or served differently from how they are written. */
@@ -79,7 +79,7 @@ export function noteWarnings(
     const { key, place } = warning;
     const ownZones = byFile.get(place.file) ?? [];
     const subjects: readonly Subject[] = ZONE_WARNINGS.has(key)
-      ? ownZones.map(({ apex }) => ({ zone: wireName(apex) }))
+      ? ownZones.map(({ apex }) => ({ zone: normalizeImportedName(apex) }))
       : findNames(warning);
     const isUncertain =
       key === "ZONE_TTL_UNSET" ? mayGuessSameTtl(ownZones, from) : UNCERTAIN.has(key);
@@ -128,7 +128,7 @@ function mayGuessSameTtl(zones: readonly ZoneFile[], from: string | undefined): 
 function createNameFinder({ state, placeOf }: Loaded): (warning: Fault) => readonly Subject[] {
   const [policies, maps] = [indexById(state.policies), indexById(state.maps)];
   const names = state.zones.flatMap(({ apex, steered }) =>
-    [...namesIn(steered)].map(({ owner, policy }) => ({ apex, owner, policy })),
+    [...iterateSteeredNames(steered)].map(({ owner, policy }) => ({ apex, owner, policy })),
   );
   const namesByPolicy = Map.groupBy(names, ({ policy }) => policies.get(policy)!);
   const findRow = (section: "policies" | "maps", line: number): string | undefined =>
@@ -141,11 +141,14 @@ function createNameFinder({ state, placeOf }: Loaded): (warning: Fault) => reado
     const id = findRow(MAP_WARNINGS.has(key) ? "maps" : "policies", place.line);
     const concerned = [...namesByPolicy].filter(([policy]) => {
       if (MAP_WARNINGS.has(key)) return policy.map === id;
-      const reached = reachOf(policy, policies).policies;
+      const reached = collectPolicyReach(policy, policies).policies;
       return maps.get(policy.map)?.isBuiltin && reached.has(policies.get(id ?? "")!);
     });
     return concerned
       .flatMap(([, policyNames]) => policyNames)
-      .map(({ apex, owner }) => ({ zone: wireName(apex), name: wireName(owner) }));
+      .map(({ apex, owner }) => ({
+        zone: normalizeImportedName(apex),
+        name: normalizeImportedName(owner),
+      }));
   };
 }

@@ -9,14 +9,14 @@ import type { Loop } from "../../reconciler/jobs/loop.ts";
 import type { LocatedReport } from "../../runtime/threads/messages.ts";
 import { Comparisons, type WantedTrials } from "../../steering/learn/comparisons.ts";
 import { isSelected, type Selection } from "../../steering/learn/forgetting.ts";
-import { findSource } from "../../steering/planning/client-latency.ts";
+import { findLatencySource } from "../../steering/planning/client-latency.ts";
 import {
+  buildLatencyMatrices,
   createLatencies,
   dropLatencies,
-  findLevel,
-  isImpossible,
-  knownLatencies,
-  latencyMatrices,
+  findPairLatency,
+  isFasterThanLight,
+  listKnownLatencies,
   measureLatency,
   type ReportOutcome,
   SMOOTHING,
@@ -53,7 +53,7 @@ export function createEstimator(
     const isOwnNetwork = user.regions.some(({ region }) => region.startsWith("net/"));
     if (isOfAgent && !isOwnNetwork && atKnownPops.some(({ ms }) => ms < AGENT_MS_MIN))
       return "impossible";
-    if (user.regions.some((place) => isImpossible(core, place, atKnownPops, isOfAgent)))
+    if (user.regions.some((place) => isFasterThanLight(core, place, atKnownPops, isOfAgent)))
       return "impossible";
 
     const source = isOfAgent ? "agents" : "browsers";
@@ -76,7 +76,7 @@ export function createEstimator(
       core.desired.maps.find(({ id }) => id === map)?.latencySmoothing ?? SMOOTHING;
     settleLatencies(table, now(), findSmoothing);
     comparisons.settle(
-      { find: (place, pop) => findLevel(table, { ...place, pop }), findSmoothing },
+      { find: (place, pop) => findPairLatency(table, { ...place, pop }), findSmoothing },
       now(),
     );
   }
@@ -97,7 +97,7 @@ export function createEstimator(
   }
 
   function save(): SavedLatencies {
-    return { latencies: knownLatencies(table), compared: comparisons.list(), forgotten };
+    return { latencies: listKnownLatencies(table), compared: comparisons.list(), forgotten };
   }
 
   /** Returns the wanted trials; undefined if no policy learns. */
@@ -107,11 +107,11 @@ export function createEstimator(
     // No trial is needed where the latencies come from browsers or a file, since those of agents
     // would be ignored there.
     return comparisons.listWantedTrials(
-      ({ map, region }) => (findSource(core, map, region, 2) ?? "agents") === "agents",
+      ({ map, region }) => (findLatencySource(core, map, region, 2) ?? "agents") === "agents",
     );
   }
 
-  const summarize = () => ({ ...latencyMatrices(comparisons.list()), trials: listTrials() });
+  const summarize = () => ({ ...buildLatencyMatrices(comparisons.list()), trials: listTrials() });
   return { table, comparisons, take: recordMeasurements, settle, forget, save, summarize };
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, parseRows, type ReadStatus } from "../../state/files/state-file.ts";
 import { clientSources } from "../../steering/geo/latency.ts";
 import type { ComparedLatency } from "../../steering/learn/comparisons.ts";
 import type { MeasuredLatency } from "../../steering/planning/latencies.ts";
@@ -27,13 +27,13 @@ export interface SavedLatencies {
 
 /** Opens one list of the file. If it lacks `compared`, `latencies` is read instead. */
 const openList = (key: "latencies" | "compared") =>
-  stateFile(LATENCIES_FILE_NAME, {
+  defineStateFile(LATENCIES_FILE_NAME, {
     sizeMax: SIZE_MAX,
     indent: 1,
     parse: (document) => parseRows(document, key in Object(document) ? key : "latencies", parseRow),
   });
 
-const forgottenList = stateFile(LATENCIES_FILE_NAME, {
+const forgottenList = defineStateFile(LATENCIES_FILE_NAME, {
   sizeMax: SIZE_MAX,
   parse: (document) =>
     parseRows(document, "forgotten", ({ id }) => (typeof id === "string" ? id : null)),

@@ -9,15 +9,15 @@ import { SLOW_MS } from "../../base/common/learning-text.ts";
 import { TRIAL_BUCKETS } from "../../base/layout/limits.ts";
 import type { LearnedRegion, Learning } from "../../state/documents/schema-learning.ts";
 import { countNeededNetworks, type TrialProgress } from "../../steering/learn/comparisons.ts";
-import { inputOf } from "../../steering/planning/balance.ts";
-import { findSource } from "../../steering/planning/client-latency.ts";
+import { collectBalanceInput } from "../../steering/planning/balance.ts";
+import { findLatencySource } from "../../steering/planning/client-latency.ts";
 import type { PolicyRecord, SteeringCore } from "../../steering/planning/state.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import type { Balance } from "../../steering/rules/balance.ts";
 import { findBalancedId } from "../../steering/rules/merged-lines.ts";
-import { candidatesOf, isBalanced, isScored } from "../../steering/rules/preferences.ts";
-import { rowAt, siteLoads } from "../../steering/rules/rows.ts";
-import { type Candidate, latenciesOf, scorers } from "../../steering/rules/score.ts";
+import { isBalanced, isScored, listSiteCandidates } from "../../steering/rules/preferences.ts";
+import { computeRowSiteLoads, resolveRow } from "../../steering/rules/rows.ts";
+import { type Candidate, estimateLatencies, scorers } from "../../steering/rules/score.ts";
 
 const round = (value: number, digits = 2): number => Number(value.toFixed(digits));
 
@@ -92,7 +92,7 @@ export function listPolicyPops({ structure }: PolicyRecord): readonly string[] {
  * others, so one slow POP would make all seem slow.
  */
 function isSlowSite(site: Candidate): boolean {
-  return latenciesOf([{ ...site, references: [] }])[0]! >= SLOW_MS;
+  return estimateLatencies([{ ...site, references: [] }])[0]! >= SLOW_MS;
 }
 
 /**
@@ -104,15 +104,15 @@ function createRegionDescriber(
   { rows, shares }: Balance,
   progress: TrialProgress,
 ) {
-  const input = inputOf(core, core.planned, [...core.policies.values()]);
-  const loads = siteLoads(input, rows);
+  const input = collectBalanceInput(core, core.planned, [...core.policies.values()]);
+  const loads = computeRowSiteLoads(input, rows);
   const policyIndexes = new Map(input.policies.map(({ structure }, i) => [structure.policy.id, i]));
   const findPop = ({ site }: Candidate): string => rows.sites.sites[site]!.pop.id;
 
   return (record: PolicyRecord, region: number, trafficRatio: number): LearnedRegion | null => {
     const { policy, regions, lineOf } = record.structure;
     const { name, parent = name } = regions[region]!;
-    if (![name, parent].some((place) => findSource(core, policy.map, place, 1))) return null;
+    if (![name, parent].some((place) => findLatencySource(core, policy.map, place, 1))) return null;
 
     // A region with shares is skipped below: its branches are reported as policies of their own.
     const { entries, branches, trials = [], by = policy } = record.rows[region]!;
@@ -124,12 +124,12 @@ function createRegionDescriber(
     if (policyIndex === undefined || entries.length === 0 || branches !== undefined) return null;
 
     const row = rows.first[policyIndex]! + region;
-    const sites = candidatesOf(input, rows, loads, rowAt(input, rows, row));
+    const sites = listSiteCandidates(input, rows, loads, resolveRow(input, rows, row));
     if (sites.every(({ rttMs }) => rttMs === null)) return null;
 
     // `sites[0]` is the POP that the map prefers. `served`, `tried` and `best` are indexes into
     // `sites`.
-    const [ms, scores] = [latenciesOf(sites), scorers.rtt(sites)];
+    const [ms, scores] = [estimateLatencies(sites), scorers.rtt(sites)];
     const [served, tried] = [entries[0], trials[0]].map((entry) =>
       sites.findIndex(({ site }) => site === rows.sites.ofGroup[entry?.group ?? -1]),
     ) as [number, number];

@@ -35,7 +35,10 @@ export function createOutbox(post: Host["post"]) {
  * Validates a report from another server as the API would, and drops unknown regions. Null if it is
  * invalid.
  */
-export function checkedReport(core: Loop["core"], report: LocatedReport): LocatedReport | null {
+export function validateForwardedReport(
+  core: Loop["core"],
+  report: LocatedReport,
+): LocatedReport | null {
   const { tag, latencies } = report;
   if (!Number.isInteger(tag) || tag < 0 || tag >= TAGS) return null;
   if (!latencies.every(({ ms }) => ms > 0 && ms <= MS_MAX)) return null;

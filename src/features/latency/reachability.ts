@@ -21,20 +21,20 @@ import { type Family, family, single } from "../../runtime/telemetry/metrics.ts"
 import {
   countSample,
   type Decision,
-  decide,
+  decideReachability,
   type Figures,
+  listSuspectRegions,
   mergeSummaries,
   type PairSummary,
   pairKey,
   regionKey,
-  summariesOf,
-  summarize,
-  suspectRegions,
+  selectRegionSummaries,
+  summarizeTallies,
   type Tallies,
 } from "../../steering/planning/reachability.ts";
 import {
   indexDestinations,
-  inseparable,
+  listInseparablePairs,
   type Unreached,
 } from "../../steering/planning/unreached.ts";
 import type { Reachability } from "../../steering/resource/types.ts";
@@ -170,7 +170,7 @@ const shortestWindowMs = (state: State): number =>
   Math.min(...Array.from(state.rules.keys(), (map) => windowMsOf(state, map)));
 
 const summarizeLocalCounts = (state: State): readonly PairSummary[] =>
-  summarize(state.tallies, state.host.now(), (map) => windowMsOf(state, map));
+  summarizeTallies(state.tallies, state.host.now(), (map) => windowMsOf(state, map));
 
 function listOtherSummaries({ leases, key: ownKey }: State): readonly Summary[] {
   return [...leases.entries()].flatMap(([key, { value }]) =>
@@ -194,7 +194,7 @@ function readDecision({ leases, rules }: State): Decision {
  */
 function readEffectiveDecision(state: State): Decision {
   const { endpoints, unreached } = state.host.loop.core;
-  const staying = new Set(inseparable(endpoints, unreached).map(pairKey));
+  const staying = new Set(listInseparablePairs(endpoints, unreached).map(pairKey));
   const { leftOut, heldBack } = readDecision(state);
   return {
     leftOut: leftOut.filter((pair) => !staying.has(pairKey(pair))),
@@ -244,13 +244,13 @@ function prepareWrites(state: State, localSummaries: readonly PairSummary[]): Pr
 
   const others = listOtherSummaries(state);
   const leftOutBefore = readDecision(state).leftOut;
-  const suspects = suspectRegions(localSummaries);
+  const suspects = listSuspectRegions(localSummaries);
   const regionsOfInterest = [
     ...leftOutBefore.map(regionKey),
     ...suspects,
     ...others.flatMap((summary) => summary.suspects),
   ];
-  const pairs = summariesOf(localSummaries, regionsOfInterest);
+  const pairs = selectRegionSummaries(localSummaries, regionsOfInterest);
   if (pairs.length === 0 && leases.get(key) === undefined) return { declined: null };
 
   const figures = mergeSummaries([...pairs, ...others.flatMap((summary) => summary.pairs)]);
@@ -258,7 +258,7 @@ function prepareWrites(state: State, localSummaries: readonly PairSummary[]): Pr
   const decisions = Array.from(rules, ([id, rule]) => {
     const regions = host.loop.core.maps.get(id)?.regions.length ?? 0;
     const ofMap = alive.filter(({ map }) => map === id);
-    return decide(ofMap, leftOutBefore, rule, regions);
+    return decideReachability(ofMap, leftOutBefore, rule, regions);
   });
 
   const leftOut = decisions.flatMap((decision) => decision.leftOut);
@@ -321,7 +321,7 @@ function listWarnings(state: State): readonly string[] {
   }
 
   const { endpoints, unreached } = state.host.loop.core;
-  for (const { region, destination } of inseparable(endpoints, unreached).slice(0, 1)) {
+  for (const { region, destination } of listInseparablePairs(endpoints, unreached).slice(0, 1)) {
     const why =
       "it stays in service, because it shares pool and POP with reachable endpoints: give it a POP of its own";
     warnings.push(`browsers in ${region} cannot reach ${destination}, but ${why}`);

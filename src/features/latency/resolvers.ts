@@ -20,10 +20,10 @@ import { printPrefix } from "../../steering/geo/prefix.ts";
 import { networkAround } from "../../steering/geo/resolvers.ts";
 import {
   createResolvers,
-  noteName,
-  noteUser,
+  listResolverPlaces,
+  noteResolverQuery,
+  noteResolverUser,
   type ResolverPlace,
-  resolverPlaces,
 } from "../../steering/planning/resolvers.ts";
 import { createUserLocator } from "./users.ts";
 
@@ -70,7 +70,7 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
       const before = existsSync(file) ? readRegular(file, SIZE_MAX) : new Uint8Array(0);
       if (typeof before === "string") throw new Error(before);
       const text = new TextDecoder().decode(before);
-      const next = listText(text, placesOfMap, Date.now());
+      const next = mergeResolverList(text, placesOfMap, Date.now());
       if (next === text) return;
 
       writePieces(file, [new TextEncoder().encode(next)]);
@@ -83,21 +83,21 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
   return {
     asked(name, octets) {
       const family = octets.length === 4 ? 4 : 6;
-      noteName(table, name, printPrefix(networkAround({ family, octets })), now());
+      noteResolverQuery(table, name, printPrefix(networkAround({ family, octets })), now());
     },
     reported(name, address) {
       const { network, regions } = locateUser(address);
       const places = regions
         .map(({ map, region }) => ({ map, path: stripProvider(region) }))
         .filter(({ path }) => parseLocation(path) !== null);
-      noteUser(table, name, network, places, now());
+      noteResolverUser(table, name, network, places, now());
     },
     tick() {
       const isDue = now() >= writtenAt + WRITE_MS;
       if (!isDue && (hasPlaces || now() < checkedAt + FIRST_MS)) return;
 
       checkedAt = now();
-      const places = resolverPlaces(table, now());
+      const places = listResolverPlaces(table, now());
       if (!isDue && places.length === 0) return;
 
       hasPlaces = places.length > 0;
@@ -113,7 +113,7 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
  * Merges new places into the text of a list, and drops expired lines. A line is
  * `network,location,day`, with the day of the last confirmation.
  */
-export function listText(
+export function mergeResolverList(
   before: string,
   places: readonly Pick<ResolverPlace, "network" | "path">[],
   unixMs: number,

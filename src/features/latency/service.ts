@@ -11,23 +11,26 @@ import { hashText } from "../../base/common/hash.ts";
 import { getCluster } from "../../cluster/access.ts";
 import { impactService } from "../../reconciler/impact/service.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
-import { leaseHost } from "../../reconciler/service-host/leases.ts";
+import { createLeaseHost } from "../../reconciler/service-host/leases.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import { healthRole } from "../../runtime/failover/cluster-health.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { LocatedReport } from "../../runtime/threads/messages.ts";
-import { serverPlace } from "../../state/config/site.ts";
+import { resolveServerPlace } from "../../state/config/site.ts";
 import type { RelearnRequest } from "../../state/documents/schema-learning.ts";
-import { warned } from "../../state/documents/symptom.ts";
-import { logProblem } from "../../state/files/state-file.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import { parsePrefix } from "../../steering/geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../steering/health/types.ts";
 import type { TrialProgress } from "../../steering/learn/comparisons.ts";
 import type { Selection } from "../../steering/learn/forgetting.ts";
 import { chooseBrowserTargets } from "../../steering/planning/browser-targets.ts";
-import { measuredPairs, type ReportOutcome } from "../../steering/planning/latencies.ts";
-import { probeDocuments, probeLatencies } from "../../steering/planning/probe-latencies.ts";
+import { listMeasuredPairs, type ReportOutcome } from "../../steering/planning/latencies.ts";
+import {
+  listProbeLatencyDocuments,
+  measureProbeLatencies,
+} from "../../steering/planning/probe-latencies.ts";
 import type { LatencyDocument } from "../../steering/planning/report-shapes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { TRIAL_ROUND_MS } from "../../steering/rules/trials.ts";
@@ -35,7 +38,7 @@ import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
 import { createForgetOrders } from "./forget-orders.ts";
 import { listGainMetrics, listGains } from "./gains.ts";
-import { checkedReport, createOutbox, REPORT_AGE_MAX_MS } from "./passing.ts";
+import { createOutbox, REPORT_AGE_MAX_MS, validateForwardedReport } from "./passing.ts";
 import { createReachability } from "./reachability.ts";
 import { relearn } from "./relearn.ts";
 import { createResolverService } from "./resolvers.ts";
@@ -113,12 +116,12 @@ export const service = defineService("latency", (host) => {
   const shared =
     healthMode === "alone"
       ? null
-      : createSharedLatencies(leaseHost(host), () => latencies.publish());
+      : createSharedLatencies(createLeaseHost(host), () => latencies.publish());
 
   const outbox = createOutbox(host.post);
   const isLeader = (): boolean => role() === "leader";
   const cluster = shared ? { shared, isLeader, passOn: outbox.add } : undefined;
-  const orders = createForgetOrders(leaseHost(host), () => latencies.forget(orders.list()));
+  const orders = createForgetOrders(createLeaseHost(host), () => latencies.forget(orders.list()));
   const latencies: LatencyService = createLatencyService({
     ...host,
     userAt,
@@ -127,7 +130,7 @@ export const service = defineService("latency", (host) => {
   });
 
   const resolvers = createResolverService(host);
-  const reachability = createReachability({ ...leaseHost(host), loop: host.loop });
+  const reachability = createReachability({ ...createLeaseHost(host), loop: host.loop });
 
   const recordReport = ({
     latencies: measurements,
@@ -167,13 +170,13 @@ export const service = defineService("latency", (host) => {
       shared?.onCommand(command);
       if (command.kind !== "load-news" || shared === null) return;
       const reports = command.reports?.flatMap(
-        (report) => checkedReport(host.loop.core, report) ?? [],
+        (report) => validateForwardedReport(host.loop.core, report) ?? [],
       );
       for (const report of reports ?? []) recordReport(report);
     },
     metrics: () => [...reachability.metrics(), ...listGainMetrics(getGains()!)],
     warnings: reachability.warnings,
-    symptoms: () => warned("browsers", reachability.warnings()),
+    symptoms: () => symptomsFromWarnings("browsers", reachability.warnings()),
     configured(loaded, state) {
       latencies.configured(loaded.node.location ?? null, state);
       reachability.configured(loaded, state);
@@ -238,7 +241,7 @@ export function createLatencyService({
 }: LatencyServiceOptions): LatencyService {
   const offsetMs = (): number => Date.now() - now();
   const saved = readLatencies(stateFolder, offsetMs(), now());
-  logProblem(log, LATENCIES_FILE_NAME, saved);
+  logReadProblem(log, LATENCIES_FILE_NAME, saved);
   const estimator = createEstimator(loop, saved, now);
   const { table, comparisons } = estimator;
 
@@ -282,7 +285,7 @@ export function createLatencyService({
   };
 
   const listLatencies = () => {
-    const localPairs = measuredPairs(table, now());
+    const localPairs = listMeasuredPairs(table, now());
     return cluster?.shared.listed(localPairs) ?? localPairs;
   };
   const readLocalFigures = () => ({
@@ -306,7 +309,7 @@ export function createLatencyService({
       cluster?.passOn({ isOfAgent: true, agent, tag, checksum, regions, latencies: [measurement] });
     }),
     configured: probes.configured,
-    latencies: () => [...listLatencies(), ...probeDocuments(loop.core)],
+    latencies: () => [...listLatencies(), ...listProbeLatencyDocuments(loop.core)],
     progress: () => cluster?.shared.progress() ?? comparisons.listProgress(),
     forget(allOrders) {
       if (!estimator.forget(allOrders)) return;
@@ -339,13 +342,13 @@ function createProbeLatencyTracker({ core }: Pick<Loop, "core">, startedAt: numb
   return {
     last: latest,
     configured(location: string | null, { pops }: Pick<DesiredState, "pops">): void {
-      const resolved = location === null ? "" : serverPlace(location, pops);
+      const resolved = location === null ? "" : resolveServerPlace(location, pops);
       place = typeof resolved === "string" ? "" : resolved.location;
     },
     check(now: number): void {
       if (now < checkedAt + PROBES_MS) return;
       checkedAt = now;
-      last = place === "" ? null : probeLatencies(core, place);
+      last = place === "" ? null : measureProbeLatencies(core, place);
     },
   };
 }

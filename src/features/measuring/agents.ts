@@ -15,7 +15,7 @@ import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 import { parsePrefix } from "../../steering/geo/prefix.ts";
 import type { LoadFigures, LoadReading } from "../../steering/health/types.ts";
-import { isImpossible } from "../../steering/planning/latencies.ts";
+import { isFasterThanLight } from "../../steering/planning/latencies.ts";
 import { AGENT_MS_MIN, REPORT_AGE_MAX_MS } from "../latency/passing.ts";
 import type { UserLocator } from "../latency/users.ts";
 import type { Uses } from "./uses.ts";
@@ -153,7 +153,7 @@ export class AgentWatch {
     const { regions } = this.#locateUser(addressText(prefix.octets));
     const isOwnNetwork = regions.some(({ region }) => region.startsWith("net/"));
     if (ms < AGENT_MS_MIN && !isOwnNetwork) return false;
-    return !regions.some((place) => isImpossible(this.#core, place, [{ pop, ms }], true));
+    return !regions.some((place) => isFasterThanLight(this.#core, place, [{ pop, ms }], true));
   }
 
   #listEndpoints(key: string): readonly string[] {

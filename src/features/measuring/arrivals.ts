@@ -7,9 +7,9 @@
  */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { LATENCY_MAX_AGE_MS } from "../../steering/planning/latencies.ts";
-import { loadOf } from "../../steering/planning/loads.ts";
+import { describeEndpointLoad } from "../../steering/planning/loads.ts";
 import type { Learner, Uses } from "./uses.ts";
 
 /**
@@ -94,7 +94,7 @@ export class ArrivalWatch {
       }
     }
 
-    yield* warned("reachability-unmeasured", this.#explainNoFailureReports(hints));
+    yield* symptomsFromWarnings("reachability-unmeasured", this.#explainNoFailureReports(hints));
   }
 
   /**
@@ -157,6 +157,9 @@ export class ArrivalWatch {
   }
 
   #reportsLoad(endpoint: string): boolean {
-    return this.#hasAgentSource(endpoint) && Boolean(loadOf(this.#core.loadTable, endpoint)?.fact);
+    return (
+      this.#hasAgentSource(endpoint) &&
+      Boolean(describeEndpointLoad(this.#core.loadTable, endpoint)?.fact)
+    );
   }
 }

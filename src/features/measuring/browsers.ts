@@ -10,8 +10,8 @@
 
 import { listText } from "../../base/common/list-text.ts";
 import type { BrowserRequest } from "../../runtime/http/browser-request.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
-import { parseAddress, parseLogged } from "../../steering/geo/prefix.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
+import { parseAddress, parseLoggedAddress } from "../../steering/geo/prefix.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { type Flaw, RecentRequests, type Threshold } from "./recent.ts";
 
@@ -126,7 +126,7 @@ export class BrowserWatch {
         ? `${text}; the POPs are ${listText(popIds, POPS_NAMED_MAX)}`
         : text,
     );
-    return warned("browser-reports", details);
+    return symptomsFromWarnings("browser-reports", details);
   }
 }
 
@@ -181,11 +181,11 @@ const PROXY_FLAW = createFlaw(
 );
 
 function isClientProxy({ client, forwardedFor }: BrowserRequest): boolean {
-  const named = parseLogged(client ?? "");
+  const named = parseLoggedAddress(client ?? "");
   if (named === null || forwardedFor === undefined) return false;
 
   const { octets } = named;
-  const hops = forwardedFor.split(",").flatMap((hop) => parseLogged(hop.trim()) ?? []);
+  const hops = forwardedFor.split(",").flatMap((hop) => parseLoggedAddress(hop.trim()) ?? []);
   return hops.length > 0 && !hops.some((hop) => Buffer.compare(hop.octets, octets) === 0);
 }
 

@@ -20,7 +20,7 @@ import { createUserLocator } from "../latency/users.ts";
 import { AgentWatch } from "./agents.ts";
 import { ArrivalWatch } from "./arrivals.ts";
 import { BrowserWatch } from "./browsers.ts";
-import { findUses, NO_USES } from "./uses.ts";
+import { findLatencyUses, NO_USES } from "./uses.ts";
 
 /**
  * Interval of the checks. Rates of queries cover half a minute, so they are read that often.
@@ -137,7 +137,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
       if (now() < nextCheckAt) return;
       nextCheckAt = now() + CHECK_MS;
 
-      uses = findUses(core, traffic);
+      uses = findLatencyUses(core, traffic);
       agents.look(uses);
       arrivals.look(uses);
     },

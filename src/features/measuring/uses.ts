@@ -35,7 +35,7 @@ function usesLatency({ learn, scorer = "distance" }: Policy): boolean {
   return learn !== undefined || (scorer !== "distance" && scorer !== "static");
 }
 
-export function findUses(core: CoreView, readTraffic: () => Traffic): Uses {
+export function findLatencyUses(core: CoreView, readTraffic: () => Traffic): Uses {
   const learners: Learner[] = [];
   const rates = new Map<string, number>();
   for (const [id, { structure }] of core.policies) {

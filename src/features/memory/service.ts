@@ -11,7 +11,7 @@ import { describeWork, listSetbacks, SET_ASIDE_ENDS } from "../../base/system/bu
 import { defineService } from "../../reconciler/service-host/service.ts";
 import { single } from "../../runtime/telemetry/metrics.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
-import { warned } from "../../state/documents/symptom.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 
 /** How long an incident is shown. A restarted thread is shown equally long. */
 const INCIDENT_SHOWN_MS = 3_600_000;
@@ -23,8 +23,8 @@ export const service = defineService("memory", () => {
   return {
     symptoms: () => [
       ...listIncidents(ledger),
-      ...warned("set-aside", listSetAside()),
-      ...warned("memory-full", measureRoom() < 0 ? [describeUse(ledger)] : []),
+      ...symptomsFromWarnings("set-aside", listSetAside()),
+      ...symptomsFromWarnings("memory-full", measureRoom() < 0 ? [describeUse(ledger)] : []),
     ],
     metrics: () => [
       single("azimuth_memory_limit_octets", ledger.readFigure("limit")),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends all metrics, and the trace spans of the control thread, to an OpenTelemetry collector. */
 
-import { otlpOf } from "../../reconciler/service-host/node-settings.ts";
+import { buildOtlpSettings } from "../../reconciler/service-host/node-settings.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import { type Family, single } from "../../runtime/telemetry/metrics.ts";
@@ -20,7 +20,7 @@ export interface OtlpService {
 export const service = defineService(
   "opentelemetry",
   ({ data, log, services }): Service & { readonly tracer: Tracer | null } => {
-    const settings = otlpOf(data.node);
+    const settings = buildOtlpSettings(data.node);
     if (settings === null) return { tracer: null };
 
     const { tracer, start, metrics, close } = createOtlpService(settings, log);

@@ -17,11 +17,11 @@
 import { COUNTER_DROPPED_LATE } from "../../base/layout/gen/counters.ts";
 import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
 import { followSamples, type Network } from "../../runtime/dataplane/overload.ts";
-import { queriesOf } from "../../runtime/dataplane/reader-counts.ts";
+import { countReaderQueries } from "../../runtime/dataplane/reader-counts.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import type { BusiestDocument } from "../../state/documents/documents.ts";
 import { createSampleReader, OTHER } from "./causes.ts";
-import { networkText } from "./networks.ts";
+import { resolverNetworkToText } from "./networks.ts";
 
 const WINDOW_MS = 60_000;
 const PERIOD_MS = 10_000;
@@ -130,7 +130,8 @@ type Thread = ReturnType<typeof followThread>;
 function followThread(memory: Memory, reader: number) {
   const counters = counterBlock(memory.shared, reader);
   const readNewSamples = followSamples(memory.overload, reader);
-  const countQueries = (): number => queriesOf(memory, reader) + counters[COUNTER_DROPPED_LATE]!;
+  const countQueries = (): number =>
+    countReaderQueries(memory, reader) + counters[COUNTER_DROPPED_LATE]!;
   let sampled = countQueries();
 
   return {
@@ -242,7 +243,7 @@ function buildBusiestDocument(
     ),
     networks: rankEntries(
       periods.map(({ networks }) => networks),
-      networkText,
+      resolverNetworkToText,
     ),
   };
 }

@@ -14,7 +14,7 @@ import { lookup, REFUSED } from "../../serving/answer/lookup.ts";
 import { parse } from "../../serving/answer/parse.ts";
 import { createFound, createName, createQuestion } from "../../serving/answer/scratch.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
-import { networkText, widened } from "./networks.ts";
+import { resolverNetworkToText, widenNetwork } from "./networks.ts";
 
 export const NAMED_MAX = 10;
 /** The smallest fraction of all queries that is listed by name. */
@@ -46,7 +46,7 @@ export interface Causes {
 }
 
 /** Ranks the zones and networks of the observations, which were made over `secs` seconds. */
-export function causesOf(observations: readonly Observation[], secs: number): Causes {
+export function rankOverloadCauses(observations: readonly Observation[], secs: number): Causes {
   const total = sumQueries(observations);
   const findLargeGroups = <Key>(
     subset: readonly Observation[],
@@ -68,15 +68,17 @@ export function causesOf(observations: readonly Observation[], secs: number): Ca
   // Networks that are too small as a /24 or /48 may still be large together, as a /16 or /32.
   const narrow = new Map(findLargeGroups(observations, ({ network }) => network));
   const spread = observations.filter(({ network }) => !narrow.has(network));
-  const wide = findLargeGroups(spread, ({ network }) => widened(network));
+  const wide = findLargeGroups(spread, ({ network }) => widenNetwork(network));
 
   return {
     zones: toCauses(
       findLargeGroups(observations, ({ zone }) => zone).filter(([zone]) => zone !== OTHER),
     ),
     networks: toCauses([
-      ...[...narrow].map(([network, queries]) => [networkText(network), queries] as const),
-      ...wide.map(([network, queries]) => [networkText(network, true), queries] as const),
+      ...[...narrow].map(
+        ([network, queries]) => [resolverNetworkToText(network), queries] as const,
+      ),
+      ...wide.map(([network, queries]) => [resolverNetworkToText(network, true), queries] as const),
     ]),
   };
 }
@@ -86,7 +88,7 @@ function sumQueries(observations: readonly Observation[]): number {
 }
 
 /** The zone and name of a sampled query, in lower case. Each is OTHER if the sample has none. */
-export interface Asked {
+export interface SampledQuestion {
   readonly zone: string;
   name(): string;
 }
@@ -98,13 +100,13 @@ export interface Asked {
 export function createSampleReader(
   table: TableViews,
   root: number,
-): (sample: Pick<QuerySample, "name">) => Asked {
+): (sample: Pick<QuerySample, "name">) => SampledQuestion {
   const [name, question, found] = [createName(), createQuestion(), createFound()];
   // The sampled name is put into a query with one question, of type and class 0.
   const query = new Uint8Array(HEADER_SIZE + NAME_SIZE_MAX + 5).fill(1, 5, 6);
   const zoneNames = new Map<number, string>();
   const nameText = (): string => nameToText(name.octets);
-  const malformed: Asked = { zone: OTHER, name: () => OTHER };
+  const malformed: SampledQuestion = { zone: OTHER, name: () => OTHER };
 
   return (sample) => {
     // The name is copied before it is checked, because its thread may overwrite it.

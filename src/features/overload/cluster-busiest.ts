@@ -3,7 +3,13 @@
 
 import { rounded } from "../../runtime/telemetry/breakdown.ts";
 import type { BusiestDocument } from "../../state/documents/documents.ts";
-import { addSum, rankedSums, type Sums, type Survey, sumOf } from "../../state/documents/survey.ts";
+import {
+  addSum,
+  rankSumsByPrefix,
+  type Sums,
+  type Survey,
+  sumOf,
+} from "../../state/documents/survey.ts";
 
 /** The number of entries of each list that one server contributes. */
 export const SHARED_MAX = 20;
@@ -12,7 +18,7 @@ const LISTS = ["zones", "names", "networks"] as const;
 /** Indexes into the sums of an entry. Variances can be added up, and margins cannot. */
 const [RATE, VARIANCE] = [0, 1];
 
-export function sumsOfBusiest(busiest: BusiestDocument): Sums {
+export function busiestToSums(busiest: BusiestDocument): Sums {
   const sums: Sums = new Map();
   for (const key of ["windowSecs", "samples", "queriesPerSecond"] as const)
     addSum(sums, key, busiest[key]);
@@ -27,9 +33,9 @@ export function sumsOfBusiest(busiest: BusiestDocument): Sums {
   return sums;
 }
 
-export function busiestOfSurvey({ sums, coverage }: Survey, limit: number): BusiestDocument {
+export function busiestFromSurvey({ sums, coverage }: Survey, limit: number): BusiestDocument {
   const rankEntries = (list: (typeof LISTS)[number]) =>
-    rankedSums(sums, `${list} `)
+    rankSumsByPrefix(sums, `${list} `)
       .slice(0, limit)
       .map(([name, rate]) => ({
         name,

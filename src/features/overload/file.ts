@@ -5,8 +5,8 @@
  * not count.
  */
 import type { Network } from "../../runtime/dataplane/overload.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
-import { networksOf, networkText } from "./networks.ts";
+import { defineStateFile, parseRows, type ReadStatus } from "../../state/files/state-file.ts";
+import { listCoveredNetworks, resolverNetworkToText } from "./networks.ts";
 import type { Regular } from "./regulars.ts";
 
 export const REGULARS_FILE_NAME = "regulars.json";
@@ -14,7 +14,7 @@ const VERSION = 1;
 
 type Row = readonly [Network, Regular];
 
-const file = stateFile(REGULARS_FILE_NAME, {
+const file = defineStateFile(REGULARS_FILE_NAME, {
   sizeMax: 16 * 1024 * 1024,
   parse: (document) => parseRows(document, "networks", parseRow),
 });
@@ -22,7 +22,7 @@ const file = stateFile(REGULARS_FILE_NAME, {
 /** Rejects with errors of the file system. */
 export async function writeRegularsFile(folder: string, members: Iterable<Row>): Promise<void> {
   const networks = Array.from(members, ([network, { activeSecs, idleSecs }]) => ({
-    network: networkText(network),
+    network: resolverNetworkToText(network),
     activeSecs,
     idleSecs,
   }));
@@ -39,7 +39,7 @@ function parseRow({
   activeSecs,
   idleSecs,
 }: Readonly<Record<string, unknown>>): Row | null {
-  const [parsedNetwork] = typeof network === "string" ? networksOf(network, 1) : [];
+  const [parsedNetwork] = typeof network === "string" ? listCoveredNetworks(network, 1) : [];
   if (parsedNetwork === undefined || !isSecs(activeSecs) || !isSecs(idleSecs)) return null;
   return [parsedNetwork, { activeSecs, idleSecs }];
 }

@@ -13,7 +13,7 @@ const OCTETS = { 4: 3, 6: 6 } as const;
  * Returns the /24 or /48 networks that a prefix or address overlaps. Returns none if the text is
  * invalid, or covers more than `limit` networks.
  */
-export function networksOf(text: string, limit: number): readonly Network[] {
+export function listCoveredNetworks(text: string, limit: number): readonly Network[] {
   const prefix = parseNetwork(text);
   if (typeof prefix === "string") return [];
 
@@ -27,7 +27,7 @@ export function networksOf(text: string, limit: number): readonly Network[] {
 }
 
 /** Returns the first network of the /16 or /32 that contains `network`. */
-export function widened(network: Network): Network {
+export function widenNetwork(network: Network): Network {
   return network - (network % (network < V6_NETWORKS ? 2 ** 8 : 2 ** 16));
 }
 
@@ -35,7 +35,7 @@ export function widened(network: Network): Network {
  * Prints a network as a prefix. With `isWide` it prints the /16 or /32 that begins with this
  * network.
  */
-export function networkText(network: Network, isWide = false): string {
+export function resolverNetworkToText(network: Network, isWide = false): string {
   const family = network < V6_NETWORKS ? 4 : 6;
   const octets = new Uint8Array(family === 4 ? 4 : 16);
   const size = OCTETS[family];

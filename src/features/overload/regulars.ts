@@ -56,7 +56,7 @@ export function createRegulars(saved: Iterable<readonly [Network, Regular]> = []
  * Records the samples of `secs` seconds without an overload. Returns true if a period has ended, so
  * that the members may have changed.
  */
-export function learn(
+export function learnRegulars(
   regulars: Regulars,
   samples: readonly Pick<QuerySample, "network" | "isNoerror">[],
   secs: number,

@@ -16,14 +16,14 @@ import { type OverloadConfig, overloadOf } from "../../state/config/node.ts";
 import type { BusiestDocument, OverloadStatus } from "../../state/documents/documents.ts";
 import type { Scope } from "../../state/documents/survey.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
-import { logProblem } from "../../state/files/state-file.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import { watchBusiest } from "./busiest.ts";
 import type { Cause } from "./causes.ts";
-import { busiestOfSurvey, SHARED_MAX, sumsOfBusiest } from "./cluster-busiest.ts";
+import { busiestFromSurvey, busiestToSums, SHARED_MAX } from "./cluster-busiest.ts";
 import { REGULARS_FILE_NAME, readRegularsFile, writeRegularsFile } from "./file.ts";
-import { networksOf } from "./networks.ts";
-import { createRegulars, learn, trimRegulars } from "./regulars.ts";
+import { listCoveredNetworks } from "./networks.ts";
+import { createRegulars, learnRegulars, trimRegulars } from "./regulars.ts";
 import { type OverloadWatch, watchOverload } from "./watch.ts";
 
 /** Interval between writes of the file. */
@@ -40,11 +40,11 @@ export const service = defineService("overload", (host) => {
   return {
     ...local,
     surveyPart: ({ topic }) =>
-      topic === "busiest" ? { sums: sumsOfBusiest(local.busiest(SHARED_MAX)) } : null,
+      topic === "busiest" ? { sums: busiestToSums(local.busiest(SHARED_MAX)) } : null,
     async busiestIn(scope: Scope, limit: number): Promise<BusiestDocument> {
       const survey =
         scope === "cluster" ? await getCluster(host.services).survey({ topic: "busiest" }) : null;
-      return survey === null ? local.busiest(limit) : busiestOfSurvey(survey, limit);
+      return survey === null ? local.busiest(limit) : busiestFromSurvey(survey, limit);
     },
   };
 });
@@ -99,7 +99,7 @@ export function createOverloadService(host: OverloadHost): OverloadService {
  */
 function createRegularList({ data, memory, stateFolder, log, now }: OverloadHost) {
   const saved = readRegularsFile(stateFolder);
-  logProblem(log, REGULARS_FILE_NAME, saved);
+  logReadProblem(log, REGULARS_FILE_NAME, saved);
   const regulars = createRegulars(saved.rows);
 
   let config = overloadOf(data.node);
@@ -108,7 +108,7 @@ function createRegularList({ data, memory, stateFolder, log, now }: OverloadHost
 
   const publish = (): void => {
     trimRegulars(regulars, config.networksMax);
-    const networks = new Set(config.regular.flatMap((text) => networksOf(text, 256)));
+    const networks = new Set(config.regular.flatMap((text) => listCoveredNetworks(text, 256)));
     for (const network of regulars.members.keys()) networks.add(network);
     size = networks.size;
     writeRegulars(memory.overload, networks, randomInt(2 ** 32));
@@ -148,7 +148,7 @@ function createRegularList({ data, memory, stateFolder, log, now }: OverloadHost
     tick(calm: ReturnType<OverloadWatch["tick"]>): void {
       const sizeBefore = regulars.members.size;
       const hasPeriodEnded =
-        calm && config.priority && learn(regulars, calm.samples, calm.secs, config);
+        calm && config.priority && learnRegulars(regulars, calm.samples, calm.secs, config);
       if (hasPeriodEnded && sizeBefore + regulars.members.size > 0) {
         publish();
         isUnsaved = true;

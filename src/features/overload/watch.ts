@@ -8,7 +8,7 @@ import { COUNTER_DROPPED_LATE, COUNTER_QUERIES_UDP } from "../../base/layout/gen
 import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
 import { followSamples, type QuerySample } from "../../runtime/dataplane/overload.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { type Causes, causesOf, createSampleReader, type Observation } from "./causes.ts";
+import { type Causes, createSampleReader, type Observation, rankOverloadCauses } from "./causes.ts";
 
 /** An overload ends when no query was dropped for this long. */
 export const CALM_MS = 10_000;
@@ -55,7 +55,7 @@ export function watchOverload(
     isActive,
     last: () => last,
     causes: () =>
-      causesOf(
+      rankOverloadCauses(
         ticks.flatMap(({ observed }) => observed),
         ticks.reduce((sum, { secs }) => sum + secs, 0),
       ),

@@ -11,8 +11,8 @@
 
 import {
   addRow,
+  breakdownKey,
   createBreakdown,
-  keyOf,
   largestPops,
   OTHER_POPS,
 } from "../../runtime/telemetry/breakdown.ts";
@@ -51,7 +51,7 @@ const stepMsOf = (span: HistorySpan): number => SPAN_MS[span] / POINTS_MAX;
  * Returns this server's rates in the common steps of the requested period. The index of a step is
  * its start ÷ its length.
  */
-export function sumsOfHistory(history: Pick<History, "steps">, question: HistoryQuestion): Sums {
+export function historyToSums(history: Pick<History, "steps">, question: HistoryQuestion): Sums {
   const { span, toMs, pop } = question;
   const fromMs = Math.max(question.fromMs, toMs - SPAN_MS[span]);
   const { stepMs, points, breakdown, openSinceMs } = history.steps(span);
@@ -97,7 +97,7 @@ function selectSharedColumns(
 ): Map<string, Float32Array> {
   const { pops, others } = largestPops(breakdown, [...breakdown.times.keys()], POPS_MAX, wantedPop);
   const columns = new Map([...breakdown.columns].filter(([key]) => /^(code|type):/.test(key)));
-  for (const { name, column } of pops) columns.set(keyOf("pop", name), column);
+  for (const { name, column } of pops) columns.set(breakdownKey("pop", name), column);
   return others === null ? columns : columns.set(OTHER_POPS, others);
 }
 

@@ -4,7 +4,7 @@
  * for each step of time.
  */
 
-import { largestPops, ranked, rounded } from "../../runtime/telemetry/breakdown.ts";
+import { largestPops, rankColumns, rounded } from "../../runtime/telemetry/breakdown.ts";
 import { type History, SPAN_MS, type Steps } from "../../runtime/telemetry/history.ts";
 import {
   type HistoryPoint,
@@ -35,11 +35,15 @@ interface Step {
   readonly point: HistoryPoint | null;
 }
 
-export function columnsOf(history: History, query: TrafficQuery, nowMs: number): TrafficDocument {
-  return columnsOfSteps(history.steps(chooseFinestSpan(history, query.span, nowMs)), query, nowMs);
+export function historyToColumns(
+  history: History,
+  query: TrafficQuery,
+  nowMs: number,
+): TrafficDocument {
+  return stepsToColumns(history.steps(chooseFinestSpan(history, query.span, nowMs)), query, nowMs);
 }
 
-export function columnsOfSteps(
+export function stepsToColumns(
   history: Steps,
   query: TrafficQuery,
   nowMs: number,
@@ -73,8 +77,8 @@ export function columnsOfSteps(
     p99Micros: steps.map(({ point }) => point?.p99Micros ?? UNKNOWN),
     pops: pops.map(toSeries),
     otherPops: others === null ? [] : listRates(others),
-    codes: ranked(breakdown, "code", rows).map(toSeries),
-    types: ranked(breakdown, "type", rows).map(toSeries),
+    codes: rankColumns(breakdown, "code", rows).map(toSeries),
+    types: rankColumns(breakdown, "type", rows).map(toSeries),
   };
 }
 

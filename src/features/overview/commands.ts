@@ -17,7 +17,7 @@ import {
 import { isColoured } from "../../runtime/terminal/terminal.ts";
 import { exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import type { HistoryPoint } from "../../state/documents/documents.ts";
-import { type Top, topText } from "./text.ts";
+import { formatTopScreen, type Top } from "./text.ts";
 
 /** Interval between polls. */
 const POLL_MS = 2000;
@@ -58,7 +58,7 @@ async function runTop(context: ServerContext): Promise<number> {
   const { openScreen } = terminal;
   const isLive = terminal.outIsTerminal && terminal.environment["TERM"] !== "dumb";
   if (openScreen === undefined || !isLive) {
-    terminal.out(topText(first, Number.POSITIVE_INFINITY, colour));
+    terminal.out(formatTopScreen(first, Number.POSITIVE_INFINITY, colour));
     return exitCodes.GOOD;
   }
 
@@ -69,7 +69,7 @@ async function runTop(context: ServerContext): Promise<number> {
     const draw = (): void => {
       const footer =
         problem === "" ? "q: quit" : `${problem.split("\n", 1)[0]} (old data; q: quit)`;
-      screen.draw(`${topText(top, screen.size().rows - 1, colour)}${footer}\n`);
+      screen.draw(`${formatTopScreen(top, screen.size().rows - 1, colour)}${footer}\n`);
     };
 
     for (draw(); await screen.wait(POLL_MS); draw()) {

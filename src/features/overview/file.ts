@@ -12,7 +12,7 @@ import type {
   HistorySpan,
   TransitionDocument,
 } from "../../state/documents/documents.ts";
-import { type ReadStatus, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, type ReadStatus } from "../../state/files/state-file.ts";
 
 export const RECENT_FILE_NAME = "recent.json";
 const VERSION = 1;
@@ -58,7 +58,7 @@ export interface Recent {
   readonly transitions: readonly TransitionDocument[];
 }
 
-const file = stateFile<Recent>(RECENT_FILE_NAME, {
+const file = defineStateFile<Recent>(RECENT_FILE_NAME, {
   sizeMax: SIZE_MAX,
   parse(document) {
     const { data = null } = fileShape.safeParse(document);

@@ -6,7 +6,7 @@
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { keyOf } from "../../runtime/telemetry/breakdown.ts";
+import { breakdownKey } from "../../runtime/telemetry/breakdown.ts";
 import {
   createHistory,
   type History,
@@ -21,16 +21,16 @@ import type {
   TrafficDocument,
 } from "../../state/documents/documents.ts";
 import {
-  groupRegions,
+  addDestinationTraffic,
+  groupRegionsByDestination,
   type RegionGroups,
-  withTraffic,
 } from "../../steering/planning/destinations.ts";
-import { summaryOf } from "../../steering/planning/endpoint-summary.ts";
+import { summarizeEndpoints } from "../../steering/planning/endpoint-summary.ts";
 import type { Destination } from "../../steering/planning/report-shapes.ts";
-import { served } from "../../steering/planning/state.ts";
-import { roundRate, type Traffic, trafficOf } from "../../steering/planning/traffic.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { createTrafficReader, roundRate, type Traffic } from "../../steering/planning/traffic.ts";
 import { isBranch } from "../../steering/resource/shares.ts";
-import { columnsOf, type TrafficQuery } from "./columns.ts";
+import { historyToColumns, type TrafficQuery } from "./columns.ts";
 
 export interface OverviewInput {
   readonly core: CoreView;
@@ -72,16 +72,17 @@ function createDestinations(core: CoreView, traffic: () => Traffic): Overview["d
   let groups: RegionGroups | null = null;
   return (policy, otherTraffic) => {
     const inputs = [core.policies.get(policy), core.planned.strengths, core.planned.balance?.moved];
-    if (inputs.some((input, i) => input !== lastInputs[i])) groups = groupRegions(core, policy);
+    if (inputs.some((input, i) => input !== lastInputs[i]))
+      groups = groupRegionsByDestination(core, policy);
     lastInputs = inputs;
-    return groups && withTraffic(groups, (otherTraffic ?? traffic()).byRegion(policy));
+    return groups && addDestinationTraffic(groups, (otherTraffic ?? traffic()).byRegion(policy));
   };
 }
 
 export function createOverview(input: OverviewInput): Overview {
   const { core, queries, durations, answers, kinds, points = null, breakdowns } = input;
   const history = createHistory(points, Date.now(), breakdowns);
-  const { traffic = () => trafficOf(core, new Map()) } = input;
+  const { traffic = () => createTrafficReader(core, new Map()) } = input;
   const destinations = createDestinations(core, traffic);
   let byPop = new Map<string, number>();
   let sampledAt = Number.NEGATIVE_INFINITY;
@@ -95,7 +96,7 @@ export function createOverview(input: OverviewInput): Overview {
       const counted = answers();
       if (counted !== null) byPop = new Map();
       for (const count of counted ?? []) {
-        const key = keyOf("pop", count.pop);
+        const key = breakdownKey("pop", count.pop);
         if (!isHidden(count.pop)) byPop.set(key, (byPop.get(key) ?? 0) + count.answers);
       }
 
@@ -110,7 +111,7 @@ export function createOverview(input: OverviewInput): Overview {
     policies: (policyTraffic = traffic()) => listPolicyStatuses(core, policyTraffic),
     destinations,
     history: history.list,
-    columns: (query) => columnsOf(history, query, Date.now()),
+    columns: (query) => historyToColumns(history, query, Date.now()),
     breakdowns: history.breakdowns,
     steps: history.steps,
     busyAtMs: history.busyAtMs,
@@ -132,12 +133,12 @@ function listPolicyStatuses(core: CoreView, traffic: Traffic): readonly PolicySt
 }
 
 function listPopStatuses(core: CoreView): readonly Omit<PopStatus, "answersPerSecond">[] {
-  const { endpoints: index } = served(core);
+  const { endpoints: index } = servingConfiguration(core);
   const byPop = Map.groupBy(index.endpoints.keys(), (i) => index.endpoints[i]!.pop.id);
   return index.pops
     .filter(({ id }) => !isHidden(id))
     .map(({ id, latitude, longitude, country }) => {
-      const { endpoints, fullRatio } = summaryOf(core, byPop.get(id) ?? []);
+      const { endpoints, fullRatio } = summarizeEndpoints(core, byPop.get(id) ?? []);
       return { pop: id, latitude, longitude, country, endpoints, fullRatio };
     });
 }

@@ -13,7 +13,7 @@ import type {
   HistorySpan,
   TransitionDocument,
 } from "../../state/documents/documents.ts";
-import { logProblem, type StateLog } from "../../state/files/state-file.ts";
+import { logReadProblem, type StateLog } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import { RECENT_FILE_NAME, readRecent, writeRecent } from "./file.ts";
 import { readTraffic, TRAFFIC_FILE_NAME, writeTraffic } from "./traffic-file.ts";
@@ -46,7 +46,7 @@ export function readHistory(
   log: Pick<Log, "warn">,
 ): EarlierHistory {
   const { recent, ...status } = readRecent(stateFolder);
-  logProblem(asWarnings(log), RECENT_FILE_NAME, status);
+  logReadProblem(asWarnings(log), RECENT_FILE_NAME, status);
   if (recent === null) return { points: null, transitions: [], start: null };
 
   const { points, savedAtMs } = recent;
@@ -66,7 +66,9 @@ export function readHistory(
 }
 
 /** Collects the points of all spans. */
-export const pointsOf = (history: (span: HistorySpan) => HistoryPoints["hour"]): HistoryPoints => ({
+export const collectHistoryPoints = (
+  history: (span: HistorySpan) => HistoryPoints["hour"],
+): HistoryPoints => ({
   hour: history("hour"),
   day: history("day"),
   week: history("week"),
@@ -108,7 +110,7 @@ export function readBreakdowns(
   log: Pick<Log, "warn">,
 ): SavedBreakdowns | null {
   const { value, ...status } = readTraffic(stateFolder);
-  logProblem(asWarnings(log), TRAFFIC_FILE_NAME, status);
+  logReadProblem(asWarnings(log), TRAFFIC_FILE_NAME, status);
   return value;
 }
 

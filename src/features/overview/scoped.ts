@@ -16,8 +16,8 @@ import {
   type SurveyQuestion,
   sumOf,
 } from "../../state/documents/survey.ts";
-import { createClusterHistory, sumsOfHistory } from "./cluster-history.ts";
-import { columnsOfSteps, type TrafficQuery } from "./columns.ts";
+import { createClusterHistory, historyToSums } from "./cluster-history.ts";
+import { stepsToColumns, type TrafficQuery } from "./columns.ts";
 import type { Overview } from "./overview.ts";
 
 export interface Counted<T> {
@@ -26,9 +26,9 @@ export interface Counted<T> {
   readonly coverage?: Coverage | undefined;
 }
 
-export type Scoped = ReturnType<typeof createScoped>;
+export type Scoped = ReturnType<typeof createScopedOverview>;
 
-export function createScoped(local: Overview, { data, services }: Host) {
+export function createScopedOverview(local: Overview, { data, services }: Host) {
   const { trafficIn } = services.get(impactService);
   const isLocal = (scope: Scope): boolean => scope === "server" || !data.node.cluster;
   const history = createClusterHistory((question) => getCluster(services).survey(question)!);
@@ -63,7 +63,7 @@ export function createScoped(local: Overview, { data, services }: Host) {
     async columns(scope: Scope, query: TrafficQuery) {
       if (isLocal(scope)) return local.columns(query);
       const steps = await history.finest(query.span, query.pop ?? "");
-      return { ...columnsOfSteps(steps, query, Date.now()), coverage: steps.coverage };
+      return { ...stepsToColumns(steps, query, Date.now()), coverage: steps.coverage };
     },
   };
 }
@@ -72,8 +72,11 @@ export function createScoped(local: Overview, { data, services }: Host) {
  * Returns this server's contribution to a survey of the cluster, or null for a topic of another
  * service.
  */
-export function surveyPartOf(overview: Overview, question: SurveyQuestion): SurveyPart | null {
-  if (question.topic === "history") return { sums: sumsOfHistory(overview, question) };
+export function answerOverviewSurvey(
+  overview: Overview,
+  question: SurveyQuestion,
+): SurveyPart | null {
+  if (question.topic === "history") return { sums: historyToSums(overview, question) };
   if (question.topic !== "pops") return null;
 
   const sums: Sums = new Map();

@@ -28,7 +28,7 @@ const CHANGES_MAX = 8;
 const BAR_WIDTH = 20;
 
 /** Formats the screen in at most `rows` lines. */
-export function topText(top: Top, rows: number, colour: boolean): string {
+export function formatTopScreen(top: Top, rows: number, colour: boolean): string {
   const head = formatHeadLines(top, colour);
   const room = Math.max(2, rows - head.length);
 

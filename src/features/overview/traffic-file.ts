@@ -8,7 +8,7 @@
 import * as z from "zod";
 import { COLUMNS_MAX } from "../../runtime/telemetry/breakdown.ts";
 import type { SavedBreakdowns } from "../../runtime/telemetry/history.ts";
-import { stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile } from "../../state/files/state-file.ts";
 
 export const TRAFFIC_FILE_NAME = "traffic.json";
 /** POPs that are saved by name for each span. The others are saved as one sum. */
@@ -30,7 +30,7 @@ const fileShape = z.object({
   spans: z.object({ hour: spanShape, day: spanShape, week: spanShape }),
 });
 
-const file = stateFile<SavedBreakdowns>(TRAFFIC_FILE_NAME, {
+const file = defineStateFile<SavedBreakdowns>(TRAFFIC_FILE_NAME, {
   sizeMax: SIZE_MAX,
   parse(document) {
     const { data } = fileShape.safeParse(document);

@@ -66,7 +66,7 @@ export async function withBody<T>(
   }
 }
 
-export async function documentOf(octets: Buffer): Promise<Fields> {
+export async function parseJsonBody(octets: Buffer): Promise<Fields> {
   try {
     return objectAt(await finishInSlices(parseInParts(octets)), "body");
   } catch (error) {

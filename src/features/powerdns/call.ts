@@ -32,7 +32,10 @@ export function requireRight(refusal: Reply | null): void {
  * not read gives 404 and not 403, because certbot tries the parents of a name until one is a zone,
  * and goes on only after a 404.
  */
-export function zoneOf({ zones, request }: Call, need: "read" | "manage" = "read"): ZoneResource {
+export function requireZone(
+  { zones, request }: Call,
+  need: "read" | "manage" = "read",
+): ZoneResource {
   const apex = nameOfId(request.params["id"] ?? "");
   const zone = mayRead(request, apex) ? zones.resource(apex) : null;
   if (zone === null || !isShown(zone)) throw new Refusal(`There is no zone ${apex}`, 404);
@@ -44,7 +47,7 @@ export function zoneOf({ zones, request }: Call, need: "read" | "manage" = "read
  * Parses a body that may contain a secret. The parser's error message is replaced, because it
  * quotes the text, and the audit log would keep that.
  */
-export function secretDocument({ document }: Call): Promise<Fields> {
+export function parseSecretBody({ document }: Call): Promise<Fields> {
   return document().catch((error: unknown) => {
     throw error instanceof Refusal
       ? new Refusal("The body is not a JSON object.", error.status)
@@ -55,7 +58,7 @@ export function secretDocument({ document }: Call): Promise<Fields> {
 /** Forwarded zones are hidden from this API, because they have no records on this server. */
 export const isShown = ({ role }: ZoneResource): boolean => role !== "forward";
 
-export function parameterOf({ request }: Call, name: string): string | undefined {
+export function readQueryParameter({ request }: Call, name: string): string | undefined {
   const value = (request.query as Fields)[name];
   if (value === undefined || typeof value === "string") return value;
   throw new Refusal(`${name}: is given twice`);

@@ -19,8 +19,8 @@ import { copiedRRsets, sourceZone, zoneNode } from "../../serving/table/zone-rec
 import { measureZone } from "../../serving/table/zone-volume.ts";
 import { service as acmeService } from "../acme/service.ts";
 import { reserveNames } from "./copies.ts";
-import { contentsOf, disabledBeside, extraKey, NO_EXTRA, readExtras } from "./extras.ts";
-import { sentDynamics } from "./steering.ts";
+import { extraKey, listDisabledRecords, listRecordTexts, NO_EXTRA, readExtras } from "./extras.ts";
+import { readSentDynamics } from "./steering.ts";
 
 /**
  * An RRset in a reply. acme.sh reads it with a regular expression that needs this order of fields.
@@ -46,13 +46,13 @@ export interface ZoneContents {
 }
 
 /** Reads the current RRsets of a zone, or only those of `owner`. */
-export async function readContents(
+export async function readZoneContents(
   host: Host,
   apex: string,
   owner: Uint8Array | null = null,
 ): Promise<ZoneContents> {
   const name = owner === null ? null : nameToText(owner);
-  const dynamics = (await sentDynamics(host, apex)).filter(
+  const dynamics = (await readSentDynamics(host, apex)).filter(
     (dynamic) => (name ?? dynamic.name) === dynamic.name,
   );
 
@@ -60,10 +60,10 @@ export async function readContents(
   const header = sourceZone(table, currentRoot(control), nameFromText(apex)!);
   if (header === null) return { serial: null, rrsets: [], release: reserveNames(0) };
 
-  const challengeRdatas = temporaryRecords(host, apex);
+  const challengeRdatas = listChallengeRdatas(host, apex);
   if (owner === null) requireRoom(measureZone(table, header).octets);
   const release = reserveNames(owner === null ? header.ownerCount : 1);
-  const served = owner === null ? copiedRRsets(table, header) : rrsetsAt(host, apex, owner);
+  const served = owner === null ? copiedRRsets(table, header) : readServedRRsets(host, apex, owner);
 
   function* generateDocuments(): Generator<RRsetDocument | null> {
     const reading = readExtras(host.store.reader, apex, name);
@@ -80,10 +80,13 @@ export async function readContents(
     for (const servedSet of served) {
       const ownerText = nameToText(servedSet.owner);
       const key = extraKey(ownerText, servedSet.type);
-      const rrset = without(servedSet, challengeRdatas.get(key));
+      const rrset = withoutRdatas(servedSet, challengeRdatas.get(key));
       if (rrset.rdatas.length === 0) continue;
       const extra = takeExtra(key);
-      const records = listSortedRecords(contentsOf(rrset, extra), disabledBeside(rrset, extra));
+      const records = listSortedRecords(
+        listRecordTexts(rrset, extra),
+        listDisabledRecords(rrset, extra),
+      );
       yield makeRRsetDocument(ownerText, rrset.type, rrset.ttl, records, extra.comments);
     }
 
@@ -112,7 +115,11 @@ export async function readContents(
 }
 
 /** Reads the served RRsets of one name. */
-export function rrsetsAt({ memory }: Host, apex: string, owner: Uint8Array): readonly RRset[] {
+export function readServedRRsets(
+  { memory }: Host,
+  apex: string,
+  owner: Uint8Array,
+): readonly RRset[] {
   const { table, control } = memory;
   const header = sourceZone(table, currentRoot(control), nameFromText(apex)!);
   const node = header === null ? null : zoneNode(table, header, owner);
@@ -126,7 +133,7 @@ export function rrsetsAt({ memory }: Host, apex: string, owner: Uint8Array): rea
 }
 
 /** Lists the RDATA that ACME challenges have added to a zone, by `extraKey`. */
-export function temporaryRecords(host: Host, apex: string): ReadonlyMap<string, Uint8Array[]> {
+export function listChallengeRdatas(host: Host, apex: string): ReadonlyMap<string, Uint8Array[]> {
   const rdatasByKey = new Map<string, Uint8Array[]>();
   for (const { owner, type, rdata } of host.services.get(acmeService).temporary(apex)) {
     const key = extraKey(nameToText(owner), type);
@@ -135,7 +142,7 @@ export function temporaryRecords(host: Host, apex: string): ReadonlyMap<string, 
   return rdatasByKey;
 }
 
-export function without(rrset: RRset, rdatas: readonly Uint8Array[] | undefined): RRset {
+export function withoutRdatas(rrset: RRset, rdatas: readonly Uint8Array[] | undefined): RRset {
   if (rdatas === undefined) return rrset;
   const keys = new Set(rdatas.map((rdata) => rdataKey(rrset.type, rdata)));
   return {
@@ -144,7 +151,7 @@ export function without(rrset: RRset, rdatas: readonly Uint8Array[] | undefined)
   };
 }
 
-export const typeWord = (type: number): string => (type === LUA ? "LUA" : typeText(type));
+export const typeToPowerDnsText = (type: number): string => (type === LUA ? "LUA" : typeText(type));
 
 /**
  * Lists served and disabled records, sorted as text as by PowerDNS. PowerDNS-Admin pairs them with
@@ -164,5 +171,5 @@ function makeRRsetDocument(
   records: RRsetDocument["records"],
   comments: readonly Comment[],
 ): RRsetDocument {
-  return { comments, name, records, ttl, type: typeWord(type) };
+  return { comments, name, records, ttl, type: typeToPowerDnsText(type) };
 }

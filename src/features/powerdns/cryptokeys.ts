@@ -20,12 +20,12 @@ import {
 } from "../../runtime/powerdns/fields.ts";
 import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import { dnskeyOf, dnskeyText, dsRdata, dsText, flagsOf } from "../../serving/sign/key-records.ts";
-import { signs, specOf, type ZoneKey } from "../../serving/sign/key-state.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { signingSpecFromState, signs, type ZoneKey } from "../../serving/sign/key-state.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { SIGNING_ALGORITHMS } from "../../steering/resource/signing.ts";
-import { type Call, secretDocument, zoneOf } from "./call.ts";
+import { type Call, parseSecretBody, requireZone } from "./call.ts";
 import { editZone } from "./manage.ts";
-import { dnssecFor, isSigned, keyStateOf } from "./signing.ts";
+import { choosePolicyForAlgorithm, isSigned, readZoneKeyState } from "./signing.ts";
 
 /** SHA-1 must not be used for new DS records (RFC 8624 §3.3). */
 const DIGEST_TYPES = [2, 4] as const;
@@ -58,17 +58,17 @@ function measureKeyBits(key: ZoneKey): number {
 }
 
 function listKeyDocuments(call: Call) {
-  const { zone } = zoneOf(call);
-  const state = keyStateOf(call.host, zone);
+  const { zone } = requireZone(call);
+  const state = readZoneKeyState(call.host, zone);
   // After `dnssec: off` the keys go on signing until the DS is gone. They are hidden, because a
   // client that saw them would delete them in every run.
-  if (state === null || zoneAt(call.host.configuration.desired(), zone)?.dnssec === "off")
+  if (state === null || findZoneByApex(call.host.configuration.desired(), zone)?.dnssec === "off")
     return [];
 
   return state.keys.map((key, i) => {
     const dnskey = dnskeyOf(key);
     // Clients pass each DS on to the registrar, so a key has none until it is safe to publish one.
-    const types = specOf(state).keys[i]!.isForParent ? DIGEST_TYPES : [];
+    const types = signingSpecFromState(state).keys[i]!.isForParent ? DIGEST_TYPES : [];
     const ds = types.map((type) =>
       dsText(dsRdata(nameFromText(zone)!, dnskey, type, digest)).toLowerCase(),
     );
@@ -104,13 +104,13 @@ export const getKey = (call: Call): Reply => documentReply(requireKeyDocument(ca
  */
 export async function createKey(call: Call): Promise<Reply> {
   const { host } = call;
-  const { zone } = zoneOf(call, "manage");
-  const algorithm = readNewKey(await secretDocument(call));
+  const { zone } = requireZone(call, "manage");
+  const algorithm = readNewKey(await parseSecretBody(call));
   if (listKeyDocuments(call).length > 0)
     throw new Refusal(`The zone is signed already. ${MANAGED}`);
 
   // A zone that is already set to be signed keeps its signing policy, and only waits for its keys.
-  if (!isSigned(host, zone)) await setDnssec(call, zone, dnssecFor(host, algorithm));
+  if (!isSigned(host, zone)) await setDnssec(call, zone, choosePolicyForAlgorithm(host, algorithm));
 
   for (const until = host.now() + KEY_WAIT_MS; host.now() < until; await pause(20)) {
     const key = listKeyDocuments(call).find(({ keytype }) => keytype !== "zsk");
@@ -157,8 +157,8 @@ function readNewKey(document: Fields): number | null {
  * Accepts only a request that changes nothing. Tools that keep their own state send such requests.
  */
 export async function changeKey(call: Call): Promise<Reply> {
-  zoneOf(call, "manage");
-  const [key, document] = [requireKeyDocument(call), await secretDocument(call)];
+  requireZone(call, "manage");
+  const [key, document] = [requireKeyDocument(call), await parseSecretBody(call)];
   for (const field of ["active", "published"] as const) {
     const wanted = flagAt(document[field], field) ?? key[field];
     if (wanted !== key[field]) throw new Refusal(`${field}: cannot be changed. ${MANAGED}`);
@@ -170,7 +170,7 @@ export async function changeKey(call: Call): Promise<Reply> {
  * Turns signing off. That is allowed only for the last key that a DS can refer to, a KSK or CSK.
  */
 export async function deleteKey(call: Call): Promise<Reply> {
-  const { zone } = zoneOf(call, "manage");
+  const { zone } = requireZone(call, "manage");
   const { id } = requireKeyDocument(call);
   if (listKeyDocuments(call).some((key) => key.keytype !== "zsk" && key.id !== id)) {
     throw new Refusal(`The zone needs this key. ${MANAGED}`);

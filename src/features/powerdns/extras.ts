@@ -68,7 +68,7 @@ export function* readExtras(
  * `hasRecords` tests whether an RRset exists before the change. An edit whose `records` is null
  * changes only comments.
  */
-export function* extraWrites(
+export function* planExtraWrites(
   reader: StoreReader | null,
   apex: string,
   edits: readonly Edit[],
@@ -115,7 +115,10 @@ const extractDisabled = ({ ttl, disabled: contents }: Records): Extra["disabled"
   contents.length === 0 ? undefined : { ttl, contents };
 
 /** Lists the disabled records of an RRset, without those that are served (X2). */
-export function disabledBeside({ type, rdatas }: RRset, { disabled }: Extra): readonly string[] {
+export function listDisabledRecords(
+  { type, rdatas }: RRset,
+  { disabled }: Extra,
+): readonly string[] {
   if (disabled === undefined) return [];
   const served = new Set(rdatas.map((rdata) => rdataKey(type, rdata)));
   return disabled.contents.filter((text) => {
@@ -128,7 +131,7 @@ export function disabledBeside({ type, rdatas }: RRset, { disabled }: Extra): re
  * Returns the text of each record: as it was sent if that is stored, or else as Azimuth prints it
  * (X1).
  */
-export function contentsOf({ type, rdatas }: RRset, { texts }: Extra): readonly string[] {
+export function listRecordTexts({ type, rdatas }: RRset, { texts }: Extra): readonly string[] {
   if (texts.length === 0) return rdatas.map((rdata) => rdataToText(type, rdata));
 
   const sentTexts = new Map<string, string>();

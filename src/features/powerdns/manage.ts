@@ -20,21 +20,21 @@ import {
 import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import { readEdits } from "../../runtime/powerdns/rrsets.ts";
 import {
-  refused,
+  makeZoneRefusal,
   type ZoneFailure,
   type ZoneOptions,
   type ZoneOutcome,
   type ZoneProperties,
   type ZoneResource,
 } from "../zones/resource.ts";
-import { type Call, requireRight, zoneOf } from "./call.ts";
-import { rrsetsAt } from "./contents.ts";
+import { type Call, requireRight, requireZone } from "./call.ts";
+import { readServedRRsets } from "./contents.ts";
 import { replaceRecords } from "./patch.ts";
-import { auditedEdits, type OtherRows, planEdits } from "./plan.ts";
-import { wantsRRsets, zoneReply } from "./read.ts";
-import { firstSerial } from "./serials.ts";
-import { editedBy } from "./settings.ts";
-import { steeredIn } from "./steering.ts";
+import { describeEditsForAudit, type OtherRows, planEdits } from "./plan.ts";
+import { makePowerDnsZoneReply, wantsRRsets } from "./read.ts";
+import { chooseFirstApiSerial } from "./serials.ts";
+import { applyZoneFields } from "./settings.ts";
+import { listSteeredNamesOfZone } from "./steering.ts";
 
 export async function createZone(call: Call): Promise<Reply> {
   const { host, zones, request } = call;
@@ -50,13 +50,13 @@ export async function createZone(call: Call): Promise<Reply> {
   wantsRRsets(call);
 
   const defaults = { settings: {}, attributes: { soa_edit_api: "DEFAULT" } };
-  const edited = editedBy(host, document, defaults, null);
+  const edited = applyZoneFields(host, document, defaults, null);
   const properties = withAzimuthFields(edited, document["azimuth"]);
   Object.assign(call.audited, properties);
 
   const rrsets = listAt(document["rrsets"], "rrsets") ?? [];
   const edits = await finishInSlices(readEdits(rrsets, name, true));
-  if (edits.length > 0) call.audited["rrsets"] = auditedEdits(edits);
+  if (edits.length > 0) call.audited["rrsets"] = describeEditsForAudit(edits);
   const text = isMissing(document["zone"]) ? "" : textAt(document["zone"], "zone");
   if (text !== "" && edits.length > 0) throw new Refusal("zone: cannot be combined with rrsets");
 
@@ -75,7 +75,7 @@ export async function createZone(call: Call): Promise<Reply> {
     nameservers: isSecondary ? [] : readNameservers(document),
     mayLackNs: true,
     serialOf: (soaSerial: number | null) =>
-      firstSerial(edited.attributes, soaSerial ?? readSerialField(document), new Date()),
+      chooseFirstApiSerial(edited.attributes, soaSerial ?? readSerialField(document), new Date()),
     steered: firstPlan.steered ?? [],
   };
 
@@ -83,7 +83,7 @@ export async function createZone(call: Call): Promise<Reply> {
   const also = catchRefusals(async () =>
     firstPlan.also.base === host.store.head().version ? firstPlan.also : (await makePlan()).also,
   );
-  return zoneReply(
+  return makePowerDnsZoneReply(
     call,
     unwrapOutcome(call, await zones.createZone(apex, zone, { also, holder: request })),
     201,
@@ -112,14 +112,17 @@ function readNameservers(document: Fields): readonly string[] {
 }
 
 export async function changeZone(call: Call): Promise<Reply> {
-  const zone = zoneOf(call, "manage");
+  const zone = requireZone(call, "manage");
   const document = await call.document();
   const rrsets = listAt(document["rrsets"], "rrsets") ?? [];
-  const edit = (current: ZoneProperties) => editedBy(call.host, document, current, zone);
+  const edit = (current: ZoneProperties) => applyZoneFields(call.host, document, current, zone);
   const wanted = edit(zone);
   Object.assign(call.audited, wanted);
 
-  if (wanted.settings.primaries !== undefined && steeredIn(call.host, zone.zone).length > 0) {
+  if (
+    wanted.settings.primaries !== undefined &&
+    listSteeredNamesOfZone(call.host, zone.zone).length > 0
+  ) {
     throw new Refusal("kind: a zone with steered names cannot become a secondary");
   }
   const isPromoted =
@@ -127,7 +130,7 @@ export async function changeZone(call: Call): Promise<Reply> {
   if (
     isPromoted &&
     call.zones.refusesHarm(false) &&
-    rrsetsAt(call.host, zone.zone, nameFromText(zone.zone)!).length === 0
+    readServedRRsets(call.host, zone.zone, nameFromText(zone.zone)!).length === 0
   ) {
     throw new Refusal(
       "kind: the zone has no records from its masters: wait for them, or delete it and create it again",
@@ -176,7 +179,7 @@ export async function editZone(
 export async function deleteZone(call: Call): Promise<Reply> {
   unwrapOutcome(
     call,
-    await call.zones.deleteZone(zoneOf(call, "manage").zone, { holder: call.request }),
+    await call.zones.deleteZone(requireZone(call, "manage").zone, { holder: call.request }),
   );
   return NO_CONTENT;
 }
@@ -189,7 +192,7 @@ function catchRefusals(plan: () => Promise<Rows>): () => Promise<Rows | ZoneFail
     plan().catch((error: unknown): ZoneFailure => {
       if (!(error instanceof Refusal)) throw error;
       const reason = error.message;
-      return error.status === 503 ? { outcome: "unavailable", reason } : refused(reason);
+      return error.status === 503 ? { outcome: "unavailable", reason } : makeZoneRefusal(reason);
     });
 }
 

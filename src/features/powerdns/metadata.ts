@@ -14,17 +14,17 @@ import { parsePrefix } from "../../steering/geo/prefix.ts";
 import { DEFAULTS } from "../../steering/resource/added-lists.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { ZoneProperties } from "../zones/resource.ts";
-import { type Call, zoneOf } from "./call.ts";
+import { type Call, requireZone } from "./call.ts";
 import { editZone } from "./manage.ts";
 import {
   type AccessRow,
-  keyId,
-  keyName,
-  keysIn,
+  findTsigKeyName,
+  formatPowerDnsServer,
+  listKeyOnlyRules,
   NO_SOURCE,
-  serverText,
-  withEntries,
+  requireTsigKeyId,
   withoutUndefined,
+  withReplacedEntries,
 } from "./settings.ts";
 
 interface MetadataKind {
@@ -58,7 +58,8 @@ function makeAttributeKind(name: string, isList: boolean): Required<MetadataKind
   };
 }
 
-const keyIdsToNames = (host: Host, ids: readonly string[]) => ids.map((id) => keyName(host, id));
+const keyIdsToNames = (host: Host, ids: readonly string[]) =>
+  ids.map((id) => findTsigKeyName(host, id));
 
 const isAddress = (row: AccessRow): row is string => typeof row === "string" && row !== DEFAULTS;
 
@@ -103,7 +104,11 @@ const KINDS: Readonly<Record<string, MetadataKind>> = {
   "ALLOW-AXFR-FROM": {
     read: ({ settings }) => settings.allowTransfer?.filter(isAddress) ?? [],
     write(zone, values) {
-      const allowTransfer = withEntries<AccessRow>(zone.settings.allowTransfer, isAddress, values);
+      const allowTransfer = withReplacedEntries<AccessRow>(
+        zone.settings.allowTransfer,
+        isAddress,
+        values,
+      );
       return withSettings(zone, { allowTransfer });
     },
   },
@@ -117,9 +122,11 @@ const KINDS: Readonly<Record<string, MetadataKind>> = {
     },
   },
   "ALSO-NOTIFY": {
-    read: ({ settings }) => settings.notify?.filter(isAddress).map(serverText) ?? [],
+    read: ({ settings }) => settings.notify?.filter(isAddress).map(formatPowerDnsServer) ?? [],
     write: (zone, values) =>
-      withSettings(zone, { notify: withEntries<string>(zone.settings.notify, isAddress, values) }),
+      withSettings(zone, {
+        notify: withReplacedEntries<string>(zone.settings.notify, isAddress, values),
+      }),
   },
   "AXFR-MASTER-TSIG": {
     read: ({ settings: { key } }, host) => keyIdsToNames(host, key === undefined ? [] : [key]),
@@ -129,12 +136,12 @@ const KINDS: Readonly<Record<string, MetadataKind>> = {
   "SOA-EDIT-API": { read: makeAttributeKind("soa_edit_api", false).read },
   "SOA-EDIT-DNSUPDATE": makeAttributeKind("soa_edit_dnsupdate", false),
   "TSIG-ALLOW-AXFR": {
-    read: ({ settings }, host) => keyIdsToNames(host, keysIn(settings.allowTransfer)),
+    read: ({ settings }, host) => keyIdsToNames(host, listKeyOnlyRules(settings.allowTransfer)),
   },
   "TSIG-ALLOW-DNSUPDATE": {
     read: (zone, host) => keyIdsToNames(host, splitUpdateRules(zone, host).keys),
     write(zone, values, host) {
-      const ids = values.map((name, i) => keyId(host, name, `metadata.${i}`));
+      const ids = values.map((name, i) => requireTsigKeyId(host, name, `metadata.${i}`));
       const keys = [...new Set(ids)];
       return withUpdateRules(zone, { ...splitUpdateRules(zone, host), keys }, host);
     },
@@ -157,7 +164,7 @@ const makeMetadataDocument = (kind: string, metadata: readonly string[]) => ({
 });
 
 export function listMetadata(call: Call): Reply {
-  const zone = zoneOf(call, "manage");
+  const zone = requireZone(call, "manage");
   const names = [...Object.keys(KINDS), ...Object.keys(zone.attributes).filter(isCustomKind)];
   const documents = names.map((name) =>
     makeMetadataDocument(name, requireKind(name).read(zone, call.host)),
@@ -166,20 +173,20 @@ export function listMetadata(call: Call): Reply {
 }
 
 export function getMetadata(call: Call): Reply {
-  const zone = zoneOf(call, "manage");
+  const zone = requireZone(call, "manage");
   const name = call.request.params["kind"] ?? "";
   return documentReply(makeMetadataDocument(name, requireKind(name).read(zone, call.host)));
 }
 
 export async function addMetadata(call: Call): Promise<Reply> {
-  const { zone } = zoneOf(call, "manage");
+  const { zone } = requireZone(call, "manage");
   const name = textAt((await call.document())["kind"], "kind");
   const values = await readMetadataValues(call);
   return documentReply(await changeMetadata(call, zone, name, (old) => [...old, ...values]), 201);
 }
 
 export async function putMetadata(call: Call): Promise<Reply> {
-  const { zone } = zoneOf(call, "manage");
+  const { zone } = requireZone(call, "manage");
   const values = await readMetadataValues(call);
   return documentReply(
     await changeMetadata(call, zone, call.request.params["kind"] ?? "", () => values),
@@ -189,7 +196,7 @@ export async function putMetadata(call: Call): Promise<Reply> {
 export async function deleteMetadata(call: Call): Promise<Reply> {
   await changeMetadata(
     call,
-    zoneOf(call, "manage").zone,
+    requireZone(call, "manage").zone,
     call.request.params["kind"] ?? "",
     () => [],
   );
@@ -214,7 +221,7 @@ async function changeMetadata(
   call.audited["kind"] = name;
 
   if (write === undefined) throw new Refusal(`kind: ${name} is changed by a field of the zone`);
-  if (name === "AXFR-SOURCE" && zoneOf(call).role === "secondary" && edit([]).length > 0) {
+  if (name === "AXFR-SOURCE" && requireZone(call).role === "secondary" && edit([]).length > 0) {
     throw new Refusal(NO_SOURCE);
   }
 

@@ -8,8 +8,8 @@ import type { RouteRequest } from "../../runtime/http/route.ts";
 import type { ControlView } from "../../runtime/http/view.ts";
 import { type Fields, Refusal } from "../../runtime/powerdns/fields.ts";
 import { service as zoneService } from "../zones/service.ts";
-import { documentOf, withBody } from "./body.ts";
-import { type Call, parameterOf } from "./call.ts";
+import { parseJsonBody, withBody } from "./body.ts";
+import { type Call, readQueryParameter } from "./call.ts";
 import * as cryptokeys from "./cryptokeys.ts";
 import { changeZone, createZone, deleteZone } from "./manage.ts";
 import { addMetadata, deleteMetadata, getMetadata, listMetadata, putMetadata } from "./metadata.ts";
@@ -42,7 +42,7 @@ const operations = {
 
 export type Operation = keyof typeof operations;
 
-export async function run(
+export async function runPowerDnsOperation(
   operation: Operation,
   view: ControlView,
   request: RouteRequest,
@@ -51,7 +51,7 @@ export async function run(
   const handle = async (octets: Buffer): Promise<Reply> => {
     let parsed: Promise<Fields> | null = null;
     const document = (): Promise<Fields> => {
-      parsed ??= documentOf(octets);
+      parsed ??= parseJsonBody(octets);
       return parsed;
     };
 
@@ -59,7 +59,7 @@ export async function run(
     const call = { host, zones: view.get(zoneService), request, document, audited };
     // Other unknown parameters are ignored, but ignoring this one would make a change that the
     // client does not expect.
-    if (parameterOf(call, "dryRun") !== undefined)
+    if (readQueryParameter(call, "dryRun") !== undefined)
       throw new Refusal("dryRun: is not possible here");
     return operations[operation](call);
   };

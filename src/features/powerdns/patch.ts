@@ -14,11 +14,11 @@ import { listAt, Refusal } from "../../runtime/powerdns/fields.ts";
 import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import { DELETION, type Edit, readEdits, typeOf } from "../../runtime/powerdns/rrsets.ts";
 import type { ZoneResource } from "../zones/resource.ts";
-import { type Call, zoneOf } from "./call.ts";
-import { readContents } from "./contents.ts";
+import { type Call, requireZone } from "./call.ts";
+import { readZoneContents } from "./contents.ts";
 import { extraKey } from "./extras.ts";
-import { auditedEdits, planEdits } from "./plan.ts";
-import { serialToPass } from "./serials.ts";
+import { describeEditsForAudit, planEdits } from "./plan.ts";
+import { findSerialToExceed } from "./serials.ts";
 
 /**
  * The most attempts. A change is planned again if its rows of extras or steering were changed
@@ -27,7 +27,7 @@ import { serialToPass } from "./serials.ts";
 const TRIES_MAX = 40;
 
 export async function changeRecords(call: Call): Promise<Reply> {
-  const zone = zoneOf(call);
+  const zone = requireZone(call);
   const rrsets = listAt((await call.document())["rrsets"], "rrsets");
   if (rrsets === null) throw new Refusal("rrsets: is missing");
   const edits = await finishInSlices(readEdits(rrsets, nameFromText(zone.zone)!, false));
@@ -46,7 +46,7 @@ export async function replaceRecords(
     throw new Refusal("rrsets: need a SOA, since they replace all records of the zone");
   }
 
-  const present = await readContents(call.host, zone.zone);
+  const present = await readZoneContents(call.host, zone.zone);
   const edits = new Map<string, Edit>();
   /** Every present RRset is deleted, unless the request has it again. */
   function* collectEdits(): Generator<void> {
@@ -79,7 +79,7 @@ async function commitEdits(
   edits: readonly Edit[],
 ): Promise<Reply> {
   const { host, zones, request } = call;
-  call.audited["rrsets"] = auditedEdits(edits);
+  call.audited["rrsets"] = describeEditsForAudit(edits);
   if (edits.length === 0) return NO_CONTENT;
 
   for await (const _ of attempts({ count: TRIES_MAX })) {
@@ -88,7 +88,7 @@ async function commitEdits(
     // A change of steered names must raise the serial, for the secondaries that get them flattened
     // into fixed records.
     const serialAbove =
-      serialToPass(attributes, serial, new Date()) ?? (steered === null ? null : serial);
+      findSerialToExceed(attributes, serial, new Date()) ?? (steered === null ? null : serial);
     const result = await zones.changeRecords(zone, {
       serial: null,
       sets,

@@ -17,12 +17,17 @@ import { type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
 import { VALUE_SIZE_MAX } from "../../runtime/telemetry/audit-entry.ts";
 import type { Range, Write } from "../../state/store/transaction.ts";
 import { ownerKeys, zoneScope } from "../../state/store/zone-rows.ts";
-import { namesAt } from "../../steering/resource/steered-names.ts";
+import { findSteeredRows } from "../../steering/resource/steered-names.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
 import { type Call, requireRight } from "./call.ts";
-import { rrsetsAt, temporaryRecords, typeWord, without } from "./contents.ts";
-import { extraKey, extraWrites } from "./extras.ts";
-import { planSteering, type SteeringPlan, steeredIn } from "./steering.ts";
+import {
+  listChallengeRdatas,
+  readServedRRsets,
+  typeToPowerDnsText,
+  withoutRdatas,
+} from "./contents.ts";
+import { extraKey, planExtraWrites } from "./extras.ts";
+import { listSteeredNamesOfZone, planSteering, type SteeringPlan } from "./steering.ts";
 
 /**
  * The rows of extras and steering, which join the transaction of the records. `base` is the version
@@ -62,15 +67,15 @@ export async function planEdits(
   );
   requireRight(refuseWrite(request, apex, [...steering.targets, ...otherLuaEdits]));
 
-  const steeredBefore = steeredIn(host, apex);
-  const servedAt = (owner: Uint8Array) => (isNew ? [] : rrsetsAt(host, apex, owner));
+  const steeredBefore = listSteeredNamesOfZone(host, apex);
+  const servedAt = (owner: Uint8Array) => (isNew ? [] : readServedRRsets(host, apex, owner));
   const hasRecords = ({ owner, type }: Edit): boolean =>
     type === LUA
-      ? namesAt(steeredBefore, nameToText(owner)).length > 0
+      ? findSteeredRows(steeredBefore, nameToText(owner)).length > 0
       : servedAt(owner).some((rrset) => rrset.type === type);
 
   const applicableEdits = ordinaryEdits.filter((edit) => !removesEssential(edit, apex));
-  const challengeRdatas = temporaryRecords(host, apex);
+  const challengeRdatas = listChallengeRdatas(host, apex);
   const sets = await finishInSlices(
     editsToRRsets(applicableEdits, steering, steeredBefore, challengeRdatas),
   );
@@ -78,7 +83,7 @@ export async function planEdits(
   if (!isNew) checkDnames(apex, sets, servedAt);
 
   const reader = isNew ? null : host.store.reader;
-  const writes = await finishInSlices(extraWrites(reader, apex, edits, hasRecords));
+  const writes = await finishInSlices(planExtraWrites(reader, apex, edits, hasRecords));
   if (steering.changes.length === 0) {
     return { sets, also: { base, reads: [], writes }, steered: null };
   }
@@ -146,16 +151,18 @@ function* editsToRRsets(
 
     const name = nameToText(owner);
     const isSteeredIn = (names: typeof before): boolean =>
-      namesAt(names, name).at(-1)?.types.includes(typeText(type)) === true;
+      findSteeredRows(names, name).at(-1)?.types.includes(typeText(type)) === true;
     if (isSteeredIn(after) && (isSteeredIn(before) || records.rdatas.length > 0)) {
-      const { policy } = namesAt(after, name).at(-1)!;
+      const { policy } = findSteeredRows(after, name).at(-1)!;
       throw new Refusal(`${name} ${typeText(type)} is answered by the policy ${policy}`);
     }
 
     const set = { owner, type, ttl: records.ttl, rdatas: records.rdatas };
     const challenges = type === Type.TXT ? challengeRdatas.get(extraKey(name, type)) : undefined;
     sets.push(
-      challenges ? { ...set, rdatas: [...without(set, challenges).rdatas, ...challenges] } : set,
+      challenges
+        ? { ...set, rdatas: [...withoutRdatas(set, challenges).rdatas, ...challenges] }
+        : set,
     );
   }
   return sets;
@@ -208,7 +215,7 @@ function* checkDynamics(
       (type) => type === dynamicType || [type, dynamicType].includes(Type.CNAME),
     );
     if (conflictingType !== undefined) {
-      const both = `${typeWord(conflictingType)} records and a dynamic ${typeWord(dynamicType)} record`;
+      const both = `${typeToPowerDnsText(conflictingType)} records and a dynamic ${typeToPowerDnsText(dynamicType)} record`;
       throw new Refusal(`${name} cannot have both ${both}`);
     }
     yield;
@@ -219,7 +226,7 @@ function* checkDynamics(
  * Describes the edits for the audit log. A text that the log would cut begins with all names, so
  * that long contents cannot hide any of them.
  */
-export function auditedEdits(edits: readonly Edit[]): string {
+export function describeEditsForAudit(edits: readonly Edit[]): string {
   const count = edits.length > 1 ? `${edits.length} RRsets: ` : "";
   // More RRsets than this can never fit into the log entry.
   const shownEdits = edits.slice(0, VALUE_SIZE_MAX);
@@ -229,7 +236,8 @@ export function auditedEdits(edits: readonly Edit[]): string {
   return `${count}${shownEdits.map(nameEdit).join("; ")}. In full: ${text}`;
 }
 
-const nameEdit = ({ owner, type }: Edit): string => `${nameToText(owner)} ${typeWord(type)}`;
+const nameEdit = ({ owner, type }: Edit): string =>
+  `${nameToText(owner)} ${typeToPowerDnsText(type)}`;
 
 function describeEdit(edit: Edit): string {
   const { records } = edit;

@@ -7,21 +7,22 @@ import { isSubdomain, lowerName, nameFromText, nameToText } from "../../dns/prot
 import { type Reply, TEXT_MEDIA } from "../../runtime/http/problem.ts";
 import { mayRead } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
-import { idOf, nameAt, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
+import { nameAt, nameToPowerDnsId, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
 import { documentReply, listPieces, piecesReply } from "../../runtime/powerdns/protocol.ts";
 import { typeOf } from "../../runtime/powerdns/rrsets.ts";
 import type { ZoneResource } from "../zones/resource.ts";
-import { type Call, isShown, parameterOf, zoneOf } from "./call.ts";
-import { type RRsetDocument, readContents, typeWord } from "./contents.ts";
+import { type Call, isShown, readQueryParameter, requireZone } from "./call.ts";
+import { type RRsetDocument, readZoneContents, typeToPowerDnsText } from "./contents.ts";
 import { reserveCopy } from "./copies.ts";
-import { zoneDetails, zoneOutline, zoneSummary } from "./settings.ts";
+import { buildZoneDetails, buildZoneOutline, buildZoneSummary } from "./settings.ts";
 
 export function listZones(call: Call): Reply {
   const { zones } = call;
-  const name = parameterOf(call, "zone");
+  const name = readQueryParameter(call, "zone");
   const resources =
     name === undefined ? zones.resources() : [zones.resource(nameToText(nameAt(name, "zone")))];
-  const describe = parameterOf(call, "dnssec") === "false" ? zoneOutline : zoneSummary;
+  const describe =
+    readQueryParameter(call, "dnssec") === "false" ? buildZoneOutline : buildZoneSummary;
   function* summaries(): Generator<object | null> {
     for (const zone of resources) yield isListed(call, zone) ? describe(call.host, zone) : null;
   }
@@ -31,10 +32,11 @@ export function listZones(call: Call): Reply {
 const isListed = ({ request }: Call, zone: ZoneResource | null): zone is ZoneResource =>
   zone !== null && isShown(zone) && mayRead(request, zone.zone);
 
-export const getZone = (call: Call): Promise<Reply> => zoneReply(call, zoneOf(call), 200);
+export const getZone = (call: Call): Promise<Reply> =>
+  makePowerDnsZoneReply(call, requireZone(call), 200);
 
 export function wantsRRsets(call: Call): boolean {
-  const value = parameterOf(call, "rrsets") ?? "true";
+  const value = readQueryParameter(call, "rrsets") ?? "true";
   if (value === "true" || value === "false") return value === "true";
   throw new Refusal(`rrsets: ${quoted(value)} is neither true nor false`);
 }
@@ -43,20 +45,24 @@ export function wantsRRsets(call: Call): boolean {
  * Replies with a zone and its RRsets, filtered by the parameters `rrsets`, `rrset_name` and
  * `rrset_type`.
  */
-export async function zoneReply(call: Call, zone: ZoneResource, status: number): Promise<Reply> {
+export async function makePowerDnsZoneReply(
+  call: Call,
+  zone: ZoneResource,
+  status: number,
+): Promise<Reply> {
   const { host } = call;
-  if (!wantsRRsets(call)) return documentReply(zoneDetails(host, zone), status);
+  if (!wantsRRsets(call)) return documentReply(buildZoneDetails(host, zone), status);
 
-  const name = parameterOf(call, "rrset_name");
+  const name = readQueryParameter(call, "rrset_name");
   const owner = name === undefined ? null : parseOwnerParameter(name);
   if (owner !== null && !isSubdomain(owner, nameFromText(zone.zone)!)) {
-    return documentReply({ ...zoneDetails(host, zone), rrsets: [] }, status);
+    return documentReply({ ...buildZoneDetails(host, zone), rrsets: [] }, status);
   }
 
-  const typeParameter = owner === null ? "ANY" : (parameterOf(call, "rrset_type") ?? "ANY");
-  const type = typeWord(typeOf(typeParameter));
-  const { serial, rrsets, release } = await readContents(host, zone.zone, owner);
-  const head = JSON.stringify(zoneDetails(host, { ...zone, serial: serial ?? 0 }));
+  const typeParameter = owner === null ? "ANY" : (readQueryParameter(call, "rrset_type") ?? "ANY");
+  const type = typeToPowerDnsText(typeOf(typeParameter));
+  const { serial, rrsets, release } = await readZoneContents(host, zone.zone, owner);
+  const head = JSON.stringify(buildZoneDetails(host, { ...zone, serial: serial ?? 0 }));
   function* pieces(): Generator<string> {
     yield `${head.slice(0, -1)},"rrsets":`;
     yield* listPieces(
@@ -75,7 +81,7 @@ function parseOwnerParameter(text: string): Uint8Array {
 
 /** Replies with the zone as a master file, wrapped in JSON if the client accepts that. */
 export function exportZone(call: Call): Reply {
-  const { zone } = zoneOf(call);
+  const { zone } = requireZone(call);
   const { file, release } = copyZoneFile(call, zone);
   if (!call.request.accept.includes("application/json")) {
     return { ...piecesReply(file, 200, TEXT_MEDIA), release };
@@ -107,9 +113,12 @@ const OBJECT_TYPES = ["all", "zone", "record", "comment"];
 
 /** Finds zones by name, records by name or content, and comments by content. It reads all zones. */
 export async function search(call: Call): Promise<Reply> {
-  const pattern = (parameterOf(call, "q") ?? "").toLowerCase();
-  const maxResults = Math.min(Number(parameterOf(call, "max") || RESULTS_DEFAULT), RESULTS_MAX);
-  const wantedType = parameterOf(call, "object_type") || "all";
+  const pattern = (readQueryParameter(call, "q") ?? "").toLowerCase();
+  const maxResults = Math.min(
+    Number(readQueryParameter(call, "max") || RESULTS_DEFAULT),
+    RESULTS_MAX,
+  );
+  const wantedType = readQueryParameter(call, "object_type") || "all";
 
   if (pattern === "" || pattern.length > PATTERN_MAX) {
     throw new Refusal(`q: must have 1 to ${PATTERN_MAX} characters`);
@@ -119,7 +128,8 @@ export async function search(call: Call): Promise<Reply> {
     throw new Refusal(`object_type: must be one of ${OBJECT_TYPES.join(", ")}`);
   }
 
-  const matchesPattern = (text: string): boolean => matches(pattern, text.toLowerCase());
+  const matchesPattern = (text: string): boolean =>
+    matchesWildcardPattern(pattern, text.toLowerCase());
   const results: object[] = [];
   const addResult = <T extends { readonly object_type: string }>(result: T): void => {
     if (wantedType === "all" || wantedType === result.object_type) results.push(result);
@@ -133,14 +143,14 @@ export async function search(call: Call): Promise<Reply> {
       const name = zone.zone;
       apexes.push(name);
       if (matchesName(matchesPattern, name))
-        addResult({ object_type: "zone", zone_id: idOf(name), name });
+        addResult({ object_type: "zone", zone_id: nameToPowerDnsId(name), name });
     }
   }
   await finishInSlices(searchZoneNames());
 
   for (const zone of wantedType === "zone" ? [] : apexes) {
     if (results.length >= maxResults) break;
-    const { rrsets, release } = await readContents(call.host, zone);
+    const { rrsets, release } = await readZoneContents(call.host, zone);
     function* searchRRsets(): Generator<void> {
       for (const rrset of rrsets) {
         if (results.length >= maxResults) return;
@@ -161,7 +171,7 @@ const matchesName = (matchesPattern: TextTest, name: string): boolean =>
 
 function findInRRset(zone: string, rrset: RRsetDocument, matchesPattern: TextTest) {
   const { name, type, ttl } = rrset;
-  const place = { name, type, zone, zone_id: idOf(zone) };
+  const place = { name, type, zone, zone_id: nameToPowerDnsId(zone) };
   const ownerMatches = matchesName(matchesPattern, name);
   const records = rrset.records.filter(
     ({ content }) => ownerMatches || matchesName(matchesPattern, content),
@@ -177,7 +187,7 @@ function findInRRset(zone: string, rrset: RRsetDocument, matchesPattern: TextTes
  * Matches a text against a pattern in which `*` stands for any text and `?` for one character. A
  * regular expression could take exponential time.
  */
-export function matches(pattern: string, text: string): boolean {
+export function matchesWildcardPattern(pattern: string, text: string): boolean {
   // After a mismatch, the last `*` takes one more character, and the comparison resumes behind it.
   let lastStar = -1;
   let resumeAt = 0;

@@ -31,7 +31,8 @@ export const dialectRows: readonly RouteRow[] = table.map(([method, path, operat
   // Some clients send a body with every request, and some with a wrong media type.
   ...(method === "GET" ? {} : { upload: "JSON", bodyMax: BODY_MAX }),
   replies: [],
-  handle: async (view, request) => (await import("./operations.ts")).run(operation, view, request),
+  handle: async (view, request) =>
+    (await import("./operations.ts")).runPowerDnsOperation(operation, view, request),
 }));
 
 /**
@@ -49,7 +50,7 @@ export function discoveryReply(headers: Readonly<Record<string, unknown>>): Repl
  * Converts an error reply to the format of PowerDNS if the URL belongs to its API. This includes
  * the errors of authentication.
  */
-export function inDialect(url: string, reply: Reply): Reply {
+export function toPowerDnsError(url: string, reply: Reply): Reply {
   if (reply.media !== PROBLEM_MEDIA || !url.startsWith(SERVERS)) return reply;
   const { detail, reasons = [] } = reply.document as Problem;
   const body = `${JSON.stringify({ error: [detail, ...reasons].join(" ") })}\n`;

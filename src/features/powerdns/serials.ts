@@ -26,13 +26,17 @@ function computeSerialFloor(
 }
 
 /** Returns the serial of a new zone whose request has the serial `given`. */
-export function firstSerial(attributes: Attributes, given: number, now: Date): number {
+export function chooseFirstApiSerial(attributes: Attributes, given: number, now: Date): number {
   if (attributes["soa_edit_api"] === undefined) return given;
   return Math.max(computeSerialFloor(attributes, now), nextCount(given));
 }
 
 /** Returns the serial that the next change must exceed, or null if an increment is enough. */
-export function serialToPass(attributes: Attributes, serial: number, now: Date): number | null {
+export function findSerialToExceed(
+  attributes: Attributes,
+  serial: number,
+  now: Date,
+): number | null {
   const floor = computeSerialFloor(attributes, now);
   return floor > serial + 1 && serialNewer(floor, serial) ? floor - 1 : null;
 }

@@ -6,11 +6,11 @@
 
 import { version } from "../../base/system/version.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { countingReaders, queriesOf } from "../../runtime/dataplane/reader-counts.ts";
+import { countReaderQueries, listCountingReaders } from "../../runtime/dataplane/reader-counts.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
 import { nameAt, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
 import { documentReply, SERVER, SERVERS } from "../../runtime/powerdns/protocol.ts";
-import { type Call, parameterOf, zoneOf } from "./call.ts";
+import { type Call, readQueryParameter, requireZone } from "./call.ts";
 
 const SERVER_DOCUMENT = {
   config_url: `${SERVER}/config{/config_setting}`,
@@ -43,26 +43,26 @@ export function getStatistics(call: Call): Reply {
   if (request.rights !== undefined)
     throw new Refusal("Statistics need a token that is not limited by `rights`", 403);
 
-  const readers = countingReaders(host.data);
+  const readers = listCountingReaders(host.data);
   const values = {
-    queries: readers.reduce((sum, { reader }) => sum + queriesOf(host.memory, reader), 0),
+    queries: readers.reduce((sum, { reader }) => sum + countReaderQueries(host.memory, reader), 0),
     "real-memory-usage": process.memoryUsage.rss(),
     uptime: Math.floor(process.uptime()),
   };
 
-  const wanted = parameterOf(call, "statistic") ?? "";
+  const wanted = readQueryParameter(call, "statistic") ?? "";
   const rows = Object.entries(values).filter(([name]) => wanted === "" || name === wanted);
   if (rows.length === 0) throw new Refusal(`statistic: there is no ${quoted(wanted)}`);
   return documentReply(rows.map(([name, n]) => ({ name, type: "StatisticItem", value: `${n}` })));
 }
 
 export function flushCache(call: Call): Reply {
-  call.audited["domain"] = nameToText(nameAt(parameterOf(call, "domain"), "domain"));
+  call.audited["domain"] = nameToText(nameAt(readQueryParameter(call, "domain"), "domain"));
   return documentReply({ count: 0, result: "Azimuth has no cache of its zones" });
 }
 
 export function rectify(call: Call): Reply {
-  zoneOf(call);
+  requireZone(call);
   return documentReply({ result: "Azimuth has nothing to rectify" });
 }
 
@@ -71,12 +71,12 @@ export function rectify(call: Call): Reply {
  * and give up if it fails.
  */
 export async function notify(call: Call): Promise<Reply> {
-  const result = await call.zones.zoneAction(zoneOf(call).zone, "notify");
+  const result = await call.zones.zoneAction(requireZone(call).zone, "notify");
   return documentReply({ result: result?.ok ? "Notification queued" : "No server to notify" });
 }
 
 export async function retrieve(call: Call): Promise<Reply> {
-  const { zone } = zoneOf(call, "manage");
+  const { zone } = requireZone(call, "manage");
   const result = await call.zones.zoneAction(zone, "retransfer");
   if (!result?.ok)
     throw new Refusal(`${zone}: ${result?.reasons.join("; ") ?? "there is no such zone"}`);

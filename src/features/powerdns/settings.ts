@@ -9,9 +9,9 @@ import { serialAdd } from "../../dns/zone/serial.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import {
   type Fields,
-  idOf,
   isMissing,
   nameOfId,
+  nameToPowerDnsId,
   quoted,
   Refusal,
   textAt,
@@ -22,7 +22,7 @@ import { DEFAULTS } from "../../steering/resource/added-lists.ts";
 import { parseServer, printServer } from "../../steering/resource/server-address.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { ZoneProperties, ZoneResource } from "../zones/resource.ts";
-import { dnssecAfter, isSigned, nsec3Of } from "./signing.ts";
+import { formatNsec3Param, isSigned, resolveDnssecOption } from "./signing.ts";
 
 const KINDS: Readonly<Record<string, string>> = {
   native: "Native",
@@ -47,23 +47,23 @@ function findZoneKind({ loop }: Host, { zone, role, isCatalog, attributes }: Zon
 }
 
 /** Formats the address of a server as PowerDNS does, without the port if that is 53. */
-export function serverText(text: string): string {
+export function formatPowerDnsServer(text: string): string {
   const server = parseServer(text, 53);
   if (typeof server === "string") return text;
   return server.port === 53 ? server.host : printServer(server);
 }
 
 /** Builds the fields of the zone object that do not depend on signing. */
-export function zoneOutline(host: Host, zone: ZoneResource) {
+export function buildZoneOutline(host: Host, zone: ZoneResource) {
   const { zone: name, serial, attributes, primaries } = zone;
-  const id = idOf(name);
+  const id = nameToPowerDnsId(name);
   return {
     account: attributes["account"] ?? "",
     catalog: attributes["catalog"] ?? "",
     id,
     kind: findZoneKind(host, zone),
     last_check: 0,
-    masters: primaries.map(serverText),
+    masters: primaries.map(formatPowerDnsServer),
     name,
     notified_serial: 0,
     serial,
@@ -71,24 +71,25 @@ export function zoneOutline(host: Host, zone: ZoneResource) {
   };
 }
 
-export function zoneSummary(host: Host, zone: ZoneResource) {
+export function buildZoneSummary(host: Host, zone: ZoneResource) {
   return {
-    ...zoneOutline(host, zone),
+    ...buildZoneOutline(host, zone),
     dnssec: isSigned(host, zone.zone),
     edited_serial: serialAdd(zone.serial, host.loop.signing.factsOf(zone.zone)?.serialOffset ?? 0),
   };
 }
 
-export function zoneDetails(host: Host, zone: ZoneResource) {
+export function buildZoneDetails(host: Host, zone: ZoneResource) {
   const { settings, attributes } = zone;
-  const toKeyIds = (keys: readonly string[]) => keys.map((key) => idOf(keyName(host, key)));
+  const toKeyIds = (keys: readonly string[]) =>
+    keys.map((key) => nameToPowerDnsId(findTsigKeyName(host, key)));
   const { soa_edit_api: serialRule = "" } = attributes;
   return {
-    ...zoneSummary(host, zone),
+    ...buildZoneSummary(host, zone),
     api_rectify: attributes["api_rectify"] === "1",
-    master_tsig_key_ids: toKeyIds(keysIn(settings.allowTransfer)),
+    master_tsig_key_ids: toKeyIds(listKeyOnlyRules(settings.allowTransfer)),
     nsec3narrow: false,
-    nsec3param: nsec3Of(host, zone.zone),
+    nsec3param: formatNsec3Param(host, zone.zone),
     slave_tsig_key_ids: toKeyIds(settings.key === undefined ? [] : [settings.key]),
     soa_edit: attributes["soa_edit"] ?? "",
     // An empty value is left out, because DNSControl cannot read it.
@@ -107,14 +108,14 @@ export const isKeyAlone = (row: AccessRow): row is AccessRow & { readonly key: s
   row.certificate === undefined;
 
 /** Lists the ids of the keys that an access list accepts without any other condition. */
-export const keysIn = (list: AccessList = []): readonly string[] =>
+export const listKeyOnlyRules = (list: AccessList = []): readonly string[] =>
   list.filter(isKeyAlone).map(({ key }) => key);
 
 /**
  * Replaces the entries of a list that `isReplaced` selects with `entries`. `DEFAULTS` stands for
  * the list in `zoneDefaults`; as in PowerDNS, a zone that inherited it goes on inheriting it.
  */
-export function withEntries<T extends AccessRow>(
+export function withReplacedEntries<T extends AccessRow>(
   list: readonly (T | string)[] = [DEFAULTS],
   isReplaced: (row: T | string) => boolean,
   entries: readonly T[],
@@ -124,7 +125,7 @@ export function withEntries<T extends AccessRow>(
   return list.includes(DEFAULTS) ? [...rows, DEFAULTS] : rows;
 }
 
-export function keyName({ configuration }: Host, id: string): string {
+export function findTsigKeyName({ configuration }: Host, id: string): string {
   return configuration.desired().keys.find((key) => key.id === id)?.name ?? id;
 }
 
@@ -132,7 +133,7 @@ export function keyName({ configuration }: Host, id: string): string {
  * Returns the id of the key with this name. `path` is the field of the request, for the refusal if
  * there is no such key.
  */
-export function keyId({ configuration }: Host, name: string, path: string): string {
+export function requireTsigKeyId({ configuration }: Host, name: string, path: string): string {
   const absoluteName = nameOfId(name);
   const match = configuration.desired().keys.find((key) => key.name === absoluteName);
   if (match === undefined) throw new Refusal(`${path}: there is no key ${absoluteName}`);
@@ -145,7 +146,7 @@ type MutableSettings = { -readonly [Key in keyof ZoneSettings]: ZoneSettings[Key
  * Returns the properties `current` with the fields of the request applied. `zone` is null for a new
  * zone.
  */
-export function editedBy(
+export function applyZoneFields(
   host: Host,
   document: Fields,
   current: ZoneProperties,
@@ -154,7 +155,7 @@ export function editedBy(
   const attributes = { ...current.attributes };
   const settings = { ...current.settings };
 
-  settings.dnssec = dnssecAfter(host, document, settings.dnssec, zone?.zone ?? null);
+  settings.dnssec = resolveDnssecOption(host, document, settings.dnssec, zone?.zone ?? null);
   applyAttributeFields(document, attributes);
   applyKindAndMasters(host, document, zone, settings, attributes);
   applyTsigKeyFields(host, document, settings);
@@ -200,7 +201,7 @@ function applyKindAndMasters(
   if (kind === "Native") attributes["kind"] = kind;
   else delete attributes["kind"];
 
-  const oldMasters = zone?.primaries.map(serverText) ?? [];
+  const oldMasters = zone?.primaries.map(formatPowerDnsServer) ?? [];
   const newMasters = isSecondary ? (masters ?? oldMasters) : [];
   if (isSecondary && newMasters.length === 0)
     throw new Refusal("masters: a secondary zone needs one");
@@ -216,13 +217,22 @@ function applyKindAndMasters(
 /** Sets the keys that may transfer the zone, and the key that signs its requests to its masters. */
 function applyTsigKeyFields(host: Host, document: Fields, settings: MutableSettings): void {
   const readKeyIds = (field: string) =>
-    textsAt(document[field], field)?.map((name, i) => keyId(host, name, `${field}.${i}`));
+    textsAt(document[field], field)?.map((name, i) =>
+      requireTsigKeyId(host, name, `${field}.${i}`),
+    );
   const allowedKeys = readKeyIds("master_tsig_key_ids");
   const requestKeys = readKeyIds("slave_tsig_key_ids");
 
-  if (allowedKeys !== undefined && allowedKeys.join() !== keysIn(settings.allowTransfer).join()) {
+  if (
+    allowedKeys !== undefined &&
+    allowedKeys.join() !== listKeyOnlyRules(settings.allowTransfer).join()
+  ) {
     const rows = allowedKeys.map((key) => ({ key, tls: false }));
-    settings.allowTransfer = withEntries<AccessRow>(settings.allowTransfer, isKeyAlone, rows);
+    settings.allowTransfer = withReplacedEntries<AccessRow>(
+      settings.allowTransfer,
+      isKeyAlone,
+      rows,
+    );
   }
 
   if ((requestKeys?.length ?? 0) > 1)
@@ -243,5 +253,5 @@ function parseKind(value: unknown): string {
 function parseMaster(text: string, index: number): string {
   const server = parseServer(text, 53);
   if (typeof server === "string") throw new Refusal(`masters.${index}: ${quoted(text)}: ${server}`);
-  return serverText(text);
+  return formatPowerDnsServer(text);
 }

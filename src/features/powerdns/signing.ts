@@ -10,10 +10,10 @@ import {
   DEFAULT_ALGORITHM,
   isKeyState,
   type KeyState,
-  specOf,
+  signingSpecFromState,
 } from "../../serving/sign/key-state.ts";
 import { readKeyRow } from "../../state/store/key-rows.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { DEFAULT_SIGNING, readDnssec } from "../../steering/resource/signing.ts";
 import type { SigningPolicy } from "../../steering/resource/types.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
@@ -21,7 +21,7 @@ import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 const NSEC3 = "1 0 0 -";
 
 /** Reads the keys of a zone from the store. Returns null if it has none. */
-export function keyStateOf({ store }: Host, apex: string): KeyState | null {
+export function readZoneKeyState({ store }: Host, apex: string): KeyState | null {
   const state = readKeyRow(store.reader, apex)?.state;
   return isKeyState(state) && state.keys.length > 0 ? state : null;
 }
@@ -32,17 +32,19 @@ export function keyStateOf({ store }: Host, apex: string): KeyState | null {
  * existing keys.
  */
 export function isSigned(host: Host, apex: string): boolean {
-  const setting = zoneAt(host.configuration.desired(), apex)?.dnssec;
+  const setting = findZoneByApex(host.configuration.desired(), apex)?.dnssec;
   if (setting !== undefined) return setting !== "off";
   return (host.loop.signing.factsOf(apex)?.windows.length ?? 0) > 0;
 }
 
 /** Returns the value of the field `nsec3param`, which is empty unless the zone uses NSEC3. */
-export function nsec3Of(host: Host, apex: string): string {
+export function formatNsec3Param(host: Host, apex: string): string {
   if (!isSigned(host, apex)) return "";
-  const setting = zoneAt(host.configuration.desired(), apex)?.dnssec;
-  const state = keyStateOf(host, apex);
-  const denial = (typeof setting === "object" && setting.denial) || (state && specOf(state).denial);
+  const setting = findZoneByApex(host.configuration.desired(), apex)?.dnssec;
+  const state = readZoneKeyState(host, apex);
+  const denial =
+    (typeof setting === "object" && setting.denial) ||
+    (state && signingSpecFromState(state).denial);
   return denial === "nsec3" ? NSEC3 : "";
 }
 
@@ -59,7 +61,7 @@ function findDefaultPolicy(host: Host): SigningPolicy | null {
  * Returns the id of a signing policy with this algorithm, for the option `dnssec`. With null, any
  * algorithm will do.
  */
-export function dnssecFor(host: Host, algorithm: number | null): string {
+export function choosePolicyForAlgorithm(host: Host, algorithm: number | null): string {
   const defaultPolicy = findDefaultPolicy(host) ?? DEFAULT_SIGNING;
   // Policies with any of these options are made for particular zones, and are left out.
   const generalPolicies = (host.configuration.desired().signing ?? []).filter(
@@ -76,8 +78,8 @@ export function dnssecFor(host: Host, algorithm: number | null): string {
 }
 
 function findZonePolicy(host: Host, apex: string): SigningPolicy | null {
-  const setting = zoneAt(host.configuration.desired(), apex)?.dnssec;
-  return typeof setting === "object" ? setting : (keyStateOf(host, apex)?.policy ?? null);
+  const setting = findZoneByApex(host.configuration.desired(), apex)?.dnssec;
+  return typeof setting === "object" ? setting : (readZoneKeyState(host, apex)?.policy ?? null);
 }
 
 /**
@@ -99,7 +101,7 @@ function findNsec3Variant({ configuration }: Host, policy: SigningPolicy): strin
  * Returns the option `dnssec` that results from a request; undefined means that `zoneDefaults`
  * applies. `apex` is null for a new zone.
  */
-export function dnssecAfter(
+export function resolveDnssecOption(
   host: Host,
   document: Fields,
   current: ZoneSettings["dnssec"],
@@ -125,7 +127,9 @@ export function dnssecAfter(
   const willBeSigned = requested === true || (wasSigned && (requested !== false || apex === null));
 
   const hasNsec3 =
-    wasSigned && apex !== null ? nsec3Of(host, apex) !== "" : defaultPolicy?.denial === "nsec3";
+    wasSigned && apex !== null
+      ? formatNsec3Param(host, apex) !== ""
+      : defaultPolicy?.denial === "nsec3";
   const parameters = isMissing(document["nsec3param"])
     ? ""
     : textAt(document["nsec3param"], "nsec3param");

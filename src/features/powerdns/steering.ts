@@ -21,13 +21,17 @@ import { Refusal } from "../../runtime/powerdns/fields.ts";
 import { DELETION, type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
 import { findOwnKind } from "../../steering/discovery/addresses.ts";
 import { valueAt } from "../../steering/resource/place.ts";
-import { namesAt, packedNames, withNames } from "../../steering/resource/steered-names.ts";
+import {
+  findSteeredRows,
+  toPackedNames,
+  withNames,
+} from "../../steering/resource/steered-names.ts";
 import type { SteeredNames, Steering } from "../../steering/resource/types.ts";
 import type { DynamicRecord } from "../../steering/translate/octodns/dynamic.ts";
 import {
-  dynamicRows,
+  buildDynamicPolicyId,
+  buildDynamicRows,
   POP_ROW,
-  policyIdOf,
   type Surroundings,
 } from "../../steering/translate/octodns/dynamic-rows.ts";
 import { SharedMaps } from "../../steering/translate/octodns/shared-maps.ts";
@@ -39,10 +43,10 @@ export interface SentDynamic {
   readonly content: string;
 }
 
-export const steeredIn = ({ loop }: Host, apex: string): SteeredNames =>
+export const listSteeredNamesOfZone = ({ loop }: Host, apex: string): SteeredNames =>
   loop.core.zones.get(apex)?.zone.steered ?? [];
 
-export async function sentDynamics(host: Host, apex: string): Promise<readonly SentDynamic[]> {
+export async function readSentDynamics(host: Host, apex: string): Promise<readonly SentDynamic[]> {
   const resources = host.services.get(resourceService);
   const keys = listDynamicOwners(host, apex).map(
     (id) => ({ kind: "names", parent: apex, id }) as const,
@@ -50,7 +54,7 @@ export async function sentDynamics(host: Host, apex: string): Promise<readonly S
   const names = await Promise.all(keys.map((key) => resources.read(key)));
   return names.flatMap((resource) =>
     resource?.note === undefined ||
-    valueAt(resource.value, ["policy"]) !== policyIdOf(apex, resource.id)
+    valueAt(resource.value, ["policy"]) !== buildDynamicPolicyId(apex, resource.id)
       ? []
       : [{ name: resource.id, ...(JSON.parse(resource.note) as Omit<SentDynamic, "name">) }],
   );
@@ -62,9 +66,9 @@ export async function sentDynamics(host: Host, apex: string): Promise<readonly S
  * operator has so many.
  */
 function listDynamicOwners(host: Host, apex: string): readonly string[] {
-  return groupKeys(packedNames(steeredIn(host, apex)), ALIKE_MAX)
+  return groupKeys(toPackedNames(listSteeredNamesOfZone(host, apex)), ALIKE_MAX)
     .flatMap(({ value: steering, keys: owners }) =>
-      owners.filter((owner) => steering.at(-1)!.policy === policyIdOf(apex, owner)),
+      owners.filter((owner) => steering.at(-1)!.policy === buildDynamicPolicyId(apex, owner)),
     )
     .sort();
 }
@@ -91,10 +95,11 @@ export async function planSteering(
   isLimited = false,
 ): Promise<SteeringPlan> {
   const dynamics = edits.filter(({ type, records }) => type === LUA && records !== null);
-  if (dynamics.length === 0) return { changes: [], steered: steeredIn(host, apex), targets: [] };
+  if (dynamics.length === 0)
+    return { changes: [], steered: listSteeredNamesOfZone(host, apex), targets: [] };
 
   const resources = host.services.get(resourceService);
-  const served = steeredIn(host, apex);
+  const served = listSteeredNamesOfZone(host, apex);
   const surroundings = { ...(await readSurroundings(resources)), isLimited };
   const ownAddresses = isLimited && surroundings.hasProbe ? listInterfaceAddresses() : null;
   const maps = SharedMaps.ofResources(
@@ -106,9 +111,9 @@ export async function planSteering(
 
   for (const edit of dynamics) {
     const name = nameToText(edit.owner);
-    const policyId = policyIdOf(apex, name);
+    const policyId = buildDynamicPolicyId(apex, name);
     const { dynamic } = edit.records!;
-    const before = (draft.changedNames.get(name) ?? namesAt(served, name)).at(-1);
+    const before = (draft.changedNames.get(name) ?? findSteeredRows(served, name)).at(-1);
 
     // A name that the operator steers is never changed (S1).
     if (before !== undefined && before.policy !== policyId) {
@@ -192,7 +197,7 @@ function addDynamic(
   surroundings: Surroundings,
 ): void {
   const { ttl, contents } = edit.records!;
-  const rows = dynamicRows(policyId, dynamic, ttl, surroundings);
+  const rows = buildDynamicRows(policyId, dynamic, ttl, surroundings);
   if (typeof rows === "string") throw new Refusal(`${name}: ${rows}`);
 
   for (const pool of rows.pools) putChange(draft, "pools", ...pool);

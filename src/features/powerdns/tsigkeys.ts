@@ -12,7 +12,7 @@
 import { randomBytes } from "node:crypto";
 import { isBase64 } from "../../base/common/text.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { MAC_SIZES, tsigAlgorithmOf, tsigAlgorithms } from "../../dns/protocol/tsig-record.ts";
+import { MAC_SIZES, parseTsigAlgorithm, tsigAlgorithms } from "../../dns/protocol/tsig-record.ts";
 import {
   putKey,
   type StoredKey,
@@ -23,16 +23,16 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
 import {
   type Fields,
-  idOf,
   nameAt,
   nameOfId,
+  nameToPowerDnsId,
   Refusal,
   textAt,
 } from "../../runtime/powerdns/fields.ts";
 import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import type { TsigKey, Zone } from "../../steering/resource/types.ts";
-import { type Call, secretDocument } from "./call.ts";
+import { type Call, parseSecretBody } from "./call.ts";
 
 /** The most characters of a secret, as in the configuration files. */
 const SECRET_MAX = 1024;
@@ -66,7 +66,7 @@ function requireApiKey(call: Call): TsigKey {
 
 const makeKeyDocument = ({ name, algorithm, secret }: NamedKey, showsSecret: boolean) => ({
   algorithm,
-  id: idOf(name),
+  id: nameToPowerDnsId(name),
   key: showsSecret ? secret : "",
   name: name.slice(0, -1),
   type: "TSIGKey",
@@ -90,7 +90,7 @@ export function getTsigKey(call: Call): Reply {
 
 export async function createTsigKey(call: Call): Promise<Reply> {
   requireKeyList(call);
-  const { name, algorithm, secret } = readKeyFields(await secretDocument(call), 400);
+  const { name, algorithm, secret } = readKeyFields(await parseSecretBody(call), 400);
   if (name === undefined || algorithm === undefined)
     throw new Refusal("A key needs name and algorithm");
   Object.assign(call.audited, { name, algorithm });
@@ -111,7 +111,7 @@ export async function createTsigKey(call: Call): Promise<Reply> {
 
 export async function changeTsigKey(call: Call): Promise<Reply> {
   requireKeyList(call);
-  const fields = readKeyFields(await secretDocument(call), 422);
+  const fields = readKeyFields(await parseSecretBody(call), 422);
   const { secret, ...publicFields } = fields;
   Object.assign(call.audited, publicFields, secret && { secret: "(replaced)" });
 
@@ -148,7 +148,7 @@ function readKeyFields(document: Fields, status: number): Partial<NamedKey> {
     throw new Refusal(`key: must be base64 of at most ${SECRET_MAX} characters`);
   }
 
-  const algorithm = tsigAlgorithmOf(readText("algorithm"));
+  const algorithm = parseTsigAlgorithm(readText("algorithm"));
   if (algorithm === null && readText("algorithm") !== "") {
     throw new Refusal(`algorithm: must be one of ${tsigAlgorithms.join(", ")}`, status);
   }

@@ -8,7 +8,7 @@
  * first probes. An unreadable file does not prevent a start: its endpoints are then treated as new.
  */
 
-import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, parseRows, type ReadStatus } from "../../state/files/state-file.ts";
 import {
   type Delay,
   delayPhases,
@@ -21,7 +21,7 @@ const VERSION = 1;
 /** Enough for all endpoints of the largest configuration, in both address families. */
 const SIZE_MAX = 64 * 1024 * 1024;
 
-const file = stateFile(DELAYS_FILE_NAME, {
+const file = defineStateFile(DELAYS_FILE_NAME, {
   sizeMax: SIZE_MAX,
   indent: 1,
   parse: (document) => parseRows(document, "endpoints", parseRow),
@@ -30,7 +30,7 @@ const file = stateFile(DELAYS_FILE_NAME, {
 type Delays = ReadonlyMap<string, EndpointDelays>;
 
 /** Builds the rows of the file. Adding `offsetMs` converts the times of the delays to UNIX time. */
-export function delayRows(delays: Delays, offsetMs: number): readonly object[] {
+export function buildDelayRows(delays: Delays, offsetMs: number): readonly object[] {
   return [...delays].flatMap(([endpoint, endpointDelays]) =>
     delayWays.flatMap((way) => {
       const delay = endpointDelays[way];
@@ -43,7 +43,7 @@ export function delayRows(delays: Delays, offsetMs: number): readonly object[] {
 
 /** Throws errors of the file system. */
 export function writeDelays(stateFolder: string, delays: Delays, offsetMs: number): void {
-  file.write(stateFolder, { version: VERSION, endpoints: delayRows(delays, offsetMs) });
+  file.write(stateFolder, { version: VERSION, endpoints: buildDelayRows(delays, offsetMs) });
 }
 
 export interface DelaysRead extends ReadStatus {

@@ -7,7 +7,7 @@
  * An unreadable file does not prevent a start. Clients then return to endpoints at once.
  */
 
-import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, parseRows, type ReadStatus } from "../../state/files/state-file.ts";
 import type { PlaceStatuses } from "../../steering/health/speakers.ts";
 import type { EarlierTarget } from "../../steering/planning/earlier.ts";
 import { START_MS } from "../../steering/planning/starts.ts";
@@ -17,7 +17,7 @@ const VERSION = 1;
 /** Enough for all targets of the largest configuration. */
 const SIZE_MAX = 64 * 1024 * 1024;
 
-const file = stateFile(HEALTH_FILE_NAME, {
+const file = defineStateFile(HEALTH_FILE_NAME, {
   sizeMax: SIZE_MAX,
   indent: 1,
   parse: (document) => parseRows(document, "targets", parseRow),

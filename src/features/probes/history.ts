@@ -6,7 +6,7 @@
 
 import type { Transition } from "../../runtime/telemetry/transitions.ts";
 import type { EndpointStatus } from "../../state/documents/documents.ts";
-import { stretchesOf } from "./strip.ts";
+import { listStatusStretches } from "./strip.ts";
 
 /** The most states in one history. An endpoint that flaps has thousands. */
 const STATES_MAX = 40;
@@ -36,7 +36,7 @@ export function createHistory(
   );
 
   return (id, status) =>
-    stretchesOf(status, byId.get(id) ?? [], window, stops)
+    listStatusStretches(status, byId.get(id) ?? [], window, stops)
       .slice(-STATES_MAX)
       .map(({ status, from }) => {
         const atMs = Math.round(sinceMs + from * (window.toMs - sinceMs));

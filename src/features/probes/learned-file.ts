@@ -7,7 +7,7 @@
  * it. An unreadable file does not prevent a start: everything is then learned again.
  */
 import * as z from "zod";
-import { type StateRead, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, type StateRead } from "../../state/files/state-file.ts";
 import { learnedBalanceSchema } from "../../steering/planning/estimate-check.ts";
 import type { Learned } from "../../steering/planning/learned.ts";
 
@@ -22,7 +22,7 @@ export interface SavedSteering {
   readonly savedAt: number;
 }
 
-const file = stateFile<SavedSteering>(LEARNED_FILE_NAME, {
+const file = defineStateFile<SavedSteering>(LEARNED_FILE_NAME, {
   sizeMax: SIZE_MAX,
   isPadded: true,
   parse(document) {

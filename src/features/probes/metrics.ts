@@ -12,18 +12,18 @@
 import type { CoreView } from "../../reconciler/core/state.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 import type { Transition } from "../../runtime/telemetry/transitions.ts";
-import { downForOf } from "../../steering/health/endpoint-status.ts";
+import { listRegionalOutages } from "../../steering/health/endpoint-status.ts";
 import type { Track } from "../../steering/health/track.ts";
 import { healthStatuses } from "../../steering/health/types.ts";
-import { loadOf, resourcesOf } from "../../steering/planning/loads.ts";
-import { served } from "../../steering/planning/state.ts";
-import { shownEndpoints } from "../../steering/rules/endpoints.ts";
+import { describeEndpointLoad, listEndpointResources } from "../../steering/planning/loads.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
 
 type EndpointLabels = Readonly<Record<"endpoint" | "pool" | "pop", string>>;
 
-export function endpointFamilies(core: CoreView): readonly Family[] {
-  const { endpoints, verdicts } = served(core);
-  const rows = shownEndpoints(endpoints).map(({ id: endpoint, pool, pop }, i) => ({
+export function buildEndpointMetrics(core: CoreView): readonly Family[] {
+  const { endpoints, verdicts } = servingConfiguration(core);
+  const rows = listVisibleEndpoints(endpoints).map(({ id: endpoint, pool, pop }, i) => ({
     labels: { endpoint, pool, pop: pop.id },
     verdict: verdicts[i]!,
   }));
@@ -51,7 +51,7 @@ export function endpointFamilies(core: CoreView): readonly Family[] {
     family(
       "azimuth_endpoint_down_for_region",
       rows.flatMap(({ labels, verdict }) =>
-        downForOf(verdict)
+        listRegionalOutages(verdict)
           .filter(({ browsers }) => !browsers)
           .map(({ region }) => ({ labels: { ...labels, region }, value: 1 })),
       ),
@@ -82,16 +82,16 @@ export function endpointFamilies(core: CoreView): readonly Family[] {
  * Creates the counter of status changes. Its rate reveals an endpoint that flaps between two
  * scrapes.
  */
-export function countChanges(core: CoreView) {
+export function createStatusChangeCounter(core: CoreView) {
   let counts = new Map<string, number>();
-  const listShown = () => shownEndpoints(served(core).endpoints);
+  const listShown = () => listVisibleEndpoints(servingConfiguration(core).endpoints);
   return {
     note({ kind, subject }: Pick<Transition, "kind" | "subject">): void {
       if (kind !== "endpoint") return;
       counts.set(subject, (counts.get(subject) ?? 0) + 1);
       // Discovered endpoints come and go, so the counts of departed ones are dropped when there are
       // too many.
-      if (counts.size <= 2 * served(core).endpoints.endpoints.length) return;
+      if (counts.size <= 2 * servingConfiguration(core).endpoints.endpoints.length) return;
       counts = new Map(listShown().map(({ id }) => [id, counts.get(id) ?? 0]));
     },
     family: (): Family =>
@@ -113,13 +113,13 @@ function buildLoadMetrics(
   endpointLabels: readonly EndpointLabels[],
 ): readonly Family[] {
   const withLoad = endpointLabels.flatMap((labels) => {
-    const load = loadOf(core.loadTable, labels.endpoint);
+    const load = describeEndpointLoad(core.loadTable, labels.endpoint);
     return load === null ? [] : [{ labels, ...load }];
   });
   if (withLoad.length === 0) return [];
 
   const resources = withLoad.flatMap(({ labels }) =>
-    resourcesOf(core.loadTable, labels.endpoint).flatMap(({ name, fact }) =>
+    listEndpointResources(core.loadTable, labels.endpoint).flatMap(({ name, fact }) =>
       fact === null ? [] : [{ labels: { ...labels, resource: name }, ...fact }],
     ),
   );
@@ -169,7 +169,7 @@ function samplePerAddress(
   measure: (track: Track) => number | null,
   choose: (a: number, b: number) => number,
 ) {
-  const { v4, v6, whole } = served(core).targets.endpoints.get(labels.endpoint)!;
+  const { v4, v6, whole } = servingConfiguration(core).targets.endpoints.get(labels.endpoint)!;
   const chosen = new Map<string, number>();
   for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {
     const { address } = core.probed.get(key)!;

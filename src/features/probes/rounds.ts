@@ -33,8 +33,8 @@ import {
   type AttemptMark,
   beginAttempt,
   countsAgainst,
-  cutFamilies,
   endAttempt,
+  listCutFamilies,
   newWays,
   setWayTargets,
   type Ways,
@@ -302,7 +302,7 @@ function buildOutcome(
 
   const countsAgainstTarget = () =>
     target.probe.observe
-      ? !cutFamilies(ways).includes(target.family)
+      ? !listCutFamilies(ways).includes(target.family)
       : countsAgainst(ways, mark, at);
   const isOwnNetworkDown = !result.abstained && result.noWayOut && !countsAgainstTarget();
   const reason = isOwnNetworkDown
@@ -345,7 +345,7 @@ function reportStats(state: State): void {
     const totals = { inFlight, late: schedule.late, probes, failures, abstained };
 
     const { controls, ways } = state;
-    const unreachableFamilies = cutFamilies(ways);
+    const unreachableFamilies = listCutFamilies(ways);
     const families = ([4, 6] as const).filter(
       (family) => unreachableFamilies.includes(family) || controls?.reaches(family) === false,
     );

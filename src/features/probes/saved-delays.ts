@@ -11,11 +11,11 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import { logProblem } from "../../state/files/state-file.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import type { Delays } from "../../steering/planning/delays.ts";
-import { served } from "../../steering/planning/state.ts";
-import { DELAYS_FILE_NAME, delayRows, readDelays, writeDelays } from "./delays-file.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { buildDelayRows, DELAYS_FILE_NAME, readDelays, writeDelays } from "./delays-file.ts";
 
 /** Least time between two writes. Milliseconds. */
 const WRITE_MS = 1000;
@@ -41,27 +41,28 @@ export function createSavedDelays(options: SavedDelaysOptions): SavedDelays {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const offsetMs = (): number => unixNow() - now();
   const loaded = readDelays(stateFolder, offsetMs(), now());
-  logProblem(log, DELAYS_FILE_NAME, loaded);
+  logReadProblem(log, DELAYS_FILE_NAME, loaded);
   if (loaded.delays.size > 0) loop.feed({ kind: "delays", now: now(), delays: loaded.delays });
 
   /** The delays that are in the file; null if it must be rewritten. */
-  let saved: Delays | null = loaded.isAhead ? null : served(loop.core).delays;
+  let saved: Delays | null = loaded.isAhead ? null : servingConfiguration(loop.core).delays;
   const writes = scheduleWrites({
     name: DELAYS_FILE_NAME,
     log,
     now,
     intervalMs: () => WRITE_MS,
     isNeeded() {
-      const { delays } = served(loop.core);
+      const { delays } = servingConfiguration(loop.core);
       if (delays === saved) return false;
       // The rows are compared on the monotonic clock, so that setting the system clock is not a
       // change.
-      if (saved === null || !sameValue(delayRows(delays, 0), delayRows(saved, 0))) return true;
+      if (saved === null || !sameValue(buildDelayRows(delays, 0), buildDelayRows(saved, 0)))
+        return true;
       saved = delays;
       return false;
     },
     write() {
-      const { delays } = served(loop.core);
+      const { delays } = servingConfiguration(loop.core);
       writeDelays(stateFolder, delays, offsetMs());
       saved = delays;
     },

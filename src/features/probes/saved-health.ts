@@ -7,9 +7,9 @@
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
-import { logProblem } from "../../state/files/state-file.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
-import { type EarlierTarget, targetsToRemember } from "../../steering/planning/earlier.ts";
+import { type EarlierTarget, listTargetsToRemember } from "../../steering/planning/earlier.ts";
 import { HEALTH_FILE_NAME, readHealth, writeHealth } from "./health-file.ts";
 import type { SavedDelaysOptions } from "./saved-delays.ts";
 import { createSavedLearned, type SavedLearned } from "./saved-learned.ts";
@@ -36,7 +36,7 @@ export function createSavedHealth(options: SavedDelaysOptions): SavedHealth {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const offsetMs = (): number => unixNow() - now();
   const { targets: earlier, isAhead, ...status } = readHealth(stateFolder, offsetMs(), now());
-  logProblem(log, HEALTH_FILE_NAME, status);
+  logReadProblem(log, HEALTH_FILE_NAME, status);
 
   let written = isAhead ? null : earlier;
   const learned = createSavedLearned(options);
@@ -48,7 +48,7 @@ export function createSavedHealth(options: SavedDelaysOptions): SavedHealth {
     // Until a configuration is loaded nothing is known, so the file must not be overwritten.
     isNeeded: () => loop.core.tracks.size > 0,
     write() {
-      const rows = targetsToRemember(loop.core, now());
+      const rows = listTargetsToRemember(loop.core, now());
       if (!sameValue(rows, written)) writeHealth(stateFolder, rows, offsetMs());
       written = rows;
     },

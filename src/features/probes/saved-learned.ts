@@ -4,9 +4,9 @@
  * for the case that it is killed or this thread dies.
  */
 
-import { logProblem } from "../../state/files/state-file.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
-import { learnedBy, type Recalled } from "../../steering/planning/learned.ts";
+import { type Recalled, snapshotLearned } from "../../steering/planning/learned.ts";
 import { LEARNED_FILE_NAME, readLearned, writeLearned } from "./learned-file.ts";
 import type { SavedDelaysOptions } from "./saved-delays.ts";
 
@@ -38,7 +38,7 @@ export function createSavedLearned(options: SavedDelaysOptions): SavedLearned {
     async write() {
       // After a failure the shortest interval applies.
       size = 0;
-      size = await writeLearned(stateFolder, learnedBy(loop.core, now()), unixNow());
+      size = await writeLearned(stateFolder, snapshotLearned(loop.core, now()), unixNow());
     },
   });
 
@@ -49,7 +49,7 @@ export function createSavedLearned(options: SavedDelaysOptions): SavedLearned {
       isTaken = true;
 
       const { value, ...status } = readLearned(stateFolder);
-      logProblem(log, LEARNED_FILE_NAME, status);
+      logReadProblem(log, LEARNED_FILE_NAME, status);
       // If the clock was set back, the age is unknown. A large step back counts as a large age.
       return value && { learned: value.learned, ageMs: Math.abs(unixNow() - value.savedAt) };
     },

@@ -6,30 +6,34 @@
  */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { forcedStatuses } from "../../reconciler/service-host/forced-statuses.ts";
+import { listForcedStatuses } from "../../reconciler/service-host/forced-statuses.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { Ranked } from "../../runtime/http/ranked.ts";
 import type { EndpointStatus } from "../../state/documents/documents.ts";
-import { warned } from "../../state/documents/symptom.ts";
-import { delayOf } from "../../steering/health/delay.ts";
-import { downForOf } from "../../steering/health/endpoint-status.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
+import { findPendingDelay } from "../../steering/health/delay.ts";
+import { listRegionalOutages } from "../../steering/health/endpoint-status.ts";
 import { addressWithPort, probeIdOf } from "../../steering/health/targets.ts";
 import type { Track } from "../../steering/health/track.ts";
 import type { LoadFigures, ProbeTarget } from "../../steering/health/types.ts";
-import { unresolvedText, unresolvedWarnings } from "../../steering/health/unresolved.ts";
-import { type DoubtedSite, doubtedSites, doubtText } from "../../steering/planning/estimate.ts";
+import { listUnresolvedWarnings, unresolvedText } from "../../steering/health/unresolved.ts";
+import {
+  type DoubtedSite,
+  describeDoubt,
+  listDoubtedSites,
+} from "../../steering/planning/estimate.ts";
 import type { Restored } from "../../steering/planning/event.ts";
 import { subjectText } from "../../steering/planning/forced.ts";
-import { loadOf, resourcesOf } from "../../steering/planning/loads.ts";
-import { served } from "../../steering/planning/state.ts";
+import { describeEndpointLoad, listEndpointResources } from "../../steering/planning/loads.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { Endpoint } from "../../steering/resource/types.ts";
-import { shownEndpoints } from "../../steering/rules/endpoints.ts";
+import { listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
 import { createHistory, type HistoryOf } from "./history.ts";
-import { countChanges, endpointFamilies } from "./metrics.ts";
+import { buildEndpointMetrics, createStatusChangeCounter } from "./metrics.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { createSavedDelays } from "./saved-delays.ts";
 import { createSavedHealth } from "./saved-health.ts";
-import { endpointSymptoms } from "./symptoms.ts";
+import { listEndpointSymptoms } from "./symptoms.ts";
 import { createProbeWatch } from "./watch.ts";
 
 export interface EndpointFilter {
@@ -53,9 +57,9 @@ export const service = defineService("probes", (host): ProbeService => {
   const delays = createSavedDelays(host);
   const health = createSavedHealth(host);
   const watch = createProbeWatch({ core, transitions, wallTime: Date.now });
-  const plan = () => served(core).targets;
+  const plan = () => servingConfiguration(core).targets;
   const observed = createObserved({ plan, transitions, now, wallTime: Date.now });
-  const changes = countChanges(core);
+  const changes = createStatusChangeCounter(core);
   const startedAtMs = Date.now();
 
   return {
@@ -75,16 +79,22 @@ export const service = defineService("probes", (host): ProbeService => {
       health.tick();
     },
     metrics: () => [
-      ...endpointFamilies(core),
+      ...buildEndpointMetrics(core),
       changes.family(),
       ...watch.families(),
       ...observed.families(),
     ],
-    warnings: () => [...watch.warnings(), ...unresolvedWarnings(served(core).desired.pools)],
+    warnings: () => [
+      ...watch.warnings(),
+      ...listUnresolvedWarnings(servingConfiguration(core).desired.pools),
+    ],
     symptoms: () => [
-      ...warned("probes", watch.warnings()),
-      ...warned("lookups", unresolvedWarnings(served(core).desired.pools)),
-      ...endpointSymptoms(core, observed, Date.now()),
+      ...symptomsFromWarnings("probes", watch.warnings()),
+      ...symptomsFromWarnings(
+        "lookups",
+        listUnresolvedWarnings(servingConfiguration(core).desired.pools),
+      ),
+      ...listEndpointSymptoms(core, observed, Date.now()),
     ],
     stopping: delays.close,
     close: health.close,
@@ -124,9 +134,9 @@ function listEndpoints(
   filter: EndpointFilter,
   buildDocument: (index: number) => EndpointStatus,
 ): readonly Ranked<EndpointStatus>[] {
-  const { endpoints, verdicts, byProbes } = served(core);
+  const { endpoints, verdicts, byProbes } = servingConfiguration(core);
   const rows: Ranked<EndpointStatus>[] = [];
-  for (const [i, { id, pool, pop, endpoint }] of shownEndpoints(endpoints).entries()) {
+  for (const [i, { id, pool, pop, endpoint }] of listVisibleEndpoints(endpoints).entries()) {
     const { status = "unknown", forced, downFor } = verdicts[i] ?? {};
     if ((filter.pool ?? pool) !== pool || (filter.pop ?? pop.id) !== pop.id) continue;
     if ((filter.status ?? status) !== status) continue;
@@ -166,9 +176,9 @@ function createDocumentBuilder(
   getHistory: HistoryOf | null,
 ): (index: number) => EndpointStatus {
   const { core } = host.loop;
-  const { endpoints, targets, verdicts, byProbes } = served(core);
-  const doubted = doubtedSites(core);
-  const forced = new Map(forcedStatuses(core).map((status) => [status.subject, status]));
+  const { endpoints, targets, verdicts, byProbes } = servingConfiguration(core);
+  const doubted = listDoubtedSites(core);
+  const forced = new Map(listForcedStatuses(core).map((status) => [status.subject, status]));
 
   return (i) => {
     const { id, pool, pop, endpoint, parent } = endpoints.endpoints[i]!;
@@ -183,7 +193,7 @@ function createDocumentBuilder(
       status: verdicts[i]?.status ?? "unknown",
       probed: byProbes[i]?.status ?? "unknown",
       forced: forcedState === null ? null : (forced.get(subjectText(forcedState)) ?? null),
-      downFor: downForOf(verdicts[i] ?? {}),
+      downFor: listRegionalOutages(verdicts[i] ?? {}),
       delay: forcedState === null ? buildDelayStatus(host, id, pool) : null,
       load: buildLoadStatus(core, id, doubted.get(`${pool}@${pop.id}`)),
       ...(endpoint.host !== undefined && { host: endpoint.host }),
@@ -224,9 +234,9 @@ function buildAddressStatus(
 }
 
 function buildDelayStatus(host: Host, id: string, pool: string): EndpointStatus["delay"] {
-  const { endpoints, delays } = served(host.loop.core);
+  const { endpoints, delays } = servingConfiguration(host.loop.core);
   const rule = endpoints.pools.get(pool)!.delay;
-  const delay = rule === null ? null : delayOf(delays.get(id) ?? {}, rule);
+  const delay = rule === null ? null : findPendingDelay(delays.get(id) ?? {}, rule);
   if (delay === null) return null;
 
   const { phase, endsAt } = delay;
@@ -238,12 +248,12 @@ function buildLoadStatus(
   id: string,
   doubt?: DoubtedSite,
 ): EndpointStatus["load"] {
-  const report = loadOf(loadTable, id);
+  const report = describeEndpointLoad(loadTable, id);
   if (report === null) return null;
 
   const { load = null, capacity = 0 } = report.fact ?? {};
   const reason = report.refusal?.reason ?? "";
-  const resources = resourcesOf(loadTable, id).map(({ name, fact, refusal }) => {
+  const resources = listEndpointResources(loadTable, id).map(({ name, fact, refusal }) => {
     return {
       name,
       value: fact?.load ?? null,
@@ -256,7 +266,7 @@ function buildLoadStatus(
     value: load,
     capacity: capacity === 0 ? null : capacity,
     reason,
-    ...(doubt && { doubt: doubtText(doubt) }),
+    ...(doubt && { doubt: describeDoubt(doubt) }),
     ...(resources.length > 0 && { resources }),
   };
 }

@@ -26,7 +26,7 @@ type StatusChange = Pick<TransitionDocument, "atMs" | "from" | "to">;
  * Returns the stretches, the earliest first. `transitions` are those of the endpoint, and `stops`
  * those of the server, both oldest first. While the server was stopped, the status is unknown.
  */
-export function stretchesOf(
+export function listStatusStretches(
   status: string,
   transitions: readonly StatusChange[],
   { fromMs, toMs, sinceMs }: Window,

@@ -8,9 +8,9 @@ import type { CoreView } from "../../reconciler/core/state.ts";
 import { warnAtMs } from "../../reconciler/reload/expiries.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 import { probeIdOf } from "../../steering/health/targets.ts";
-import { loadOf } from "../../steering/planning/loads.ts";
-import { served } from "../../steering/planning/state.ts";
-import { shownEndpoints } from "../../steering/rules/endpoints.ts";
+import { describeEndpointLoad } from "../../steering/planning/loads.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
 import type { Observed } from "./observed.ts";
 
 /**
@@ -19,17 +19,17 @@ import type { Observed } from "./observed.ts";
  */
 const WARN_MS_MAX = 7 * 86_400_000;
 
-export function* endpointSymptoms(
+export function* listEndpointSymptoms(
   core: CoreView,
   observed: Observed,
   nowMs: number,
 ): Generator<Symptom> {
-  const { endpoints, targets, verdicts } = served(core);
+  const { endpoints, targets, verdicts } = servingConfiguration(core);
   const expiring = findExpiringCertificates(core, nowMs);
   const hasLoads = core.loadTable.plan.endpoints.size > 0;
   if (expiring.size === 0 && !hasLoads && targets.observed.length === 0) return;
 
-  for (const [i, { id: subject }] of shownEndpoints(endpoints).entries()) {
+  for (const [i, { id: subject }] of listVisibleEndpoints(endpoints).entries()) {
     const { v4, v6, whole } = targets.endpoints.get(subject) ?? {};
     const [expiry] =
       expiring.size === 0
@@ -45,7 +45,7 @@ export function* endpointSymptoms(
 
     // The other symptoms would only repeat that the endpoint is not up.
     if (verdicts[i]?.status !== "up") continue;
-    const load = loadOf(core.loadTable, subject);
+    const load = describeEndpointLoad(core.loadTable, subject);
     if (load !== null && load.fact === null) {
       yield { kind: "load-unknown", subject, details: load.refusal ? [load.refusal.reason] : [] };
     }

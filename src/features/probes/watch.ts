@@ -82,7 +82,7 @@ export function createProbeWatch(options: ProbeWatchOptions): ProbeWatch {
   const checkCertificates = (): void => {
     const next = new Map<string, CertificateState>();
     for (const [name, { target, dates }] of findEarliestExpiries(core)) {
-      const state = stateOf(dates, wallTime() / 1000);
+      const state = judgeCertificateDates(dates, wallTime() / 1000);
       const until = new Date(dates.toSecs * 1000).toISOString();
       const reason = `${addressWithPort(target)} has a certificate until ${until}`;
       recordTransition(name, states.get(name) ?? "certificate valid", state, reason);
@@ -126,7 +126,7 @@ function nameProberState(abstains: boolean): string {
   return abstains ? "abstains" : "judges";
 }
 
-export function stateOf(dates: CertificateDates, nowSecs: number): CertificateState {
+export function judgeCertificateDates(dates: CertificateDates, nowSecs: number): CertificateState {
   const leftSecs = dates.toSecs - nowSecs;
   const soonSecs = Math.min(SOON_SECS_MAX, (dates.toSecs - dates.fromSecs) / 4);
   if (leftSecs <= 0) return "certificate expired";

@@ -23,7 +23,7 @@ export interface Access {
 
 export const NO_TOKENS: Access = { tokens: [], joinTokens: 0 };
 
-export function readAccess(stateFolder: string): Access {
+export function readValidTokens(stateFolder: string): Access {
   const revokedHere = new Set(revokedFile.peek(stateFolder));
   const reader = openStoreReader(stateFolder);
   try {

@@ -20,7 +20,7 @@ import { createGunzip, createGzip } from "node:zlib";
 import tar from "tar-stream";
 import * as z from "zod";
 import { reasonOf } from "../../base/common/reason.ts";
-import { isInside } from "../../state/revision/revision.ts";
+import { isSafeRelativePath } from "../../state/revision/revision.ts";
 
 const MANIFEST = "manifest.json";
 const FORMAT = 1;
@@ -123,7 +123,7 @@ export async function readArchive(file: string, take: AddMember): Promise<Manife
   for await (const { header, content } of readTarEntries(file)) {
     if (manifest !== null) throw new BadArchive(`${header.name} is not part of the backup`);
     if (header.name === MANIFEST && (header.size ?? 0) <= MANIFEST_SIZE_MAX) {
-      manifest = parseManifest(await contentOf(content));
+      manifest = parseManifest(await collectContent(content));
       continue;
     }
 
@@ -142,7 +142,7 @@ export async function readArchive(file: string, take: AddMember): Promise<Manife
   return manifest;
 }
 
-export async function contentOf(content: Content): Promise<Buffer> {
+export async function collectContent(content: Content): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   for await (const part of content) parts.push(part);
   return Buffer.concat(parts);
@@ -190,7 +190,7 @@ async function isGzip(file: string): Promise<boolean> {
 
 function headerToMember({ name, type, size = 0, mode = 0, uid = 0, gid = 0 }: tar.Header): Member {
   const area = AREAS.find((candidate) => name.startsWith(`${candidate}/`));
-  if (area === undefined || !isInside(name)) {
+  if (area === undefined || !isSafeRelativePath(name)) {
     throw new BadArchive(`it contains the path ${name}, which is not valid in a backup`);
   }
   if (type !== "file") throw new BadArchive(`${name} is not a regular file`);

@@ -14,29 +14,29 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { version } from "../../base/system/version.ts";
-import { revisionFiles } from "../../cluster/saved-revisions.ts";
-import { lookAhead } from "../../dns/zone/ahead.ts";
+import { readRevisionFiles } from "../../cluster/saved-revisions.ts";
+import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
 import { findLastGood } from "../../reconciler/reload/find-last-good.ts";
 import { markBackup } from "../../runtime/keys/backup-mark.ts";
 import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import { syncFolder } from "../../state/files/write-file.ts";
-import { isInside } from "../../state/revision/revision.ts";
+import { isSafeRelativePath } from "../../state/revision/revision.ts";
 import { openForReading, STORE_FILE } from "../../state/store/database.ts";
 import { KEY_SCOPES } from "../../state/store/key-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 import { type AddMember, type Manifest, type Member, memberName, writeArchive } from "./archive.ts";
 import {
-  filesAt,
   findOriginal,
   isProvided,
   isReadable,
+  listFilesAt,
   listNeededFiles,
   type Sources,
 } from "./needed-files.ts";
-import { isAuditLog, isCopied, namesIn } from "./state-files.ts";
+import { isAuditLog, isCopied, listFolderNames } from "./state-files.ts";
 
 export interface BackupReport {
   readonly file: string;
@@ -153,13 +153,15 @@ function createCollector(
   const chooseArea = (file: string): Pick<Member, "area" | "path"> => {
     const [inState, inConfig] = [relative(stateFolder, file), relative(configFolder, file)];
     const isInStateFolder =
-      isInside(inState) && (!isInside(inConfig) || inState.length < inConfig.length);
+      isSafeRelativePath(inState) &&
+      (!isSafeRelativePath(inConfig) || inState.length < inConfig.length);
     const [top = ""] = inState.split("/");
     if (isInStateFolder || isCopied(top) || top === "cluster" || top === STORE_FILE) {
       return { area: "state", path: inState };
     }
-    if (isInside(inConfig)) return { area: "config", path: inConfig };
-    if (!isInside(file.slice(1))) throw new Error(`${file} has a control character in its name`);
+    if (isSafeRelativePath(inConfig)) return { area: "config", path: inConfig };
+    if (!isSafeRelativePath(file.slice(1)))
+      throw new Error(`${file} has a control character in its name`);
     return { area: "outside", path: file.slice(1) };
   };
 
@@ -212,7 +214,7 @@ function createCollector(
 }
 
 async function addState(folder: string, scratch: string, { copy, put }: Collector): Promise<void> {
-  for (const file of filesAt(join(folder, "updates"))) await copy(file, true);
+  for (const file of listFilesAt(join(folder, "updates"))) await copy(file, true);
 
   const store = join(scratch, STORE_FILE);
   if (copyStoreTo(folder, store)) {
@@ -220,7 +222,7 @@ async function addState(folder: string, scratch: string, { copy, put }: Collecto
   }
 
   try {
-    for await (const { path, octets } of revisionFiles(folder)) {
+    for await (const { path, octets } of readRevisionFiles(folder)) {
       await put(join(folder, path), octets.length, [octets]);
     }
   } catch (error) {
@@ -229,13 +231,13 @@ async function addState(folder: string, scratch: string, { copy, put }: Collecto
     throw code === "ENOENT" ? new FileChanged(message) : error;
   }
 
-  for (const name of namesIn(folder).filter(isCopied)) {
-    for (const file of filesAt(join(folder, name))) await copy(file, isAuditLog(name));
+  for (const name of listFolderNames(folder).filter(isCopied)) {
+    for (const file of listFilesAt(join(folder, name))) await copy(file, isAuditLog(name));
   }
 
   // Keys exist before the rows that name them, so the copy above has them. But one may have been
   // moved to the retired keys meanwhile, so the folder is read again.
-  for (const file of filesAt(join(folder, KEYS_FOLDER))) await copy(file);
+  for (const file of listFilesAt(join(folder, KEYS_FOLDER))) await copy(file);
 }
 
 /**
@@ -286,7 +288,7 @@ async function addConfiguration(
   // The queue grows by the files that zone files include.
   const queue = new Set(zones.map((zone) => zone.file));
   for (const file of queue) {
-    lookAhead((await addFile(file)) ?? new Uint8Array(0), (included) => {
+    estimateDirectiveOutput((await addFile(file)) ?? new Uint8Array(0), (included) => {
       queue.add(resolve(dirname(file), included));
       return 0;
     });

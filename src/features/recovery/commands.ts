@@ -9,7 +9,7 @@ import {
   type Call,
   type Commands,
   type Outcome,
-  pathOf,
+  resolveArgumentPath,
   type Verb,
   withConfig,
 } from "../../runtime/terminal/command.ts";
@@ -23,7 +23,7 @@ import {
 } from "../../runtime/terminal/verb-rows.ts";
 import { parseServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import type { SerialOptions } from "./serials.ts";
-import { backupText, printWarnings, restoreText } from "./text.ts";
+import { formatBackupReport, formatRestoreReport, printWarnings } from "./text.ts";
 
 /**
  * The limit for --raise-serials. It is far below half of all serials, beyond which a serial would
@@ -154,10 +154,14 @@ function parseSerialOptions({ serialsFrom, raiseSerials }: Options): SerialOptio
 function runBackupCommand(call: Call<Options>): Promise<Outcome> {
   return withConfig(call, undefined, async (path) => {
     const { makeBackup } = await import("./backup.ts");
-    const report = await makeBackup(path, pathOf(call, call.args[0]!), call.options.force === true);
+    const report = await makeBackup(
+      path,
+      resolveArgumentPath(call, call.args[0]!),
+      call.options.force === true,
+    );
     if ("error" in report) return refuse(call, report);
     printWarnings(call, report.warnings);
-    printDocument(call, report, backupText);
+    printDocument(call, report, formatBackupReport);
     return exitCodes.GOOD;
   });
 }
@@ -169,7 +173,7 @@ function runRestoreCommand(call: Call<Options>): Promise<Outcome> {
 
     const { restoreBackup } = await import("./restore.ts");
     const isDryRun = options.dryRun === true;
-    const result = await restoreBackup(pathOf(call, call.args[0]!), {
+    const result = await restoreBackup(resolveArgumentPath(call, call.args[0]!), {
       ...parseSerialOptions(options),
       config: path,
       overwrites: options.force === true,
@@ -187,7 +191,7 @@ function runRestoreCommand(call: Call<Options>): Promise<Outcome> {
     const { faults, ...document } = result;
     printFaults(call, faults);
     printWarnings(call, result.warnings);
-    printDocument(call, document, () => restoreText(result, isDryRun));
+    printDocument(call, document, () => formatRestoreReport(result, isDryRun));
     return isDryRun || result.role !== null ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });
 }

@@ -34,7 +34,7 @@ const SILENCES_MAX = 2 * PARALLEL_QUERIES;
  * Reads the serials in the store and the saved table of a replaced state folder. Either may be
  * damaged, which is often why it was replaced.
  */
-export function readSerials(
+export function readSavedSerials(
   folder: string,
   apexes: readonly string[],
   tableMiB: number,

@@ -7,17 +7,17 @@
 import { join } from "node:path";
 import { readKey, readStateCopy } from "../../runtime/keys/key-folder.ts";
 import { isKeyState, type KeyState, signingKeyIds } from "../../serving/sign/key-state.ts";
-import { succeeding, unobserved } from "../../serving/sign/key-steps.ts";
+import { clearKeyObservations, replaceKeyState } from "../../serving/sign/key-steps.ts";
 import { decodeKeyState, KEY_SCOPES, keyRowWrite, readKeyRow } from "../../state/store/key-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { openStoreWriter } from "../../state/store/writer.ts";
-import { replacedFolders } from "./state-files.ts";
+import { listReplacedFolders } from "./state-files.ts";
 
 /** No other thread may be writing the store. Returns warnings. */
 export function keepLaterKeys(stateFolder: string): string[] {
   const folders = [
     stateFolder,
-    ...replacedFolders(stateFolder).map((replaced) => join(replaced, "state")),
+    ...listReplacedFolders(stateFolder).map((replaced) => join(replaced, "state")),
   ];
   const warnings: string[] = [];
   const reader = openStoreReader(stateFolder);
@@ -31,7 +31,7 @@ export function keepLaterKeys(stateFolder: string): string[] {
       if (later === undefined) return [];
 
       const isLost = (id: string): boolean => "key" in readKey(stateFolder, apex, id);
-      if (!signingKeyIds(later).some(isLost)) return keyRowWrite(apex, unobserved(later));
+      if (!signingKeyIds(later).some(isLost)) return keyRowWrite(apex, clearKeyObservations(later));
 
       // The later keys are lost. Return to the restored ones, but with a step and serial that
       // follow the later state.
@@ -39,7 +39,7 @@ export function keepLaterKeys(stateFolder: string): string[] {
         `${apex} returns to the keys of the backup, because a later one cannot be read. Compare \`azimuth dnssec ds\` with the DS at the parent`,
       );
       const moment = { apex, now: Math.floor(Date.now() / 1000) };
-      return keyRowWrite(apex, unobserved(succeeding(later, restored, moment)));
+      return keyRowWrite(apex, clearKeyObservations(replaceKeyState(later, restored, moment)));
     });
 
     if (writes.length === 0) return warnings;

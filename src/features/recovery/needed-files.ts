@@ -40,7 +40,7 @@ export function listNeededFiles(config: string, sources: Sources): NeededFiles {
   const required = [
     config,
     ...files.filter((file) => !folders.includes(file)),
-    ...(node.strategiesFolder === null ? [] : filesAt(node.strategiesFolder)),
+    ...(node.strategiesFolder === null ? [] : listFilesAt(node.strategiesFolder)),
   ];
   const hasKeys = dirname(config) === dirname(KEYS_FOLDER) && existsSync(KEYS_FOLDER);
   const optional = [
@@ -129,14 +129,14 @@ function listAgentFiles(file: string): readonly string[] {
 /** Returns the folder itself if it cannot be listed, so that it is reported as lacking. */
 function listIfPermitted(folder: string): readonly string[] {
   try {
-    return filesAt(folder);
+    return listFilesAt(folder);
   } catch {
     return [folder];
   }
 }
 
 /** Lists the files below a folder, except temporary ones. Any other path is returned as it is. */
-export function filesAt(path: string): readonly string[] {
+export function listFilesAt(path: string): readonly string[] {
   const isFile = (file: string) => statSync(file, { throwIfNoEntry: false })?.isFile() === true;
   if (!existsSync(path) || isFile(path)) return [path];
   return readdirSync(path, { recursive: true, encoding: "utf8" })

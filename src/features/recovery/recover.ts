@@ -11,7 +11,7 @@ import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { askCluster } from "../../cluster/client.ts";
 import { isMoving } from "../../cluster/raft/moves.ts";
 import type { RecoveryPlan } from "../../cluster/raft/recover.ts";
-import { lastRevisionIn } from "../../cluster/saved-revisions.ts";
+import { readLastRevisionNumber } from "../../cluster/saved-revisions.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import { jsonText, refuse, type VerbContext } from "../../runtime/terminal/context.ts";
 import { printable } from "../../runtime/terminal/table.ts";
@@ -19,12 +19,12 @@ import { isConfirmed } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
-import { progressOf } from "../../state/revision/progress.ts";
-import { numberAbove } from "../../state/revision/recovery.ts";
-import { readAccess } from "./access.ts";
+import { assessRevisionProgress } from "../../state/revision/progress.ts";
+import { skipRevisionNumbers } from "../../state/revision/recovery.ts";
+import { readValidTokens } from "./access.ts";
 import { planSerials, type SerialOptions } from "./serials.ts";
-import { replacedFolders } from "./state-files.ts";
-import { planText, printWarnings, recoveredText } from "./text.ts";
+import { listReplacedFolders } from "./state-files.ts";
+import { formatRecoveryPlan, formatRecoveryResult, printWarnings } from "./text.ts";
 
 export interface RecoverOptions extends SerialOptions {
   readonly config: string;
@@ -52,8 +52,8 @@ export async function runRecover(context: VerbContext, options: RecoverOptions):
   const socket = join(stateFolder, CONTROL_SOCKET_NAME);
   // Followers may have a revision of a state that a restore has replaced, so the new number must be
   // above those too.
-  const aboveEarlierStates = replacedFolders(stateFolder).map((folder) =>
-    numberAbove(lastRevisionIn(folder)),
+  const aboveEarlierStates = listReplacedFolders(stateFolder).map((folder) =>
+    skipRevisionNumbers(readLastRevisionNumber(folder)),
   );
   const question = {
     kind: "recover",
@@ -64,7 +64,7 @@ export async function runRecover(context: VerbContext, options: RecoverOptions):
 
   const { raises, warnings } = await planSerials(loaded, options);
   printWarnings(context, warnings);
-  if (!json) terminal.out(planText(plan, raises.length));
+  if (!json) terminal.out(formatRecoveryPlan(plan, raises.length));
   const document = { ...plan, raised: raises.length, warnings };
 
   if (!options.isDryRun) {
@@ -80,10 +80,10 @@ export async function runRecover(context: VerbContext, options: RecoverOptions):
 
     const error = await waitUntilServed(stateFolder, executed, term);
     if (error !== "") return refuse(context, { error });
-    if (!json) terminal.out(recoveredText(executed, readAccess(stateFolder)));
+    if (!json) terminal.out(formatRecoveryResult(executed, readValidTokens(stateFolder)));
   }
 
-  if (json) terminal.out(jsonText({ ...document, ...readAccess(stateFolder) }));
+  if (json) terminal.out(jsonText({ ...document, ...readValidTokens(stateFolder) }));
   return exitCodes.GOOD;
 }
 
@@ -129,7 +129,7 @@ async function waitUntilServed(
     reason = cluster.trouble || `it does not serve revision ${revision} yet`;
     if (cluster.trouble !== "" || cluster.term <= oldTerm || isMoving(stateFolder, name)) continue;
 
-    const progress = revision === 0 ? "serves" : progressOf(self, revision);
+    const progress = revision === 0 ? "serves" : assessRevisionProgress(self, revision);
     if (progress === "serves") return "";
     if (progress === "refuses") {
       return `the cluster is recovered, but ${name} refuses revision ${revision}: ${self.reasons.join("; ")}`;

@@ -24,9 +24,9 @@ import { showRevision } from "../../cluster/saved-revisions.ts";
 import { RESTORED_NAME } from "../../reconciler/reload/first-start.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
-import { claimFolder, serverIn } from "../../runtime/threads/claim.ts";
+import { claimFolder, findServerPid } from "../../runtime/threads/claim.ts";
 import { loadConfig } from "../../state/config/load.ts";
-import { stateFolderOf, stateOption } from "../../state/config/node/written.ts";
+import { readStateFolder, readStateOption } from "../../state/config/node/written.ts";
 import { raiseSerials } from "../../state/store/raise-serials.ts";
 import {
   planRenumbering,
@@ -34,10 +34,10 @@ import {
   saveRenumbering,
   warnOfMissingAddresses,
 } from "../setup/renumber.ts";
-import { type Access, NO_TOKENS, readAccess } from "./access.ts";
+import { type Access, NO_TOKENS, readValidTokens } from "./access.ts";
 import {
   BadArchive,
-  contentOf,
+  collectContent,
   type Manifest,
   type Member,
   memberName,
@@ -47,8 +47,14 @@ import { keepLaterKeys } from "./later-keys.ts";
 import { findOriginal, listLackingFiles } from "./needed-files.ts";
 import { reviewRestore } from "./review.ts";
 import { planSerials, type SerialOptions } from "./serials.ts";
-import { isAuditLog, isReplaced, namesIn } from "./state-files.ts";
-import { CREDENTIALS, giveToOwner, ownerOf, type Placement, unpack } from "./unpack.ts";
+import { isAuditLog, isReplaced, listFolderNames } from "./state-files.ts";
+import {
+  CREDENTIALS,
+  giveToOwner,
+  type Placement,
+  readFolderOwner,
+  unpackBackup,
+} from "./unpack.ts";
 
 export interface RestoreOptions extends SerialOptions {
   /** The absolute path at which the configuration is written. */
@@ -153,7 +159,7 @@ async function inspectArchive(archive: string, options: RestoreOptions) {
   );
   if (configMember === undefined) throw new BadArchive("it has no configuration");
   const octets = await readMember(archive, configMember);
-  const stateFolder = resolve(dirname(config), stateOption(configMember.path, octets));
+  const stateFolder = resolve(dirname(config), readStateOption(configMember.path, octets));
 
   const backup = { manifest, members, configMember };
   const { targets, skipped } = chooseTargets(backup, stateFolder, options);
@@ -180,7 +186,7 @@ function chooseTargets(
 ) {
   const { config } = options;
   const folders = { config: dirname(config), state: stateFolder, outside: "/" };
-  const hasAudit = namesIn(stateFolder).some(isAuditLog);
+  const hasAudit = listFolderNames(stateFolder).some(isAuditLog);
   const targets = new Map<string, string>();
   const placed = new Set<string>();
   const optional = new Set(manifest.optional);
@@ -231,7 +237,7 @@ const isConfig = ({ area, path }: Member, { config }: Manifest): boolean =>
 async function readMember(archive: string, wanted: Member): Promise<Uint8Array> {
   let octets: Uint8Array = new Uint8Array();
   await readArchive(archive, async (member, content) => {
-    if (memberName(member) === memberName(wanted)) octets = await contentOf(content);
+    if (memberName(member) === memberName(wanted)) octets = await collectContent(content);
     else for await (const _ of content);
   });
   return octets;
@@ -244,8 +250,8 @@ function digestFile(file: string): string | null {
 
 /** Returns why nothing may be written, or "". */
 function findObstacle({ stateFolder, targets }: Placement, options: RestoreOptions): string {
-  for (const folder of [stateFolder, stateFolderOf(options.config) ?? stateFolder]) {
-    const pid = serverIn(folder);
+  for (const folder of [stateFolder, readStateFolder(options.config) ?? stateFolder]) {
+    const pid = findServerPid(folder);
     if (pid !== null) return `a server (process ${pid}) uses ${folder}. Stop it first`;
   }
 
@@ -258,7 +264,7 @@ function findObstacle({ stateFolder, targets }: Placement, options: RestoreOptio
     return `the backup has files outside the folders of the configuration and the state: ${list}. Use --outside to write them`;
   }
 
-  const state = namesIn(stateFolder).filter(isReplaced);
+  const state = listFolderNames(stateFolder).filter(isReplaced);
   const files = [...targets.values()].filter((file) => existsSync(file));
   const present = [...new Set([...files, ...state.map((name) => join(stateFolder, name))])];
   if (present.length === 0 || options.overwrites) return "";
@@ -272,19 +278,19 @@ async function writeRestoredFiles(
   move: Renumbering | null,
 ): Promise<Partial<RestoreReport>> {
   const { stateFolder } = placement;
-  const earlierOwner = ownerOf(stateFolder);
+  const earlierOwner = readFolderOwner(stateFolder);
   makeFolder(stateFolder, 0o700);
   // Locks the state folder, so that no server starts meanwhile.
   const release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
   try {
-    const { replaced, owner } = await unpack(archive, placement, earlierOwner);
+    const { replaced, owner } = await unpackBackup(archive, placement, earlierOwner);
     try {
       const mark = join(stateFolder, RESTORED_NAME);
       if (!existsSync(mark)) writeFileSync(mark, "", { flag: "wx" });
       await showRevision(stateFolder);
       const adjusted = await adjustRestoredState(options);
       const moved = move && adjusted.role ? saveRenumbering(options.config, move) : [];
-      return { replaced, moved, ...readAccess(stateFolder), ...adjusted };
+      return { replaced, moved, ...readValidTokens(stateFolder), ...adjusted };
     } finally {
       giveToOwner(stateFolder, earlierOwner ?? owner);
     }

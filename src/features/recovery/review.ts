@@ -15,34 +15,34 @@ import type { ChainEnd, Repointed } from "../../base/common/chain-end.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import {
-  addEnds,
+  addChainEnds,
+  createZonesAfterChange,
   reviewNextZone,
   type ServedTable,
-  zonesAfter,
 } from "../../reconciler/compile/next-zone.ts";
 import { createScratch } from "../../reconciler/compile/revision-files.ts";
-import { withLookups } from "../../reconciler/desired/stored-lookups.ts";
-import { withStored } from "../../reconciler/desired/stored-steering.ts";
+import { addStoredLookups } from "../../reconciler/desired/stored-lookups.ts";
+import { applyStoredChanges } from "../../reconciler/desired/stored-steering.ts";
 import { readLastGood } from "../../reconciler/reload/last-good.ts";
 import {
-  lostTargets,
-  ownersToKnow,
+  findLostAliasTargets,
+  listOwnersToLookUp,
   reviewAddresses,
   reviewRepointed,
 } from "../../reconciler/review/addresses.ts";
 import {
-  addEffects,
-  noEffects,
-  strandedAliases,
-  targetsIn,
+  createAliasEffects,
+  listAliasTargetsInZones,
+  mergeAliasEffects,
+  warnOfStrandedAliases,
 } from "../../reconciler/review/aliases.ts";
 import { namesAtRoot } from "../../reconciler/review/served-names.ts";
 import { createZoneTree } from "../../reconciler/review/zone-tree.ts";
 import {
-  endedCatalogs,
-  idleSettings,
+  listZonesWithUnknownRecords,
   reviewZones,
-  unknownZones,
+  warnOfIneffectiveSettings,
+  warnOfRemovedCatalogs,
 } from "../../reconciler/review/zones.ts";
 import { createMemory } from "../../runtime/dataplane/memory.ts";
 import { readTable } from "../../runtime/dataplane/saved/read-table.ts";
@@ -53,7 +53,12 @@ import { STORE_FILE } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import type { PresentHealth } from "../../steering/planning/lost-addresses.ts";
-import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import {
+  apexOf,
+  diffZones,
+  findEnclosingZone,
+  findZoneByApex,
+} from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { readArchive } from "./archive.ts";
@@ -88,7 +93,12 @@ export async function reviewRestore(
     if (restored === null) return [];
 
     const addStore = (loaded: LastGood, folder: string): DesiredState =>
-      withLookups(config, withStored(config, loaded, folder).state, loaded.node, folder).state;
+      addStoredLookups(
+        config,
+        applyStoredChanges(config, loaded, folder).state,
+        loaded.node,
+        folder,
+      ).state;
     const backupFolder = scratch.pathOf("");
     const states = [addStore(present, stateFolder), addStore(restored, backupFolder)] as const;
 
@@ -141,18 +151,20 @@ function findHarms(
 ): readonly string[] {
   // Zones that are removed, or get other settings.
   const served = namesAtRoot(table.views, table.root);
-  const changes = zoneChanges(before, after);
+  const changes = diffZones(before, after);
   const harms = [
     ...reviewZones(before, changes, served),
-    ...endedCatalogs(before, changes, () => undefined),
-    ...idleSettings(before, changes.put, served),
+    ...warnOfRemovedCatalogs(before, changes, () => undefined),
+    ...warnOfIneffectiveSettings(before, changes.put, served),
   ];
 
   // Names whose answers must be known after the restore: steered names, and targets of ALIAS records.
   const apexes = Array.from(after.zones, apexOf);
-  const lostAliases = lostTargets(before, changes, () => targetsIn(table, apexes));
-  const ownersToCheck = [...ownersToKnow(before, after), ...lostAliases.owners];
-  const owners = Map.groupBy(ownersToCheck, (owner) => zoneAbove(after, owner)?.apex);
+  const lostAliases = findLostAliasTargets(before, changes, () =>
+    listAliasTargetsInZones(table, apexes),
+  );
+  const ownersToCheck = [...listOwnersToLookUp(before, after), ...lostAliases.owners];
+  const owners = Map.groupBy(ownersToCheck, (owner) => findEnclosingZone(after, owner)?.apex);
 
   // The zones as the backup has them. A CNAME may lead from one of them into another.
   const childZones = createZoneTree();
@@ -163,17 +175,17 @@ function findHarms(
     store: { stateFolder: sources.folders[1] },
   });
   const changed = listChangedZones(before, after, sources);
-  const added = changes.put.filter(({ apex }) => !zoneAt(before, apex));
+  const added = changes.put.filter(({ apex }) => !findZoneByApex(before, apex));
   const jobs = new Map([...changed, ...added].map((zone) => [zone.apex, describeZone(zone)]));
   const steering = new Map(changes.put.map((zone) => [zone.apex, zone]));
-  const zonesAfterRestore = zonesAfter(
-    { served: table, unknown: unknownZones(before, changes), steering },
+  const zonesAfterRestore = createZonesAfterChange(
+    { served: table, unknown: listZonesWithUnknownRecords(before, changes), steering },
     jobs,
   );
 
   // Compare the records of each zone that may differ.
   const types = new Map<string, readonly number[]>();
-  const aliases = noEffects();
+  const aliases = createAliasEffects();
   const ends = new Map<string, ChainEnd>();
   const repointed: Repointed[] = [];
   for (const { apex } of changed) {
@@ -184,7 +196,7 @@ function findHarms(
       zonesAfterRestore,
     );
     harms.push(...findings.harms);
-    addEffects(aliases, findings.aliases);
+    mergeAliasEffects(aliases, findings.aliases);
     for (const [owner, ownerTypes] of findings.types) types.set(owner, ownerTypes);
     for (const [owner, end] of findings.ends) ends.set(owner, end);
     append(repointed, findings.repointed);
@@ -192,12 +204,12 @@ function findHarms(
 
   // ALIAS records that lose their targets.
   const recordTypes = (owner: string) =>
-    types.get(owner) ?? (zoneAbove(after, owner) ? served.recordTypes(owner) : []);
-  addEffects(aliases, lostAliases.effects(recordTypes));
-  harms.push(...strandedAliases(table, () => apexes, aliases));
+    types.get(owner) ?? (findEnclosingZone(after, owner) ? served.recordTypes(owner) : []);
+  mergeAliasEffects(aliases, lostAliases.effects(recordTypes));
+  harms.push(...warnOfStrandedAliases(table, () => apexes, aliases));
 
   // Names that lose addresses.
-  addEnds(ends, ownersToCheck, zonesAfterRestore);
+  addChainEnds(ends, ownersToCheck, zonesAfterRestore);
   const oldNames = { ...served, state: before };
   const newNames = { state: after, recordTypes, endOf: (owner: string) => ends.get(owner) };
   return [
@@ -225,7 +237,7 @@ function listChangedZones(
 
   try {
     return [...after.zones].filter((zone) => {
-      const old = zoneAt(before, zone.apex);
+      const old = findZoneByApex(before, zone.apex);
       if (old === undefined || !isPrimary(zone)) return false;
       if (writesIncludedFile || written.has(zone.file) || old.file !== zone.file) return true;
 

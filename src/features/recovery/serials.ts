@@ -11,7 +11,12 @@ import { readZone } from "../../reconciler/compile/zone.ts";
 import { createStoredZones } from "../../reconciler/desired/stored-zones.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import { updatesPath } from "../../state/files/updates-file.ts";
-import { isSignedFile, laterSerial, rrsetsAt, serialOf } from "../../state/merge/records/judge.ts";
+import {
+  computeServedSerial,
+  isSignedFile,
+  laterSerial,
+  listFileRRsetsAt,
+} from "../../state/merge/records/judge.ts";
 import type { RaisedSerial } from "../../state/store/raise-serials.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { nextCount } from "../../state/store/transaction.ts";
@@ -26,8 +31,8 @@ import { plainState } from "../../steering/resource/changes.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { askSerials, readSerials } from "./known-serials.ts";
-import { replacedFolders } from "./state-files.ts";
+import { askSerials, readSavedSerials } from "./known-serials.ts";
+import { listReplacedFolders } from "./state-files.ts";
 
 export interface SerialOptions {
   /** Servers to query for the serial of each zone, besides those that the zone notifies. */
@@ -116,8 +121,8 @@ async function findSerials(
   for (const { apex } of state.catalogs ?? []) onSerial(apex, Math.floor(Date.now() / 1000));
 
   const allApexes = [...zones.keys()];
-  for (const folder of replacedFolders(node.stateFolder)) {
-    readSerials(folder, allApexes, node.limits.tableMiB, onSerial);
+  for (const folder of listReplacedFolders(node.stateFolder)) {
+    readSavedSerials(folder, allApexes, node.limits.tableMiB, onSerial);
   }
 
   const ask = async (server: ServerAddress, apexes: readonly string[]): Promise<void> => {
@@ -160,7 +165,7 @@ function readPresentSerial(
     };
   }
 
-  const soa = rrsetsAt(scanned, scanned.value.apex).find(({ type }) => type === Type.SOA)!;
+  const soa = listFileRRsetsAt(scanned, scanned.value.apex).find(({ type }) => type === Type.SOA)!;
   const written = { digest, serial: soaSerial(soa.rdatas[0]!) };
   const file = revision === undefined ? written : { ...written, revision };
 
@@ -177,5 +182,5 @@ function readPresentSerial(
   const obstacle = hasJournal
     ? "it has a journal of updates from an earlier version of Azimuth: give its file a higher serial"
     : "";
-  return { serial: serialOf(head, file), file, obstacle };
+  return { serial: computeServedSerial(head, file), file, obstacle };
 }

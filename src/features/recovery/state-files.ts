@@ -57,13 +57,13 @@ export function isReplaced(name: string): boolean {
   return isStoreOrCluster || [...COPIED, ...DERIVED].some((pattern) => pattern.test(name));
 }
 
-export function namesIn(folder: string): readonly string[] {
+export function listFolderNames(folder: string): readonly string[] {
   return existsSync(folder) ? readdirSync(folder).sort() : [];
 }
 
 /** Lists the folders in which restores have kept the earlier states of this server. */
-export function replacedFolders(stateFolder: string): readonly string[] {
-  return namesIn(stateFolder)
+export function listReplacedFolders(stateFolder: string): readonly string[] {
+  return listFolderNames(stateFolder)
     .filter((name) => name.startsWith(REPLACED))
     .map((name) => join(stateFolder, name));
 }

@@ -21,7 +21,7 @@ export function printWarnings({ terminal }: VerbContext, warnings: readonly stri
   for (const warning of warnings) terminal.err(`azimuth: ${printable(warning)}\n`);
 }
 
-export function backupText({ file, files, octets, lacking }: BackupReport): string {
+export function formatBackupReport({ file, files, octets, lacking }: BackupReport): string {
   return joinLines([
     `${file} has ${formatCount(files, "file")} in ${octets} bytes. It contains secrets.`,
     lacking.length > 0 && `It lacks ${listText(lacking, NAMED_MAX)}, which the server needs.`,
@@ -35,7 +35,7 @@ const NEXT_STEPS = {
     "Start the server. It gets later changes from its cluster; if that is lost, run `azimuth fleet recover`.",
 } as const;
 
-export function restoreText(report: RestoreReport, isDryRun: boolean): string {
+export function formatRestoreReport(report: RestoreReport, isDryRun: boolean): string {
   const { name, madeAt, config, stateFolder, files, replaced, raised, role } = report;
   const backupName = `The backup of ${name} from ${madeAt}`;
   const destination = `${formatCount(files, "file")} for ${config} and ${stateFolder}`;
@@ -67,7 +67,7 @@ function listAccessLines({ tokens, joinTokens }: Access): readonly (string | fal
 
 const joinLostNames = ({ lost }: RecoveryPlan): string => lost.map(({ name }) => name).join(", ");
 
-export function planText(plan: RecoveryPlan, raised: number): string {
+export function formatRecoveryPlan(plan: RecoveryPlan, raised: number): string {
   const { name, revision, lost } = plan;
   return joinLines([
     `${name} begins a new cluster with its history, records and drains.`,
@@ -78,7 +78,10 @@ export function planText(plan: RecoveryPlan, raised: number): string {
   ]);
 }
 
-export function recoveredText({ name, lost, followers }: RecoveryPlan, access: Access): string {
+export function formatRecoveryResult(
+  { name, lost, followers }: RecoveryPlan,
+  access: Access,
+): string {
   return joinLines([
     `${name} accepts changes again.`,
     followers !== undefined &&

@@ -26,7 +26,7 @@ import { makeFolder } from "../../base/system/folder.ts";
 import { syncFolder } from "../../state/files/write-file.ts";
 import { openForReading } from "../../state/store/database.ts";
 import { BadArchive, type Content, type Manifest, memberName, readArchive } from "./archive.ts";
-import { isKept, isReplaced, namesIn, REPLACED } from "./state-files.ts";
+import { isKept, isReplaced, listFolderNames, REPLACED } from "./state-files.ts";
 
 export interface Placement {
   readonly stateFolder: string;
@@ -61,7 +61,7 @@ const KEY_FILE_RIGHTS: Rights = { uid: 0, gid: 0, mode: 0o600 };
 const isRoot = (): boolean => process.getuid?.() === 0;
 
 /** Returns the folder with the replaced files, and the owner that the state has in the backup. */
-export async function unpack(
+export async function unpackBackup(
   archive: string,
   { stateFolder, targets, digests, folders }: Placement,
   presentOwner: Owner | null,
@@ -174,7 +174,7 @@ function replaceAll(stateFolder: string, moves: readonly Move[]): string | null 
     if (!isMoved(to) && existsSync(to)) copyFileSync(to, prepareKeptPath(name));
   }
 
-  for (const name of namesIn(stateFolder).filter(isReplaced)) {
+  for (const name of listFolderNames(stateFolder).filter(isReplaced)) {
     renameSync(join(stateFolder, name), prepareKeptPath(name));
   }
 
@@ -188,7 +188,7 @@ function replaceAll(stateFolder: string, moves: readonly Move[]): string | null 
 }
 
 /** Null if there is no such folder. */
-export function ownerOf(folder: string): Owner | null {
+export function readFolderOwner(folder: string): Owner | null {
   return statSync(folder, { throwIfNoEntry: false }) ?? null;
 }
 

@@ -9,7 +9,7 @@
  *   C2  There are at most SELECTIONS_MAX entries. The least recently used one is evicted.
  */
 
-import { createOrder, type Place, placeOf } from "../../base/common/order.ts";
+import { createOrder, createOrderPlace, type Place } from "../../base/common/order.ts";
 import type { SelectDocument } from "../../state/documents/documents.ts";
 
 /** Enough for the clients of several busy sites. Each entry takes about a kilobyte. */
@@ -64,7 +64,11 @@ export function rememberSelections({ select, version, now }: SelectionOptions): 
     const found = select(name, client, type);
     if (found === null) return null;
 
-    const place = placeOf<CacheEntry>({ key, found, untilMs: now() + found.ttlSecs * 1000 });
+    const place = createOrderPlace<CacheEntry>({
+      key,
+      found,
+      untilMs: now() + found.ttlSecs * 1000,
+    });
     entries.set(key, place);
     order.toEnd(place);
     if (entries.size > SELECTIONS_MAX) evict(entries.get(order.first!.key)!);

@@ -29,7 +29,7 @@ import { labelCount, lowerName, nameFromText, nameToText } from "../../dns/proto
 import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
 import type { Upstream, UpstreamQuery } from "../../runtime/net/upstream.ts";
 import { firstAnswer } from "../../runtime/net/upstream.ts";
-import { checksOf, mayAsk } from "../../runtime/threads/transfer/asker.ts";
+import { mayAsk, parseAccessRules } from "../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { Asked, Handler } from "../../runtime/threads/transfer/requests.ts";
 import {
@@ -38,7 +38,7 @@ import {
   type CacheKey,
   createAnswerCache,
 } from "../../serving/forward/cache.ts";
-import { type CachedAnswer, keepAnswer, writeAnswer } from "../../serving/forward/reply.ts";
+import { type CachedAnswer, packAnswerForCache, writeAnswer } from "../../serving/forward/reply.ts";
 import { createUpstreams } from "./upstreams.ts";
 
 const SWEEP_MS = 3_600_000;
@@ -101,7 +101,7 @@ export function createForwarder(context: TransferContext, next: Handler): Forwar
     const apex = sharedZones.get(zone) ?? nameFromText(zone.apex)!;
     sharedZones.set(zone, apex);
     if (cache.hasRules(apex)) return apex;
-    const unsigned = checksOf(zone.forward.allow).filter(({ key }) => key === null);
+    const unsigned = parseAccessRules(zone.forward.allow).filter(({ key }) => key === null);
     cache.allow(apex, unsigned, monotonicMs());
     return apex;
   };
@@ -169,7 +169,7 @@ function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
       if (isCurrent) inFlight.delete(key);
       if (message === null) return null;
 
-      const answer = keepAnswer(message, query);
+      const answer = packAnswerForCache(message, query);
       if (!isCurrent) return answer;
 
       const now = monotonicMs();

@@ -3,12 +3,12 @@
 
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
-import { warned } from "../../state/documents/symptom.ts";
-import { type UpstreamStatus, upstreamStatuses } from "../../state/documents/upstreams.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
+import { listUpstreamStatuses, type UpstreamStatus } from "../../state/documents/upstreams.ts";
 
 export const service = defineService("resolve", ({ loop }): Service => {
   let reported: readonly UpstreamStatus[] = [];
-  const upstreams = () => upstreamStatuses(loop.core.zones.unsettled.values(), reported);
+  const upstreams = () => listUpstreamStatuses(loop.core.zones.unsettled.values(), reported);
 
   return {
     onTransfer(report) {
@@ -16,7 +16,7 @@ export const service = defineService("resolve", ({ loop }): Service => {
     },
     symptoms() {
       const failing = reported.some(isFailing) ? upstreams().filter(isFailing) : [];
-      return warned(
+      return symptomsFromWarnings(
         "upstreams",
         failing.map(({ upstream, error }) => `${upstream}: ${error}`),
       );

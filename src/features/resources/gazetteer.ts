@@ -14,10 +14,10 @@ import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import { Reader, type Response } from "maxmind";
 import { countries } from "../../base/common/countries.ts";
-import { packagedFile } from "../../reconciler/compile/builtin-map.ts";
+import { findPackagedDatabase } from "../../reconciler/compile/builtin-map.ts";
 import { distanceKm } from "../../steering/geo/distance.ts";
-import { stateCode } from "../../steering/geo/states.ts";
-import { readRecord } from "../../steering/mmdb/record.ts";
+import { findStateCode } from "../../steering/geo/states.ts";
+import { extractGeoRecord } from "../../steering/mmdb/record.ts";
 
 export interface Place {
   /** The proposed id of a POP at this place. */
@@ -55,7 +55,7 @@ const COUNTRY_WORDS = new Map([
 ]);
 
 export async function openGazetteer(): Promise<Gazetteer> {
-  const packed = await readFile(join(dirname(packagedFile()), "places.tsv.gz"));
+  const packed = await readFile(join(dirname(findPackagedDatabase()), "places.tsv.gz"));
   const lines = await promisify(gunzip)(packed, { chunkSize: CHUNK_SIZE });
   let database: Reader<Response> | undefined;
   return {
@@ -76,7 +76,7 @@ export async function openGazetteer(): Promise<Gazetteer> {
       return isCity ? cities : airports.filter(isInAreas);
     },
     ofAddress(address) {
-      database ??= new Reader(readFileSync(packagedFile()));
+      database ??= new Reader(readFileSync(findPackagedDatabase()));
       return placeOfRecord(database.get(address));
     },
   };
@@ -99,7 +99,7 @@ interface Row extends Place {
 /** `area` is the code or the name of a state or a country. */
 function isInArea({ state, country }: Row, area: string): boolean {
   const code =
-    COUNTRY_WORDS.get(area.toUpperCase()) ?? stateCode(country, area) ?? area.toUpperCase();
+    COUNTRY_WORDS.get(area.toUpperCase()) ?? findStateCode(country, area) ?? area.toUpperCase();
   const isNamed = searchKey(countries.get(country)?.name ?? country) === searchKey(area);
   return isNamed || [state, country].includes(code);
 }
@@ -141,7 +141,7 @@ function pickLikeliest(cities: readonly Row[]): Row[] {
 }
 
 function placeOfRecord(value: unknown): Place | null {
-  const { country, subdivision, subdivisionName, latitude, longitude } = readRecord(value);
+  const { country, subdivision, subdivisionName, latitude, longitude } = extractGeoRecord(value);
   const countryEntry = countries.get(country);
   if (countryEntry === undefined) return null;
   if (latitude === null || longitude === null) {

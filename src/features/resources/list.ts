@@ -6,10 +6,10 @@
 
 import {
   differsFromFiles,
-  keysIn,
-  namesByZone,
+  listResourceKeys,
+  listSteeredNamesByZone,
   type Readable,
-  resourceIn,
+  readResource,
 } from "../../reconciler/resources/read.ts";
 import type { Resource } from "../../reconciler/resources/types.ts";
 import { LIMIT_MAX, longPageReply, type PageQuery, pageReply } from "../../runtime/http/paging.ts";
@@ -27,7 +27,7 @@ export interface ListQuery extends PageQuery {
   readonly changed: string;
 }
 
-export function documentOf(resource: Resource): ResourceDocument {
+export function resourceToDocument(resource: Resource): ResourceDocument {
   const { kind, parent, source, etag, value, problem } = resource;
   const zone = kind === "names" ? { zone: parent } : {};
   return { kind, id: fullId(resource), ...zone, source, etag, value, ...(problem && { problem }) };
@@ -36,21 +36,28 @@ export function documentOf(resource: Resource): ResourceDocument {
 const cursorOf = (document: ResourceDocument): string =>
   `${document.kind} ${document.id} ${document.zone ?? ""}`;
 
-export async function listReply(served: Readable, query: ListQuery, path: string): Promise<Reply> {
+export async function buildResourceListReply(
+  served: Readable,
+  query: ListQuery,
+  path: string,
+): Promise<Reply> {
   const { kind, changed, ...page } = query;
   const onlyChanged = changed === "true";
   const kinds = kind === undefined ? resourceKinds : [kind];
   const isShown = ({ source, value, problem }: ResourceDocument): boolean =>
     (onlyChanged ? source !== "file" : value !== null) || problem !== undefined;
-  const read = (key: ResourceKey): ResourceDocument => documentOf(resourceIn(served, key));
+  const read = (key: ResourceKey): ResourceDocument =>
+    resourceToDocument(readResource(served, key));
   // Reading a resource computes a digest of its value, so unchanged ones are filtered out first.
   const listKeys = (listedKind: ResourceKind) =>
-    keysIn(served, listedKind).filter((key) => !onlyChanged || differsFromFiles(served, key));
+    listResourceKeys(served, listedKind).filter(
+      (key) => !onlyChanged || differsFromFiles(served, key),
+    );
 
   if (page.limit === undefined && page.cursor === "") {
     const allKeys = kinds.values().flatMap((listedKind) =>
       listedKind === "names"
-        ? namesByZone(served, onlyChanged)
+        ? listSteeredNamesByZone(served, onlyChanged)
             .values()
             .flatMap((listNamesFrom) => listNamesFrom(""))
         : listKeys(listedKind),
@@ -95,7 +102,7 @@ function findNextNames(
     if (best.length > limit) bound = best.at(-1)![0];
   };
 
-  for (const listNamesFrom of namesByZone(served, onlyChanged)) {
+  for (const listNamesFrom of listSteeredNamesByZone(served, onlyChanged)) {
     let count = 0;
     for (const key of listNamesFrom(from)) {
       const keyCursor = `names ${key.id} ${key.parent}`;

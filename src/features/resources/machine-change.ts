@@ -11,7 +11,7 @@ import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.
 import { openGazetteer } from "./gazetteer.ts";
 import type { Addition, MachineResult, Replacement } from "./machine-documents.ts";
 import { type PlanContext, planAddition, planRemoval, planReplacement } from "./machine-plan.ts";
-import { findChange, refusalReply, resultOf, unknownReply } from "./replies.ts";
+import { buildResourceResult, findChange, refusalReply, resourcesUnknownReply } from "./replies.ts";
 
 export type MachineTask =
   | { readonly add: Addition }
@@ -33,7 +33,7 @@ export async function changeMachine(
   for await (const _ of attempts({ count: TRIES_MAX })) {
     resources.store.poll();
     const served = resources.served();
-    if (served === null) return unknownReply();
+    if (served === null) return resourcesUnknownReply();
 
     const { isForced, findEndpointsAt } = resources;
     const plan = planTask({ served, gazetteer, isForced, findEndpointsAt }, task);
@@ -44,7 +44,7 @@ export async function changeMachine(
     if ("refusal" in outcome && outcome.refusal.status === 412) continue;
     if ("refusal" in outcome) return refusalReply(outcome);
 
-    const result = resultOf(outcome);
+    const result = buildResourceResult(outcome);
     if ("status" in result) return result;
     return jsonReply({
       ...result,

@@ -10,7 +10,7 @@
  */
 import { normaliseAddress } from "../../base/common/address.ts";
 import { firstLines } from "../../base/common/list-text.ts";
-import { type Readable, tagOf } from "../../reconciler/resources/read.ts";
+import { computeResourceEtag, type Readable } from "../../reconciler/resources/read.ts";
 import {
   type Refusal,
   type Refused,
@@ -18,9 +18,9 @@ import {
   refused,
 } from "../../reconciler/resources/types.ts";
 import type { PlacedAddress } from "../../state/documents/schema-steered-name.ts";
-import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import { compareByCodeUnits } from "../../steering/resource/decode/decode-rows.ts";
 import { fullId, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
-import { endpointsOf } from "../../steering/resource/overlay/view.ts";
+import { readWrittenEndpoints } from "../../steering/resource/overlay/view.ts";
 import type { Written } from "../../steering/resource/written.ts";
 import type { Gazetteer } from "./gazetteer.ts";
 import type { Addition, Replacement } from "./machine-documents.ts";
@@ -140,13 +140,14 @@ function findOldEndpoints({ served }: PlanContext, text: string): OldEndpoint[] 
   }
 
   const endpoints = [...served.view.sections.pools].flatMap(([parent, pool]) =>
-    [...endpointsOf(pool)]
+    [...readWrittenEndpoints(pool)]
       .filter(([, value]) => listWrittenAddresses(value).includes(address))
       .map(
         ([id, value]): OldEndpoint => ({ kind: "endpoints", parent, id, value: value as Written }),
       ),
   );
-  if (endpoints.length > 0) return endpoints.sort((a, b) => byCode(fullId(a), fullId(b)));
+  if (endpoints.length > 0)
+    return endpoints.sort((a, b) => compareByCodeUnits(fullId(a), fullId(b)));
 
   const detail = `No endpoint is configured with the address ${address}. If it comes from a source or a host name, change it there.`;
   return refuseField(404, "address", detail);
@@ -232,7 +233,7 @@ function createEndpointAdder({ served, isForced }: PlanContext, pool: string) {
   // An id from the files is not reused even if the API has deleted it, since a reset must find the
   // files' endpoint.
   const known = [served.view, served.files].map(({ sections }) =>
-    endpointsOf(sections.pools.get(pool)),
+    readWrittenEndpoints(sections.pools.get(pool)),
   );
   const nameEndpoint = createEndpointNamer(
     (id) => known.some((ids) => ids.has(id)) || isForced(`${pool}/${id}`),
@@ -244,7 +245,7 @@ function createEndpointAdder({ served, isForced }: PlanContext, pool: string) {
 }
 
 function deleteEndpoint({ value, ...key }: OldEndpoint): ResourceChange {
-  return { ...key, value: null, ifMatch: tagOf(value) };
+  return { ...key, value: null, ifMatch: computeResourceEtag(value) };
 }
 
 function addPops({ pops }: Placement): ResourceChange[] {

@@ -7,10 +7,10 @@ import { MACHINES_PATH, type MachineResult, machineResultShape } from "./machine
 import {
   addressesText,
   describeDone,
+  formatShortClientMoves,
   joinParts,
   linesText,
   probesText,
-  shortMovesText,
   titleOf,
   warningLines,
 } from "./result-text.ts";
@@ -78,7 +78,7 @@ const ADDS_AND_DELETES = {
     return joinParts([
       linesText(["This will:", ...planned]),
       addressesText(result.addresses ?? [], colour),
-      shortMovesText(result, colour),
+      formatShortClientMoves(result, colour),
       probesText(result, colour),
       linesText(warningLines(result.warnings)),
     ]);

@@ -11,11 +11,22 @@ import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import type { NameRequest, NameResult } from "../../state/documents/schema-steered-name.ts";
 import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
-import { type Sections, valueIn } from "../../steering/resource/overlay/view.ts";
+import { findValueInView, type Sections } from "../../steering/resource/overlay/view.ts";
 import { openGazetteer } from "./gazetteer.ts";
-import { changesOf, sharePool, type Wish, wishOf } from "./name-plan.ts";
+import {
+  buildSteeredNameChanges,
+  resolveAddressRequest,
+  resolvePoolRequest,
+  type SteeredNameSpec,
+} from "./name-plan.ts";
 import { findPoolsWith } from "./pools.ts";
-import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
+import {
+  buildResourceResult,
+  findChange,
+  findSteeredNameKey,
+  refusalReply,
+  resourcesUnknownReply,
+} from "./replies.ts";
 
 /** A concurrent request may add the same map or POP. The next try then uses that one. */
 const TRIES_MAX = 20;
@@ -30,20 +41,20 @@ export async function steerName(
   for await (const _ of attempts({ count: TRIES_MAX })) {
     resources.store.poll();
     const served = resources.served();
-    if (served === null) return unknownReply();
+    if (served === null) return resourcesUnknownReply();
 
     // The request is checked before the zone, so that the user does not create a zone for a request
     // that has other errors.
     const { sections } = served.view;
     const spec = request.pool
-      ? sharePool(request, served)
-      : wishOf(request, name, sections, gazetteer);
+      ? resolvePoolRequest(request, served)
+      : resolveAddressRequest(request, name, sections, gazetteer);
     if ("refusal" in spec) return refusalReply(spec);
 
     const key = findNewNameKey(served, request.name);
     if ("status" in key) return key;
 
-    const { policy, changes } = changesOf(key, spec, sections, resources.isForced);
+    const { policy, changes } = buildSteeredNameChanges(key, spec, sections, resources.isForced);
     const outcome = await (dryRun ? resources.dryRun : resources.change)(changes, {
       ...options,
       replacesRecords: true,
@@ -52,7 +63,7 @@ export async function steerName(
     if ("refusal" in outcome && outcome.refusal.status === 412) continue;
     if ("refusal" in outcome) return refusalReply(outcome);
 
-    const result = resultOf(outcome);
+    const result = buildResourceResult(outcome);
     if ("status" in result) return result;
 
     const report = ("report" in outcome && outcome.report) || {};
@@ -69,7 +80,7 @@ export async function steerName(
 
 /** Returns the fields of the reply that describe how the new name is steered. */
 function describeSteering(
-  spec: Wish,
+  spec: SteeredNameSpec,
   sections: Sections,
   { continents = [], destinations = [] }: Partial<Pick<NameResult, "continents" | "destinations">>,
 ) {
@@ -92,8 +103,13 @@ function describeSteering(
  * already.
  */
 function findNewNameKey(served: Readable, name: string): ResourceKey | Reply {
-  const key = nameKey(served, name, "name", ": add its zone first, with `azimuth zone add`");
-  if ("status" in key || valueIn(served.view, key) === null) return key;
+  const key = findSteeredNameKey(
+    served,
+    name,
+    "name",
+    ": add its zone first, with `azimuth zone add`",
+  );
+  if ("status" in key || findValueInView(served.view, key) === null) return key;
   const detail = `${name} is steered already: change its addresses with \`azimuth endpoint add ${name} ADDRESS@CITY\` or \`azimuth endpoint replace\`, or remove the name with \`azimuth steer remove\`.`;
   return problemReply(409, detail, [], [{ field: "name", detail, code: "already-steered" }]);
 }

@@ -12,13 +12,13 @@ import type { Readable } from "../../reconciler/resources/read.ts";
 import { type Refused, type ResourceChange, refused } from "../../reconciler/resources/types.ts";
 import { ADDRESSES_MAX, type NameRequest } from "../../state/documents/schema-steered-name.ts";
 import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
-import { endpointsOf, type Sections } from "../../steering/resource/overlay/view.ts";
+import { readWrittenEndpoints, type Sections } from "../../steering/resource/overlay/view.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import { BUILTIN_MAP, type Written, type WrittenSection } from "../../steering/resource/written.ts";
 import type { Gazetteer } from "./gazetteer.ts";
 import {
   createEndpointNamer,
-  freeId,
+  findFreeResourceId,
   keyForAddress,
   type Placement,
   type PopPlace,
@@ -27,7 +27,7 @@ import {
 import { findPool, findSimplePolicy, listWrittenAddresses } from "./pools.ts";
 
 /** A validated request, with its addresses assigned to POPs. */
-export interface Wish extends Placement {
+export interface SteeredNameSpec extends Placement {
   readonly probe: { readonly url: string; readonly value: Written } | null;
   /**
    * The id of an existing pool that the name uses. `addresses` then are the first ones of that
@@ -48,12 +48,12 @@ export interface Wish extends Placement {
 const PROBE_TIMES = { timeoutMs: 1500, intervalMs: 5000 } as const;
 
 /** Validates a request with addresses. `owner` is the name without its final dot. */
-export function wishOf(
+export function resolveAddressRequest(
   { addresses: given = [], probe: url }: NameRequest,
   owner: string,
   sections: Sections,
   gazetteer: Gazetteer,
-): Wish | Refused {
+): SteeredNameSpec | Refused {
   if (given.length === 0) {
     const detail = "Give at least one address, or a pool.";
     return refused(400, detail, [{ field: "addresses", detail }]);
@@ -69,7 +69,10 @@ export function wishOf(
 }
 
 /** Validates a request that names an existing pool. */
-export function sharePool(request: NameRequest, served: Readable): Wish | Refused {
+export function resolvePoolRequest(
+  request: NameRequest,
+  served: Readable,
+): SteeredNameSpec | Refused {
   if (request.addresses?.length || request.probe) {
     const detail =
       "A pool has its own addresses and probes: give either a pool, or addresses and a probe.";
@@ -79,7 +82,10 @@ export function sharePool(request: NameRequest, served: Readable): Wish | Refuse
   if (typeof sharedPool !== "string") return sharedPool;
 
   const { pools, pops } = served.view.sections;
-  const endpoints = [...endpointsOf(pools.get(sharedPool)).values()].slice(0, ADDRESSES_MAX);
+  const endpoints = [...readWrittenEndpoints(pools.get(sharedPool)).values()].slice(
+    0,
+    ADDRESSES_MAX,
+  );
   const addresses = endpoints.flatMap((endpoint) => {
     const pop = valueAt(endpoint, ["pop"]) as string;
     const { latitude, longitude } = pops.get(pop) as PopPlace;
@@ -98,7 +104,7 @@ const PROBE_URL = /^(?:(https?|tcp):\/\/([\w.-]*)(?::(\d{1,5}))?)?(\/[!-~]*)?$/;
  * Parses the URL of a probe. Its host is only named in the request, since probes always go to the
  * addresses. A string is the error.
  */
-function parseProbeUrl(text: string, owner: string): Wish["probe"] | string {
+function parseProbeUrl(text: string, owner: string): SteeredNameSpec["probe"] | string {
   const [match, kind = "http", givenHost, digits, path] = PROBE_URL.exec(text) ?? [];
   const port = digits === undefined ? undefined : Number(digits);
   const isInvalidTcp =
@@ -119,9 +125,9 @@ function parseProbeUrl(text: string, owner: string): Wish["probe"] | string {
  * Returns the changes that create all resources, and the id of the new policy. The steered name
  * comes first, so that the history names the change after it.
  */
-export function changesOf(
+export function buildSteeredNameChanges(
   key: ResourceKey,
-  spec: Wish,
+  spec: SteeredNameSpec,
   sections: Sections,
   isForced: (endpoint: string) => boolean,
 ) {
@@ -129,9 +135,13 @@ export function changesOf(
     .replace(/^\*/, "any")
     .replace(/[^a-z\d._-]+/g, "-")
     .replace(/^[._-]+|\.$/g, "");
-  const id = freeId(stem || "root", [sections.policies, sections.pools, sections.probes]);
+  const id = findFreeResourceId(stem || "root", [
+    sections.policies,
+    sections.pools,
+    sections.probes,
+  ]);
   const existingMap = findMapWithDatabase(sections);
-  const map = existingMap ?? freeId(BUILTIN_MAP.id, [sections.maps]);
+  const map = existingMap ?? findFreeResourceId(BUILTIN_MAP.id, [sections.maps]);
 
   const nameEndpoint = createEndpointNamer((endpointId) => isForced(`${id}/${endpointId}`));
   const byPop = [...Map.groupBy(spec.addresses, ({ pop }) => pop).values()].flat();

@@ -95,13 +95,16 @@ function findOrAddPop(pops: Map<string, PopPlace>, place: Place): string {
   if (near !== undefined) return near.id;
 
   const { latitude, longitude, country } = place;
-  const id = freeId(place.id, [pops]);
+  const id = findFreeResourceId(place.id, [pops]);
   pops.set(id, { latitude, longitude, country });
   return id;
 }
 
 /** Returns the wanted id, with a number appended if one of the sections has it already. */
-export function freeId(wanted: string, sections: readonly ReadonlyMap<string, unknown>[]): string {
+export function findFreeResourceId(
+  wanted: string,
+  sections: readonly ReadonlyMap<string, unknown>[],
+): string {
   const stem = wanted.slice(0, STEM_MAX);
   for (let number = 1; ; number += 1) {
     const id = number === 1 ? stem : `${stem}-${number}`;

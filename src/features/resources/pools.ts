@@ -6,15 +6,15 @@ import type { Readable } from "../../reconciler/resources/read.ts";
 import { type Refused, refused } from "../../reconciler/resources/types.ts";
 import { keyText, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import {
-  endpointsOf,
-  referencesOf,
+  findValueInView,
+  listResourceReferences,
+  readWrittenEndpoints,
   type Sections,
   type View,
-  valueIn,
 } from "../../steering/resource/overlay/view.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
-import { nameKey } from "./replies.ts";
+import { findSteeredNameKey } from "./replies.ts";
 
 const NAMED_MAX = 5;
 
@@ -26,7 +26,7 @@ export function findPool(served: Readable, text: string): string | Refused {
 
   // A steered name takes precedence, since a pool with the same id may be one that the name no
   // longer uses.
-  const key = id === text ? nameKey(served, text, "pool") : null;
+  const key = id === text ? findSteeredNameKey(served, text, "pool") : null;
   const used = key === null || "status" in key ? [] : listPoolsOfName(view, key);
   if (used.length === 1) return used[0]!;
   if (used.length > 1 && !used.includes(id))
@@ -39,7 +39,7 @@ export function findPool(served: Readable, text: string): string | Refused {
 
 /** The policy of the steered name `text`, if it has no other policy and only one pool. */
 export function findSimplePolicy(served: Readable, text: string): string | undefined {
-  const key = text.startsWith("pool:") ? null : nameKey(served, text, "pool");
+  const key = text.startsWith("pool:") ? null : findSteeredNameKey(served, text, "pool");
   if (key === null || "status" in key) return undefined;
 
   const { policies = [], pools = [] } = Object.groupBy(
@@ -59,7 +59,8 @@ function listUsed(view: View, name: ResourceKey): ResourceKey[] {
   // The loop also visits the entries that it adds to the map.
   for (const key of used.values()) {
     if (key.kind !== "names" && key.kind !== "policies") continue;
-    for (const next of referencesOf(view, key, valueIn(view, key))) used.set(keyText(next), next);
+    for (const next of listResourceReferences(view, key, findValueInView(view, key)))
+      used.set(keyText(next), next);
   }
   return [...used.values()];
 }
@@ -70,7 +71,7 @@ export function listWrittenAddresses(endpoint: unknown): string[] {
 
 /** Maps each address in a pool to the id of its endpoint. */
 export function indexAddresses(pool: unknown): ReadonlyMap<string, string> {
-  const pairs = [...endpointsOf(pool)].flatMap(([id, endpoint]) =>
+  const pairs = [...readWrittenEndpoints(pool)].flatMap(([id, endpoint]) =>
     listWrittenAddresses(endpoint).map((address) => [address, id] as const),
   );
   return new Map(pairs);

@@ -13,19 +13,19 @@ import { ERRORS_MAX } from "../../runtime/http/route.ts";
 import type { ResultDocument } from "../../state/documents/schema-resources.ts";
 import { readHistory } from "../../state/store/history-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { keyText, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
-import { valueIn } from "../../steering/resource/overlay/view.ts";
-import { documentOf } from "./list.ts";
+import { findValueInView } from "../../steering/resource/overlay/view.ts";
+import { resourceToDocument } from "./list.ts";
 
-export const unknownReply = (): Reply =>
+export const resourcesUnknownReply = (): Reply =>
   problemReply(503, `No resources are known: ${NOT_COMBINED}.`);
 
 /**
  * Returns the key of a steered name, in the zone that steers it already or else in the closest
  * enclosing zone. Returns an error reply if there is none.
  */
-export function nameKey(
+export function findSteeredNameKey(
   { view, suspended }: Readable,
   text: string,
   field: string,
@@ -40,8 +40,8 @@ export function nameKey(
     keys.push({ kind: "names", parent: nameToText(owner, from), id: nameToText(owner) });
   }
   return (
-    keys.find((key) => valueIn(view, key) !== null || suspended.has(keyText(key))) ??
-    keys.find(({ parent }) => zoneAt(view.state, parent) !== undefined) ??
+    keys.find((key) => findValueInView(view, key) !== null || suspended.has(keyText(key))) ??
+    keys.find(({ parent }) => findZoneByApex(view.state, parent) !== undefined) ??
     fieldReply(field, `The name ${text} is in no zone of the server${remedy}.`, 404)
   );
 }
@@ -58,7 +58,7 @@ export function refusalReply({ refusal: { status, detail, errors: allErrors } }:
  * Builds the result document of a change or a dry run, or an error reply if a server has failed to
  * serve the change.
  */
-export function resultOf(outcome: Changed | DryRun): ResultDocument | Reply {
+export function buildResourceResult(outcome: Changed | DryRun): ResultDocument | Reply {
   const dryRun = "report" in outcome;
   const unserved = dryRun ? [] : outcome.unserved;
   const failed = unserved.filter(({ isAbsent }) => !isAbsent);
@@ -71,7 +71,7 @@ export function resultOf(outcome: Changed | DryRun): ResultDocument | Reply {
   const { resources, warnings } = outcome;
   return {
     dryRun,
-    resources: resources.map(documentOf),
+    resources: resources.map(resourceToDocument),
     warnings,
     ...listAbsent(unserved),
     added,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The result of a change of resources, or of its dry run, as text for people. */
-import { absentLines } from "../../base/common/absent-text.ts";
-import { impactText } from "../../reconciler/impact/text.ts";
-import { whatIfText } from "../../reconciler/what-if/text.ts";
+import { describeAbsentServers } from "../../base/common/absent-text.ts";
+import { formatImpact } from "../../reconciler/impact/text.ts";
+import { formatWhatIfReport } from "../../reconciler/what-if/text.ts";
 import { cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { ResourceDocument, ResultDocument } from "../../state/documents/schema-resources.ts";
 import type { PlacedAddress } from "../../state/documents/schema-steered-name.ts";
@@ -29,11 +29,13 @@ export function resultText(result: ResultDocument, colour: boolean, verb: DoneVe
   const warnings = linesText(warningLines(result.warnings));
   if (result.dryRun)
     return (
-      warnings + joinParts([movesText(result, colour), probesText(result, colour)]) + DRY_RUN_TEXT
+      warnings +
+      joinParts([formatClientMoves(result, colour), probesText(result, colour)]) +
+      DRY_RUN_TEXT
     );
 
   const done = result.resources.map((resource) => describeDone(resource, verb));
-  return warnings + linesText([...done, ...absentLines(result)]);
+  return warnings + linesText([...done, ...describeAbsentServers(result)]);
 }
 
 export function describeDone(resource: ResourceDocument, verb: DoneVerb): string {
@@ -49,7 +51,7 @@ export function describeDone(resource: ResourceDocument, verb: DoneVerb): string
 export const joinParts = (parts: readonly string[]): string =>
   parts.filter((part) => part !== "").join("\n");
 
-export function movesText(result: ResultDocument, colour: boolean): string {
+export function formatClientMoves(result: ResultDocument, colour: boolean): string {
   const { added, gone } = result;
   const cases = result.cases.map(({ policy, policyBefore, pops, ...rest }) => ({
     ...rest,
@@ -58,8 +60,11 @@ export function movesText(result: ResultDocument, colour: boolean): string {
     pops: pops.map((pop) => ({ ...pop, filled: null })),
   }));
 
-  const moves = whatIfText({ clients: "networks", skippedLines: 0, added, gone, cases }, colour);
-  const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
+  const moves = formatWhatIfReport(
+    { clients: "networks", skippedLines: 0, added, gone, cases },
+    colour,
+  );
+  const predicted = result.impact === undefined ? "" : formatImpact(result.impact, colour);
   const parts = [predicted || describeStandstill(result), moves]
     .filter((part) => part !== "")
     .join("\nBy networks, with all endpoints up:\n");
@@ -80,8 +85,8 @@ const POPS_LISTED_MAX = 20;
 /** A smaller change of a share does not show in its percentage. */
 const SHARE_CHANGE_MIN = 0.0005;
 
-/** As `movesText`, but long tables have only the POPs whose share changes. */
-export function shortMovesText(result: ResultDocument, colour: boolean): string {
+/** As `formatClientMoves`, but long tables have only the POPs whose share changes. */
+export function formatShortClientMoves(result: ResultDocument, colour: boolean): string {
   const isLong = ({ pops }: ResultDocument["cases"][number]) => pops.length > POPS_LISTED_MAX;
   const cases = result.cases.map((whole) => {
     if (!isLong(whole)) return whole;
@@ -95,7 +100,7 @@ export function shortMovesText(result: ResultDocument, colour: boolean): string 
 
   const isCut = result.cases.some((whole) => isLong(whole) && whole.moved > 0);
   const remark = isCut ? "POPs whose share stays about the same are not listed.\n" : "";
-  return movesText({ ...result, cases }, colour) + remark;
+  return formatClientMoves({ ...result, cases }, colour) + remark;
 }
 
 export function addressesText(addresses: readonly PlacedAddress[], colour: boolean): string {

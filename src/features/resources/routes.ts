@@ -3,8 +3,8 @@
 
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
-import { missing } from "../../reconciler/resources/edit.ts";
-import { type Readable, resourceIn } from "../../reconciler/resources/read.ts";
+import { refuseMissingResource } from "../../reconciler/resources/edit.ts";
+import { type Readable, readResource } from "../../reconciler/resources/read.ts";
 import type { Resources } from "../../reconciler/resources/service.ts";
 import { type ResourceChange } from "../../reconciler/resources/types.ts";
 import { pageQuery } from "../../runtime/http/paging.ts";
@@ -33,7 +33,7 @@ import {
 } from "../../state/documents/schema-steered-name.ts";
 import { type ResourceKey, resourceKinds } from "../../steering/resource/overlay/keys.ts";
 import { BUILTIN_MAP, isMapping } from "../../steering/resource/written.ts";
-import { documentOf, listReply } from "./list.ts";
+import { buildResourceListReply, resourceToDocument } from "./list.ts";
 import type { MachineTask } from "./machine-change.ts";
 import {
   additionShape,
@@ -41,7 +41,13 @@ import {
   machineResultShape,
   replacementShape,
 } from "./machine-documents.ts";
-import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
+import {
+  buildResourceResult,
+  findChange,
+  findSteeredNameKey,
+  refusalReply,
+  resourcesUnknownReply,
+} from "./replies.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
@@ -126,7 +132,8 @@ export const routes: readonly RouteRow[] = [
     doc: "POPs, probes, maps, pools, endpoints, policies and steered names, as they are written.",
     query: listQuery,
     replies: [list(RESOURCE, "The resources.")],
-    handle: (resources, query) => withServed(resources, (served) => listReply(served, query, PATH)),
+    handle: (resources, query) =>
+      withServed(resources, (served) => buildResourceListReply(served, query, PATH)),
   }),
   route({
     id: "changeResources",
@@ -157,7 +164,7 @@ export const routes: readonly RouteRow[] = [
     body: z.strictObject({ yaml: z.string().max(YAML_MAX).describe("As in azimuth.yaml.") }),
     replies: [one({ name: "ParsedResource", shape: z.looseObject({ value }) }, "The value.")],
     handle: async (_resources, _query, _request, { yaml }) =>
-      (await import("./yaml-text.ts")).parsedReply(yaml),
+      (await import("./yaml-text.ts")).parseYamlToReply(yaml),
   }),
   route({
     id: "steerName",
@@ -333,7 +340,7 @@ function readKindAndId({
 
 function withServed<T>(resources: Resources, reply: (served: Readable) => T): T | Reply {
   const served = resources.served();
-  return served === null ? unknownReply() : reply(served);
+  return served === null ? resourcesUnknownReply() : reply(served);
 }
 
 /**
@@ -350,7 +357,7 @@ function parseResourceKey(
     return fieldReply(`${prefix}kind`, `The kind must be one of ${resourceKinds.join(", ")}.`);
   }
 
-  if (kind === "names") return nameKey(served, id, `${prefix}id`);
+  if (kind === "names") return findSteeredNameKey(served, id, `${prefix}id`);
   if (kind !== "endpoints") return { kind, parent: "", id };
 
   const [, parent, endpointId] = /^([^/\s]+)\/([^/]+)$/.exec(id) ?? [];
@@ -362,9 +369,10 @@ function readReply(served: Readable, named: KindAndId): Reply {
   const key = parseResourceKey(served, named);
   if ("status" in key) return key;
 
-  const resource = resourceIn(served, key);
-  if (resource.value === null && !resource.problem) return refusalReply(missing(served, key));
-  return { ...jsonReply(documentOf(resource)), headers: { etag: resource.etag } };
+  const resource = readResource(served, key);
+  if (resource.value === null && !resource.problem)
+    return refusalReply(refuseMissingResource(served, key));
+  return { ...jsonReply(resourceToDocument(resource)), headers: { etag: resource.etag } };
 }
 
 function parseChange(
@@ -417,7 +425,7 @@ function applyChanges(
     const outcome = await method(allChanges, options);
     if ("refusal" in outcome) return refusalReply(outcome);
 
-    const baseResult = resultOf(outcome);
+    const baseResult = buildResourceResult(outcome);
     if ("status" in baseResult) return baseResult;
 
     // Resources that were pruned follow the requested ones in the outcome.

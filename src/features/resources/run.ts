@@ -4,7 +4,12 @@ import { parse, stringify } from "yaml";
 import { normaliseAddress } from "../../base/common/address.ts";
 import { hasError } from "../../base/common/faults.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
-import { type Call, type Outcome, pathOf, withServer } from "../../runtime/terminal/command.ts";
+import {
+  type Call,
+  type Outcome,
+  resolveArgumentPath,
+  withServer,
+} from "../../runtime/terminal/command.ts";
 import { askForChange, type ChangeFlags } from "../../runtime/terminal/confirm.ts";
 import { refuse } from "../../runtime/terminal/context.ts";
 import { ask, type Question } from "../../runtime/terminal/request.ts";
@@ -65,12 +70,15 @@ export async function runAction(
   if (pairs.length === 0 && file === undefined) {
     return { misuse: "give fields as key=value, or a file with --file" };
   }
-  const patch = patchOf(pairs as string[]);
+  const patch = parseFieldPatch(pairs as string[]);
   if (typeof patch === "string") return { misuse: patch };
   if (action === "set" && file === undefined)
     return sendChanges(call, [{ ...target, set: patch }], "Changed");
 
-  const base = file === undefined ? { value: {} } : await call.actions.readYaml(pathOf(call, file));
+  const base =
+    file === undefined
+      ? { value: {} }
+      : await call.actions.readYaml(resolveArgumentPath(call, file));
   if ("error" in base) return refuse(call, base);
   const value = pairs.length === 0 ? base.value : mergePatch(base.value, patch);
   if (action === "add") return sendChanges(call, [{ ...target, value, ifNoneMatch: "*" }], "Added");
@@ -113,7 +121,7 @@ function runAddressForm(
 }
 
 /** Parses the `key=value` arguments into a JSON merge patch. A string is the usage error. */
-export function patchOf(pairs: readonly string[]): Written | string {
+export function parseFieldPatch(pairs: readonly string[]): Written | string {
   const patch: Record<string, unknown> = Object.create(null);
   for (const pair of pairs) {
     const [, path, text] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
@@ -146,7 +154,7 @@ export function readYaml(file: string): { readonly value: unknown } | Refusal {
 }
 
 export async function runChanges(call: ChangeCall): Promise<Outcome> {
-  const file = pathOf(call, call.args[0]!);
+  const file = resolveArgumentPath(call, call.args[0]!);
   const read = await call.actions.readYaml(file);
   if ("error" in read) return refuse(call, read);
   if (!isMapping(read.value) || !Object.values(read.value).every(isMapping)) {

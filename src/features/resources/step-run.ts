@@ -3,7 +3,7 @@
  * The common flow of commands that do a whole task in one step, such as `azimuth steer add`: show
  * the preview of a dry run, ask for confirmation, and make one change.
  */
-import { absentLines } from "../../base/common/absent-text.ts";
+import { describeAbsentServers } from "../../base/common/absent-text.ts";
 import { addressFromText } from "../../base/common/address.ts";
 import type { Method } from "../../runtime/terminal/client.ts";
 import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
@@ -69,7 +69,7 @@ export function runStep<Result extends ResultDocument>(
       linesText([
         ...warningLines(result.warnings.filter((warning) => !shownWarnings.includes(warning))),
         ...step.doneLines(result),
-        ...absentLines(result),
+        ...describeAbsentServers(result),
         step.advice,
       ]);
     const path = pathWith(false, force || (!yes && shownWarnings.length > 0));

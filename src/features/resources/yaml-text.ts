@@ -8,7 +8,7 @@ import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.
 import { ERRORS_MAX } from "../../runtime/http/route.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
 
-export function parsedReply(yaml: string): Reply {
+export function parseYamlToReply(yaml: string): Reply {
   const { value, faults } = parseYaml("yaml", Buffer.from(yaml));
   const reasons = faults
     .filter((fault) => severityOf(fault) === "error")

@@ -32,7 +32,7 @@ const PROXY_ADVICE = {
   used: " Check HTTPS_PROXY and NO_PROXY of this server.",
 } as const;
 
-export function unreachable(url: URL, cause: unknown): SignInFailure {
+export function createUnreachableFailure(url: URL, cause: unknown): SignInFailure {
   const reason = NETWORK_REASONS[(cause as NodeJS.ErrnoException).code ?? ""] ?? reasonOf(cause);
   const text = `The provider at ${url.origin} is unreachable: ${reason}.`;
   const advice = url.protocol === "https:" ? PROXY_ADVICE[readProxyState()] : "";

@@ -11,12 +11,12 @@
  */
 import { hash } from "node:crypto";
 import * as client from "openid-client";
-import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import { readBody, sendRequest } from "../../runtime/net/http-client.ts";
 import type { OidcConfig } from "../../state/config/node/api.ts";
 import { hasAllNames, hasGroups, readPerson } from "./claims.ts";
 import type { Person } from "./person.ts";
-import { explainFailure, SignInFailure, unreachable } from "./provider-failure.ts";
+import { createUnreachableFailure, explainFailure, SignInFailure } from "./provider-failure.ts";
 
 export interface Flow {
   readonly config: OidcConfig;
@@ -32,7 +32,7 @@ const NO_ANSWER = `no answer within ${TIMEOUT_SECS} seconds`;
 /** Octets. Sets of keys and tokens with hundreds of groups have some ten thousand. */
 const REPLY_SIZE_MAX = 256 * 1024;
 
-const findAuthorities = createAuthorities();
+const findAuthorities = createTlsContextCache();
 
 /** Returns the provider's URL to which the browser is sent. Rejects with a `SignInFailure`. */
 export function beginFlow(flow: Flow): Promise<string> {
@@ -203,7 +203,10 @@ function createFetch({ ca }: OidcConfig): client.CustomFetch {
     const url = new URL(address);
     const secureContext = url.protocol === "https:" ? findAuthorities(ca) : undefined;
     if (typeof secureContext === "string") {
-      throw unreachable(url, "node.apiAccess.oidc.ca cannot be used; `azimuth check` says why");
+      throw createUnreachableFailure(
+        url,
+        "node.apiAccess.oidc.ca cannot be used; `azimuth check` says why",
+      );
     }
 
     try {
@@ -227,7 +230,7 @@ function createFetch({ ca }: OidcConfig): client.CustomFetch {
       const type = { "content-type": reply.headers["content-type"] ?? "" };
       return new Response(content.length === 0 ? null : content, { status, headers: type });
     } catch (error) {
-      throw unreachable(url, signal?.aborted ? NO_ANSWER : error);
+      throw createUnreachableFailure(url, signal?.aborted ? NO_ANSWER : error);
     }
   };
 }

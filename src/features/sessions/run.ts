@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth session`. */
-import { countedText, missingText } from "../../base/common/coverage-text.ts";
+import {
+  describeCountedServers,
+  describeUncountedServers,
+} from "../../base/common/coverage-text.ts";
 import { EARLIER } from "../../cluster/fixed-texts.ts";
 import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
 import { ask } from "../../runtime/terminal/request.ts";
@@ -51,7 +54,7 @@ export function runEnd(call: Call): Promise<Outcome> {
 
 export function describeSignOut({ user, endedHere, ended, coverage, unserved }: SignOut): string[] {
   const count = ended ?? endedHere;
-  const where = coverage === undefined ? "this server" : countedText(coverage);
+  const where = coverage === undefined ? "this server" : describeCountedServers(coverage);
   const lines = [
     count === 0
       ? `No session was ended: asked ${where}, and found none of ${user}. Check the name with \`azimuth session list\`.`
@@ -61,7 +64,8 @@ export function describeSignOut({ user, endedHere, ended, coverage, unserved }: 
     ),
   ];
 
-  if (coverage !== undefined && coverage.missingCount > 0) lines.push(missingText(coverage));
+  if (coverage !== undefined && coverage.missingCount > 0)
+    lines.push(describeUncountedServers(coverage));
   if (ended === undefined || coverage?.missing.some(({ reason }) => reason === EARLIER)) {
     lines.push(
       "Version 0.5.0 does not count for the cluster, and matches only the name that `azimuth session list` shows there.",

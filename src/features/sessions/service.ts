@@ -13,7 +13,7 @@ import { randomUUID } from "node:crypto";
 import { getCluster } from "../../cluster/access.ts";
 import type { Committed } from "../../reconciler/desired/store.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
-import { createTokens, readClientSecret } from "../../runtime/net/token-file.ts";
+import { createTokenCache, readClientSecret } from "../../runtime/net/token-file.ts";
 import type { OidcConfig } from "../../state/config/node/api.ts";
 import { addSum, type Coverage, type Sums, sumOf } from "../../state/documents/survey.ts";
 import { SIGN_OUT_SCOPE } from "../../state/store/sign-out-rows.ts";
@@ -48,7 +48,7 @@ const ENDED_SUM = "ended";
 
 export const service = defineService("sessions", (host): SessionService => {
   const table = createSessionTable();
-  const readSecret = createTokens(readClientSecret);
+  const readSecret = createTokenCache(readClientSecret);
   let config: OidcConfig | null = null;
   const endedByMark = new Map<string, number>();
 

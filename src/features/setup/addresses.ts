@@ -8,8 +8,8 @@ import { once } from "node:events";
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { acceptsTcp } from "../../runtime/net/accepts-tcp.ts";
-import { claimAddresses, whyMissing } from "../../runtime/threads/claim.ts";
-import { lastAddress, listenText, type PeerAddress } from "../../state/config/listen.ts";
+import { claimAddresses, findMissingAddressError } from "../../runtime/threads/claim.ts";
+import { listenText, type PeerAddress, parseSingleAddress } from "../../state/config/listen.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 
 const CLUSTER_PORT = 5301;
@@ -28,9 +28,9 @@ export function splitAddress(
  * Returns `address:port` in the form that the cluster's list of members uses. Throws if it is not a
  * single IP address that others could connect to.
  */
-export function voterAddress(text: string, defaultPort = CLUSTER_PORT): string {
+export function normalizeVoterAddress(text: string, defaultPort = CLUSTER_PORT): string {
   const { host, port } = splitAddress(text, defaultPort);
-  const address = lastAddress(`${isIPv6(host) ? `[${host}]` : host}:${port}`);
+  const address = parseSingleAddress(`${isIPv6(host) ? `[${host}]` : host}:${port}`);
   if (address === null || address.every || port === 0)
     throw new Error(
       `${text} is not an address that others can reach: give an IP address, such as --address 192.0.2.53`,
@@ -43,7 +43,7 @@ const toBindAddress = (host: string, port: number) =>
 
 /** Whether this machine has the address. A public address in front of NAT is not its own. */
 export const isOwnAddress = async (host: string): Promise<boolean> =>
-  (await whyMissing(toBindAddress(host, 0))) === null;
+  (await findMissingAddressError(toBindAddress(host, 0))) === null;
 
 const listInterfaceAddresses = () =>
   Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
@@ -52,7 +52,7 @@ const listInterfaceAddresses = () =>
  * Returns the source address of the default route, or else the first external one. Connecting a UDP
  * socket sends no packet.
  */
-export async function usualAddress(): Promise<string> {
+export async function findDefaultAddress(): Promise<string> {
   const socket = createSocket("udp4");
   try {
     socket.connect(53, "192.0.2.1");

@@ -9,8 +9,14 @@ import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { isLoopback, type ListenAddress, listenText } from "../../state/config/listen.ts";
 import { findOwnAddress } from "../../state/config/node/cluster.ts";
-import { hasPort, isOwnAddress, quoteAddress, splitAddress, usualAddress } from "./addresses.ts";
-import { asFounder, invitation, invitationText } from "./invite.ts";
+import {
+  findDefaultAddress,
+  hasPort,
+  isOwnAddress,
+  quoteAddress,
+  splitAddress,
+} from "./addresses.ts";
+import { createJoinInvitation, formatInvitation, foundCluster } from "./invite.ts";
 import {
   findSite,
   type Installation,
@@ -20,7 +26,7 @@ import {
   warn,
   withPublicNames,
 } from "./site.ts";
-import { bringUp, logOf, prepare } from "./start.ts";
+import { bringUpServer, prepareInstallation, serverLogLocation } from "./start.ts";
 import { withXdp } from "./xdp/command.ts";
 import { reportXdp } from "./xdp/report.ts";
 
@@ -52,16 +58,16 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
   site = await withPublicNames(call, site, options.cluster === true);
   if (options.xdp) site = await withXdp(call, site);
 
-  await prepare(call, site);
-  if (options.cluster) site = await asFounder(site, options.address);
-  await bringUp(call, site);
-  terminal.out(await summary(call, site));
+  await prepareInstallation(call, site);
+  if (options.cluster) site = await foundCluster(site, options.address);
+  await bringUpServer(call, site);
+  terminal.out(await formatSetupSummary(call, site));
   if (site.start === "no") return exitCodes.GOOD;
 
   const code = await concludeSetup(call, site);
   if (options.cluster)
     terminal.out(
-      `\n${invitationText(site, "voter", await invitation(call, site, "voter", INVITATION_LIFETIME_MS))}`,
+      `\n${formatInvitation(site, "voter", await createJoinInvitation(call, site, "voter", INVITATION_LIFETIME_MS))}`,
     );
   else terminal.out("\nNext: azimuth zone add example.org --nameservers ns1.example.net\n");
   return code;
@@ -76,7 +82,10 @@ export async function concludeSetup(call: Call<SetupOptions>, site: Installation
 }
 
 /** Describes the new server for the operator: its addresses, configuration, log and console. */
-export async function summary(call: Call<SetupOptions>, site: Installation): Promise<string> {
+export async function formatSetupSummary(
+  call: Call<SetupOptions>,
+  site: Installation,
+): Promise<string> {
   const { name, listen, api } = site.loaded.node;
   const { address } = call.options;
   const advertised = findOwnAddress(site.loaded.node)?.address;
@@ -97,7 +106,7 @@ export async function summary(call: Call<SetupOptions>, site: Installation): Pro
         ? "as the service azimuth"
         : "in the background, until `azimuth stop` or a reboot";
     lines.unshift(`${name} answers on ${[...addresses].join(", ")}. It runs ${how}.`, "");
-    lines.push(`Log            ${logOf(site)}`);
+    lines.push(`Log            ${serverLogLocation(site)}`);
     if (site.start === "background") lines.push(`Start again    azimuth serve ${site.file}`);
   }
 
@@ -126,7 +135,7 @@ async function listConsoleLinks(
   }
 
   const isPublic = host !== undefined && isIP(host) !== 0 && !(await isOwnAddress(host));
-  const first = api.every || isPublic ? (host ?? (await usualAddress())) : api.address;
+  const first = api.every || isPublic ? (host ?? (await findDefaultAddress())) : api.address;
   return Array.from(
     new Set([first, ...names]),
     (address) => `https://${listenText({ address, port: api.port })}/`,

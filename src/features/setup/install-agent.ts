@@ -9,7 +9,7 @@ import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "no
 import { dirname, join } from "node:path";
 import { KEYS_FOLDER } from "../../base/system/credentials.ts";
 import { makeFolder } from "../../base/system/folder.ts";
-import { type Call, pathOf } from "../../runtime/terminal/command.ts";
+import { type Call, resolveArgumentPath } from "../../runtime/terminal/command.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { readOptions } from "../../steering/agent/agent.ts";
@@ -17,7 +17,7 @@ import { listListeners } from "../../steering/agent/latencies.ts";
 import type { AgentOptions } from "../../steering/agent/options.ts";
 import type { Report } from "../../steering/agent/report.ts";
 import { waitFor, writeConfig } from "./start.ts";
-import { AGENT_CONFIG, canUseSystemd, handOverKey, startAgentService } from "./systemd.ts";
+import { AGENT_CONFIG, canUseSystemd, findAgentKeyPath, startAgentService } from "./systemd.ts";
 
 export interface AgentSetupOptions {
   readonly listen?: string;
@@ -42,7 +42,7 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
     throw new Error("the token must have 16 characters or more: `openssl rand -hex 32` makes one");
 
   const defaultFile = process.geteuid?.() === 0 ? AGENT_CONFIG : "agent.yaml";
-  const file = pathOf(call, options.config ?? defaultFile);
+  const file = resolveArgumentPath(call, options.config ?? defaultFile);
   const canBeService = file === AGENT_CONFIG && canUseSystemd();
   const start = options.start ?? (canBeService ? "service" : "background");
   if (start === "service" && !canBeService)
@@ -53,7 +53,7 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
   const keyFile = join(dirname(file), "keys", KEY_NAME);
   const text = composeConfig(
     options,
-    start === "service" ? handOverKey(KEY_NAME) : `keys/${KEY_NAME}`,
+    start === "service" ? findAgentKeyPath(KEY_NAME) : `keys/${KEY_NAME}`,
   );
   const agent = readOptions(file, text);
   refuseDifferentFile(file, text, "edit it and reload the agent");

@@ -13,7 +13,7 @@ import { cell, tableText } from "../../runtime/terminal/table.ts";
 import { isColoured } from "../../runtime/terminal/terminal.ts";
 import { ROLES } from "../../state/store/member-rows.ts";
 import { type Installation, type SetupOptions, warn } from "./site.ts";
-import { socketOf } from "./start.ts";
+import { controlSocketPath } from "./start.ts";
 
 const HEADINGS = ["ID", "ROLE", "EXPIRES", "FOR", "MADE BY", "USED BY"];
 /** Servers that the column USED BY lists by name. */
@@ -44,7 +44,7 @@ export async function askAboutInvitations(
   site: Installation,
   question: InviteQuestion,
 ): Promise<unknown> {
-  const reply = await askCluster(socketOf(site), { ...question, author: terminal.user() });
+  const reply = await askCluster(controlSocketPath(site), { ...question, author: terminal.user() });
   if (reply.kind !== "answer") throw new Error(reply.detail);
 
   const value = reply.value ?? null;

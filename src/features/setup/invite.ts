@@ -8,11 +8,16 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { sharedFiles } from "../../cluster/client.ts";
-import { issue, makeAuthority, makeKey, publicKeyOf } from "../../cluster/identity/certificates.ts";
+import { collectSharedFiles } from "../../cluster/client.ts";
+import {
+  derivePublicKey,
+  issueServerCertificate,
+  makeAuthority,
+  makeKey,
+} from "../../cluster/identity/certificates.ts";
 import { isIssued } from "../../cluster/identity/files.ts";
 import type { Invited } from "../../cluster/identity/invitations.ts";
-import { membersText } from "../../cluster/identity/roster.ts";
+import { membersToJson } from "../../cluster/identity/roster.ts";
 import type { Call } from "../../runtime/terminal/command.ts";
 import { jsonText } from "../../runtime/terminal/context.ts";
 import { printable } from "../../runtime/terminal/table.ts";
@@ -21,12 +26,12 @@ import { listenText } from "../../state/config/listen.ts";
 import type { Member, Role } from "../../state/store/member-rows.ts";
 import { parseDuration } from "../../steering/planning/forced-order.ts";
 import {
+  findDefaultAddress,
   isOwnAddress,
+  normalizeVoterAddress,
   quoteAddress,
   requireFree,
   splitAddress,
-  usualAddress,
-  voterAddress,
 } from "./addresses.ts";
 import { askAboutInvitations, formatExpiry, manageInvitations } from "./invitations.ts";
 import {
@@ -38,7 +43,15 @@ import {
   warn,
   withCluster,
 } from "./site.ts";
-import { bringUp, isRunning, prepare, readFleet, runVerb, socketOf, waitFor } from "./start.ts";
+import {
+  bringUpServer,
+  controlSocketPath,
+  isRunning,
+  prepareInstallation,
+  readFleet,
+  runVerb,
+  waitFor,
+} from "./start.ts";
 
 export async function runInvite(call: Call<SetupOptions>, file: string): Promise<number> {
   const { terminal, options, json } = call;
@@ -47,10 +60,10 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   const { cluster, stateFolder } = site.loaded.node;
   if (cluster && "follow" in cluster)
     throw new Error("this server is a follower: run this command on a voter");
-  if (cluster) requireIssued(site);
+  if (cluster) requireJoinTokenSupport(site);
 
   // In a container the server has another process number, so only its socket shows it.
-  if (!existsSync(socketOf(site)) || (!cluster && !isRunning(site))) {
+  if (!existsSync(controlSocketPath(site)) || (!cluster && !isRunning(site))) {
     terminal.err(
       `azimuth: ${printable(`no server is running with the state folder ${stateFolder}: start it first`)}\n`,
     );
@@ -64,17 +77,17 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   }
 
   if (!cluster) {
-    const shared = sharedFiles(file);
+    const shared = collectSharedFiles(file);
     if ("error" in shared) throw new Error(shared.error);
-    await prepare(call, site);
-    site = await asFounder(site, options.address);
+    await prepareInstallation(call, site);
+    site = await foundCluster(site, options.address);
   }
   // The second condition covers a command that was interrupted after it created the cluster's
   // identity, but before the server started with it.
   if (!cluster || (isRunning(site) && !existsSync(join(stateFolder, "cluster"))))
-    await bringUp(call, site);
+    await bringUpServer(call, site);
 
-  const created = await invitation(call, site, role, parseDuration(options.expires!)!);
+  const created = await createJoinInvitation(call, site, role, parseDuration(options.expires!)!);
   const address = cluster ? choosePrintedAddress(call, created.address) : created.address;
   const invited = { ...created, address };
 
@@ -83,7 +96,7 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
       "This server is now a cluster of one. From now on, edits of its files take effect only after `azimuth apply`.\n",
     );
   if (json) terminal.out(jsonText({ role, ...invited }));
-  else terminal.out(options.quiet ? `${invited.token}\n` : invitationText(site, role, invited));
+  else terminal.out(options.quiet ? `${invited.token}\n` : formatInvitation(site, role, invited));
   return exitCodes.GOOD;
 }
 
@@ -112,7 +125,7 @@ function choosePrintedAddress(call: Call<SetupOptions>, advertised: string): str
  * Throws unless join tokens can work. They need certificates that Azimuth issued, and do not work
  * with etcd.
  */
-export function requireIssued({ loaded: { node } }: Installation): void {
+export function requireJoinTokenSupport({ loaded: { node } }: Installation): void {
   if (node.cluster && "etcd" in node.cluster)
     throw new Error(
       "this cluster uses etcd: to add a server, give it the same node.cluster.etcd and start it",
@@ -127,25 +140,25 @@ export function requireIssued({ loaded: { node } }: Installation): void {
  * Makes this server the first voter of a new cluster: creates and saves its CA, key, certificate
  * and signing secret. Returns the installation with the cluster in its configuration.
  */
-export async function asFounder(
+export async function foundCluster(
   site: Installation,
   requestedAddress: string | undefined,
 ): Promise<Installation> {
   const { name, stateFolder } = site.loaded.node;
   requireNoCluster(stateFolder);
 
-  const address = voterAddress(requestedAddress ?? (await usualAddress()));
+  const address = normalizeVoterAddress(requestedAddress ?? (await findDefaultAddress()));
   const { host, port } = splitAddress(address);
   await requireFree("--address", (await isOwnAddress(host)) ? host : "0.0.0.0", port);
 
   const [authority, key] = [await makeAuthority(), makeKey()];
-  const member: Member = { name, role: "voter", key: publicKeyOf(key), address, generation: 1 };
+  const member: Member = { name, role: "voter", key: derivePublicKey(key), address, generation: 1 };
   const founder = await withCluster(site, member, [member]);
   saveIdentity(site, {
     ...authority,
     key,
-    certificate: await issue(authority, member),
-    members: membersText([member]),
+    certificate: await issueServerCertificate(authority, member),
+    members: membersToJson([member]),
     signingSecret: `${randomBytes(32).toString("base64")}\n`,
   });
   return founder;
@@ -161,7 +174,7 @@ export function requireNoCluster(stateFolder: string): void {
  * Creates a join token. A joining server needs a revision of the configuration, so a new cluster
  * first gets this server's files as one.
  */
-export async function invitation(
+export async function createJoinInvitation(
   call: Call<SetupOptions>,
   site: Installation,
   role: Role,
@@ -195,7 +208,7 @@ export async function invitation(
   return (await askAboutInvitations(call, site, question)) as Invited;
 }
 
-export function invitationText(
+export function formatInvitation(
   site: Installation,
   role: Role,
   { address, token, expiresMs }: Invited,

@@ -12,15 +12,15 @@ import { createServer, isIP } from "node:net";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { askVoter, NO_VOTER, Refused, type Voter } from "../../cluster/identity/caller.ts";
-import { makeKey, publicKeyOf } from "../../cluster/identity/certificates.ts";
+import { derivePublicKey, makeKey } from "../../cluster/identity/certificates.ts";
 import { identityPath, readIdentity } from "../../cluster/identity/files.ts";
-import { membersText, votersIn } from "../../cluster/identity/roster.ts";
+import { listActiveVoters, membersToJson } from "../../cluster/identity/roster.ts";
 import {
-  clusterIdOf,
+  computeVoterProof,
+  deriveClusterId,
   invitationId,
   type JoinToken,
   parseToken,
-  proofOf,
   SERVER_NAME,
   secretHash,
   signJoin,
@@ -30,22 +30,22 @@ import { request } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { listenText } from "../../state/config/listen.ts";
 import { findOwnAddress } from "../../state/config/node/cluster.ts";
-import { conditionOf, progressOf } from "../../state/revision/progress.ts";
+import { assessClusterCondition, assessRevisionProgress } from "../../state/revision/progress.ts";
 import type { Member, Role } from "../../state/store/member-rows.ts";
 import {
   canConnect,
   isOwnAddress,
+  normalizeVoterAddress,
   quoteAddress,
   requireFree,
   splitAddress,
-  voterAddress,
 } from "./addresses.ts";
-import { concludeSetup, summary } from "./init.ts";
-import { requireIssued, requireNoCluster } from "./invite.ts";
+import { concludeSetup, formatSetupSummary } from "./init.ts";
+import { requireJoinTokenSupport, requireNoCluster } from "./invite.ts";
 import {
   findSite,
   type Installation,
-  refuseOptions,
+  refuseConflictingOptions,
   type SetupOptions,
   saveIdentity,
   warn,
@@ -54,12 +54,12 @@ import {
 } from "./site.ts";
 import {
   announceDelay,
-  bringUp,
+  bringUpServer,
+  controlSocketPath,
   isRunning,
-  logOf,
-  prepare,
+  prepareInstallation,
   readFleet,
-  socketOf,
+  serverLogLocation,
   waitFor,
 } from "./start.ts";
 import { withXdp } from "./xdp/command.ts";
@@ -76,20 +76,20 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   let original = await withPublicNames(call, await findSite(call), token.role === "voter");
   const name = options.name ?? original.loaded.node.name;
   requireJoinableSite(original, token, name, options);
-  refuseOptions(call, original);
+  refuseConflictingOptions(call, original);
   if (options.xdp) original = await withXdp(call, original);
 
   const { ownHost, ...voter } = await verifyVoter(voterLocation, token);
-  await prepare(call, original);
+  await prepareInstallation(call, original);
 
   const { stateFolder, cluster } = original.loaded.node;
   if (!existsSync(identityPath(stateFolder, "key"))) saveIdentity(original, { key: makeKey() });
   const privateKey = readIdentity(stateFolder, "key");
-  const key = publicKeyOf(privateKey);
+  const key = derivePublicKey(privateKey);
 
   const address =
     token.role === "voter"
-      ? voterAddress(options.address ?? findConfiguredAddress(original) ?? ownHost)
+      ? normalizeVoterAddress(options.address ?? findConfiguredAddress(original) ?? ownHost)
       : "";
   // The voter tests the address of a new voter by connecting to it.
   const closeListener =
@@ -119,13 +119,13 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     caKey,
     signingSecret,
     ca: voter.ca,
-    members: membersText(members),
+    members: membersToJson(members),
   });
 
   // A server that has served before is ready with its old data, so it must also reach the cluster's
   // store version.
   const storeVersionMin = original.isNew ? 0 : welcome.storeVersion;
-  await bringUp(call, site);
+  await bringUpServer(call, site);
   if (site.start !== "no" && terminal.errIsTerminal)
     terminal.err("Waiting until it is up to date…\n");
 
@@ -138,14 +138,14 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
         });
   if (obstacle !== "")
     throw new Error(
-      `${name} has joined, but ${obstacle}. It keeps trying to catch up: see \`azimuth fleet\` and ${logOf(site)}`,
+      `${name} has joined, but ${obstacle}. It keeps trying to catch up: see \`azimuth fleet\` and ${serverLogLocation(site)}`,
     );
 
   const state =
     site.start === "no"
       ? `joins as a ${token.role} when it starts`
       : `has joined as a ${token.role}, and is up to date`;
-  terminal.out(`${printable(`${name} ${state}.`)}\n${await summary(call, site)}`);
+  terminal.out(`${printable(`${name} ${state}.`)}\n${await formatSetupSummary(call, site)}`);
   return concludeSetup(call, site);
 }
 
@@ -163,7 +163,9 @@ async function requireReachableVoter(
   const voter = members.find(({ key }) => key === contacted.key);
   if (voter === undefined || voter.address === contactedAddress) return;
 
-  const reached = await Promise.all(votersIn(members).map(({ address }) => canConnect(address)));
+  const reached = await Promise.all(
+    listActiveVoters(members).map(({ address }) => canConnect(address)),
+  );
   if (reached.includes(true)) return;
 
   const remedy = `azimuth move ${isIP(contacted.host) ? quoteAddress(contactedAddress) : "ADDRESS"}`;
@@ -175,7 +177,7 @@ async function requireReachableVoter(
 
 async function isCatchingUp(site: Installation): Promise<boolean> {
   const fleet = await readFleet(site);
-  return typeof fleet !== "string" && conditionOf(fleet) !== "unsound";
+  return typeof fleet !== "string" && assessClusterCondition(fleet) !== "unsound";
 }
 
 function findConfiguredAddress({ loaded: { node } }: Installation): string | undefined {
@@ -196,11 +198,11 @@ function requireJoinableSite(
   const { cluster, stateFolder, signing } = loaded.node;
   const startOver = `to start over, stop it, and move ${file} and ${stateFolder} away`;
   const hasCa = existsSync(identityPath(stateFolder, "ca"));
-  const isSameCluster = hasCa && clusterIdOf(readIdentity(stateFolder, "ca")) === token.cluster;
+  const isSameCluster = hasCa && deriveClusterId(readIdentity(stateFolder, "ca")) === token.cluster;
 
   if (!SERVER_NAME.test(name))
     throw new Error(`${name} is not a valid server name: give a host name such as ns1 with --name`);
-  requireIssued(site);
+  requireJoinTokenSupport(site);
 
   if (cluster && hasCa && !isSameCluster)
     throw new Error(`this server belongs to another cluster; ${startOver}`);
@@ -244,7 +246,7 @@ async function verifyVoter(
 
   // Only the first certificate of the text is checked, so only that is trusted.
   const ca = new X509Certificate(value).toString();
-  if (clusterIdOf(ca) !== token.cluster)
+  if (deriveClusterId(ca) !== token.cluster)
     throw new Error(
       `the token is not for the cluster at ${voterLocation}: check the address, or run \`azimuth invite\` there`,
     );
@@ -254,7 +256,7 @@ async function verifyVoter(
   const { value: proof, key } = await askVoter({ ...voter, ca }, question).catch((error) =>
     throwConnectionError(voterLocation, error),
   );
-  if (proof !== proofOf(rowKey, key))
+  if (proof !== computeVoterProof(rowKey, key))
     throw new Error(`${NO_VOTER}: use the address of another voter`);
   return { ...voter, ca, key, ownHost };
 }
@@ -296,7 +298,7 @@ async function explainNotCaughtUp(
   role: Role,
   storeVersionMin: number,
 ): Promise<string> {
-  const socketPath = socketOf(site);
+  const socketPath = controlSocketPath(site);
   const fleet = await readFleet(site);
   if (typeof fleet === "string") return fleet;
   const { name, members, revision, trouble, following } = fleet;
@@ -307,7 +309,7 @@ async function explainNotCaughtUp(
     return "it is not a voting member yet";
 
   const serves = member
-    ? progressOf(member, revision) === "serves"
+    ? assessRevisionProgress(member, revision) === "serves"
     : following?.inForce === revision;
   if (revision === 0 || !serves)
     return [

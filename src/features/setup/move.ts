@@ -7,7 +7,7 @@
 import { listText } from "../../base/common/list-text.ts";
 import { askCluster } from "../../cluster/client.ts";
 import { isIssued } from "../../cluster/identity/files.ts";
-import { membersText, openRoster } from "../../cluster/identity/roster.ts";
+import { membersToJson, openRoster } from "../../cluster/identity/roster.ts";
 import { isMoving, saveMove } from "../../cluster/raft/moves.ts";
 import type { Call } from "../../runtime/terminal/command.ts";
 import { printable } from "../../runtime/terminal/table.ts";
@@ -18,10 +18,10 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import {
   canConnect,
   isOwnAddress,
+  normalizeVoterAddress,
   quoteAddress,
   requireFree,
   splitAddress,
-  voterAddress,
 } from "./addresses.ts";
 import { NodeEditor } from "./node-editor.ts";
 import {
@@ -40,7 +40,14 @@ import {
   saveIdentity,
   warn,
 } from "./site.ts";
-import { handOver, isRunning, readFleet, socketOf, waitFor, writeConfig } from "./start.ts";
+import {
+  controlSocketPath,
+  handOver,
+  isRunning,
+  readFleet,
+  waitFor,
+  writeConfig,
+} from "./start.ts";
 
 type Print = (line: string) => void;
 
@@ -205,7 +212,7 @@ async function notifyFollowers(
     return [];
   if (!cluster || "etcd" in cluster || !isIssued(stateFolder, cluster.files)) return [];
 
-  await askCluster(socketOf(site), {
+  await askCluster(controlSocketPath(site), {
     kind: "server",
     name,
     address,
@@ -270,7 +277,7 @@ async function redirectToServer(
   if (!formerAddress)
     throw new Error(`${ownName} knows no voter or relay ${name}: see \`azimuth fleet\``);
 
-  const address = voterAddress(call.args[0]!, splitAddress(formerAddress).port);
+  const address = normalizeVoterAddress(call.args[0]!, splitAddress(formerAddress).port);
   const { host, port } = splitAddress(address);
   if (isRunning(site) && !(await canConnect({ address: host, port })))
     throw new Error(
@@ -284,7 +291,7 @@ async function redirectToServer(
   else if (roster && member?.role === "voter") {
     // With the same generation, so that the next row of the cluster replaces it.
     const members = new Map(roster.members).set(name, { ...member, address });
-    saveIdentity(site, { members: membersText(members.values()) });
+    saveIdentity(site, { members: membersToJson(members.values()) });
   }
 
   auditCommand(call, stateFolder, "moveServer", { server: name, address });

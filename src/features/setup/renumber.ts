@@ -12,11 +12,17 @@ import { API_CERTIFICATE_NAME, coversName } from "../../runtime/net/self-signed.
 import {
   isLoopback,
   type ListenAddress,
-  lastAddress,
   listenText,
+  parseSingleAddress,
 } from "../../state/config/listen.ts";
 import { contains, parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
-import { hasPort, isOwnAddress, splitAddress, usualAddress, voterAddress } from "./addresses.ts";
+import {
+  findDefaultAddress,
+  hasPort,
+  isOwnAddress,
+  normalizeVoterAddress,
+  splitAddress,
+} from "./addresses.ts";
 import { NodeEditor, type Path } from "./node-editor.ts";
 import { actAsOwner, loadText } from "./site.ts";
 import { writeConfig } from "./start.ts";
@@ -76,13 +82,13 @@ export async function planRenumbering(
   const formerHost = await findFormerHost(editor, address, former, from);
   const isKept = formerHost !== undefined && from === undefined && (await isOwnAddress(formerHost));
   if (formerHost !== undefined && (isOwn || !isKept)) {
-    const host = isOwn ? address.address : await usualAddress();
+    const host = isOwn ? address.address : await findDefaultAddress();
     for (const path of [...LISTENERS, ["anycast", "sites", name]])
       replaceHost(editor, path, formerHost, host, isKept);
   }
 
   // An address that the machine has lost is removed from the names of the API's certificate.
-  const previousHost = lastAddress(advertised ?? "")?.address ?? formerHost;
+  const previousHost = parseSingleAddress(advertised ?? "")?.address ?? formerHost;
   const isAbandoned =
     previousHost !== undefined &&
     previousHost !== address.address &&
@@ -115,7 +121,7 @@ function parseNewAddress(name: string, newAddress: string, former: string | unde
     );
 
   const formerPort = splitAddress(former ?? "").port;
-  const address = lastAddress(voterAddress(newAddress, formerPort))!;
+  const address = parseSingleAddress(normalizeVoterAddress(newAddress, formerPort))!;
   if (UNREACHABLE.test(address.address))
     throw new Error(
       `${newAddress} is a multicast, broadcast or link-local address: choose another`,
@@ -143,7 +149,7 @@ function moveClusterListener(
   }
 
   // A specific listener follows an address of this machine. Otherwise only the port changes.
-  if (isOwn && !lastAddress(listen)?.every) editor.set(CLUSTER_LISTEN, listenText(address));
+  if (isOwn && !parseSingleAddress(listen)?.every) editor.set(CLUSTER_LISTEN, listenText(address));
   else if (isOwn || address.port !== formerPort)
     editor.set(CLUSTER_LISTEN, listen.replace(/\d+$/, String(address.port)));
 }
@@ -159,7 +165,7 @@ function isSetUpByCommand(editor: NodeEditor): boolean {
 
 /** Whether other machines can reach the API, and get the self-signed certificate. */
 function hasPublicCertificate(editor: NodeEditor): boolean {
-  const api = lastAddress(editor.list(["api"])[0] ?? "");
+  const api = parseSingleAddress(editor.list(["api"])[0] ?? "");
   return api !== null && !isLoopback(api) && editor.get(["apiAccess", "certificate"]) === undefined;
 }
 
@@ -179,7 +185,7 @@ function listBoundAddresses(editor: NodeEditor, paths = LISTENERS): readonly Lis
 
   return paths
     .flatMap((path) => editor.list(path))
-    .flatMap((text) => lastAddress(text) ?? [])
+    .flatMap((text) => parseSingleAddress(text) ?? [])
     .filter((address) => !address.every && !isAnycast(address));
 }
 
@@ -211,11 +217,11 @@ async function findFormerHost(
   from?: string,
 ): Promise<string | undefined> {
   const bound = listBoundAddresses(editor);
-  const voter = lastAddress(former);
+  const voter = parseSingleAddress(former);
   const isBound = (host: string): boolean => bound.some(({ address }) => address === host);
 
   if (from !== undefined) {
-    const { host } = splitAddress(voterAddress(from));
+    const { host } = splitAddress(normalizeVoterAddress(from));
     if (isBound(host) || host === voter?.address || editor.list(API_NAMES).includes(host))
       return host;
     throw new Error(
@@ -245,7 +251,7 @@ function replaceHost(
   isKept: boolean,
 ): void {
   const texts = editor.list(path).flatMap((text) => {
-    const address = lastAddress(text);
+    const address = parseSingleAddress(text);
     if (address?.address !== formerHost) return text;
     return [...(isKept ? [text] : []), listenText({ address: host, port: address.port })];
   });

@@ -16,11 +16,11 @@ import { textOf } from "../../base/common/text.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { makeFolder } from "../../base/system/folder.ts";
 import { type IdentityFile, identityPath, writeIdentity } from "../../cluster/identity/files.ts";
-import { votersIn } from "../../cluster/identity/roster.ts";
+import { listActiveVoters } from "../../cluster/identity/roster.ts";
 import { faultText } from "../../reconciler/desired/unserved-text.ts";
 import { createLocalEntry } from "../../runtime/telemetry/audit-entry.ts";
 import { openAuditFile } from "../../runtime/telemetry/audit-file.ts";
-import { type Call, pathOf } from "../../runtime/terminal/command.ts";
+import { type Call, resolveArgumentPath } from "../../runtime/terminal/command.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { listenText } from "../../state/config/listen.ts";
 import { type Loaded, loadConfigText } from "../../state/config/load.ts";
@@ -30,7 +30,7 @@ import type { Member } from "../../state/store/member-rows.ts";
 import { canonicalText, type Written } from "../../steering/resource/written.ts";
 import { chooseListen, isOwnAddress, splitAddress } from "./addresses.ts";
 import { NodeEditor } from "./node-editor.ts";
-import { canUseSystemd, SYSTEM_CONFIG, SYSTEM_STATE, serviceUser } from "./systemd.ts";
+import { canUseSystemd, ensureServiceUser, SYSTEM_CONFIG, SYSTEM_STATE } from "./systemd.ts";
 
 export interface SetupOptions {
   readonly name?: string;
@@ -87,9 +87,9 @@ const isRoot = (): boolean => process.geteuid?.() === 0;
  */
 export async function findSite(call: Call<SetupOptions>, file?: string): Promise<Installation> {
   const { options, terminal } = call;
-  const local = pathOf(call, "azimuth.yaml");
+  const local = resolveArgumentPath(call, "azimuth.yaml");
   const defaultPath = isRoot() && !terminal.exists(local) ? SYSTEM_CONFIG : local;
-  const path = file ?? pathOf(call, options.config ?? defaultPath);
+  const path = file ?? resolveArgumentPath(call, options.config ?? defaultPath);
   const before = file !== undefined || existsSync(path) ? readFileSync(path) : null;
 
   const isSystem = path === SYSTEM_CONFIG && options.state === undefined;
@@ -117,7 +117,7 @@ async function composeNewConfig(call: Call<SetupOptions>, file: string): Promise
 node:
   name: ${scalar(name)}
   listen: ${JSON.stringify(addresses)}
-  state: ${scalar(state === undefined ? defaultState : pathOf(call, state))}
+  state: ${scalar(state === undefined ? defaultState : resolveArgumentPath(call, state))}
   api: ${JSON.stringify(api ?? "127.0.0.1:8443")}
   # Changes by API or in the console need a token.
   apiAccess: { loopbackRole: read }
@@ -132,7 +132,7 @@ zones: {}
  * Throws if --listen, --api or --state differs from an existing file. That file is not rewritten,
  * so the option would have no effect.
  */
-export function refuseOptions(call: Call<SetupOptions>, site: Installation): void {
+export function refuseConflictingOptions(call: Call<SetupOptions>, site: Installation): void {
   if (site.isNew) return;
   const { listen, api, state } = call.options;
 
@@ -140,7 +140,7 @@ export function refuseOptions(call: Call<SetupOptions>, site: Installation): voi
   const conflicting = Object.entries({
     listen: listen && listen.replace(/\s/g, "") !== String(node?.["listen"]),
     api: api && api !== node?.["api"],
-    state: state && pathOf(call, state) !== resolve(site.loaded.node.stateFolder),
+    state: state && resolveArgumentPath(call, state) !== resolve(site.loaded.node.stateFolder),
   }).find(([, differs]) => differs)?.[0];
 
   if (conflicting)
@@ -172,7 +172,7 @@ export async function withCluster(
     identityPath(String(node["state"] ?? "state"), file);
 
   const voters = Object.fromEntries(
-    votersIn(members).map((voter) => [voter.name, listenText(voter.address)]),
+    listActiveVoters(members).map((voter) => [voter.name, listenText(voter.address)]),
   );
   const isVoter = self.role === "voter";
   const { host, port } = splitAddress(self.address);
@@ -203,10 +203,10 @@ export async function withCluster(
  * Creates the folder of the configuration, and the state folder, owned by the user that the server
  * will run as.
  */
-export function makeState({ loaded, start, file }: Installation): void {
+export function makeServerFolders({ loaded, start, file }: Installation): void {
   const folder = resolve(loaded.node.stateFolder);
   makeFolder(dirname(file), 0o755);
-  const user = start === "service" ? serviceUser() : null;
+  const user = start === "service" ? ensureServiceUser() : null;
   if (existsSync(folder)) return;
   makeFolder(dirname(folder), 0o755);
   makeFolder(folder, 0o700);

@@ -22,11 +22,11 @@ import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import { LOG_NAME } from "../../runtime/telemetry/log-file.ts";
 import type { Call } from "../../runtime/terminal/command.ts";
 import { request } from "../../runtime/terminal/request.ts";
-import { serverIn } from "../../runtime/threads/claim.ts";
+import { findServerPid } from "../../runtime/threads/claim.ts";
 import { beginFile } from "../../state/files/write-file.ts";
 import { type ClusterDocument } from "../../state/revision/documents.ts";
 import { requirePorts } from "./addresses.ts";
-import { type Installation, makeState } from "./site.ts";
+import { type Installation, makeServerFolders } from "./site.ts";
 import {
   addDropIn,
   hasUnit,
@@ -45,24 +45,24 @@ const POLL_MS = 100;
 /** The server may still come up, so it keeps its configuration. */
 class StillStarting extends Error {}
 
-export const socketOf = ({ loaded }: Installation): string =>
+export const controlSocketPath = ({ loaded }: Installation): string =>
   join(loaded.node.stateFolder, CONTROL_SOCKET_NAME);
 
 export const isRunning = ({ loaded }: Installation): boolean =>
-  serverIn(loaded.node.stateFolder) !== null;
+  findServerPid(loaded.node.stateFolder) !== null;
 
 /** Where the operator finds the log: a file, or a command for the service. */
-export const logOf = ({ start, loaded }: Installation): string =>
+export const serverLogLocation = ({ start, loaded }: Installation): string =>
   start === "service" ? "journalctl -u azimuth" : join(loaded.node.stateFolder, LOG_NAME);
 
 /**
- * Throws for anything that would make `bringUp` fail, before a cluster is contacted. Creates the
+ * Throws for anything that would make `bringUpServer` fail, before a cluster is contacted. Creates the
  * folders.
  */
-export async function prepare({ actions }: Call, site: Installation): Promise<void> {
+export async function prepareInstallation({ actions }: Call, site: Installation): Promise<void> {
   if (!isRunning(site)) await requirePorts(site.loaded.node);
   if (site.start === "service" && !hasUnit()) planUnits(actions.program);
-  makeState(site);
+  makeServerFolders(site);
 
   const isConfigKept = site.loaded.node.cluster && !site.isNew;
   if (!isConfigKept)
@@ -73,7 +73,7 @@ export async function prepare({ actions }: Call, site: Installation): Promise<vo
  * Writes the configuration and puts it into force. On failure it undoes its changes, unless the
  * server is only slow to start.
  */
-export async function bringUp(call: Call, site: Installation): Promise<void> {
+export async function bringUpServer(call: Call, site: Installation): Promise<void> {
   const { file, before, text } = site;
   const isChange = before === null || !Buffer.from(text).equals(before);
   if (isChange) writeConfig(file, Buffer.from(text), before !== null);
@@ -115,7 +115,7 @@ export function writeConfig(file: string, octets: Uint8Array, exists: boolean): 
 }
 
 async function startServer(call: Call, site: Installation): Promise<void> {
-  const formerPid = serverIn(site.loaded.node.stateFolder);
+  const formerPid = findServerPid(site.loaded.node.stateFolder);
   const child = site.start === "service" ? null : startInBackground(call, site);
   if (child === null) startService(call.actions.program);
 
@@ -124,8 +124,11 @@ async function startServer(call: Call, site: Installation): Promise<void> {
   const reason = await waitFor(
     async () => {
       if (child !== null && !isAlive()) throw new Error(describeFailedStart(site));
-      const pid = serverIn(site.loaded.node.stateFolder);
-      const reply = await request({ ...call, socketPath: socketOf(site) }, "/api/v1/status");
+      const pid = findServerPid(site.loaded.node.stateFolder);
+      const reply = await request(
+        { ...call, socketPath: controlSocketPath(site) },
+        "/api/v1/status",
+      );
       return pid !== formerPid && reply.kind === "document" ? "" : "it does not answer";
     },
     { goesOn: () => announceDelay(call, isAlive()) },
@@ -134,10 +137,10 @@ async function startServer(call: Call, site: Installation): Promise<void> {
 
   if (isAlive())
     throw new StillStarting(
-      `the server is still starting, and the configuration stays in place: see \`azimuth status\` and ${logOf(site)}`,
+      `the server is still starting, and the configuration stays in place: see \`azimuth status\` and ${serverLogLocation(site)}`,
     );
   if (child === null) stopService();
-  throw new Error(`the server has not started: see ${logOf(site)}`);
+  throw new Error(`the server has not started: see ${serverLogLocation(site)}`);
 }
 
 /** False if the service has failed, even if systemd has restarted it since. */
@@ -174,7 +177,7 @@ function startInBackground({ actions: { program } }: Call, site: Installation): 
 
   const { O_RDWR, O_CREAT, O_APPEND, O_NOFOLLOW } = constants;
   // It is opened for reading too: the server reads the log to rotate it, and may not be its owner.
-  const log = openSync(logOf(site), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW, 0o600);
+  const log = openSync(serverLogLocation(site), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW, 0o600);
   const child = spawn(command!, words, { detached: true, stdio: ["ignore", log, log] });
   closeSync(log);
   // A failure to start shows in `exitCode`.
@@ -183,8 +186,8 @@ function startInBackground({ actions: { program } }: Call, site: Installation): 
 }
 
 function describeFailedStart(site: Installation): string {
-  const line = readFileSync(logOf(site), "utf8").trimEnd().split("\n").at(-1)!;
-  return `the server has not started: ${line.replace(/^azimuth: /, "") || `see ${logOf(site)}`}`;
+  const line = readFileSync(serverLogLocation(site), "utf8").trimEnd().split("\n").at(-1)!;
+  return `the server has not started: ${line.replace(/^azimuth: /, "") || `see ${serverLogLocation(site)}`}`;
 }
 
 interface WaitOptions {
@@ -216,7 +219,7 @@ export async function waitFor(
 
 /** Returns the cluster as the local server sees it, or the reason why the request failed. */
 export async function readFleet(site: Installation): Promise<ClusterDocument | string> {
-  const reply = await askCluster(socketOf(site), { kind: "fleet" });
+  const reply = await askCluster(controlSocketPath(site), { kind: "fleet" });
   return reply.kind === "answer" ? (reply.value as ClusterDocument) : reply.detail;
 }
 

@@ -42,7 +42,7 @@ const succeeds = (command: string, ...words: string[]): boolean =>
   spawnSync(command, words).status === 0;
 
 /** Returns the ids of the service's user, and creates the user if the machine lacks it. */
-export function serviceUser(): { readonly uid: number; readonly gid: number } {
+export function ensureServiceUser(): { readonly uid: number; readonly gid: number } {
   if (!succeeds("id", USER))
     run(
       "useradd",
@@ -96,7 +96,7 @@ export function installService(program: Actions["program"]): string[] {
 }
 
 function installFiles(files: readonly SystemdFile[]): string[] {
-  const { uid, gid } = serviceUser();
+  const { uid, gid } = ensureServiceUser();
   makeConfigFolder();
   makeFolder(KEYS_FOLDER, 0o700);
   if (!existsSync(SYSTEM_STATE)) {
@@ -168,7 +168,7 @@ export function startService(program: Actions["program"]): void {
 const hasCredentials = (): boolean => Number(/\d+/.exec(run("systemctl", "--version"))) >= 251;
 
 /** Returns the path under which the agent's service finds a file of the keys folder. */
-export function handOverKey(name: string): string {
+export function findAgentKeyPath(name: string): string {
   return hasCredentials() ? `/run/credentials/${AGENT_UNIT}/keys_${name}` : join(KEYS_FOLDER, name);
 }
 
@@ -178,7 +178,7 @@ export function startAgentService(program: Actions["program"], keyFile: string):
   makeConfigFolder();
 
   if (!hasCredentials()) {
-    const { gid } = serviceUser();
+    const { gid } = ensureServiceUser();
     for (const [path, mode] of [[KEYS_FOLDER, 0o750] as const, [keyFile, 0o640] as const]) {
       chownSync(path, 0, gid);
       chmodSync(path, mode);

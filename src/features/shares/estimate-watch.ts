@@ -9,7 +9,11 @@ import type { CoreView } from "../../reconciler/core/state.ts";
 import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import type { Status } from "../../state/documents/documents.ts";
-import { type DoubtedSite, doubtedSites, doubtText } from "../../steering/planning/estimate.ts";
+import {
+  type DoubtedSite,
+  describeDoubt,
+  listDoubtedSites,
+} from "../../steering/planning/estimate.ts";
 
 /** The most doubts that get a warning each. The rest are counted. */
 const WARNINGS_MAX = 5;
@@ -34,9 +38,9 @@ export function watchEstimate(core: CoreView, transitions: Pick<TransitionRing, 
       if (lastBalance === core.planned.balance) return;
       lastBalance = core.planned.balance;
 
-      const next = doubtedSites(core);
+      const next = listDoubtedSites(core);
       for (const [key, site] of next) {
-        if (!doubted.has(key)) recordTransition(site, "believed", "doubted", doubtText(site));
+        if (!doubted.has(key)) recordTransition(site, "believed", "doubted", describeDoubt(site));
       }
       for (const [key, site] of doubted) {
         if (!next.has(key))
@@ -45,7 +49,9 @@ export function watchEstimate(core: CoreView, transitions: Pick<TransitionRing, 
       doubted = next;
     },
     warnings(): readonly string[] {
-      const lines = [...doubted.values()].map((site) => `pool ${site.pool}: ${doubtText(site)}`);
+      const lines = [...doubted.values()].map(
+        (site) => `pool ${site.pool}: ${describeDoubt(site)}`,
+      );
       const more = lines.length - WARNINGS_MAX;
       return more > 0
         ? [...lines.slice(0, WARNINGS_MAX), `${more} more load reports are implausible`]

@@ -13,11 +13,11 @@ import { answersByCell, answersByPart, watchTallies } from "../../runtime/datapl
 import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 import type { ControlData } from "../../runtime/threads/messages.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import {
+  comparePopShares,
   fadeShares,
   type PopShare,
-  popShares,
   SHARE_STEP_MS,
   type ShareWatch,
   watchShares,
@@ -44,7 +44,7 @@ export const service = defineService("shares", ({ data, loop, now, transitions }
     metrics: () => [...metrics(), ...estimate.metrics()],
     warnings: estimate.warnings,
     symptoms: () => [
-      ...warned("load-doubted", estimate.warnings()),
+      ...symptomsFromWarnings("load-doubted", estimate.warnings()),
       ...listShareSymptoms(differences()),
     ],
     statusPart: () => ({
@@ -99,8 +99,8 @@ export function createAnswerCounter(
         answers: answersByPart(tallies, readerCount),
       });
     },
-    differences: () => popShares(core, applyIdleSteps()).filter(({ differs }) => differs),
-    metrics: () => buildShareMetrics(popShares(core, applyIdleSteps())),
+    differences: () => comparePopShares(core, applyIdleSteps()).filter(({ differs }) => differs),
+    metrics: () => buildShareMetrics(comparePopShares(core, applyIdleSteps())),
   };
 }
 

@@ -8,13 +8,17 @@ import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../base/layout/gen/control.ts
 import { HISTOGRAM_ANSWER_TIME } from "../../base/layout/gen/counters.ts";
 import { version } from "../../base/system/version.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { refusedFileFamily, refusedFiles } from "../../reconciler/reload/refused-files.ts";
+import { listRefusedFiles, refusedFileFamily } from "../../reconciler/reload/refused-files.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { zoneCounts } from "../../reconciler/service-host/zone-counts.ts";
+import { countZonesByState } from "../../reconciler/service-host/zone-counts.ts";
 import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
 import { tableUse } from "../../runtime/dataplane/publisher.ts";
-import { countingReaders, readersEnd } from "../../runtime/dataplane/reader-counts.ts";
-import { answersByPart, answersByPop, type Tallies } from "../../runtime/dataplane/tallies.ts";
+import { listCountingReaders, readersEnd } from "../../runtime/dataplane/reader-counts.ts";
+import {
+  answersByPart,
+  sumAnswersByPolicyAndPop,
+  type Tallies,
+} from "../../runtime/dataplane/tallies.ts";
 import type { ThreadReport, XdpStatus } from "../../runtime/dataplane/threads.ts";
 import { answersByZone } from "../../runtime/dataplane/zone-tallies.ts";
 import {
@@ -28,8 +32,8 @@ import { processFamilies } from "../../runtime/telemetry/process.ts";
 import type { ListeningReport } from "../../runtime/threads/messages.ts";
 import { currentEpoch } from "../../serving/table/publish.ts";
 import { isBranch, policyOfBranch, wayOfBranch } from "../../steering/resource/shares.ts";
-import { socketDrops } from "./socket-drops.ts";
-import { byInterface } from "./xdp.ts";
+import { readSocketDrops } from "./socket-drops.ts";
+import { splitXdpByInterface } from "./xdp.ts";
 
 /** The latest state that the main thread has reported: listeners, threads and XDP. */
 export interface Reported extends ListeningReport {
@@ -41,7 +45,7 @@ export interface Reported extends ListeningReport {
  * Returns the UNIX time, in seconds, of the saved table that is being served; 0 if the table is
  * live.
  */
-export function staleSince(memory: Memory): number {
+export function readSavedTableTime(memory: Memory): number {
   return Atomics.load(memory.control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2) >>> 0;
 }
 
@@ -49,42 +53,45 @@ export function staleSince(memory: Memory): number {
  * Counts the served zones. Without a configuration these are the zones of the saved table,
  * placeholders included.
  */
-export function servedZones({ loop, configuration }: Host): number {
+export function countServedZones({ loop, configuration }: Host): number {
   return configuration.state.isConfigured
-    ? zoneCounts(loop).served
+    ? countZonesByState(loop).served
     : loop.publisher.image.zoneCount;
 }
 
-export function serverMetrics(host: Host, { threads, xdp, listen }: Reported): readonly Family[] {
+export function listServerMetrics(
+  host: Host,
+  { threads, xdp, listen }: Reported,
+): readonly Family[] {
   const { memory, loop, data } = host;
   const { state } = host.configuration;
-  const { failed, stale } = zoneCounts(loop);
+  const { failed, stale } = countZonesByState(loop);
   const use = tableUse(loop.publisher);
-  const blocks = countingReaders(data).map(({ name, reader }) => ({
+  const blocks = listCountingReaders(data).map(({ name, reader }) => ({
     worker: name,
     words: counterBlock(memory.shared, reader),
   }));
 
   return [
     ...processFamilies({ version, ...data.dataPlane }),
-    ...byInterface(counterFamilies(blocks, { perWorker: true }), xdp),
+    ...splitXdpByInterface(counterFamilies(blocks, { perWorker: true }), xdp),
     buildAnswerTimeFamily(host),
     single("azimuth_table_epoch", currentEpoch(memory.control)),
     single("azimuth_table_revision", loop.publisher.image.revision),
     single("azimuth_table_octets", use.total - use.free, { state: "used" }),
     single("azimuth_table_octets", use.free, { state: "free" }),
     single("azimuth_table_octets", use.retired, { state: "retired" }),
-    single("azimuth_table_stale_since_seconds", staleSince(memory)),
-    single("azimuth_zones", servedZones(host)),
+    single("azimuth_table_stale_since_seconds", readSavedTableTime(memory)),
+    single("azimuth_zones", countServedZones(host)),
     single("azimuth_zones_failed", failed),
     single("azimuth_zones_stale", stale),
     single("azimuth_configuration_refused", state.isRefused ? 1 : 0),
     single("azimuth_table_unsaved", host.unsaved() === null ? 0 : 1),
-    refusedFileFamily(refusedFiles(state, loop.core)),
+    refusedFileFamily(listRefusedFiles(state, loop.core)),
     single("azimuth_publications_total", loop.last.publications),
     single("azimuth_publications_refused_total", loop.last.refused),
     single("azimuth_plan_words_written_total", loop.last.wordsWritten),
-    ...popFamilies(loop.publisher.tallies, readersEnd(data)),
+    ...buildPopFamilies(loop.publisher.tallies, readersEnd(data)),
     buildRegionFamily(host),
     buildZoneFamily(host),
     buildSocketDropFamily(listen),
@@ -109,7 +116,7 @@ function buildAnswerTimeFamily({ memory, data: { readers } }: Host): Family {
 function buildSocketDropFamily(listen: readonly string[]): Family {
   return family(
     "azimuth_socket_drops_total",
-    [...socketDrops(listen)].map(([address, value]) => ({ labels: { address }, value })),
+    [...readSocketDrops(listen)].map(([address, value]) => ({ labels: { address }, value })),
   );
 }
 
@@ -121,8 +128,8 @@ function policyLabels(id: string): { policy: string; branch?: string } {
 /** As many as release 0.4.0 could count. A scrape of them takes seconds, and their text 20 MB. */
 const POP_SERIES_MAX = 262_144;
 
-export function popFamilies(tallies: Tallies, readers: number): Family[] {
-  const counts = answersByPop(tallies, readers);
+export function buildPopFamilies(tallies: Tallies, readers: number): Family[] {
+  const counts = sumAnswersByPolicyAndPop(tallies, readers);
   const shown =
     counts.length <= POP_SERIES_MAX
       ? counts

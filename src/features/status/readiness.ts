@@ -8,14 +8,14 @@
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../base/layout/gen/control.ts";
 import { READER_STATE_SERVING } from "../../base/layout/gen/enums.ts";
 import { JOINING, ONLY_SAVED, refusedText } from "../../reconciler/desired/unserved-text.ts";
-import { refusedFiles, refusedFileWarnings } from "../../reconciler/reload/refused-files.ts";
+import { listRefusedFiles, refusedFileWarnings } from "../../reconciler/reload/refused-files.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { zoneCounts } from "../../reconciler/service-host/zone-counts.ts";
+import { countZonesByState } from "../../reconciler/service-host/zone-counts.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import type { ThreadReport } from "../../runtime/dataplane/threads.ts";
 import { currentEpoch, OFFLINE, observedBy } from "../../serving/table/publish.ts";
 import type { Condition } from "../../state/documents/documents.ts";
-import { placeWarnings } from "../../steering/planning/places.ts";
+import { listPlaceWarnings } from "../../steering/planning/places.ts";
 
 function reasonsToCondition(reasons: readonly string[]): Condition {
   return { ok: reasons.length === 0, reasons };
@@ -29,7 +29,7 @@ function readerState(memory: Memory, reader: number): number {
 }
 
 /** One reader with sockets is enough: the restart of a thread is no reason to restart the process. */
-export function live({ memory, data }: Pick<Host, "memory" | "data">): Condition {
+export function checkLiveness({ memory, data }: Pick<Host, "memory" | "data">): Condition {
   const serving = data.readers.filter(
     ({ reader }) => readerState(memory, reader) === READER_STATE_SERVING,
   );
@@ -40,7 +40,7 @@ export function live({ memory, data }: Pick<Host, "memory" | "data">): Condition
 const EPOCH_LAG_MAX = 8;
 
 /** `unserved`: why zones are not ready, or null. */
-export function readiness(
+export function checkReadiness(
   host: Pick<Host, "memory" | "data" | "services">,
   threads: readonly ThreadReport[],
   unserved: string | null,
@@ -49,10 +49,10 @@ export function readiness(
   if (threads.some(({ name, state }) => name === "raft" && state === "restarting")) {
     warnings.push("the cluster thread raft is being restarted: see azimuth fleet");
   }
-  return { ...reasonsToCondition(whyNotReady(host, threads, unserved)), warnings };
+  return { ...reasonsToCondition(listReasonsNotReady(host, threads, unserved)), warnings };
 }
 
-export function whyNotReady(
+export function listReasonsNotReady(
   { memory, data }: Pick<Host, "memory" | "data">,
   threads: readonly ThreadReport[],
   unserved: string | null,
@@ -83,14 +83,14 @@ const UNREADABLE =
  * Lists warnings that less or older data is served than was configured, or that data would be lost
  * in a restart.
  */
-export function dataWarnings(
+export function listDataWarnings(
   host: Pick<Host, "loop" | "configuration" | "unsaved" | "store" | "joining">,
 ): readonly string[] {
   const { core } = host.loop;
   const { state } = host.configuration;
   const unsaved = host.unsaved();
   const unreadable = host.store.trouble();
-  const { failed, stale, saved } = zoneCounts(host.loop);
+  const { failed, stale, saved } = countZonesByState(host.loop);
 
   return [
     ...(unreadable === "" ? [] : [`${UNREADABLE}: ${unreadable}`]),
@@ -109,8 +109,8 @@ export function dataWarnings(
         ]
       : []),
     ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
-    ...refusedFileWarnings(refusedFiles(state, core)),
+    ...refusedFileWarnings(listRefusedFiles(state, core)),
     ...(state.isConfigured || state.isRefused || state.isHeld ? [] : [ONLY_SAVED]),
-    ...placeWarnings(core),
+    ...listPlaceWarnings(core),
   ];
 }

@@ -8,7 +8,7 @@ import { errorsOf, type Fault } from "../../base/common/faults.ts";
 import { COUNTER_DROPPED_LATE } from "../../base/layout/gen/counters.ts";
 import { version } from "../../base/system/version.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { phaseOf } from "../../reconciler/core/serving.ts";
+import { getShownPhase } from "../../reconciler/core/serving.ts";
 import { faultLine } from "../../reconciler/desired/unserved-text.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import { watchCertificates } from "../../reconciler/reload/expiries.ts";
@@ -16,19 +16,29 @@ import { defineService, type Host, type Service } from "../../reconciler/service
 import { createZoneReadiness } from "../../reconciler/service-host/zone-readiness.ts";
 import { counterBlock } from "../../runtime/dataplane/memory.ts";
 import { tableUse } from "../../runtime/dataplane/publisher.ts";
-import { countingReaders, queriesOf } from "../../runtime/dataplane/reader-counts.ts";
+import { countReaderQueries, listCountingReaders } from "../../runtime/dataplane/reader-counts.ts";
 import type { ThreadReport, XdpStatus } from "../../runtime/dataplane/threads.ts";
 import { exposition, withBaseUnits } from "../../runtime/telemetry/metrics.ts";
 import { digestText } from "../../serving/table/digest.ts";
 import { currentEpoch, OFFLINE, observedBy } from "../../serving/table/publish.ts";
 import type { Condition, Status, ThreadStatus } from "../../state/documents/documents.ts";
 import type { EndpointCounts } from "../../steering/planning/report-shapes.ts";
-import { served } from "../../steering/planning/state.ts";
-import { shownEndpoints } from "../../steering/rules/endpoints.ts";
-import { type Reported, servedZones, serverMetrics, staleSince } from "./metrics.ts";
-import { dataWarnings, live, readiness, whyNotReady } from "./readiness.ts";
-import { socketDrops } from "./socket-drops.ts";
-import { readXdpCounts, xdpDocument, xdpWarnings } from "./xdp.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
+import {
+  countServedZones,
+  listServerMetrics,
+  type Reported,
+  readSavedTableTime,
+} from "./metrics.ts";
+import {
+  checkLiveness,
+  checkReadiness,
+  listDataWarnings,
+  listReasonsNotReady,
+} from "./readiness.ts";
+import { readSocketDrops } from "./socket-drops.ts";
+import { buildXdpDocument, listXdpWarnings, readXdpCounts } from "./xdp.ts";
 import { RecentXdp } from "./xdp-part.ts";
 
 export interface StatusService extends Service {
@@ -101,28 +111,28 @@ export const service = defineService("status", (host): StatusService => {
       listExpiryWarnings();
     },
     metrics: () => [
-      ...serverMetrics(host, reported),
+      ...listServerMetrics(host, reported),
       ...certificates.flatMap((watch) => watch.families()),
     ],
     warnings: () => [
-      ...dataWarnings(host),
+      ...listDataWarnings(host),
       ...reported.missing,
-      ...xdpWarnings(reported.xdp),
+      ...listXdpWarnings(reported.xdp),
       ...listExpiryWarnings(),
     ],
     reportPart: () => ({ warnings: listExpiryWarnings() }),
     async symptoms() {
-      const { serverSymptoms } = await import("./symptoms.ts");
-      const reasons = whyNotReady(host, reported.threads, whyUnserved());
+      const { listServerSymptoms } = await import("./symptoms.ts");
+      const reasons = listReasonsNotReady(host, reported.threads, whyUnserved());
       return [
-        ...serverSymptoms(host, { reported, reasons, restartedAt, recentXdp }),
+        ...listServerSymptoms(host, { reported, reasons, restartedAt, recentXdp }),
         ...certificates.flatMap((watch) => watch.symptoms()),
       ];
     },
     metricsText: ({ legacy }) =>
       exposition(legacy ? services.metrics() : withBaseUnits(services.metrics())),
-    live: () => live(host),
-    ready: () => readiness(host, reported.threads, whyUnserved()),
+    live: () => checkLiveness(host),
+    ready: () => checkReadiness(host, reported.threads, whyUnserved()),
     status() {
       pollReaders(host, readerProgress);
       return buildStatus(host, reported, readerProgress, recentXdp);
@@ -172,7 +182,7 @@ interface ReaderProgress {
 function pollReaders({ memory, data }: Host, progress: ReaderProgress): void {
   for (const { reader } of data.readers) {
     const observed = observedBy(memory.control, reader);
-    const queries = queriesOf(memory, reader);
+    const queries = countReaderQueries(memory, reader);
     const queriesBefore = progress.queries.get(reader);
     progress.queries.set(reader, queries);
 
@@ -189,13 +199,22 @@ function listThreadStatuses(
   threads: readonly ThreadReport[],
   progress: ReaderProgress,
 ): readonly ThreadStatus[] {
-  const readerByName = new Map(countingReaders(data).map((thread) => [thread.name, thread.reader]));
+  const readerByName = new Map(
+    listCountingReaders(data).map((thread) => [thread.name, thread.reader]),
+  );
   return threads.map(({ name, state, restarts }) => {
     const reader = readerByName.get(name);
     if (reader === undefined) return { name, state, restarts, observedEpoch: null, queries: 0 };
     const observedEpoch = progress.epochs.get(reader) ?? null;
     const dropped = counterBlock(memory.shared, reader)[COUNTER_DROPPED_LATE]!;
-    return { name, state, restarts, observedEpoch, queries: queriesOf(memory, reader), dropped };
+    return {
+      name,
+      state,
+      restarts,
+      observedEpoch,
+      queries: countReaderQueries(memory, reader),
+      dropped,
+    };
   });
 }
 
@@ -208,7 +227,7 @@ function buildStatus(
   const { memory, loop, data } = host;
   const { state } = host.configuration;
   const use = tableUse(loop.publisher);
-  const savedTableSecs = staleSince(memory);
+  const savedTableSecs = readSavedTableTime(memory);
   const digest = loop.publisher.image.directory?.digest;
 
   return {
@@ -225,16 +244,16 @@ function buildStatus(
         : `saved table of ${new Date(savedTableSecs * 1000).toISOString()}`,
     ...data.dataPlane,
     listen,
-    zones: servedZones(host),
+    zones: countServedZones(host),
     staleZones: [...loop.core.zones.unsettled.values()].flatMap((zone) =>
-      phaseOf(loop.core, zone) === "stale" ? [zone.zone.apex] : [],
+      getShownPhase(loop.core, zone) === "stale" ? [zone.zone.apex] : [],
     ),
     endpoints: countEndpoints(loop),
     tableOctetsUsed: use.total - use.free,
     tableOctetsMax: use.total,
     threads: listThreadStatuses(host, threads, progress),
-    socketDrops: [...socketDrops(listen).values()].reduce((sum, drops) => sum + drops, 0),
-    xdp: xdpDocument(memory, data.xdpReader, xdp, recentXdp?.part()),
+    socketDrops: [...readSocketDrops(listen).values()].reduce((sum, drops) => sum + drops, 0),
+    xdp: buildXdpDocument(memory, data.xdpReader, xdp, recentXdp?.part()),
     faults: [
       ...state.faults,
       ...state.credentialFaults,
@@ -248,13 +267,13 @@ function buildStatus(
 }
 
 function countEndpoints({ core }: Loop): EndpointCounts {
-  const { verdicts, endpoints } = served(core);
+  const { verdicts, endpoints } = servingConfiguration(core);
   const counts = { up: 0, degraded: 0, down: 0, unknown: 0, draining: 0 };
   let forced = 0;
   let waiting = 0;
   let total = 0;
 
-  shownEndpoints(endpoints).forEach(({ parent }, i) => {
+  listVisibleEndpoints(endpoints).forEach(({ parent }, i) => {
     if (parent !== undefined) return;
     total += 1;
     const status = verdicts[i]?.status ?? "unknown";

@@ -16,7 +16,7 @@ const FILES = ["/proc/net/udp", "/proc/net/udp6"] as const;
  * Returns the drops by address, such as `192.0.2.1:53` or `[2001:db8::1]:53`. An address for which
  * the system has no count is left out.
  */
-export function socketDrops(
+export function readSocketDrops(
   addresses: readonly string[],
   read: (file: string) => string = (file) => readFileSync(file, "latin1"),
 ): ReadonlyMap<string, number> {

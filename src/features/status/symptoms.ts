@@ -13,17 +13,17 @@ import {
   refusedText,
 } from "../../reconciler/desired/unserved-text.ts";
 import type { ConfigurationState } from "../../reconciler/reload/configuration.ts";
-import { expiriesOf } from "../../reconciler/reload/expiries.ts";
-import { refusedFiles } from "../../reconciler/reload/refused-files.ts";
+import { readCertificateExpiries } from "../../reconciler/reload/expiries.ts";
+import { listRefusedFiles } from "../../reconciler/reload/refused-files.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { tableUse } from "../../runtime/dataplane/publisher.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { findSteeringPolicies } from "../../steering/planning/in-service.ts";
-import { placeWarnings } from "../../steering/planning/places.ts";
+import { listPlaceWarnings } from "../../steering/planning/places.ts";
 import { listRefutedUnused } from "../../steering/resource/check/check.ts";
 import { type DesiredState } from "../../steering/resource/types.ts";
-import { type Reported, staleSince } from "./metrics.ts";
-import { xdpWarnings } from "./xdp.ts";
+import { type Reported, readSavedTableTime } from "./metrics.ts";
+import { listXdpWarnings } from "./xdp.ts";
 import type { RecentXdp } from "./xdp-part.ts";
 
 export interface ServerFacts {
@@ -38,7 +38,7 @@ export interface ServerFacts {
 const RESTART_SHOWN_MS = 3_600_000;
 const TABLE_USED_MAX = 0.7;
 
-export function serverSymptoms(host: Host, facts: ServerFacts): readonly Symptom[] {
+export function listServerSymptoms(host: Host, facts: ServerFacts): readonly Symptom[] {
   const { reported, reasons, restartedAt } = facts;
   const { core, publisher } = host.loop;
   const restarts = [...restartedAt].filter(([, atMs]) => Date.now() < atMs + RESTART_SHOWN_MS);
@@ -47,14 +47,17 @@ export function serverSymptoms(host: Host, facts: ServerFacts): readonly Symptom
   const isNearlyFull = figures.count > 100 * TABLE_USED_MAX && core.refusal.length === 0;
 
   return [
-    ...warned("not-ready", reasons),
-    ...warned("store-unreadable", textToList(host.store.trouble())),
-    ...warned("table-refused", core.refusal.map(faultText)),
-    ...warned("disk", textToList(host.unsaved())),
-    ...warned("listeners", [...reported.missing, ...xdpWarnings(reported.xdp)]),
-    ...warned("xdp-unused", facts.recentXdp?.explain(reported.listen.length) ?? []),
-    ...warned("cluster", [...(host.joining.isHolding() ? [JOINING] : []), ...placeWarnings(core)]),
-    ...warned(
+    ...symptomsFromWarnings("not-ready", reasons),
+    ...symptomsFromWarnings("store-unreadable", textToList(host.store.trouble())),
+    ...symptomsFromWarnings("table-refused", core.refusal.map(faultText)),
+    ...symptomsFromWarnings("disk", textToList(host.unsaved())),
+    ...symptomsFromWarnings("listeners", [...reported.missing, ...listXdpWarnings(reported.xdp)]),
+    ...symptomsFromWarnings("xdp-unused", facts.recentXdp?.explain(reported.listen.length) ?? []),
+    ...symptomsFromWarnings("cluster", [
+      ...(host.joining.isHolding() ? [JOINING] : []),
+      ...listPlaceWarnings(core),
+    ]),
+    ...symptomsFromWarnings(
       "thread-restarted",
       restarts.map(([name, atMs]) => `${name} at ${new Date(atMs).toISOString()}`),
     ),
@@ -105,21 +108,21 @@ function listConfigurationSymptoms({
   } as const;
 
   const isOnlySaved = !isConfigured && !isRefused && !isHeld;
-  const savedAt = new Date(1000 * staleSince(memory));
+  const savedAt = new Date(1000 * readSavedTableTime(memory));
   const isOld = isConfigured && savedAt.getTime() > 0 && core.refusal.length === 0;
   return [
     ...(isRefused ? [refused] : []),
-    ...warned(
+    ...symptomsFromWarnings(
       "saved-table",
       isOnlySaved ? [ONLY_SAVED] : isOld ? [`saved at ${savedAt.toISOString()}`] : [],
     ),
-    ...[...refusedFiles(state, core)].flatMap(([subject, why]) =>
+    ...[...listRefusedFiles(state, core)].flatMap(([subject, why]) =>
       why.length === 0 || isExpiredClusterCertificate(state, subject)
         ? []
         : [{ kind: "file-refused", subject, details: why } as const],
     ),
-    ...warned("restart-needed", state.unapplied),
-    ...warned("configuration-warnings", warnings.map(faultText)),
+    ...symptomsFromWarnings("restart-needed", state.unapplied),
+    ...symptomsFromWarnings("configuration-warnings", warnings.map(faultText)),
   ];
 }
 
@@ -134,6 +137,7 @@ function isExpiredClusterCertificate(
   return (
     credentialFaults.some(
       ({ key, place }) => key === "CLUSTER_CERTIFICATE" && place.file === file,
-    ) && expiriesOf({ certificate: file, ca: "" }).some(({ atMs }) => atMs < Date.now())
+    ) &&
+    readCertificateExpiries({ certificate: file, ca: "" }).some(({ atMs }) => atMs < Date.now())
   );
 }

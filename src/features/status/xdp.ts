@@ -27,7 +27,7 @@ const PASSED = Object.values(counters).flatMap(({ metric, labels }, word) => {
 /**
  * Warns where XDP is configured but not in use. It is no error, because the sockets answer instead.
  */
-export function xdpWarnings(status: XdpStatus | null): readonly string[] {
+export function listXdpWarnings(status: XdpStatus | null): readonly string[] {
   if (status === null) return [];
   if (status.refusal !== null) return [`XDP is not used: ${status.refusal}`];
   return status.interfaces.flatMap(({ name, refusal }) =>
@@ -54,7 +54,7 @@ export function readXdpCounts({ shared }: Memory, { readers, xdpReader }: Reader
  * `reader` is the number of the XDP program's block of counters. It and `status` are null without
  * XDP.
  */
-export function xdpDocument(
+export function buildXdpDocument(
   memory: Memory,
   reader: number | null,
   status: XdpStatus | null,
@@ -78,7 +78,7 @@ export function xdpDocument(
  * Splits the XDP samples of the counter families into one for each interface, with the label
  * `interface`. The sums do not change. `families` must be in the order of the counters.
  */
-export function byInterface(
+export function splitXdpByInterface(
   families: readonly Family[],
   status: XdpStatus | null,
 ): readonly Family[] {

@@ -23,12 +23,12 @@ export const service = defineService("steering", ({ loop, services }): Steering 
   return {
     trafficIn: impact.trafficIn,
     async policies(traffic = impact.traffic()) {
-      const { policySummaries } = await import("./summaries.ts");
-      return policySummaries(loop.core, (id) => {
+      const { listPolicySummaries } = await import("./summaries.ts");
+      return listPolicySummaries(loop.core, (id) => {
         const rate = traffic.ofPolicy(id);
         return rate && roundRate(rate);
       });
     },
-    pools: async () => (await import("./summaries.ts")).poolSummaries(loop.core),
+    pools: async () => (await import("./summaries.ts")).listPoolSummaries(loop.core),
   };
 });

@@ -9,11 +9,14 @@ import { groupKeys, type PackedMap } from "../../base/common/packed-map.ts";
 import { remembered } from "../../base/common/remembered.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Ranked } from "../../runtime/http/ranked.ts";
-import { type EndpointSummary, summaryOf } from "../../steering/planning/endpoint-summary.ts";
+import {
+  type EndpointSummary,
+  summarizeEndpoints,
+} from "../../steering/planning/endpoint-summary.ts";
 import type { EndpointCounts } from "../../steering/planning/report-shapes.ts";
-import { served } from "../../steering/planning/state.ts";
-import { namedBy, reachOf } from "../../steering/resource/chain.ts";
-import { stepsOf } from "../../steering/resource/shares.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { collectPolicyReach, listReferencedPolicyIds } from "../../steering/resource/chain.ts";
+import { listRuleSteps } from "../../steering/resource/shares.ts";
 import { isPacked } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, GeoMatch, Policy, Steering } from "../../steering/resource/types.ts";
 import type { PolicySummary, PoolSummary } from "./schemas.ts";
@@ -36,7 +39,9 @@ export interface Summary<T> extends Ranked<T> {
 const indexPolicyLinks = remembered((policies: readonly Policy[]) => {
   const byId = new Map(policies.map((policy) => [policy.id, policy]));
   const shown = policies.filter(({ id }) => !isHidden(id));
-  const pools = new Map(shown.map((policy) => [policy.id, [...reachOf(policy, byId).pools]]));
+  const pools = new Map(
+    shown.map((policy) => [policy.id, [...collectPolicyReach(policy, byId).pools]]),
+  );
   const groupUsers = (used: (policy: Policy) => readonly string[]) => {
     const pairs = shown.flatMap((policy) => used(policy).map((id) => [id, policy.id] as const));
     const groups = Map.groupBy(pairs, ([id]) => id);
@@ -47,7 +52,7 @@ const indexPolicyLinks = remembered((policies: readonly Policy[]) => {
     shown,
     pools,
     ofPool: groupUsers(({ id }) => pools.get(id)!),
-    ofPolicy: groupUsers(namedBy),
+    ofPolicy: groupUsers(listReferencedPolicyIds),
   };
 });
 
@@ -73,10 +78,11 @@ const groupEndpointsByPool = remembered(({ endpoints }: CoreView["endpoints"]) =
 
 /** Returns a function that summarizes the health of a pool, and caches the result. */
 function createPoolHealth(core: CoreView): (pool: string) => EndpointSummary {
-  const members = groupEndpointsByPool(served(core).endpoints);
+  const members = groupEndpointsByPool(servingConfiguration(core).endpoints);
   const cache = new Map<string, EndpointSummary>();
   return (pool) =>
-    cache.get(pool) ?? cache.set(pool, summaryOf(core, members.get(pool) ?? [])).get(pool)!;
+    cache.get(pool) ??
+    cache.set(pool, summarizeEndpoints(core, members.get(pool) ?? [])).get(pool)!;
 }
 
 /**
@@ -96,8 +102,8 @@ function sumCounts(list: readonly EndpointCounts[]): EndpointCounts {
   return sum;
 }
 
-export function poolSummaries(core: CoreView): readonly Summary<PoolSummary>[] {
-  const { desired, endpoints: index } = served(core);
+export function listPoolSummaries(core: CoreView): readonly Summary<PoolSummary>[] {
+  const { desired, endpoints: index } = servingConfiguration(core);
   const healthOf = createPoolHealth(core);
   const shown = desired.pools.filter(({ id }) => !isHidden(id));
 
@@ -120,7 +126,7 @@ export function poolSummaries(core: CoreView): readonly Summary<PoolSummary>[] {
         policies: users.slice(0, isWhole ? NAMED_MAX : LISTED_MAX),
         popCount: byPop.size,
         ...(isWhole && {
-          pops: [...byPop].map(([pop, indexes]) => ({ pop, ...summaryOf(core, indexes) })),
+          pops: [...byPop].map(([pop, indexes]) => ({ pop, ...summarizeEndpoints(core, indexes) })),
         }),
       };
     };
@@ -130,17 +136,17 @@ export function poolSummaries(core: CoreView): readonly Summary<PoolSummary>[] {
   });
 }
 
-export function policySummaries(
+export function listPolicySummaries(
   core: CoreView,
   rateOf: (policy: string) => number | null,
 ): readonly Summary<PolicySummary>[] {
-  const { desired, endpoints: index } = served(core);
+  const { desired, endpoints: index } = servingConfiguration(core);
   const { shown, pools, ofPolicy } = indexPolicyLinks(desired.policies);
   const healthOf = createPoolHealth(core);
 
   const describeRule = (row: GeoMatch): PolicySummary["rules"][number] => ({
     location: row.location,
-    steps: stepsOf(row).map((step) => {
+    steps: listRuleSteps(row).map((step) => {
       const weighted = typeof step === "string" ? [{ entry: step, weight: 1 }] : step;
       const sum = weighted.reduce((total, { weight }) => total + weight, 0);
       const entries = weighted.map(({ entry: id, weight }) => {

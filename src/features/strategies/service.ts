@@ -11,21 +11,21 @@ import { defineService } from "../../reconciler/service-host/service.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
-import { STRATEGY_ANSWER_MS, strategyFiles } from "../../runtime/threads/strategy-thread.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { listStrategyFiles, STRATEGY_ANSWER_MS } from "../../runtime/threads/strategy-thread.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import {
   keepScores,
+  listStrategyQuestions,
+  listWantedStrategies,
   mergeScores,
   type StrategyQuestion,
-  strategyQuestions,
-  wantedStrategies,
 } from "../../steering/planning/strategies.ts";
 import {
   closeFile,
   createStrategyFile,
   type Failure,
   reloadFile,
-  runFile,
+  runStrategyRound,
   type StrategyFile,
   type StrategyHost,
 } from "./strategy-file.ts";
@@ -100,8 +100,8 @@ export function createStrategies(options: StrategiesOptions): Strategies {
       state.questions = null;
 
       if (state.folder !== null) checkFolder(state, state.folder, host);
-      const wanted = wantedStrategies(state.loop.core);
-      for (const file of state.files.values()) runFile(file, wanted);
+      const wanted = listWantedStrategies(state.loop.core);
+      for (const file of state.files.values()) runStrategyRound(file, wanted);
       forgetMissing(state, wanted);
     },
     warnings: () => [
@@ -116,13 +116,13 @@ export function createStrategies(options: StrategiesOptions): Strategies {
       ),
     ],
     symptoms() {
-      return warned("strategies", this.warnings());
+      return symptomsFromWarnings("strategies", this.warnings());
     },
     versions() {
       const accepted = [...state.files.values()].flatMap((file) => file.accepted ?? []);
       if (accepted.length === 0) return "";
 
-      const wanted = wantedStrategies(state.loop.core);
+      const wanted = listWantedStrategies(state.loop.core);
       const used = accepted.filter(({ name }) => wanted.has(name));
       return used
         .map(({ name, digest }) => `${name} ${digest}`)
@@ -130,7 +130,8 @@ export function createStrategies(options: StrategiesOptions): Strategies {
         .join();
     },
     lacks(name) {
-      const isPolled = state.folder === null || strategyFiles(state.folder).stamp === state.stamp;
+      const isPolled =
+        state.folder === null || listStrategyFiles(state.folder).stamp === state.stamp;
       return isPolled && isMissing(state, name);
     },
     metrics: () => buildStrategyMetrics(state),
@@ -141,7 +142,7 @@ export function createStrategies(options: StrategiesOptions): Strategies {
 }
 
 function checkFolder(state: State, folder: string, host: StrategyHost): void {
-  const { files, stamp } = strategyFiles(folder);
+  const { files, stamp } = listStrategyFiles(folder);
   if (stamp === state.stamp) return;
   state.stamp = stamp;
 
@@ -181,7 +182,7 @@ function createStrategyHost(state: State): StrategyHost {
     answerMs,
     now,
     questions(name) {
-      state.questions ??= Map.groupBy(strategyQuestions(loop.core), ({ strategy }) => strategy);
+      state.questions ??= Map.groupBy(listStrategyQuestions(loop.core), ({ strategy }) => strategy);
       return state.questions.get(name) ?? [];
     },
     scored(questions, answers) {

@@ -106,7 +106,7 @@ export function reloadFile(file: StrategyFile): void {
  * Runs one round. A strategy that is not among the `wanted` is only loaded to learn its name, and
  * keeps no thread.
  */
-export function runFile(file: StrategyFile, wanted: ReadonlySet<string>): void {
+export function runStrategyRound(file: StrategyFile, wanted: ReadonlySet<string>): void {
   const { host, current } = file;
   if (current !== null && !wanted.has(current.name!)) {
     void endRunner(file, current);

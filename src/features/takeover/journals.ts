@@ -25,7 +25,7 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import { updatesPath } from "../../state/files/updates-file.ts";
 import { syncFolder } from "../../state/files/write-file.ts";
 import { mergeJournal } from "../../state/merge/records/journal.ts";
-import { laterSerial, serialOf } from "../../state/merge/records/judge.ts";
+import { computeServedSerial, laterSerial } from "../../state/merge/records/judge.ts";
 import type { Merged } from "../../state/store/journal-merge.ts";
 import {
   type JournalMark,
@@ -44,7 +44,7 @@ import {
   SERIAL_KEY,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
-import { rrsetLines, type Unmerged } from "./unmerged.ts";
+import { formatUnmergedRRset, type Unmerged } from "./unmerged.ts";
 
 /** The folder for imported journals, below the state folder. Nothing reads them. */
 const TAKEN_FOLDER = "updates.taken";
@@ -124,7 +124,7 @@ async function commitJournal(
       `These RRsets of ${apex} were served here before the upgrade, or stored before its journal was read.`,
       "Other changes contradict them, and are served instead. Change again what you need, and remove this file.",
     ];
-    takeover.unmerged.write(nameUnmergedFile(apex, mark), comment, lost.map(rrsetLines));
+    takeover.unmerged.write(nameUnmergedFile(apex, mark), comment, lost.map(formatUnmergedRRset));
 
     const scope = zoneScope(apex);
     const owners = rest.owners.map(({ owner }) => ({ scope, prefix: ownerKeys(owner) }));
@@ -153,7 +153,7 @@ function createSerialWrites(
   const scope = zoneScope(rest.apex);
   const head = readZoneHead(host.store.reader, scope);
   const { digest, serial } = rest.file;
-  const served = laterSerial(rest.serial, serialOf(head, rest.file));
+  const served = laterSerial(rest.serial, computeServedSerial(head, rest.file));
 
   if (head.file === null) {
     const next = revision === undefined ? served : nextCount(served);
@@ -175,7 +175,10 @@ async function compareWithCluster(
 ): Promise<boolean> {
   const { apex } = rest;
   const name = nameUnmergedFile(apex, mark);
-  const stored = serialOf(readZoneHead(takeover.host.store.reader, zoneScope(apex)), rest.file);
+  const stored = computeServedSerial(
+    readZoneHead(takeover.host.store.reader, zoneScope(apex)),
+    rest.file,
+  );
   const isSerialPassed = rest.file.isSigned || serialNewer(stored, rest.serial);
   if (!isSerialPassed) takeover.serials.set(apex, rest.serial);
 
@@ -186,9 +189,9 @@ async function compareWithCluster(
   const { rows, lost } = await mergeInSlices(takeover, rest, false);
   const lines = [
     ...(rows.length > 0 ? ["; Served here alone, until this file is removed:\n"] : []),
-    ...rows.map(rrsetLines),
+    ...rows.map(formatUnmergedRRset),
     ...(lost.length > 0 ? ["; Not served, because the cluster has other records:\n"] : []),
-    ...lost.map(rrsetLines),
+    ...lost.map(formatUnmergedRRset),
   ];
   const comment = [
     `Before its upgrade this follower took updates of ${apex} that the cluster does not have.`,

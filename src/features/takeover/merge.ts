@@ -31,7 +31,7 @@ const TRIES_MAX = 3;
  * wait until the change is served. Rejects if the step cannot be committed now, or if `loaded` is
  * not the revision in force.
  */
-export async function write({ host, loaded }: Merge, prepare: () => Step): Promise<void> {
+export async function commitMergeStep({ host, loaded }: Merge, prepare: () => Step): Promise<void> {
   const { store, transfer, joining } = host;
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
     await transfer.store({ method: "confirm" });
@@ -52,7 +52,7 @@ const SIZE_MAX = 1024 * 1024;
  * Joins steps into batches that are small enough for one transaction of a cluster. A step is never
  * divided.
  */
-export function* batched(steps: Iterable<Step>): Generator<Step> {
+export function* batchMergeSteps(steps: Iterable<Step>): Generator<Step> {
   let batch: Step[] = [];
   let [rows, size] = [0, 0];
   const joinBatch = (): Step => ({

@@ -16,13 +16,16 @@ import { basename, join } from "node:path";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
 import { createProducer } from "../../reconciler/desired/catalog-producer.ts";
 import { TSIG_SCOPE } from "../../reconciler/desired/stored-keys.ts";
-import { combineContext, readStored } from "../../reconciler/desired/stored-steering.ts";
+import {
+  createCombineContext,
+  readStoredConfiguration,
+} from "../../reconciler/desired/stored-steering.ts";
 import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import { AS_SERVED } from "../../reconciler/reload/config-reader.ts";
 import { joinRows } from "../../reconciler/resources/join.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import { DATABASE_SCOPE } from "../../state/documents/databases.ts";
-import { merge } from "../../state/merge/steering/merge.ts";
+import { mergeSteering } from "../../state/merge/steering/merge.ts";
 import { CATALOGS_SCOPE, writesOfLaterSerial } from "../../state/store/catalog-rows.ts";
 import { CHALLENGE_SCOPE } from "../../state/store/challenge-rows.ts";
 import { DOUBTS_SCOPE } from "../../state/store/doubt-rows.ts";
@@ -36,18 +39,18 @@ import { type LiveRow, openStoreReader, type StoreReader } from "../../state/sto
 import { SIGN_OUT_SCOPE } from "../../state/store/sign-out-rows.ts";
 import { readOverrides, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import {
+  createTokenTransaction,
   isRevoked,
-  joiningTokens,
+  listJoiningTokens,
   readTokens,
   TOKEN_SCOPE,
-  tokenChange,
 } from "../../state/store/token-rows.ts";
 import { LAST_SERIALS_SCOPE, ZONE_SCOPES } from "../../state/store/zone-rows.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { Takeover } from "./journals.ts";
-import { type Merge, noteLost, type Step, write } from "./merge.ts";
+import { commitMergeStep, type Merge, noteLost, type Step } from "./merge.ts";
 import { takeZones } from "./replaced-zones.ts";
 
 const UNMERGED_HEADING = [
@@ -119,10 +122,10 @@ export async function takeStore(takeover: Takeover, name: string): Promise<boole
 
 async function mergeAllRows(merging: Merge): Promise<void> {
   const { host, old, loaded, isFollower } = merging;
-  const read = () => readStored(host.data.configFile, loaded, host.store.reader);
+  const read = () => readStoredConfiguration(host.data.configFile, loaded, host.store.reader);
 
   // An empty write fails unless `loaded` is the revision in force. So nothing is merged against other files.
-  if (!isFollower) await write(merging, () => NO_STEP);
+  if (!isFollower) await commitMergeStep(merging, () => NO_STEP);
 
   await takeTokens(merging);
   await takeKeys(merging);
@@ -130,7 +133,7 @@ async function mergeAllRows(merging: Merge): Promise<void> {
 
   const { state, merged } = read();
   for (const { apex } of host.configuration.state.loaded.state.zones) {
-    if (!zoneAt(state, apex))
+    if (!findZoneByApex(state, apex))
       merging.lost.push(
         `; the zone ${apex} is no longer served: the files of the cluster lack it\n`,
       );
@@ -163,7 +166,7 @@ async function takeKeys(merging: Merge): Promise<void> {
       .slice(offset, offset + KEY_ROWS_AT_ONCE)
       .flatMap((scope) => merging.old.list(scope));
     if (merging.isFollower) await turn();
-    else await write(merging, () => putNewRows(reader, rows));
+    else await commitMergeStep(merging, () => putNewRows(reader, rows));
     for (const { scope, key } of rows) noteLost(merging, scope, key);
   }
 }
@@ -175,7 +178,9 @@ async function takeTokens(merging: Merge): Promise<void> {
 
   const present = () => readTokens(merging.host.store.reader);
   if (!merging.isFollower)
-    await write(merging, () => tokenChange(joiningTokens(present(), oldTokens)));
+    await commitMergeStep(merging, () =>
+      createTokenTransaction(listJoiningTokens(present(), oldTokens)),
+    );
 
   const merged = present();
   for (const [hash, row] of oldTokens) {
@@ -203,7 +208,7 @@ async function takeSteering(merging: Merge, state: DesiredState): Promise<void> 
   const { revision } = loaded;
   const oldRows = readOverrides(old).rows;
   if (oldRows.size === 0) return;
-  const context = combineContext(host.data.configFile, () => loaded.node);
+  const context = createCombineContext(host.data.configFile, () => loaded.node);
 
   // If the old store was once that of the cluster, a row that the cluster has deleted may be this very row.
   const isClosed = (key: string): boolean =>
@@ -213,7 +218,7 @@ async function takeSteering(merging: Merge, state: DesiredState): Promise<void> 
   let lost: readonly string[] = [];
   const prepare = () => {
     const overrides = readOverrides(reader);
-    const merged = merge(viewOfFiles(state), overrides, revision, context);
+    const merged = mergeSteering(viewOfFiles(state), overrides, revision, context);
     const cluster = { merged, overrides, revision, context, core: host.loop.core };
     const joined = joinRows(cluster, oldRows, isClosed);
     lost = joined.lost;
@@ -221,7 +226,7 @@ async function takeSteering(merging: Merge, state: DesiredState): Promise<void> 
   };
 
   if (merging.isFollower) prepare();
-  else await write(merging, prepare);
+  else await commitMergeStep(merging, prepare);
   for (const key of lost) noteLost(merging, STEERING_SCOPE, key);
 }
 
@@ -237,11 +242,11 @@ async function takeCatalogs(merging: Merge, state: DesiredState): Promise<void> 
   };
   for (let next = producer.next(reader); next !== "done"; next = producer.next(reader)) {
     // `write` may repeat a step after a conflict, so it prepares the step anew each time.
-    await (next === "more" ? turn() : write(merging, prepareNextStep));
+    await (next === "more" ? turn() : commitMergeStep(merging, prepareNextStep));
   }
 
   for (const { key } of merging.old.list(CATALOGS_SCOPE)) {
-    await write(merging, () => ({
+    await commitMergeStep(merging, () => ({
       reads: [],
       writes: writesOfLaterSerial(reader, merging.old, key),
     }));
@@ -258,6 +263,6 @@ async function takeOtherScope(merging: Merge, scope: string): Promise<void> {
     for (const { key } of rows) noteLost(merging, scope, key);
     await turn();
   } else if (!merging.isFollower) {
-    await write(merging, () => putNewRows(merging.host.store.reader, rows));
+    await commitMergeStep(merging, () => putNewRows(merging.host.store.reader, rows));
   }
 }

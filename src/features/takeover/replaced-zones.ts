@@ -10,7 +10,7 @@ import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../../reconciler/compile/replaced-rows.ts";
 import { decodeStoredZone, ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import { laterSerial } from "../../state/merge/records/judge.ts";
-import { readStates } from "../../state/store/catalog-rows.ts";
+import { readCatalogStates } from "../../state/store/catalog-rows.ts";
 import type { LiveRow } from "../../state/store/reader.ts";
 import { decodeCounter, nextCount, type Write } from "../../state/store/transaction.ts";
 import {
@@ -28,11 +28,11 @@ import {
   ZONE_SCOPES,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import { batched, type Merge, noteLost, type Step, write } from "./merge.ts";
-import { rrsetLines } from "./unmerged.ts";
+import { batchMergeSteps, commitMergeStep, type Merge, noteLost, type Step } from "./merge.ts";
+import { formatUnmergedRRset } from "./unmerged.ts";
 
 const PAGE_ROWS = 1000;
 
@@ -41,7 +41,7 @@ export async function takeZones(merging: Merge, state: DesiredState): Promise<vo
   const copied = await copyZones(merging, state);
 
   const { host, old, name, loaded } = merging;
-  const catalogs = readStates(old);
+  const catalogs = readCatalogStates(old);
   const pool = createPool(host.entries.compiler);
   try {
     for (const scope of old.scopes(ZONE_SCOPES)) {
@@ -49,9 +49,9 @@ export async function takeZones(merging: Merge, state: DesiredState): Promise<vo
       const isCatalog = (catalogs.get(apex)?.phase ?? "removed") !== "removed";
       if (copied.has(apex) || isCatalog || readZoneHead(old, scope).file === null) continue;
 
-      const zone = zoneAt(state, apex);
+      const zone = findZoneByApex(state, apex);
       if (zone === undefined || !isPrimary(zone)) {
-        for (const row of readRRsetRows(old, scope)) merging.lost.push(rrsetLines(row));
+        for (const row of readRRsetRows(old, scope)) merging.lost.push(formatUnmergedRRset(row));
         await turn();
         continue;
       }
@@ -90,7 +90,7 @@ async function copyZones(merging: Merge, state: DesiredState): Promise<ReadonlyS
     for (const row of merging.old.list(ZONES_SCOPE)) {
       const { scope, key: apex, value } = row;
       const exists =
-        zoneAt(state, apex) || state.catalogs?.some((catalog) => catalog.apex === apex);
+        findZoneByApex(state, apex) || state.catalogs?.some((catalog) => catalog.apex === apex);
       const isZone = decodeStoredZone(value).settings !== null;
       // A row with settings defines a zone, which must not exist yet. A row without them belongs to
       // a zone that must exist.
@@ -107,8 +107,8 @@ async function copyZones(merging: Merge, state: DesiredState): Promise<ReadonlyS
     }
   }
 
-  for (const step of batched(generateSteps())) {
-    await write(merging, () => {
+  for (const step of batchMergeSteps(generateSteps())) {
+    await commitMergeStep(merging, () => {
       const isTaken = step.reads.some((key) => "key" in key && reader.get(key)?.value);
       if (isTaken)
         throw new Error("one of these zones was created in the cluster at the same time");
@@ -156,7 +156,7 @@ async function takeRecords(
   const oldSerial = readZoneHead(merging.old, scope).serial;
 
   for (const row of merging.isFollower ? [...lost, ...owners.flat()] : lost)
-    merging.lost.push(rrsetLines(row));
+    merging.lost.push(formatUnmergedRRset(row));
   if (served === null) return;
   if (merging.isFollower) {
     if (!serialNewer(served.serial, oldSerial)) merging.serials.set(apex, oldSerial);
@@ -165,7 +165,7 @@ async function takeRecords(
 
   // Raise the serial above the old one, because this server has used the numbers up to it for other
   // records.
-  await write(merging, () => {
+  await commitMergeStep(merging, () => {
     const { file, serial } = readZoneHead(merging.host.store.reader, scope);
     const first =
       file === null ? [putFile(scope, { ...served, revision: merging.loaded.revision })] : [];
@@ -179,7 +179,7 @@ async function takeRecords(
     writes: rows.map((row) => putRRset(scope, row)),
   }));
   const increment: Write = { kind: "increment", scope, key: SERIAL_KEY };
-  for (const { reads, writes } of batched(steps)) {
-    await write(merging, () => ({ base, reads, writes: [...writes, increment] }));
+  for (const { reads, writes } of batchMergeSteps(steps)) {
+    await commitMergeStep(merging, () => ({ base, reads, writes: [...writes, increment] }));
   }
 }

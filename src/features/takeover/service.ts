@@ -9,10 +9,10 @@ import { existsSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
-import { warned } from "../../state/documents/symptom.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { findJournals, updatesPath } from "../../state/files/updates-file.ts";
 import type { ZoneSerial } from "../../state/revision/served.ts";
-import { replacedStores } from "../../state/store/database.ts";
+import { listReplacedStores } from "../../state/store/database.ts";
 import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 import type { Takeover } from "./journals.ts";
@@ -33,7 +33,7 @@ export const service = defineService("takeover", (host): Service => {
   const takeover: Takeover = { host, unmerged, isFollower, serials: new Map(), shown: new Map() };
 
   const journals = findJournals(host.stateFolder);
-  let stores = cluster === null ? [] : replacedStores(host.stateFolder);
+  let stores = cluster === null ? [] : listReplacedStores(host.stateFolder);
   /** While an upgrade is on trial, the old program may resume, and then needs its journals. */
   let isOnTrial = true;
   let nextTryAt = 0;
@@ -71,12 +71,12 @@ export const service = defineService("takeover", (host): Service => {
         for (const zoneSerial of command.serials) raiseSerialForFollower(host, zoneSerial);
     },
     onStore(changes) {
-      if (changes === null && cluster !== null) stores = replacedStores(host.stateFolder);
+      if (changes === null && cluster !== null) stores = listReplacedStores(host.stateFolder);
     },
     tick() {
       unmerged.poll();
       const isHolding = host.joining.isHolding();
-      if (isHolding) stores = replacedStores(host.stateFolder);
+      if (isHolding) stores = listReplacedStores(host.stateFolder);
       if (isOnTrial || journals.size + stores.length === 0 || performance.now() < nextTryAt) return;
       if (!host.configuration.state.isConfigured && !isHolding) return;
 
@@ -87,7 +87,7 @@ export const service = defineService("takeover", (host): Service => {
       );
     },
     warnings,
-    symptoms: () => warned("stored-changes", warnings()),
+    symptoms: () => symptomsFromWarnings("stored-changes", warnings()),
     reportPart: () => ({ warnings: warnings(), ...reportAwaitedSerials(takeover) }),
   };
 });

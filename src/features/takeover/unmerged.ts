@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { makeFolder } from "../../base/system/folder.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { linesOf } from "../../dns/zone/master.ts";
+import { rrsetToLines } from "../../dns/zone/master.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import { writePieces } from "../../state/files/write-file.ts";
@@ -89,7 +89,9 @@ function describeUnmergedFile(path: string): string {
 }
 
 /** Formats an RRset as lines of a zone file, or a deleted one as a comment. */
-export function rrsetLines(rrset: RRset): string {
+export function formatUnmergedRRset(rrset: RRset): string {
   const { owner, type, rdatas } = rrset;
-  return rdatas.length > 0 ? linesOf(rrset) : `; deleted: ${nameToText(owner)} ${typeText(type)}\n`;
+  return rdatas.length > 0
+    ? rrsetToLines(rrset)
+    : `; deleted: ${nameToText(owner)} ${typeText(type)}\n`;
 }

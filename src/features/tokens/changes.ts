@@ -10,13 +10,13 @@ import { isLoopback } from "../../state/config/listen.ts";
 import { NO_ACCESS } from "../../state/config/node/api.ts";
 import type { Unserved } from "../../state/store/progress.ts";
 import {
+  createTokenTransaction,
   hasName,
   isExpired,
   isRevoked,
   readTokens,
-  revoked,
   type TokenRow,
-  tokenChange,
+  withRevocation,
 } from "../../state/store/token-rows.ts";
 import type { NewToken, Revocation, TokenDocument } from "./schemas.ts";
 import type { TokenService } from "./service.ts";
@@ -58,7 +58,7 @@ export async function addToken(host: Host, row: TokenRow): Promise<Reply> {
   const result = await store.commit(() =>
     hasName(readTokens(store.reader), name)
       ? { declined: null }
-      : { transaction: tokenChange([[hash("sha256", token), row]]) },
+      : { transaction: createTokenTransaction([[hash("sha256", token), row]]) },
   );
   if (result.kind === "declined") {
     return problemReply(409, `The token ${name} exists: choose another name, or revoke it first.`);
@@ -94,7 +94,9 @@ export async function revokeToken(host: Host, name: string): Promise<Reply> {
     const valid = named.filter(([, row]) => !isRevoked(row));
     const toRevoke = valid.length > 0 || isConfigured(host, name) ? valid : named.slice(-1);
     if (toRevoke.length === 0) return { declined: null };
-    return { transaction: tokenChange(toRevoke.map(([key, row]) => [key, revoked(row)])) };
+    return {
+      transaction: createTokenTransaction(toRevoke.map(([key, row]) => [key, withRevocation(row)])),
+    };
   });
 
   if (result.kind === "declined") {

@@ -10,18 +10,18 @@
 import { reasonOf } from "../../base/common/reason.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import { REVOKED_FILE_NAME, revokedFile, writeRevoked } from "../../state/files/revoked-tokens.ts";
-import { logProblem } from "../../state/files/state-file.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import type { Lag } from "../../state/store/progress.ts";
 import {
+  createTokenTransaction,
   isExpired,
   isRevoked,
   readTokens,
-  revoked,
   TOKEN_SCOPE,
   type TokenRow,
   type TokenRows,
-  tokenChange,
+  withRevocation,
 } from "../../state/store/token-rows.ts";
 
 export interface StoredTokens {
@@ -58,7 +58,9 @@ export const service = defineService("tokens", (host): TokenService => {
     try {
       const stored = readTokens(store.reader);
       revocations.add(stored);
-      const revived = listRevived(stored).map(([hash, row]) => [hash, revoked(row)] as const);
+      const revived = listRevived(stored).map(
+        ([hash, row]) => [hash, withRevocation(row)] as const,
+      );
       [rows, lags, hasRevivedTokens] = [new Map([...stored, ...revived]), [], revived.length > 0];
     } catch (error) {
       const reason = `the stored tokens cannot be read: ${reasonOf(error)}`;
@@ -70,7 +72,11 @@ export const service = defineService("tokens", (host): TokenService => {
     store.commit(() => {
       const revived = listRevived(readTokens(store.reader));
       if (revived.length === 0) return { declined: null };
-      return { transaction: tokenChange(revived.map(([hash, row]) => [hash, revoked(row)])) };
+      return {
+        transaction: createTokenTransaction(
+          revived.map(([hash, row]) => [hash, withRevocation(row)]),
+        ),
+      };
     });
 
   loadTokens();
@@ -101,7 +107,7 @@ export const service = defineService("tokens", (host): TokenService => {
 
 function openRevocationFile({ stateFolder, log, now }: Host) {
   const saved = revokedFile.read(stateFolder);
-  logProblem(log, REVOKED_FILE_NAME, saved);
+  logReadProblem(log, REVOKED_FILE_NAME, saved);
   const hashes = new Set(saved.value);
   let writtenCount = hashes.size;
   const writes = scheduleWrites({

@@ -17,7 +17,7 @@ import type { CopyQuestion, WantedZone } from "../../runtime/dataplane/transfer-
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { SavedZone } from "../../state/files/saved-zone.ts";
 import { checkReceived } from "./received.ts";
-import { draftOnDisk } from "./zone-draft.ts";
+import { createDiskDraft } from "./zone-draft.ts";
 
 /** Small enough not to delay the heartbeats on the same connection. */
 const PIECE_SIZE = 256 * 1024;
@@ -80,7 +80,7 @@ export async function fetchCopy(
   const expiresAt = Math.min(timers.expiresAt, askedAt + leftMs);
   if (expiresAt <= Date.now() || fileSize > FILE_SIZE_MAX) return null;
 
-  const draft = draftOnDisk(zone.file);
+  const draft = createDiskDraft(zone.file);
   try {
     for (let at = 0; at < fileSize; ) {
       const piece = at === 0 ? firstPiece : await fetchPiece(context, zone, { at, fileId });

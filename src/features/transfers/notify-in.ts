@@ -13,10 +13,14 @@ import type { Message } from "../../dns/protocol/message.ts";
 import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
-import { addressOf, askerOf, mayAsk } from "../../runtime/threads/transfer/asker.ts";
+import {
+  formatSenderAddress,
+  identifyRequestSender,
+  mayAsk,
+} from "../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { Asked, Handler } from "../../runtime/threads/transfer/requests.ts";
-import { primariesOf } from "./primaries.ts";
+import { listZonePrimaries } from "./primaries.ts";
 import type { Secondaries } from "./secondaries.ts";
 
 export function createNotifyHandler(context: TransferContext, secondaries: Secondaries): Handler {
@@ -38,7 +42,7 @@ export function createNotifyHandler(context: TransferContext, secondaries: Secon
     const primaryIndex = findSendingPrimary(context, zone, asked);
     const allowed = primaryIndex >= 0 || mayAsk(context, zone.transfer.allowNotify, asked);
     if (!allowed || zone.transfer.primaries.length === 0) {
-      context.log.info({ zone: apex, from: addressOf(asked) }, "NOTIFY refused");
+      context.log.info({ zone: apex, from: formatSenderAddress(asked) }, "NOTIFY refused");
       await refuse(Rcode.REFUSED);
       return;
     }
@@ -53,9 +57,9 @@ export function createNotifyHandler(context: TransferContext, secondaries: Secon
  * the key too if that primary has one.
  */
 function findSendingPrimary(context: TransferContext, zone: WantedZone, asked: Asked): number {
-  const { key } = askerOf(context, asked);
-  const from = addressOf(asked);
-  return primariesOf(context, zone).findIndex(({ id, address }) => {
+  const { key } = identifyRequestSender(context, asked);
+  const from = formatSenderAddress(asked);
+  return listZonePrimaries(context, zone).findIndex(({ id, address }) => {
     if (address?.host !== from) return false;
     const remote = context.remoteOf(id)!;
     return remote.key === null || remote.key === key;

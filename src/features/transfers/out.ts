@@ -38,24 +38,31 @@ import { equalName, lowerName, nameFromText, nameToText } from "../../dns/protoc
 import { get32 } from "../../dns/protocol/sink.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { serialNewer, soaSerial } from "../../dns/zone/serial.ts";
-import { nativePacker } from "../../runtime/dataplane/native-packer.ts";
+import { loadNativePacker } from "../../runtime/dataplane/native-packer.ts";
 import type {
   AliasRecords,
   SentTransfer,
   WantedZone,
 } from "../../runtime/dataplane/transfer-link.ts";
-import { addressOf, mayAsk } from "../../runtime/threads/transfer/asker.ts";
+import { formatSenderAddress, mayAsk } from "../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { Asked, Handler } from "../../runtime/threads/transfer/requests.ts";
-import { recordOf, soaInForce } from "../../runtime/threads/transfer/served-soa.ts";
-import { aliasOwners, aliasPolicies } from "../../serving/table/alias-nodes.ts";
+import {
+  readSoaInForce,
+  rrsetToTransferRecord,
+} from "../../runtime/threads/transfer/served-soa.ts";
+import { listAliasOwners, readPolicyIdsIfAlias } from "../../serving/table/alias-nodes.ts";
 import { hasOwnSignatures, isWholeInTable } from "../../serving/table/flattened.ts";
 import type { ZoneCopy } from "../../serving/table/zone-copy.ts";
 import { servedZone, zoneNode, zoneSoa } from "../../serving/table/zone-records.ts";
-import { condense } from "../../serving/transfer/difference.ts";
+import { condenseSteps } from "../../serving/transfer/difference.ts";
 import type { Flattened } from "../../serving/transfer/hints.ts";
 import { entriesFrom } from "../../serving/transfer/journal.ts";
-import { ixfrRecords, optOctets, packed } from "../../serving/transfer/outgoing.ts";
+import {
+  composeTransferOpt,
+  ixfrRecords,
+  packIntoMessages,
+} from "../../serving/transfer/outgoing.ts";
 import { createPacker, type Packer } from "../../serving/transfer/pack.ts";
 import { packShard } from "../../serving/transfer/pack-shard.ts";
 import type { TransferRecord, TransferStep } from "../../serving/transfer/receive.ts";
@@ -102,7 +109,7 @@ export function createOutgoing(
 ): Handler {
   const { watch, memory, count, log } = context;
   const copies = createCopies(memory.table);
-  const pack = nativePacker() ?? packShard;
+  const pack = loadNativePacker() ?? packShard;
   const loggedRefusals = new Set<string>();
   const places = createPlaces(RUNNING_PER_CLIENT, RUNNING_MAX);
   let stalledCount = 0;
@@ -131,7 +138,7 @@ export function createOutgoing(
       if (stalledCount >= STALLED_MAX) return;
       hasLeftPlace = true;
       stalledCount += 1;
-      places.leave(addressOf(asked));
+      places.leave(formatSenderAddress(asked));
     }, STALLED_MS);
 
     const isConnected = await sent;
@@ -139,7 +146,7 @@ export function createOutgoing(
     if (!hasLeftPlace) return isConnected;
 
     stalledCount -= 1;
-    await places.enter(addressOf(asked), true);
+    await places.enter(formatSenderAddress(asked), true);
     return isConnected;
   };
 
@@ -157,7 +164,7 @@ export function createOutgoing(
     const [question] = message.questions;
     const wantsExpire =
       message.edns?.options.some(({ code }) => code === EdnsOption.EXPIRE) ?? false;
-    const opt = optOctets(asked.edns(), wantsExpire ? chooseExpireSecs(soa) : null);
+    const opt = composeTransferOpt(asked.edns(), wantsExpire ? chooseExpireSecs(soa) : null);
 
     const packer = createPacker({
       id: message.id,
@@ -199,7 +206,10 @@ export function createOutgoing(
       return watch.read((root) => {
         const taken = copies.take(root, apex);
         return (
-          taken && { ...taken, ids: aliasPolicies(memory.table, root, taken.copy.zone.policies) }
+          taken && {
+            ...taken,
+            ids: readPolicyIdsIfAlias(memory.table, root, taken.copy.zone.policies),
+          }
         );
       });
     } catch (error) {
@@ -227,11 +237,11 @@ export function createOutgoing(
 
   const sendSoa = async (asked: Asked, soa: TransferRecord): Promise<void> => {
     count(COUNTER_TRANSFER_SOA);
-    await sendMessages(asked, (packer) => packed([soa], packer), soa, "current");
+    await sendMessages(asked, (packer) => packIntoMessages([soa], packer), soa, "current");
   };
 
   const answerIxfr = async (asked: Asked, zone: WantedZone, serial: number): Promise<void> => {
-    const soa = soaInForce(context, lowerName(asked.message.questions[0]!.name), servedZone);
+    const soa = readSoaInForce(context, lowerName(asked.message.questions[0]!.name), servedZone);
     if (soa === null) return refuse(asked, Rcode.SERVFAIL, EDE_NOT_READY);
     if (!serialNewer(soaSerial(soa.rdata), serial)) return sendSoa(asked, soa);
 
@@ -240,8 +250,8 @@ export function createOutgoing(
     if (steps === null) return isUdp ? sendSoa(asked, soa) : sendAxfr(asked, zone);
 
     count(COUNTER_TRANSFER_IXFR);
-    const step = condense(steps);
-    const messages = (packer: Packer) => packed(ixfrRecords(step), packer);
+    const step = condenseSteps(steps);
+    const messages = (packer: Packer) => packIntoMessages(ixfrRecords(step), packer);
     if (!(await sendMessages(asked, messages, soa, "ixfr"))) await sendSoa(asked, soa);
   };
 
@@ -257,7 +267,7 @@ export function createOutgoing(
     // Each reason is logged once, because any client can repeat the request without end.
     const key = `${apex} ${reason}`;
     if (!loggedRefusals.has(key))
-      log.warn({ zone: apex, client: addressOf(asked), reason }, "transfer refused");
+      log.warn({ zone: apex, client: formatSenderAddress(asked), reason }, "transfer refused");
     loggedRefusals.add(key);
   };
 
@@ -296,7 +306,7 @@ export function createOutgoing(
       loggedRefusals.add(apex);
       // A request over UDP is not reported, because its sender may be forged.
       if (job.request.transport !== TRANSPORT_UDP)
-        context.report({ kind: "steered-refused", apex, client: addressOf(asked) });
+        context.report({ kind: "steered-refused", apex, client: formatSenderAddress(asked) });
       return refuse(asked, Rcode.REFUSED, EDE_NOT_SUPPORTED);
     }
 
@@ -308,7 +318,7 @@ export function createOutgoing(
     // The request may have arrived before the notice of the latest publication, so the journals are
     // brought up to date first.
     versions.published();
-    const client = addressOf(asked);
+    const client = formatSenderAddress(asked);
     if (isBusyFor(client)) {
       count(COUNTER_TRANSFER_BUSY);
       return refuse(asked, Rcode.REFUSED, EDE_NOT_READY);
@@ -337,7 +347,7 @@ function recordResult(
   if (asked.job.request.transport === TRANSPORT_UDP) return;
   const apex = nameToText(lowerName(asked.message.questions[0]!.name));
   const serial = soa && soaSerial(soa.rdata);
-  log.note(apex, { client: addressOf(asked), atMs: Date.now(), result, serial });
+  log.note(apex, { client: formatSenderAddress(asked), atMs: Date.now(), result, serial });
 }
 
 function classifyRefusal(rcode: number, extendedError: number): SentTransfer["result"] {
@@ -351,7 +361,7 @@ function classifyRefusal(rcode: number, extendedError: number): SentTransfer["re
  * or NSEC3 chain would claim that they exist.
  */
 function assembleWholeZone({ views, zone }: ZoneCopy, flatten: () => Flattened): WholeZone | null {
-  const soa = recordOf(zoneSoa(views, zone));
+  const soa = rrsetToTransferRecord(zoneSoa(views, zone));
   if (!hasOwnSignatures(zone)) return { views, zone, soa, flattened: flatten() };
   return isWholeInTable(zone) ? { views, zone, soa, flattened: null } : null;
 }
@@ -370,7 +380,7 @@ function withAliasAddresses(
 
   const added = new Map<string, readonly Omit<RRset, "owner">[]>();
   const unresolvedOwners = new Set<string>();
-  for (const { owner, type, policy } of aliasOwners(copy.views, copy.zone, ids)) {
+  for (const { owner, type, policy } of listAliasOwners(copy.views, copy.zone, ids)) {
     const resolved = records?.get(policy);
     if (resolved === undefined) {
       unresolvedOwners.add(owner);

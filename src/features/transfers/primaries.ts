@@ -19,7 +19,7 @@ export interface Primary {
  * Lists the primaries in the order of the configuration. Other code refers to a primary by its
  * index in this list.
  */
-export function primariesOf(
+export function listZonePrimaries(
   { remoteOf }: Pick<TransferContext, "remoteOf">,
   zone: WantedZone,
 ): readonly Primary[] {

@@ -24,7 +24,7 @@ import {
   writeSavedZone,
 } from "../../state/files/saved-zone.ts";
 import { writePieces } from "../../state/files/write-file.ts";
-import { appendableFile, appendDifference } from "./zone-file.ts";
+import { appendDifference, statAppendableFile } from "./zone-file.ts";
 
 /** The pause between a failed write and the next attempt. */
 const RETRY_MS = 5000;
@@ -181,7 +181,7 @@ function noteRewrittenFile(
   path: string,
   timers: SavedZone,
 ): void {
-  const file = appendableFile(path);
+  const file = statAppendableFile(path);
   if (file === null) appendable.delete(path);
   else appendable.set(path, { file, timers });
 }

@@ -40,17 +40,17 @@ import type {
 import type { ZoneServer } from "../../runtime/net/exchange.ts";
 import { askSoa } from "../../runtime/net/zone-client.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
-import { soaInForce } from "../../runtime/threads/transfer/served-soa.ts";
+import { readSoaInForce } from "../../runtime/threads/transfer/served-soa.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { TransferRecord } from "../../serving/transfer/receive.ts";
 import {
   busyWith,
+  computeZoneExpiry,
   createSecondary,
-  dueAt,
-  expiryOf,
   type Secondary,
   type SecondaryData,
   type SecondaryEffect,
+  secondaryDueAt,
   spreadRefresh,
   stepSecondary,
 } from "../../serving/transfer/secondary.ts";
@@ -60,13 +60,13 @@ import { isSecondary } from "../../steering/resource/roles.ts";
 import { type Agenda, createAgenda } from "./agenda.ts";
 import { fetchCopy, readCopyPiece } from "./cluster-copies.ts";
 import { createPlaces, type Places } from "./places.ts";
-import { type Primary, primariesOf } from "./primaries.ts";
+import { listZonePrimaries, type Primary } from "./primaries.ts";
 import { createSavedZones, type SavedZones } from "./saved-zones.ts";
 import {
   type EditedVersion,
   type IncomingTransfer,
+  readSoaTimes,
   type TransferEnd,
-  timesOf,
   transferIn,
 } from "./transfer-in.ts";
 
@@ -282,7 +282,7 @@ export function createSecondaries(
 function addOrUpdateZone(state: State, zone: WantedZone): void {
   const { context, zones } = state;
   const { apex } = zone;
-  const primaries = primariesOf(context, zone);
+  const primaries = listZonePrimaries(context, zone);
   const existing = zones.get(apex);
   const before = existing?.zone.file === zone.file ? existing : undefined;
 
@@ -337,7 +337,7 @@ function createZoneEntry(
 async function reportIfTableDiffers(state: State, entry: ZoneEntry): Promise<void> {
   const { apex } = entry.zone;
   const differs = (): boolean => {
-    const soa = soaInForce(state.context, nameFromText(apex)!, sourceZone);
+    const soa = readSoaInForce(state.context, nameFromText(apex)!, sourceZone);
     return soa !== null && soaSerial(soa.rdata) !== entry.machine.serial;
   };
 
@@ -369,8 +369,9 @@ function readInitialData({ context, kept }: State, zone: WantedZone): SecondaryD
   if (saved !== null) return timersToMachineData(saved);
 
   // The data of a former role is served until the first transfer, but not beyond its expire time.
-  const soa = soaInForce(context, nameFromText(zone.apex)!, sourceZone);
-  const expiresAt = soa === null ? null : expiryOf(steadyNow(), timesOf(soa.rdata), null, null);
+  const soa = readSoaInForce(context, nameFromText(zone.apex)!, sourceZone);
+  const expiresAt =
+    soa === null ? null : computeZoneExpiry(steadyNow(), readSoaTimes(soa.rdata), null, null);
   return { serial: null, times: null, confirmedAt: null, expiresAt };
 }
 
@@ -387,7 +388,7 @@ function stepZone(state: State, entry: ZoneEntry, event: TransferEnd): void {
   entry.wasConfirmed ||= isFirstConfirmation;
   const spreadsRefresh = isFirstConfirmation && state.zones.size >= SPREAD_ZONES_MIN;
   entry.machine = spreadsRefresh ? spreadRefresh(secondary, timedEvent) : secondary;
-  state.agenda.set(entry, dueAt(entry.machine));
+  state.agenda.set(entry, secondaryDueAt(entry.machine));
   if (secondary === before) return;
 
   state.changed.add(entry.zone.apex);
@@ -641,7 +642,7 @@ async function findIxfrBase(
 ): Promise<TransferRecord | null> {
   const { apex } = entry.zone;
   const readMatchingSoa = (): TransferRecord | null => {
-    const soa = entry.isServed ? soaInForce(context, nameFromText(apex)!, sourceZone) : null;
+    const soa = entry.isServed ? readSoaInForce(context, nameFromText(apex)!, sourceZone) : null;
     return soa !== null && soaSerial(soa.rdata) === entry.machine.serial ? soa : null;
   };
   if (readMatchingSoa() === null) entry.isServed = (await context.isServed(apex)) === true;

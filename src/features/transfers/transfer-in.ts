@@ -32,10 +32,10 @@ import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
 import type { ZoneDiff } from "../../dns/zone/diff.ts";
 import { isCoveredBySteering } from "../../dns/zone/exclusion.ts";
-import { masterFile } from "../../dns/zone/master.ts";
+import { generateMasterFile } from "../../dns/zone/master.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
 import { createSteeredTypes } from "../../dns/zone/steered.ts";
-import { steeredIndex } from "../../reconciler/compile/steered-owners.ts";
+import { buildIndexOfSteeredNames } from "../../reconciler/compile/steered-owners.ts";
 import type { ReceivedEdit, WantedZone } from "../../runtime/dataplane/transfer-link.ts";
 import type { ZoneServer } from "../../runtime/net/exchange.ts";
 import { CLIENT_LIMITS, fetchZone } from "../../runtime/net/zone-client.ts";
@@ -43,7 +43,7 @@ import type { TransferContext } from "../../runtime/threads/transfer/context.ts"
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import type { ZoneHeader } from "../../serving/table/table-image.ts";
-import { sourceZone, zoneRRsets } from "../../serving/table/zone-records.ts";
+import { readZoneRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import type { Receiver, TransferRecord, TransferStep } from "../../serving/transfer/receive.ts";
 import type { SecondaryReport, SoaTimes } from "../../serving/transfer/secondary.ts";
 import { editByDiff } from "../../serving/transfer/step-edit.ts";
@@ -54,7 +54,7 @@ import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import { checkReceived } from "./received.ts";
 import type { SavedZones } from "./saved-zones.ts";
 import { beginWholeZone, type WholeZone } from "./whole-zone.ts";
-import { DiskError, draftInMemory, draftOnDisk, type ZoneDraft } from "./zone-draft.ts";
+import { createDiskDraft, createMemoryDraft, DiskError, type ZoneDraft } from "./zone-draft.ts";
 
 export interface IncomingTransfer {
   /** The primary. Once its `signal` is aborted, nothing of the transfer is kept. */
@@ -117,7 +117,7 @@ export async function transferIn(
   const progress = { hasSteps: false };
   const attempt = async (work: RunningWork) => {
     const onProgress = createProgress(job.zone.apex, work, progress);
-    const draft = job.isUnsaved ? draftInMemory() : draftOnDisk(job.zone.file);
+    const draft = job.isUnsaved ? createMemoryDraft() : createDiskDraft(job.zone.file);
     const whole = beginWholeZone(context, job.zone, draft);
     try {
       return await receiveAndCommit(context, job, { draft, whole, work, onProgress });
@@ -281,7 +281,7 @@ function makeReceivedReport(soa: Uint8Array, expireSecsLeft: number | null) {
   return {
     kind: "received",
     serial: soaSerial(soa),
-    times: timesOf(soa),
+    times: readSoaTimes(soa),
     left: expireSecsLeft,
   } as const;
 }
@@ -290,7 +290,7 @@ function makeReceivedReport(soa: Uint8Array, expireSecsLeft: number | null) {
 function createCoverTest({ steeredNames }: WantedZone): (record: TransferRecord) => boolean {
   if (steeredNames === undefined) return () => false;
 
-  const { typesOf } = createSteeredTypes(steeredIndex(steeredNames));
+  const { typesOf } = createSteeredTypes(buildIndexOfSteeredNames(steeredNames));
   return ({ owner, type }) => isCoveredBySteering(typesOf(lowerName(owner)), type);
 }
 
@@ -310,7 +310,7 @@ function mayLackRecords(
 }
 
 /** Reads refresh, retry and expire from SOA RDATA, whose last 20 octets begin with the serial. */
-export function timesOf(rdata: Uint8Array): SoaTimes {
+export function readSoaTimes(rdata: Uint8Array): SoaTimes {
   const serialOffset = rdata.length - 20;
   return {
     refreshSecs: get32(rdata, serialOffset + 4),
@@ -345,7 +345,7 @@ function applySteps(
 
     const edit = editAndAppend(job, table, header, diff);
     if (edit === null) {
-      const pieces = masterFile(soa, patchRRsets(zoneRRsets(table, header), diff));
+      const pieces = generateMasterFile(soa, patchRRsets(readZoneRRsets(table, header), diff));
       for (const piece of pieces) draft.write(piece);
     }
     return { soa: soa.rdatas[0]!, edit };
@@ -370,7 +370,8 @@ function editAndAppend(
   const { last } = edited;
   const followsLastEdit = last !== null && sameOctets(last.digests, shardDigests);
   const children = followsLastEdit ? last.children : { counts: null };
-  const steered = zone.steeredNames === undefined ? [] : steeredIndex(zone.steeredNames);
+  const steered =
+    zone.steeredNames === undefined ? [] : buildIndexOfSteeredNames(zone.steeredNames);
   const edit = editByDiff({ views, header, diff, steered, children, digest: sha256 });
   if (edit === null) return null;
 

@@ -20,20 +20,20 @@ import { get16 } from "../../dns/protocol/sink.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
 import { exchange } from "../../runtime/net/exchange.ts";
 import {
-  addressOf,
-  askerOf,
-  checksOf,
   describeClient,
+  formatSenderAddress,
+  identifyRequestSender,
+  parseAccessRules,
 } from "../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import {
+  buildBareReply,
   type Handler,
-  replyTo,
   type UnknownKeyHandler,
 } from "../../runtime/threads/transfer/requests.ts";
 import { dropJob, type SlowJob } from "../../runtime/threads/transfer/slow-jobs.ts";
 import { mayPass } from "../../serving/transfer/access.ts";
-import { type Primary, primariesOf } from "./primaries.ts";
+import { listZonePrimaries, type Primary } from "./primaries.ts";
 
 /** The most updates being forwarded at once. Each has a connection to a primary. */
 export const FORWARDED_MAX = 100;
@@ -77,8 +77,8 @@ export function createUpdateForwarding(context: TransferContext): UpdateForwardi
 
       // An unsigned update needs a rule that names its address (known sender).
       const rules = listRules(zone).filter(({ prefix }) => key !== null || prefix !== null);
-      if (!mayPass(rules, askerOf(context, asked))) {
-        context.log.info({ zone: zone.apex, from: addressOf(asked) }, "UPDATE refused");
+      if (!mayPass(rules, identifyRequestSender(context, asked))) {
+        context.log.info({ zone: zone.apex, from: formatSenderAddress(asked) }, "UPDATE refused");
         return void (await asked.refuse(Rcode.REFUSED, PROHIBITED));
       }
       if (key === null && job.request.transport === TRANSPORT_UDP)
@@ -95,13 +95,13 @@ export function createUpdateForwarding(context: TransferContext): UpdateForwardi
       if (zone === undefined || !mayPass(listRules(zone), describeClient(job, null))) return false;
 
       if (!(await forwardUpdate(state, zone, job, message)))
-        await job.send(replyTo(octets, Rcode.SERVFAIL), true);
+        await job.send(buildBareReply(octets, Rcode.SERVFAIL), true);
       return true;
     },
   };
 }
 
-const listRules = ({ transfer }: WantedZone) => checksOf(transfer.allowUpdateForwarding!);
+const listRules = ({ transfer }: WantedZone) => parseAccessRules(transfer.allowUpdateForwarding!);
 
 function findForwardingZone(
   context: TransferContext,
@@ -116,7 +116,7 @@ function findForwardingZone(
 
 /** Makes an empty reply with TC set. It keeps the RCODE, because nsupdate ignores TC. */
 function truncateReply(reply: Uint8Array): Uint8Array {
-  const short = replyTo(reply, readRcode(reply));
+  const short = buildBareReply(reply, readRcode(reply));
   short[2]! |= FLAG_TC;
   return short;
 }
@@ -165,9 +165,9 @@ async function askPrimaries(
 ): Promise<Uint8Array | null> {
   const { context, demoted } = state;
   const rank = (primary: Primary): number => Number(demoted.has(JSON.stringify(primary)));
-  const primaries = primariesOf(context, zone).toSorted((a, b) => rank(a) - rank(b));
+  const primaries = listZonePrimaries(context, zone).toSorted((a, b) => rank(a) - rank(b));
   const endsAt = performance.now() + WHOLE_MS;
-  const logFields = { zone: zone.apex, from: addressOf({ job }) };
+  const logFields = { zone: zone.apex, from: formatSenderAddress({ job }) };
 
   let lastReply: Uint8Array | null = null;
   for (const primary of primaries) {

@@ -15,8 +15,8 @@ import { nameFromText } from "../../dns/protocol/names.ts";
 import { createLineWriter } from "../../dns/zone/line-writer.ts";
 import {
   type Collector,
-  collect,
   collectedValue,
+  collectReceivedRecord,
   createCollector,
   type ReceivedValue,
 } from "../../dns/zone/received.ts";
@@ -113,7 +113,8 @@ export function beginWholeZone(
       count += 1;
       const textOffset = lines.size();
       const isValid = lines.write(record);
-      if (collector !== null && !(isValid && collect(collector, record, textOffset))) release();
+      if (collector !== null && !(isValid && collectReceivedRecord(collector, record, textOffset)))
+        release();
     },
     end() {
       lines.flush();

@@ -32,7 +32,7 @@ export interface ZoneDraft {
 export class DiskError extends Error {}
 
 /** Creates a draft in a temporary file, which is opened on first use. */
-export function draftOnDisk(file: string): ZoneDraft {
+export function createDiskDraft(file: string): ZoneDraft {
   let writer: FileWriter | null = null;
   let isSynced = false;
   const open = (): FileWriter => (writer ??= beginFile(file));
@@ -75,7 +75,7 @@ function failOnDisk(error: unknown): never {
  * Creates a draft in memory. The finished text is in shared memory, so that the threads that
  * compile it need no copy.
  */
-export function draftInMemory(): ZoneDraft {
+export function createMemoryDraft(): ZoneDraft {
   let buffer = Buffer.alloc(0);
   let size = 0;
   return {

@@ -30,7 +30,7 @@ const DIFFERENCES_SHARE_MAX = 1 / 2;
  * Notes the size and time of a file that has just been written as a whole. Returns null if it is
  * missing, or too small for differences.
  */
-export function appendableFile(path: string): AppendableFile | null {
+export function statAppendableFile(path: string): AppendableFile | null {
   try {
     const { size, mtimeMs } = statSync(path);
     return size < APPENDABLE_SIZE_MIN ? null : { size, modifiedMs: mtimeMs, base: null };

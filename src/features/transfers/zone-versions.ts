@@ -29,14 +29,14 @@ import { serialNewer } from "../../dns/zone/serial.ts";
 import { JOURNAL_FOLDER, type WantedZone } from "../../runtime/dataplane/transfer-link.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
 import {
-  changedZones,
   findZoneHeader,
   hasData,
   headerWord,
+  listChangedZones,
 } from "../../serving/table/find-zone.ts";
 import { hasOwnSignatures, isWholeInTable } from "../../serving/table/flattened.ts";
 import { readZoneHeader, type ZoneHeader } from "../../serving/table/table-image.ts";
-import { differenceOf, haveSameRecords } from "../../serving/transfer/difference.ts";
+import { computeZoneDifference, haveSameRecords } from "../../serving/transfer/difference.ts";
 import { MARK_SIZE } from "../../serving/transfer/journal.ts";
 import {
   type JournalBounds,
@@ -99,7 +99,7 @@ export function createZoneVersions(
   const { serials } = state;
 
   const checkChanged = (oldRoot: number, newRoot: number): void => {
-    for (const name of changedZones(memory.table, oldRoot, newRoot)) {
+    for (const name of listChangedZones(memory.table, oldRoot, newRoot)) {
       const apex = nameToText(name);
       if (serials.has(apex)) compareVersions(state, apex, oldRoot, newRoot);
     }
@@ -222,7 +222,7 @@ function extendJournal(state: State, apex: string, old: ZoneHeader, current: Zon
     state.ambiguous.add(apex);
   const wasAmbiguous = current.serial !== old.serial && state.ambiguous.delete(apex);
   const hasStep = canContinue && !wasAmbiguous && serialNewer(current.serial, old.serial);
-  const step = hasStep ? differenceOf(table, old, current) : null;
+  const step = hasStep ? computeZoneDifference(table, old, current) : null;
   if (step === null) {
     restartJournal(state, apex);
     return;

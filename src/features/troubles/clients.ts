@@ -9,22 +9,31 @@ import { isHidden } from "../../base/common/alias-id.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
-import { rowsInForce } from "../../steering/planning/destinations.ts";
+import { listRowsInForce } from "../../steering/planning/destinations.ts";
 import {
   listDrainedEntries,
   listLostEntries,
   listPassedPools,
 } from "../../steering/planning/in-service.ts";
-import { type PlannedWith, type PolicyRecord, served } from "../../steering/planning/state.ts";
+import {
+  type PlannedWith,
+  type PolicyRecord,
+  servingConfiguration,
+} from "../../steering/planning/state.ts";
 import { roundRate, type Traffic } from "../../steering/planning/traffic.ts";
 import { policyOfBranch } from "../../steering/resource/shares.ts";
-import { namesIn } from "../../steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import { countryOf } from "./earlier.ts";
 import { NAMED_MAX } from "./list.ts";
-import type { Noted } from "./onsets.ts";
-import { createParts, findRegions, movedFrom, surveyOf } from "./plans.ts";
+import type { DatedSymptom } from "./onsets.ts";
+import {
+  createPopFractions,
+  findRegions,
+  findTroubledRegions,
+  listRegionsMovedFrom,
+} from "./plans.ts";
 import type { Clients } from "./schemas.ts";
 
 const POPS_MAX = 3;
@@ -37,7 +46,7 @@ interface Country {
 }
 
 interface Plans {
-  readonly partsOf: ReturnType<typeof createParts>;
+  readonly partsOf: ReturnType<typeof createPopFractions>;
   readonly planned: PlannedWith;
 }
 
@@ -66,7 +75,7 @@ const findClientsOfFailed: Finder = function* (record, pops, { planned }) {
     return status === "down" && forced === null && pops.has(index.endpoints[endpoint]!.pop.id);
   };
 
-  for (const [group, regions] of surveyOf(record).concerned) {
+  for (const [group, regions] of findTroubledRegions(record).concerned) {
     const { endpoints } = record.structure.groups[group]!;
     const failedCount = endpoints.filter(hasFailed).length;
     if (failedCount === 0) continue;
@@ -96,7 +105,7 @@ const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
   "policy-family-down": createPlanFinder(listLostEntries),
   "policy-passes-pool": createPlanFinder(listPassedPools),
   "pop-full": (record, pops, { partsOf }) =>
-    [...pops].flatMap((pop) => [...movedFrom(record, pop, partsOf)]),
+    [...pops].flatMap((pop) => [...listRegionsMovedFrom(record, pop, partsOf)]),
   "pop-overloaded": ({ rows }, pops, { partsOf }) =>
     rows.flatMap((row, region) =>
       [...(row.branches ? [] : partsOf(row))].flatMap(([pop, part]) =>
@@ -104,19 +113,23 @@ const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
       ),
     ),
   "policy-down": (record, ids) =>
-    markFullyAffected(ids.has(record.structure.policy.id) ? surveyOf(record).allDown : []),
+    markFullyAffected(
+      ids.has(record.structure.policy.id) ? findTroubledRegions(record).allDown : [],
+    ),
   "policy-last-resort": (record, ids) =>
-    markFullyAffected(ids.has(record.structure.policy.id) ? surveyOf(record).lastResort : []),
+    markFullyAffected(
+      ids.has(record.structure.policy.id) ? findTroubledRegions(record).lastResort : [],
+    ),
 };
 
 /**
  * Describes the clients that symptoms of one kind affect; null if the kind affects none. A caller
  * who is limited by `mayRead` gets only the steered names in the zones that it may read.
  */
-export function* clientsOf(
+export function* findAffectedClients(
   core: CoreView,
   traffic: () => Traffic,
-  noted: readonly Noted[],
+  noted: readonly DatedSymptom[],
   mayRead: ((zone: string) => boolean) | null,
 ): Generator<void, Clients | null> {
   const { kind } = noted[0]!.symptom;
@@ -125,7 +138,7 @@ export function* clientsOf(
 
   const subjects = new Set(noted.map(({ symptom }) => symptom.subject));
   if (mayRead !== null) {
-    const names = yield* listSteeredNames(served(core).desired, subjects, mayRead);
+    const names = yield* listSteeredNames(servingConfiguration(core).desired, subjects, mayRead);
     return { queriesPerSecond: null, regions: [], regionCount: 0, ...names };
   }
 
@@ -156,7 +169,7 @@ export function* clientsOf(
         .map(([pop]) => pop),
     }));
 
-  const names = yield* listNamesCached(served(core).desired, policies);
+  const names = yield* listNamesCached(servingConfiguration(core).desired, policies);
   const queriesPerSecond = isKnown ? roundRate(total) : null;
   return { queriesPerSecond, regions, regionCount: countries.size, ...names };
 }
@@ -166,7 +179,7 @@ export function* clientsOf(
  * had the same clients, so it takes the largest rate and not the sum.
  */
 function findRatesBeforeFailure(
-  noted: readonly Noted[],
+  noted: readonly DatedSymptom[],
   countries: ReadonlyMap<string, Country>,
 ): ReadonlyMap<string, number> {
   // If some POPs failed while the server did not run, the rates of the others alone would be far
@@ -192,7 +205,7 @@ function* sumAffectedByCountry(
   const policies = new Set<string>();
   // The plans may change while the generator is paused, so it works on a snapshot.
   const records = new Map(core.policies);
-  const plans = { partsOf: createParts(core), planned: core.planned };
+  const plans = { partsOf: createPopFractions(core), planned: core.planned };
 
   for (const [policy, ids] of Map.groupBy(records.keys(), policyOfBranch)) {
     if (isHidden(policy)) continue;
@@ -208,7 +221,7 @@ function* sumAffectedByCountry(
 
     policies.add(policy);
     const record = records.get(policy)!;
-    const [rows, rates] = [rowsInForce(records, record), traffic.byRegion(policy)];
+    const [rows, rates] = [listRowsInForce(records, record), traffic.byRegion(policy)];
     for (const [region, part] of affectedParts) {
       const { name, addresses = 0 } = record.structure.regions[region]!;
       const country = countries.get(countryOf(name)) ?? { rate: 0, addresses: 0, pops: new Map() };
@@ -262,7 +275,7 @@ function* listSteeredNames(
   for (const { apex, steered } of state.zones) {
     let lastOwner = "";
     if (++steps % STEP === 0) yield;
-    for (const { owner, policy } of namesIn(steered)) {
+    for (const { owner, policy } of iterateSteeredNames(steered)) {
       if (++steps % STEP === 0) yield;
       if (owner === lastOwner || !policies.has(policy)) continue;
       if (lastOwner === "" && !mayRead(apex)) break;

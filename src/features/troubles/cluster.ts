@@ -8,7 +8,7 @@ import { isClockWarning } from "../../cluster/fixed-texts.ts";
 import {
   addSum,
   type Note,
-  rankedSums,
+  rankSumsByPrefix,
   type Sums,
   type Survey,
   type SurveyPart,
@@ -32,7 +32,7 @@ const encodePops = (pops: readonly string[]): string => pops.join(" ");
 const decodePops = (text = ""): string[] => (text === "" ? [] : text.split(" "));
 
 /** Returns this server's contribution to the survey. */
-export function partOfTroubles(troubles: readonly Trouble[]): SurveyPart {
+export function troublesToSurveyPart(troubles: readonly Trouble[]): SurveyPart {
   const sums: Sums = new Map();
   const notes = new Map<string, Note>();
   for (const trouble of troubles) {
@@ -52,7 +52,7 @@ export function partOfTroubles(troubles: readonly Trouble[]): SurveyPart {
  * Merges the survey into this server's list. `local` is newer than the survey, and reflects the
  * operator's last change.
  */
-export function withCluster(local: TroublesDocument, survey: Survey): TroublesDocument {
+export function mergeClusterTroubles(local: TroublesDocument, survey: Survey): TroublesDocument {
   const { server } = local;
   const localById = new Map(local.troubles.map((trouble) => [trouble.id, trouble]));
   const merged = new Map<string, Trouble>();
@@ -107,7 +107,7 @@ function parseTrouble(text: string): Trouble | null {
 function sumClusterClients({ id, clients }: Trouble, { sums, notes }: Survey): Clients | null {
   const rate = sumOf(sums, TROUBLE_PREFIX + id);
   if (clients === null || rate === 0) return clients;
-  const regions = rankedSums(sums, regionKey(id)).map(([region, regionRate]) => ({
+  const regions = rankSumsByPrefix(sums, regionKey(id)).map(([region, regionRate]) => ({
     region,
     queriesPerSecond: roundRate(regionRate),
     pops: decodePops(notes.get(regionKey(id, region))?.text),

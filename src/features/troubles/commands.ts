@@ -25,7 +25,7 @@ export const commands: Commands = {
           ask(server, {
             path: "/api/v1/troubles",
             read: () => (document) => (isTroubles(document) ? document : null),
-            print: troublesText,
+            print: formatTroubles,
           }),
         ),
     },
@@ -37,7 +37,7 @@ const isTroubles = (document: unknown): document is TroublesDocument =>
 
 const STYLES = { critical: "bad", warning: "warn", notice: "dim" } as const;
 
-export function troublesText({ troubles }: TroublesDocument, colour: boolean): string {
+export function formatTroubles({ troubles }: TroublesDocument, colour: boolean): string {
   if (troubles.length === 0) return "No troubles.\n";
   const texts = troubles.map((trouble) => {
     const head = paint(

@@ -8,8 +8,8 @@ import { DURATION_BOUNDS_MICROS } from "../../base/layout/counters.ts";
 import { COUNTER_VARIANTS_MISSING } from "../../base/layout/gen/counters.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { counterBlock } from "../../runtime/dataplane/memory.ts";
-import { allAnswerTimes } from "../../runtime/dataplane/reader-counts.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { sumAnswerTimes } from "../../runtime/dataplane/reader-counts.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 
 /** Counts are compared over at least this time. Milliseconds. */
 const STEP_MS = 60_000;
@@ -27,7 +27,7 @@ const sumOf = (counts: Float64Array): number => counts.reduce((sum, count) => su
 export function watchCounters(host: Pick<Host, "memory" | "data" | "now">): () => Symptom[] {
   const { memory, data, now } = host;
   const sampleCounters = () => {
-    const times = allAnswerTimes(memory, data.readers).subarray(
+    const times = sumAnswerTimes(memory, data.readers).subarray(
       0,
       DURATION_BOUNDS_MICROS.length + 1,
     );
@@ -47,8 +47,11 @@ export function watchCounters(host: Pick<Host, "memory" | "data" | "now">): () =
     const unsigned = current.unsigned - older.unsigned;
     const isSlow = all >= ANSWERS_MIN && slow > all / 100;
     return [
-      ...warned("slow-answers", isSlow ? [`${slow} of the last ${all} answers were slow`] : []),
-      ...warned(
+      ...symptomsFromWarnings(
+        "slow-answers",
+        isSlow ? [`${slow} of the last ${all} answers were slow`] : [],
+      ),
+      ...symptomsFromWarnings(
         "signatures-missing",
         unsigned > 0 ? [`answers without a signature in the last minutes: ${unsigned}`] : [],
       ),

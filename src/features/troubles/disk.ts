@@ -2,7 +2,7 @@
 /** Detects a full or read-only state folder before a change fails because of it. */
 import { access, constants, statfs } from "node:fs/promises";
 import { reasonOf } from "../../base/common/reason.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 
 /**
  * Returns a function that lists the disk's symptoms. Each call starts a check and returns the
@@ -19,7 +19,7 @@ export function watchDisk(folder: string): () => readonly Symptom[] {
 
   return () => {
     if (!isChecking) void check();
-    return warned("disk", problems);
+    return symptomsFromWarnings("disk", problems);
   };
 }
 

@@ -8,11 +8,11 @@
 import { isHidden } from "../../base/common/alias-id.ts";
 import { stripProvider } from "../../base/common/provider-region.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { rowsInForce } from "../../steering/planning/destinations.ts";
+import { listRowsInForce } from "../../steering/planning/destinations.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import { isBranch } from "../../steering/resource/shares.ts";
 import type { Rates } from "./onsets.ts";
-import { createParts } from "./plans.ts";
+import { createPopFractions } from "./plans.ts";
 
 type PlanSnapshot = Pick<CoreView, "policies" | "planned">;
 /** Query rates by POP and country. */
@@ -73,14 +73,14 @@ function* sumRatesByPop(
   traffic: Traffic,
 ): Generator<void, RatesByPop> {
   const byPop: RatesByPop = new Map();
-  const partsOf = createParts(plans);
+  const partsOf = createPopFractions(plans);
   for (const [id, record] of plans.policies) {
     yield;
     const { regions } = record.structure;
     const hasSameRegions = core.policies.get(id)?.structure.regions.length === regions.length;
     if (isBranch(id) || isHidden(id) || !hasSameRegions || !traffic.ofPolicy(id)) continue;
 
-    const rows = rowsInForce(plans.policies, record);
+    const rows = listRowsInForce(plans.policies, record);
     traffic.byRegion(id)!.forEach((rate, region) => {
       const country = countryOf(regions[region]!.name);
       for (const [pop, part] of rate > 0 ? partsOf(rows[region]!) : []) {

@@ -3,7 +3,7 @@
  * Saves when each current trouble began (its onset) to `troubles.json` in the state folder, so that
  * this survives a restart.
  */
-import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, parseRows, type ReadStatus } from "../../state/files/state-file.ts";
 import type { Onset, Rates } from "./onsets.ts";
 
 export const TROUBLES_FILE_NAME = "troubles.json";
@@ -11,7 +11,7 @@ const VERSION = 1;
 
 type Row = readonly [id: string, onset: Onset];
 
-const file = stateFile(TROUBLES_FILE_NAME, {
+const file = defineStateFile(TROUBLES_FILE_NAME, {
   sizeMax: 16 * 1024 * 1024,
   parse: (document) => parseRows(document, "troubles", parseRow),
 });

@@ -5,7 +5,7 @@
  * Many symptoms of one kind become one trouble, so the list stays short.
  */
 import { type KindRow, severities, troubleKinds } from "../../state/documents/trouble-kinds.ts";
-import { type Book, idOf, type Noted } from "./onsets.ts";
+import { type DatedSymptom, type SymptomsByKind, symptomToId } from "./onsets.ts";
 import type { Clients, Subject, Trouble } from "./schemas.ts";
 
 export interface ListOptions {
@@ -18,7 +18,7 @@ export interface ListOptions {
    * Returns the clients that symptoms of one kind affect; null if that kind does not concern
    * steering.
    */
-  readonly clientsOf: (noted: readonly Noted[]) => Generator<void, Clients | null>;
+  readonly clientsOf: (noted: readonly DatedSymptom[]) => Generator<void, Clients | null>;
 }
 
 /** More symptoms of one kind than this are merged into one trouble. */
@@ -27,10 +27,13 @@ export const NAMED_MAX = 5;
 /** Characters of one detail. */
 const DETAIL_MAX = 500;
 
-export function* troublesOf(book: Book, options: ListOptions): Generator<void, Trouble[]> {
+export function* listTroubles(
+  book: SymptomsByKind,
+  options: ListOptions,
+): Generator<void, Trouble[]> {
   const troubles: Trouble[] = [];
   for (const [kind, row] of troubleKinds) {
-    const shown: Noted[] = [];
+    const shown: DatedSymptom[] = [];
     for (const noted of book.get(kind)?.values() ?? []) {
       if (!hasLasted(noted, options.nowMs)) continue;
       // An overloaded POP is not also shown as full. Both symptoms are recorded, so that no waiting
@@ -51,13 +54,17 @@ export function* troublesOf(book: Book, options: ListOptions): Generator<void, T
   return troubles.sort((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity));
 }
 
-function hasLasted({ symptom, onset }: Noted, nowMs: number): boolean {
+function hasLasted({ symptom, onset }: DatedSymptom, nowMs: number): boolean {
   const { afterSecs } = troubleKinds.get(symptom.kind)!;
   return afterSecs === undefined || nowMs - onset.sinceMs >= 1000 * afterSecs;
 }
 
 /** A token with rights sees the troubles of its zones, and of the policies that steer names in them. */
-function* isShown(noted: Noted, row: KindRow, options: ListOptions): Generator<void, boolean> {
+function* isShown(
+  noted: DatedSymptom,
+  row: KindRow,
+  options: ListOptions,
+): Generator<void, boolean> {
   const { mayRead, clientsOf } = options;
   if (mayRead === null) return true;
   yield;
@@ -66,7 +73,7 @@ function* isShown(noted: Noted, row: KindRow, options: ListOptions): Generator<v
 }
 
 function buildTrouble(
-  group: readonly Noted[],
+  group: readonly DatedSymptom[],
   row: KindRow,
   clients: Clients | null,
   { server }: ListOptions,
@@ -92,7 +99,7 @@ function buildTrouble(
   }));
 
   return {
-    id: isSingle ? idOf(symptom) : `${symptom.kind}:*`,
+    id: isSingle ? symptomToId(symptom) : `${symptom.kind}:*`,
     kind: symptom.kind,
     severity: group.some((noted) => noted.symptom.isCritical) ? "critical" : severity,
     subject: isSingle ? subject : { kind: row.of ?? "server", id: "" },

@@ -24,16 +24,16 @@ export interface Onset {
   readonly before?: Rates | undefined;
 }
 
-export interface Noted {
+export interface DatedSymptom {
   readonly symptom: Symptom;
   readonly onset: Onset;
 }
 
 /** The current symptoms, by kind and subject. */
-export type Book = ReadonlyMap<TroubleKind, ReadonlyMap<string, Noted>>;
+export type SymptomsByKind = ReadonlyMap<TroubleKind, ReadonlyMap<string, DatedSymptom>>;
 
 export interface OnsetsOptions {
-  /** The onsets that the last run saved, by `idOf`. */
+  /** The onsets that the last run saved, by `symptomToId`. */
   readonly saved: ReadonlyMap<string, Onset>;
   readonly trafficOf: (pop: string) => Generator<void, Rates | undefined>;
 }
@@ -44,7 +44,7 @@ export interface Onsets {
    * offers a pause. `ageMs` is the time since the watch began.
    */
   note(symptoms: Symptoms, nowMs: number, ageMs: number): Generator<void, number>;
-  book(): Book;
+  book(): SymptomsByKind;
   /** Rises whenever `rows` has changed. */
   version(): number;
   /** Returns the onsets to save. */
@@ -63,7 +63,7 @@ const LATE = /^(source|alias|server|endpoint|signatures)-|^(lookups|upstreams|pr
  */
 const SAVED_MAX = 500;
 
-export function idOf({ kind, subject }: Pick<Symptom, "kind" | "subject">): string {
+export function symptomToId({ kind, subject }: Pick<Symptom, "kind" | "subject">): string {
   return subject === "" ? kind : `${kind}:${subject}`;
 }
 
@@ -72,7 +72,7 @@ const isLate = (kind: TroubleKind): boolean =>
 
 export function createOnsets(options: OnsetsOptions): Onsets {
   const saved = new Map(options.saved);
-  let book: Book = new Map();
+  let book: SymptomsByKind = new Map();
   let [version, size] = [0, 0];
   // The kinds of symptoms that may still be older than their first sighting (O2).
   let learning: "all" | "late" | "nothing" = "all";
@@ -80,8 +80,8 @@ export function createOnsets(options: OnsetsOptions): Onsets {
   const findFirstOnset = function* (symptom: Symptom, nowMs: number): Generator<void, Onset> {
     const { kind, subject } = symptom;
     const mayBeOlder = learning === "all" || (learning === "late" && isLate(kind));
-    const savedOnset = mayBeOlder ? saved.get(idOf(symptom)) : undefined;
-    if (savedOnset !== undefined) saved.delete(idOf(symptom));
+    const savedOnset = mayBeOlder ? saved.get(symptomToId(symptom)) : undefined;
+    if (savedOnset !== undefined) saved.delete(symptomToId(symptom));
     if (savedOnset !== undefined && savedOnset.sinceMs <= nowMs) return savedOnset;
 
     const before = kind === "pop-down" ? yield* options.trafficOf(subject) : undefined;
@@ -103,7 +103,7 @@ export function createOnsets(options: OnsetsOptions): Onsets {
 
   return {
     *note(symptoms, nowMs, ageMs) {
-      const next = new Map<TroubleKind, Map<string, Noted>>();
+      const next = new Map<TroubleKind, Map<string, DatedSymptom>>();
       let [count, steps] = [0, 0];
       for (const reported of symptoms) {
         steps += 1;
@@ -111,7 +111,7 @@ export function createOnsets(options: OnsetsOptions): Onsets {
         if (reported === null) continue;
 
         const { kind, subject, sinceMs } = reported;
-        const ofKind = next.get(kind) ?? new Map<string, Noted>();
+        const ofKind = next.get(kind) ?? new Map<string, DatedSymptom>();
         next.set(kind, ofKind);
         // Several services may report one kind for this server.
         const duplicate = ofKind.get(subject);
@@ -144,7 +144,7 @@ export function createOnsets(options: OnsetsOptions): Onsets {
         if (UNSETTLED.includes(kind)) continue;
         const oldestFirst = [...ofKind.values()].sort((a, b) => a.onset.sinceMs - b.onset.sinceMs);
         for (const { symptom, onset } of oldestFirst.slice(0, SAVED_MAX))
-          rows.set(idOf(symptom), onset);
+          rows.set(symptomToId(symptom), onset);
       }
       return rows;
     },

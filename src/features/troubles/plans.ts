@@ -8,23 +8,23 @@
 import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { createPopWeights, sharedBy } from "../../steering/planning/destinations.ts";
+import { createPopWeights, describeSharingMethod } from "../../steering/planning/destinations.ts";
 import type { PolicyRecord } from "../../steering/planning/state.ts";
 import type { Line } from "../../steering/rules/lines.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 
 /** The regions of one policy that are in trouble, as indices. */
-export interface Survey {
+export interface TroubledRegions {
   readonly allDown: readonly number[];
   readonly lastResort: readonly number[];
   /** By group: regions in trouble that it serves, or would serve if it could. */
   readonly concerned: ReadonlyMap<number, readonly number[]>;
 }
 
-const NO_TROUBLE: Survey = { allDown: [], lastResort: [], concerned: new Map() };
-const cache = new WeakMap<readonly RegionPlan[], Survey>();
+const NO_TROUBLE: TroubledRegions = { allDown: [], lastResort: [], concerned: new Map() };
+const cache = new WeakMap<readonly RegionPlan[], TroubledRegions>();
 
-export function surveyOf(record: PolicyRecord): Survey {
+export function findTroubledRegions(record: PolicyRecord): TroubledRegions {
   const { plans } = record;
   const cached = cache.get(plans);
   if (cached !== undefined) return cached;
@@ -36,7 +36,7 @@ export function surveyOf(record: PolicyRecord): Survey {
   return troubled;
 }
 
-function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord): Survey {
+function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord): TroubledRegions {
   const [allDown, lastResort] = [[] as number[], [] as number[]];
   const concerned = new Map<number, number[]>();
   /** For each plan, the result lists that its regions belong in. Most regions share their plans. */
@@ -91,7 +91,7 @@ function isLastResort({ entries, state }: RegionPlan, { own, steps }: Line): boo
  * Returns a cached function that gives each POP's fraction of a plan's answers. It uses the first
  * of IPv4, IPv6 and other types that has endpoints.
  */
-export function createParts(core: Pick<CoreView, "planned">) {
+export function createPopFractions(core: Pick<CoreView, "planned">) {
   const weightsOf = createPopWeights(core);
   const cache = new Map<RegionPlan, ReadonlyMap<string, number>>();
   const { V4, V6, OTHER } = endpointFlags;
@@ -113,17 +113,18 @@ const MOVED_MIN = 0.005;
  * Lists the regions that load sharing has moved from a POP to farther ones, each with the moved
  * fraction of its clients.
  */
-export function* movedFrom(
+export function* listRegionsMovedFrom(
   { moved, plans, rows, structure }: PolicyRecord,
   pop: string,
-  partsOf: ReturnType<typeof createParts>,
+  partsOf: ReturnType<typeof createPopFractions>,
 ): Generator<readonly [region: number, part: number]> {
   for (const [region, row] of moved === null ? [] : rows.entries()) {
     const usualPlan = plans[region]!;
     if (row === usualPlan) continue;
 
     const usualPart = partsOf(usualPlan).get(pop);
-    if (usualPart === undefined || sharedBy(row.by ?? structure.policy) !== "load") continue;
+    if (usualPart === undefined || describeSharingMethod(row.by ?? structure.policy) !== "load")
+      continue;
 
     // POPs that are equally near share by capacity, full or not.
     const hasOnlyUsualPops = partsOf(row)

@@ -25,7 +25,7 @@ import { isBranch } from "../../steering/resource/shares.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import { ways } from "../../steering/rules/strength.ts";
 import { NAMED_MAX } from "./list.ts";
-import { findRegions, surveyOf } from "./plans.ts";
+import { findRegions, findTroubledRegions } from "./plans.ts";
 
 /**
  * The regions of a policy that are served in an unusual way. The state of a plan does not show
@@ -43,7 +43,7 @@ interface Detours {
 const NO_DETOURS: Detours = { drained: [], passing: [], lacking: [] };
 
 /** Yields null before costly steps, so that the caller can pause. */
-export function* policySymptoms(core: CoreView): Generator<Symptom | null> {
+export function* listPolicySymptoms(core: CoreView): Generator<Symptom | null> {
   // The plans may change during a pause, so this works on a snapshot.
   const { planned } = core;
   const records = [...core.policies];
@@ -133,7 +133,7 @@ function describeLostPools(
   const { plans, structure } = record;
   const { policy, groups } = structure;
   const subject = policy.id;
-  const { allDown, lastResort } = surveyOf(record);
+  const { allDown, lastResort } = findTroubledRegions(record);
 
   if (allDown.length > 0) {
     const isUnknown = policy.isPending && plans[allDown[0]!]!.entries.length === 0;

@@ -29,7 +29,7 @@ export const service = defineService("troubles", (host): TroubleService => {
     (opening ??= import("./watch.ts").then(({ createWatch }) => (watch = createWatch(host))));
   const list: TroubleService["list"] = async (mayRead) => (await open()).list(mayRead);
   const buildSurveyPart = async () =>
-    (await import("./cluster.ts")).partOfTroubles((await list(null)).troubles);
+    (await import("./cluster.ts")).troublesToSurveyPart((await list(null)).troubles);
 
   return {
     tick() {
@@ -46,7 +46,9 @@ export const service = defineService("troubles", (host): TroubleService => {
     async listCluster() {
       const survey = await getCluster(host.services).survey({ topic: "troubles" });
       const local = await list(null);
-      return survey === null ? local : (await import("./cluster.ts")).withCluster(local, survey);
+      return survey === null
+        ? local
+        : (await import("./cluster.ts")).mergeClusterTroubles(local, survey);
     },
   };
 });

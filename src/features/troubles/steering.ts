@@ -8,20 +8,20 @@ import { getOrCompute } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
-import { popsNearTarget } from "../../steering/planning/endpoint-summary.ts";
+import { findPopsNearTarget } from "../../steering/planning/endpoint-summary.ts";
 import {
   listAnsweredEndpoints,
   listUnreplacedEndpoints,
 } from "../../steering/planning/in-service.ts";
-import { type PolicyRecord, served } from "../../steering/planning/state.ts";
-import { shownEndpoints, writtenId } from "../../steering/rules/endpoints.ts";
+import { type PolicyRecord, servingConfiguration } from "../../steering/planning/state.ts";
+import { listVisibleEndpoints, writtenId } from "../../steering/rules/endpoints.ts";
 import { ALL_FAMILIES } from "../../steering/rules/overlay.ts";
-import { createParts, movedFrom } from "./plans.ts";
-import { policySymptoms } from "./policies.ts";
+import { createPopFractions, listRegionsMovedFrom } from "./plans.ts";
+import { listPolicySymptoms } from "./policies.ts";
 
-export function* steeringSymptoms(core: CoreView): Generator<Symptom | null> {
+export function* listSteeringSymptoms(core: CoreView): Generator<Symptom | null> {
   yield* listHealthSymptoms(core);
-  yield* policySymptoms(core);
+  yield* listPolicySymptoms(core);
   yield* listLoadSymptoms(core);
 }
 
@@ -37,13 +37,13 @@ interface PopHealth {
 }
 
 function* listHealthSymptoms(core: CoreView): Generator<Symptom> {
-  const { endpoints, verdicts } = served(core);
+  const { endpoints, verdicts } = servingConfiguration(core);
   const pops = new Map<string, PopHealth>();
   let [endpointCount, unknownCount] = [0, 0];
   const isAnswered = createAnswerTest(core);
   const unreplaced = new Set(listUnreplacedEndpoints(core).map(writtenId));
 
-  for (const [i, { id, pop, parent }] of shownEndpoints(endpoints).entries()) {
+  for (const [i, { id, pop, parent }] of listVisibleEndpoints(endpoints).entries()) {
     if (parent !== undefined) continue;
     const health = getOrCompute(pops, pop.id, createPopHealth);
     health.total += 1;
@@ -130,21 +130,23 @@ function buildPopSymptom(subject: string, health: PopHealth, endpointCount: numb
 }
 
 function listLoadSymptoms(core: CoreView): readonly Symptom[] {
-  const partsOf = createParts(core);
-  return [...popsNearTarget(core)].flatMap(([subject, { pool, ratio, targetRatio }]): Symptom[] => {
-    const figures = { count: Math.round(100 * ratio) };
-    const details = [
-      `pool ${pool}: ${figures.count} % of its capacity at this POP is in use; its targetRatio is ${Math.round(100 * targetRatio)} %`,
-    ];
+  const partsOf = createPopFractions(core);
+  return [...findPopsNearTarget(core)].flatMap(
+    ([subject, { pool, ratio, targetRatio }]): Symptom[] => {
+      const figures = { count: Math.round(100 * ratio) };
+      const details = [
+        `pool ${pool}: ${figures.count} % of its capacity at this POP is in use; its targetRatio is ${Math.round(100 * targetRatio)} %`,
+      ];
 
-    const hasMovedClients = (record: PolicyRecord) =>
-      !movedFrom(record, subject, partsOf).next().done;
-    const fields = { subject, details, figures };
-    return [
-      ...(ratio > 1 ? [{ kind: "pop-overloaded", ...fields } as const] : []),
-      ...(core.policies.values().some(hasMovedClients)
-        ? [{ kind: "pop-full", ...fields } as const]
-        : []),
-    ];
-  });
+      const hasMovedClients = (record: PolicyRecord) =>
+        !listRegionsMovedFrom(record, subject, partsOf).next().done;
+      const fields = { subject, details, figures };
+      return [
+        ...(ratio > 1 ? [{ kind: "pop-overloaded", ...fields } as const] : []),
+        ...(core.policies.values().some(hasMovedClients)
+          ? [{ kind: "pop-full", ...fields } as const]
+          : []),
+      ];
+    },
+  );
 }

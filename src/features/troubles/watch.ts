@@ -10,18 +10,18 @@ import { impactService } from "../../reconciler/impact/service.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import type { Symptoms } from "../../state/documents/symptom.ts";
-import { logProblem } from "../../state/files/state-file.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
-import { clientsOf } from "./clients.ts";
+import { findAffectedClients } from "./clients.ts";
 import { watchCounters } from "./counters.ts";
 import { watchDisk } from "./disk.ts";
 import { createEarlierTraffic } from "./earlier.ts";
 import { readOnsets, TROUBLES_FILE_NAME, writeOnsets } from "./file.ts";
-import { troublesOf } from "./list.ts";
+import { listTroubles } from "./list.ts";
 import { createOnsets, type Onsets } from "./onsets.ts";
 import type { TroublesDocument } from "./schemas.ts";
-import { steeringSymptoms } from "./steering.ts";
+import { listSteeringSymptoms } from "./steering.ts";
 
 export interface Watch {
   tick(): void;
@@ -50,7 +50,7 @@ export function createWatch(host: Host): Watch {
   const counters = watchCounters(host);
   const disk = watchDisk(host.stateFolder);
   const saved = readOnsets(host.stateFolder);
-  logProblem(asWarnings(host), TROUBLES_FILE_NAME, saved);
+  logReadProblem(asWarnings(host), TROUBLES_FILE_NAME, saved);
   const onsets = createOnsets({ saved: new Map(saved.rows), trafficOf: earlier.of });
   const writes = saveOnsets(host, onsets, saved.rows.length > 0);
 
@@ -64,7 +64,12 @@ export function createWatch(host: Host): Watch {
   const scan = async (): Promise<void> => {
     isHurried = false;
     try {
-      const lists = [steeringSymptoms(core), counters(), disk(), ...(await services.symptoms())];
+      const lists = [
+        listSteeringSymptoms(core),
+        counters(),
+        disk(),
+        ...(await services.symptoms()),
+      ];
       steps = await finishInSlices(onsets.note(chain(lists), Date.now(), now() - openedAt));
       earlier.remember(now());
     } finally {
@@ -92,12 +97,12 @@ export function createWatch(host: Host): Watch {
       const [server, book] = [data.node.name, onsets.book()];
       let cachedTraffic: Traffic | undefined;
       const troubles = await finishInSlices(
-        troublesOf(book, {
+        listTroubles(book, {
           server,
           nowMs: Date.now(),
           mayRead,
           clientsOf: (noted) =>
-            clientsOf(core, () => (cachedTraffic ??= traffic()), noted, mayRead),
+            findAffectedClients(core, () => (cachedTraffic ??= traffic()), noted, mayRead),
         }),
       );
       return { server, version: mayRead ? "" : version, isReady: !book.has("not-ready"), troubles };

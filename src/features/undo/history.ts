@@ -12,14 +12,14 @@ import {
   type FormerZone,
   type PastChange,
   readHistory,
-  rrsetOf,
+  rrsetFromFormerSet,
 } from "../../state/store/history-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { nameOfKey } from "../../state/store/zone-rows.ts";
 import { resourceText } from "../../steering/resource/overlay/keys.ts";
 import type { PastChangeDocument } from "./schemas.ts";
 
-export interface Listed extends PastChange {
+export interface ListedChange extends PastChange {
   /** Id of the change that undid this one. */
   readonly undoneBy: string | undefined;
 }
@@ -27,7 +27,7 @@ export interface Listed extends PastChange {
 const [NAMED_MAX, LINES_MAX, WIDTH_MAX] = [3, 20, 300];
 
 /** Lists the changes, the latest first. An undo that was itself undone does not count. */
-export function* listChanges(reader: StoreReader): Generator<Listed> {
+export function* listChanges(reader: StoreReader): Generator<ListedChange> {
   const undone = new Map<string, string>();
   for (const change of readHistory(reader)) {
     const undoneBy = undone.get(change.id);
@@ -39,14 +39,14 @@ export function* listChanges(reader: StoreReader): Generator<Listed> {
 /**
  * Whether a change is neither undone nor itself an undo. So repeated undos go back step by step.
  */
-export const isInEffect = ({ undoes, undoneBy }: Listed): boolean =>
+export const isInEffect = ({ undoes, undoneBy }: ListedChange): boolean =>
   (undoes ?? undoneBy) === undefined;
 
-export function concerns({ apex, resources = [] }: PastChange, zone: string): boolean {
+export function concernsZone({ apex, resources = [] }: PastChange, zone: string): boolean {
   return apex === zone || resources.some(({ kind, parent }) => kind === "names" && parent === zone);
 }
 
-export function documentOf(change: Listed): PastChangeDocument {
+export function changeToDocument(change: ListedChange): PastChangeDocument {
   const { id, atMs, by, undoes, undoneBy, isTooLarge } = change;
   const restores = isTooLarge ? [] : describeUndo(change);
   return {
@@ -118,7 +118,7 @@ function describeResourceUndo(former: FormerResource): string {
 }
 
 function describeRrsetUndo(former: FormerSet): string {
-  const set = rrsetOf(former);
+  const set = rrsetFromFormerSet(former);
   if (set.rdatas.length === 0) return `delete ${rrsetText(set)}`;
   const data = set.rdatas.map((rdata) => rdataToText(set.type, rdata));
   return `set ${rrsetText(set)} to ${data.join(", ")} (TTL ${set.ttl})`;

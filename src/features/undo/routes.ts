@@ -12,8 +12,8 @@ import {
   type RouteRow,
   routeOf,
 } from "../../runtime/http/route.ts";
-import { apexIn } from "../zones/requests.ts";
-import { concerns, documentOf, isInEffect, listChanges } from "./history.ts";
+import { parseApex } from "../zones/requests.ts";
+import { changeToDocument, concernsZone, isInEffect, listChanges } from "./history.ts";
 import { pastChangeShape } from "./schemas.ts";
 import { service } from "./service.ts";
 import { undo } from "./undo.ts";
@@ -48,9 +48,11 @@ export const routes: readonly RouteRow[] = [
     handle({ host: { store } }, { zone, limit }) {
       if (store.trouble() !== "")
         return problemReply(503, `The store cannot be read: ${store.trouble()}.`);
-      const apex = zone && apexIn(zone);
-      const changes = listChanges(store.reader).filter((change) => !apex || concerns(change, apex));
-      return jsonReply(Array.from(changes.take(limit), documentOf));
+      const apex = zone && parseApex(zone);
+      const changes = listChanges(store.reader).filter(
+        (change) => !apex || concernsZone(change, apex),
+      );
+      return jsonReply(Array.from(changes.take(limit), changeToDocument));
     },
   }),
   route({
@@ -103,7 +105,8 @@ async function answerUndo(
     return problemReply(409, `Change ${change.id} was undone by change ${change.undoneBy}.`);
 
   const result = await undo({ host, change, request, force, dryRun });
-  if ("warnings" in result) return jsonReply({ ...documentOf(change), warnings: result.warnings });
+  if ("warnings" in result)
+    return jsonReply({ ...changeToDocument(change), warnings: result.warnings });
 
   const advice =
     result.status === 409 ? " Undo the later change first, or use --force (API: force=true)." : "";

@@ -21,14 +21,14 @@ import { nameAuthor, type RouteRequest } from "../../runtime/http/route.ts";
 import {
   hasLaterNotes,
   type PastChange,
-  rrsetOf,
+  rrsetFromFormerSet,
   writesOfNotes,
 } from "../../state/store/history-rows.ts";
 import { nameOfKey } from "../../state/store/zone-rows.ts";
 import { hasPrimaries } from "../../steering/resource/zone-settings.ts";
-import { refused, type ZoneOptions, type ZoneOutcome } from "../zones/resource.ts";
+import { makeZoneRefusal, type ZoneOptions, type ZoneOutcome } from "../zones/resource.ts";
 import { service as zoneService } from "../zones/service.ts";
-import { concerns, isInEffect, listChanges } from "./history.ts";
+import { concernsZone, isInEffect, listChanges } from "./history.ts";
 
 export interface UndoJob {
   readonly host: Host;
@@ -101,7 +101,7 @@ async function undoRecords(job: UndoJob, apex: string): Promise<UndoResult> {
     const serialAbove = host.loop.signing.sourceSerial(apex) ?? 0;
     const result = await host.services.get(zoneService).changeRecords(apex, {
       serial: null,
-      sets: sets.map(rrsetOf),
+      sets: sets.map(rrsetFromFormerSet),
       // Each RRset must be as the change left it (later-changes-stay).
       expected: force ? [] : sets.map(([key, tag]) => ({ ...nameOfKey(key), tag })),
       anySerial: true,
@@ -146,10 +146,10 @@ async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
     return zones.deleteZone(apex, { ...options, serial: requiredSerial });
   }
 
-  const sets = change.sets?.length ? change.sets.map(rrsetOf) : undefined;
+  const sets = change.sets?.length ? change.sets.map(rrsetFromFormerSet) : undefined;
   const also = async () => {
     const rows = await prepareOtherRows(job, { newZones: wasDeleted ? [apex] : [] });
-    return "refusal" in rows ? refused(toFailure(rows).reasons.join("; ")) : rows;
+    return "refusal" in rows ? makeZoneRefusal(toFailure(rows).reasons.join("; ")) : rows;
   };
 
   if (wasDeleted) {
@@ -175,7 +175,7 @@ function findLaterChange({ host, change }: UndoJob, apex: string): string | null
   let cancelledCount = 0;
   for (const later of listChanges(host.store.reader)) {
     if (later.id === change.id) break;
-    if (!concerns(later, apex)) continue;
+    if (!concernsZone(later, apex)) continue;
     if (isInEffect(later)) return `change ${later.id} has changed the zone since`;
     cancelledCount += 1;
   }

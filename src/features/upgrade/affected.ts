@@ -4,14 +4,14 @@
  * finds the endpoints and policies of this server that each one concerns.
  */
 import { isHidden } from "../../base/common/alias-id.ts";
-import { probeChoiceOf } from "../../base/common/probe.ts";
+import { resolveProbeChoice } from "../../base/common/probe.ts";
 import { indexById } from "../../base/common/remembered.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import type { SavedUpgrade } from "./file.ts";
 import { isEarlierRelease } from "./previous-release.ts";
 import { RELEASE_CHANGES, type ReleaseChange, type Setting } from "./release-changes.ts";
 
-export function listChanges({
+export function listReleaseChanges({
   from,
   earlierFrom = from,
 }: Pick<SavedUpgrade, "from" | "earlierFrom">): readonly ReleaseChange[] {
@@ -48,7 +48,9 @@ export function findAffected(row: ReleaseChange, setting: Setting): Affected {
   for (const pool of state.pools.filter(({ id }) => !isHidden(id))) {
     for (const endpoint of pool.endpoints) {
       const isAddressOfHost = endpoint.from !== undefined && "endpoint" in endpoint.from;
-      const probes = probeChoiceOf(pool, endpoint).probes.flatMap((id) => probeById.get(id) ?? []);
+      const probes = resolveProbeChoice(pool, endpoint).probes.flatMap(
+        (id) => probeById.get(id) ?? [],
+      );
       if (isAddressOfHost || !row.concernsEndpoint?.(endpoint, probes, setting)) continue;
       endpoints.push(`${pool.id}/${endpoint.id}`);
       affectedPools.add(pool.id);
@@ -56,7 +58,7 @@ export function findAffected(row: ReleaseChange, setting: Setting): Affected {
   }
 
   const policies = state.policies.filter((policy) => {
-    const reach = reachOf(policy, policyById);
+    const reach = collectPolicyReach(policy, policyById);
     if (reach.pools.values().some((id) => affectedPools.has(id))) return true;
     const pools = [...reach.pools].flatMap((id) => poolById.get(id) ?? []);
     return reach.policies.values().some((inner) => row.concernsPolicy?.(inner, pools, setting));

@@ -7,12 +7,15 @@
 import { isHidden } from "../../base/common/alias-id.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { aliasOwners } from "../../serving/table/alias-nodes.ts";
+import { listAliasOwners } from "../../serving/table/alias-nodes.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { UpgradeDifference } from "../../state/documents/documents.ts";
-import { namesIn, policiesIn } from "../../steering/resource/steered-names.ts";
-import { findAffected, listChanges } from "./affected.ts";
+import {
+  iterateSteeredNames,
+  listSteeredPolicyIds,
+} from "../../steering/resource/steered-names.ts";
+import { findAffected, listReleaseChanges } from "./affected.ts";
 import type { SavedUpgrade } from "./file.ts";
 import { readSetting } from "./setting.ts";
 
@@ -25,7 +28,7 @@ const LISTED_MAX = 1000;
 export function findDifferences(host: Host, upgrade: SavedUpgrade): UpgradeDifference[] {
   const setting = readSetting(host);
 
-  return listChanges(upgrade).flatMap((row) => {
+  return listReleaseChanges(upgrade).flatMap((row) => {
     const { endpoints, policies, isServerAffected, ...affected } = findAffected(row, setting);
     const names = [...new Set([...affected.names, ...listSteeredNames(host, policies)])];
     if (!isServerAffected && endpoints.length + names.length === 0) return [];
@@ -54,15 +57,16 @@ function* listSteeredNames(
   const isAffected = (id: string): boolean => policies.has(id);
 
   for (const { apex, steered } of loop.core.desired.zones) {
-    if (policiesIn(steered).some(isAffected)) {
-      for (const { owner, policy } of namesIn(steered)) if (isAffected(policy)) yield owner;
+    if (listSteeredPolicyIds(steered).some(isAffected)) {
+      for (const { owner, policy } of iterateSteeredNames(steered))
+        if (isAffected(policy)) yield owner;
     }
 
     const zone = hasAliases
       ? sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!)
       : null;
     if (!zone?.aliases?.some(isAffected)) continue;
-    for (const { owner, policy } of aliasOwners(memory.table, zone, zone.aliases)) {
+    for (const { owner, policy } of listAliasOwners(memory.table, zone, zone.aliases)) {
       if (isAffected(policy)) yield owner;
     }
   }

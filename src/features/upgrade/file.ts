@@ -6,7 +6,7 @@
 
 import { version } from "../../base/system/version.ts";
 import type { UpgradeDifference } from "../../state/documents/documents.ts";
-import { stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile } from "../../state/files/state-file.ts";
 import { isEarlierRelease } from "./previous-release.ts";
 
 export const UPGRADE_FILE_NAME = "upgrade.json";
@@ -30,7 +30,7 @@ interface WrittenUpgrade extends SavedUpgrade {
   readonly found?: { readonly by: string; readonly differences: readonly UpgradeDifference[] };
 }
 
-export const upgradeFile = stateFile<WrittenUpgrade>(UPGRADE_FILE_NAME, {
+export const upgradeFile = defineStateFile<WrittenUpgrade>(UPGRADE_FILE_NAME, {
   sizeMax: 16 * 1024 * 1024,
   indent: 1,
   parse(document) {

@@ -12,20 +12,24 @@ import { listText } from "../../base/common/list-text.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { readStored } from "../../reconciler/desired/stored-steering.ts";
+import { readStoredConfiguration } from "../../reconciler/desired/stored-steering.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Ability } from "../../runtime/threads/abilities.ts";
-import { signedZones } from "../../serving/table/find-zone.ts";
+import { listZonesSignedHere } from "../../serving/table/find-zone.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { peekSavedZone } from "../../state/files/saved-zone.ts";
 import { changedFields, isDeleted } from "../../state/merge/settings/home.ts";
 import { apexOfScope, RRSET_KEYS, readZoneHead, ZONE_SCOPES } from "../../state/store/zone-rows.ts";
-import { served } from "../../steering/planning/state.ts";
-import { DEFAULTS, withDefaults } from "../../steering/resource/added-lists.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
-import { isChange, keyOf, resourceText } from "../../steering/resource/overlay/keys.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { DEFAULTS, expandDefaultEntries } from "../../steering/resource/added-lists.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
+import {
+  isChange,
+  resourceKeyFromText,
+  resourceText,
+} from "../../steering/resource/overlay/keys.ts";
 import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
-import { type IndexedEndpoint, shownEndpoints } from "../../steering/rules/endpoints.ts";
+import { type IndexedEndpoint, listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
 
 interface Loss {
   readonly what: string;
@@ -56,12 +60,14 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
   signing: ({ memory }) => [
     {
       what: "the signatures of",
-      names: signedZones(memory.table, currentRoot(memory.control)).map((apex) => nameToText(apex)),
+      names: listZonesSignedHere(memory.table, currentRoot(memory.control)).map((apex) =>
+        nameToText(apex),
+      ),
       remedy: "turn signing off first",
     },
   ],
   alias({ loop }) {
-    const targets = served(loop.core).desired.policies.flatMap(
+    const targets = servingConfiguration(loop.core).desired.policies.flatMap(
       ({ id }) => aliasOf(id)?.target ?? [],
     );
     const remedy = "replace these records with addresses";
@@ -114,7 +120,9 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
     const { zones, zoneDefaults } = configuration.desired();
     const names = [...zones].flatMap(({ apex }) => {
       const settings = storedZones.rowOf(apex)?.settings ?? {};
-      return sameValue(withDefaults(settings, zoneDefaults), withDefaults(settings)) ? [] : apex;
+      return sameValue(expandDefaultEntries(settings, zoneDefaults), expandDefaultEntries(settings))
+        ? []
+        : apex;
     });
     const remedy = `write them instead of ${DEFAULTS} in the settings`;
     return [{ what: "the secondaries of zoneDefaults in", names, remedy }];
@@ -122,7 +130,7 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
   health: (host) => [findLostVerdicts(host, () => true)],
   "target-host"(host, missing) {
     if (missing.includes("health")) return [];
-    const { desired, targets } = served(host.loop.core);
+    const { desired, targets } = servingConfiguration(host.loop.core);
     const hosts = new Set(
       desired.probes.flatMap((probe) => (probe.forceHost ? [] : probe.host || [])),
     );
@@ -141,8 +149,8 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
  * not lost, because all versions read their file.
  */
 function findLostVerdicts({ loop }: Host, isLost: (endpoint: IndexedEndpoint) => boolean): Loss {
-  const { endpoints, verdicts } = served(loop.core);
-  const down = shownEndpoints(endpoints).filter((endpoint, i) => {
+  const { endpoints, verdicts } = servingConfiguration(loop.core);
+  const down = listVisibleEndpoints(endpoints).filter((endpoint, i) => {
     const { status, v4, v6, downFor, forced } = verdicts[i] ?? {};
     return (
       !forced && ([status, v4, v6].includes("down") || downFor !== undefined) && isLost(endpoint)
@@ -155,12 +163,16 @@ function findLostVerdicts({ loop }: Host, isLost: (endpoint: IndexedEndpoint) =>
 
 /** Reads the store itself, since the last change may not be served yet. */
 function findStoredChanges({ data, configuration, store: { reader } }: Host): readonly Loss[] {
-  const { state, merged } = readStored(data.configFile, configuration.state.loaded, reader);
+  const { state, merged } = readStoredConfiguration(
+    data.configFile,
+    configuration.state.loaded,
+    reader,
+  );
   const changed: string[] = [];
   const raised: string[] = [];
 
   for (const scope of reader.scopes(ZONE_SCOPES)) {
-    const zone = zoneAt(state, apexOfScope(scope) ?? "");
+    const zone = findZoneByApex(state, apexOfScope(scope) ?? "");
     if (zone === undefined || !hasOwnFile(zone)) continue;
     const { file, serial } = readZoneHead(reader, scope);
     const hasRecords = reader.list(scope, RRSET_KEYS, { after: "", limit: 1 }).length > 0;
@@ -190,7 +202,7 @@ function findStoredChanges({ data, configuration, store: { reader } }: Host): re
     {
       what: "the changes by API of",
       names: [...(merged?.rows ?? [])].flatMap(([key, row]) =>
-        isChange(row) ? resourceText(keyOf(key)) : [],
+        isChange(row) ? resourceText(resourceKeyFromText(key)) : [],
       ),
       remedy: exported,
     },

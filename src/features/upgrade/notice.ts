@@ -12,7 +12,7 @@ import { version } from "../../base/system/version.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { UpgradeStatus } from "../../state/documents/documents.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
-import { logProblem } from "../../state/files/state-file.ts";
+import { logReadProblem } from "../../state/files/state-file.ts";
 import { describeDifference } from "./difference-text.ts";
 import { findDifferences } from "./differences.ts";
 import { type SavedUpgrade, UPGRADE_FILE_NAME, upgradeFile, writeUpgrade } from "./file.ts";
@@ -32,7 +32,7 @@ export class UpgradeNotice {
 
   constructor(host: Host) {
     const { value, ...status } = upgradeFile.read(host.stateFolder);
-    logProblem(host.log, UPGRADE_FILE_NAME, status);
+    logReadProblem(host.log, UPGRADE_FILE_NAME, status);
     this.#host = host;
     this.#saved = value;
 

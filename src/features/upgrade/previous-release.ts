@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readFileStart } from "../../base/system/file.ts";
 import { readLastGoodWriter } from "../../reconciler/reload/last-good.ts";
-import { savedRules } from "../../reconciler/service-host/saved-steering.ts";
+import { readSavedSteeringRules } from "../../reconciler/service-host/saved-steering.ts";
 import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
 import { IMAGE_HEADER_SIZE, readImageLayout } from "../../serving/table/image.ts";
 import { LAYOUT_OF_CANDIDATES } from "../../serving/table/migrate.ts";
@@ -31,7 +31,7 @@ export function findPreviousRelease(stateFolder: string): string | null {
   // After a rollback, 0.3.0 leaves the rules of a later release in place.
   const hasTraces = existsSync(join(stateFolder, FILES_FOLDER))
     ? existsSync(join(stateFolder, UPGRADED_FILE))
-    : savedRules(stateFolder).some(({ release }) => release === undefined);
+    : readSavedSteeringRules(stateFolder).some(({ release }) => release === undefined);
   return hasTraces ? "0.4.0" : "0.3.0";
 }
 

@@ -16,18 +16,22 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import { isKeyState } from "../../serving/sign/key-state.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { describeShortage, measureRoom } from "../../serving/table/room.ts";
-import { sourceZone, zoneNode, zoneRRsets } from "../../serving/table/zone-records.ts";
+import { readZoneRRsets, sourceZone, zoneNode } from "../../serving/table/zone-records.ts";
 import { KEY_SCOPES, readKeyRow } from "../../state/store/key-rows.ts";
-import { type Header, readHeader, readLine } from "../../steering/geo/latency-lines.ts";
-import { served } from "../../steering/planning/state.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import {
+  type Header,
+  parseLatencyHeader,
+  parseLatencyLine,
+} from "../../steering/geo/latency-lines.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { Setting } from "./release-changes.ts";
 
 export function readSetting(host: Host): Setting {
   const { core, publisher } = host.loop;
-  const state = served(core).desired;
+  const state = servingConfiguration(core).desired;
   const anyGrowth = { growth: 1, copies: 0 };
 
   return {
@@ -94,11 +98,11 @@ export function listMapsWithOtherLatencies({ maps, pops }: DesiredState): string
 function hasOtherLatencies(text: string, pops: ReadonlySet<string>): boolean {
   let header: Header | null = null;
   for (const line of text.split(/[\r\n]+/)) {
-    header = readHeader(line) ?? header;
+    header = parseLatencyHeader(line) ?? header;
     if (header !== null && header.msPerUnit !== 1) return true;
     if (header !== null && header.time === header.width - 1) continue;
 
-    const bare = readLine(line, pops, null);
+    const bare = parseLatencyLine(line, pops, null);
     if ("error" in bare && bare.error.includes("several numbers")) return true;
   }
   return false;
@@ -123,7 +127,7 @@ function* listReflectOwners({ loop, memory: { table, control } }: Host): Generat
       shardRefs: zone.shardRefs.filter(mayHaveReflect),
       denialRefs: new Uint32Array(),
     };
-    for (const { type, owner } of zoneRRsets(table, place)) {
+    for (const { type, owner } of readZoneRRsets(table, place)) {
       if (type === Type.REFLECT) yield nameToText(owner);
     }
   }
@@ -159,7 +163,7 @@ function findParentZone(state: DesiredState, name: Uint8Array): Zone | undefined
   const above = parentName(name);
   return above === null
     ? undefined
-    : (zoneAt(state, nameToText(above)) ?? findParentZone(state, above));
+    : (findZoneByApex(state, nameToText(above)) ?? findParentZone(state, above));
 }
 
 function hasIpv6Address(): boolean {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for the verdicts of `push` probes: `azimuth verdict <verb>`. */
-import { absentLines } from "../../base/common/absent-text.ts";
+import { describeAbsentServers } from "../../base/common/absent-text.ts";
 import { durationCheck, must, reasonCheck } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
@@ -101,7 +101,7 @@ function runSend(
         ...unmatched.map(
           (subject) => `No endpoint with the probe ${probe} matches ${subject} at the moment.`,
         ),
-        ...absentLines(servers),
+        ...describeAbsentServers(servers),
       ];
       return lines.map((line) => `${printable(line)}\n`).join("");
     },

@@ -8,9 +8,9 @@
 
 import { parse } from "yaml";
 import { reasonOf } from "../../base/common/reason.ts";
-import { subjectOf, type Verdict } from "../../steering/health/outside.ts";
+import { normaliseVerdictSubject, type Verdict } from "../../steering/health/outside.ts";
 import { isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
-import { shownMessage } from "../../steering/resource/secrets.ts";
+import { redactParserMessage } from "../../steering/resource/secrets.ts";
 
 /** By subject. */
 export type Verdicts = ReadonlyMap<string, Verdict>;
@@ -25,7 +25,7 @@ export function parseVerdicts(octets: Uint8Array): Verdicts | string {
   const verdicts = new Map<string, Verdict>();
   try {
     for (const [key, value] of parseEntries(decode(octets))) {
-      const subject = subjectOf(String(key).trim());
+      const subject = normaliseVerdictSubject(String(key).trim());
       if (subject === null) return `${quoted(key)} is not a pool/endpoint, address or host name`;
       const verdict = parseVerdict(value);
       if (verdict === null) return `${subject} must be up or down, not ${quoted(value)}`;
@@ -33,13 +33,13 @@ export function parseVerdicts(octets: Uint8Array): Verdicts | string {
       if (verdicts.get(subject)?.state !== "down") verdicts.set(subject, verdict);
     }
   } catch (error) {
-    return shownMessage(reasonOf(error).split("\n")[0]!.replace(/:$/, ""));
+    return redactParserMessage(reasonOf(error).split("\n")[0]!.replace(/:$/, ""));
   }
   return verdicts;
 }
 
 const quoted = (value: unknown): string =>
-  shownMessage(JSON.stringify(value) ?? "nothing").slice(0, 80);
+  redactParserMessage(JSON.stringify(value) ?? "nothing").slice(0, 80);
 
 /** Decodes by the byte order mark, since Windows PowerShell writes UTF-16. */
 function decode(octets: Uint8Array): string {

@@ -12,7 +12,7 @@ import {
   type RouteRow,
   routeOf,
 } from "../../runtime/http/route.ts";
-import { subjectOf, type Verdict } from "../../steering/health/outside.ts";
+import { normaliseVerdictSubject, type Verdict } from "../../steering/health/outside.ts";
 import {
   DURATION_WORDS,
   isPlainText,
@@ -128,7 +128,7 @@ export const routes: readonly RouteRow[] = [
       const verdicts = new Map<string, Verdict | null>();
       const errors = body.verdicts.flatMap(({ state, reason, subject: text }, i) => {
         const field = `verdicts.${i}.subject`;
-        const parsedSubject = subjectOf(text);
+        const parsedSubject = normaliseVerdictSubject(text);
         if (parsedSubject === null)
           return { field, detail: "is not a pool/endpoint, address or host name" };
         if (verdicts.has(parsedSubject)) return { field, detail: "is in the list twice" };

@@ -11,13 +11,17 @@
 
 import { plainId } from "../../base/common/staged-id.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { createLeases, type Leases, leaseHost } from "../../reconciler/service-host/leases.ts";
+import {
+  createLeaseHost,
+  createLeases,
+  type Leases,
+} from "../../reconciler/service-host/leases.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
-import { isPushed, type Verdict, verdictOn } from "../../steering/health/outside.ts";
+import { findDecidingVerdict, isPushed, type Verdict } from "../../steering/health/outside.ts";
 import { probeIdOf, type TargetPlan } from "../../steering/health/targets.ts";
 import type { Outcome, ProbeTarget } from "../../steering/health/types.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import { createUnshared, type UnsharedVerdicts } from "./unshared.ts";
 import type { StoredVerdict, Writer, Written } from "./writer.ts";
 
@@ -63,7 +67,7 @@ const buildRowKey = (probe: string, subject: string): string => `${probe} ${subj
 export const service = defineService("verdicts", (host): VerdictService => {
   const { core } = host.loop;
   let index: Index = { plans: [], targets: [], concerned: new Map() };
-  const leases: Leases<StoredVerdict> = createLeases(leaseHost(host), {
+  const leases: Leases<StoredVerdict> = createLeases(createLeaseHost(host), {
     scope: VERDICT_SCOPE,
     isValue: isVerdict,
     onChange: (keys) => reportChangedKeys(keys),
@@ -81,17 +85,17 @@ export const service = defineService("verdicts", (host): VerdictService => {
   let opened: Promise<Writer> | undefined;
   let writer: Writer | undefined;
   const openWriter = async (): Promise<Writer> =>
-    (writer = (await import("./writer.ts")).createWriter(leaseHost(host), leases));
+    (writer = (await import("./writer.ts")).createWriter(createLeaseHost(host), leases));
 
   const updateIndex = (): void => {
-    const plans = [...new Set([core.targets, served(core).targets])];
+    const plans = [...new Set([core.targets, servingConfiguration(core).targets])];
     if (plans.length === index.plans.length && plans.every((plan, i) => plan === index.plans[i]))
       return;
 
     const known = new Set(index.targets.map(({ key }) => key));
     index = buildIndex(
       plans,
-      [core, served(core)].some(({ desired }) => desired.probes.some(isPush)),
+      [core, servingConfiguration(core)].some(({ desired }) => desired.probes.some(isPush)),
     );
     // Probes that only observe are always reported again: their results are kept only for the
     // served configuration, which may have changed.
@@ -200,7 +204,10 @@ function reportOutcomes(
   const at = host.now();
   const outcomes = Array.from(targets, (target): Outcome => {
     const probe = probeIdOf(target.probe);
-    const verdict = verdictOn(target, (subject) => leases.get(buildRowKey(probe, subject))?.value);
+    const verdict = findDecidingVerdict(
+      target,
+      (subject) => leases.get(buildRowKey(probe, subject))?.value,
+    );
     const state = verdict?.state ?? target.probe.otherwise ?? "unknown";
     const reason = verdict === undefined ? `no verdict for ${probe}` : describeVerdict(verdict);
     const outcome = { key: target.key, passed: state === "up", rttMs: 0, reason, at };

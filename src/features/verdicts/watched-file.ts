@@ -15,7 +15,7 @@
 import { statSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { verdictOn } from "../../steering/health/outside.ts";
+import { findDecidingVerdict } from "../../steering/health/outside.ts";
 import type { ProbeTarget } from "../../steering/health/types.ts";
 import { parseVerdicts, type Verdicts } from "./file-text.ts";
 import type { Finding, OutsideRunner } from "./finding.ts";
@@ -134,7 +134,7 @@ function judgeTarget(target: ProbeTarget, file: WatchedFile | undefined, now: nu
 
   const staleWarning = `${configuredPath} cannot be read, so its last verdicts stay: ${trouble}`;
   const warning = trouble === "" ? {} : { warning: staleWarning };
-  const verdict = verdictOn(target, (subject) => good.verdicts.get(subject));
+  const verdict = findDecidingVerdict(target, (subject) => good.verdicts.get(subject));
   if (verdict === undefined)
     return { state: otherwise, reason: `no verdict in ${configuredPath}`, ...warning };
   const { state, reason } = verdict;

@@ -7,7 +7,7 @@
 
 import { readWebhookSecret } from "../../reconciler/reload/keyring.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
-import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { Family } from "../../runtime/telemetry/metrics.ts";
 import type { Transition } from "../../runtime/telemetry/transitions.ts";
@@ -18,7 +18,7 @@ import {
   type WebhookQueue,
 } from "../../runtime/telemetry/webhook-queue.ts";
 import type { WebhookConfig } from "../../state/config/node/telemetry.ts";
-import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 
 export interface Webhooks {
   configured(wanted: readonly WebhookConfig[]): void;
@@ -52,7 +52,7 @@ export function createWebhooks(
   waitMs?: (tries: number) => number,
 ): Webhooks {
   const receivers = new Map<string, Receiver>();
-  const findAuthorities = createAuthorities();
+  const findAuthorities = createTlsContextCache();
   // Keeps the ids of messages unique over restarts.
   const runId = Date.now().toString(36);
 
@@ -131,7 +131,7 @@ function reconfigure(receiver: Receiver, config: WebhookConfig): void {
 /** The symptom omits the reason, which may contain the URL, and so a secret. */
 function listWebhookSymptoms(receivers: ReadonlyMap<string, Receiver>): readonly Symptom[] {
   const failing = [...receivers].filter(([, { hasFailed }]) => hasFailed);
-  return warned(
+  return symptomsFromWarnings(
     "webhooks",
     failing.map(([id]) => `webhook ${id} fails: the log has the reason`),
   );

@@ -4,13 +4,13 @@
  * without a running server.
  */
 
-import { percent, whatIfText } from "../../reconciler/what-if/text.ts";
+import { formatWhatIfReport, percent } from "../../reconciler/what-if/text.ts";
 import { must, percentCheck, timeCheck } from "../../runtime/terminal/checks.ts";
 import {
   type Call,
   type Commands,
   lazy,
-  pathOf,
+  resolveArgumentPath,
   type Verb,
   withActions,
   withConfig,
@@ -26,7 +26,7 @@ import {
   json,
 } from "../../runtime/terminal/verb-rows.ts";
 import { parseMoment } from "../../steering/resource/moment.ts";
-import { testText } from "./text.ts";
+import { formatTestReport } from "./text.ts";
 
 /** Imported on first use. */
 const actions = {
@@ -149,10 +149,12 @@ async function runWhatIf(call: WhatIfCall, before: string): Promise<number> {
 
   const report = await actions.whatIf({
     before,
-    after: pathOf(call, args[0]!),
+    after: resolveArgumentPath(call, args[0]!),
     distrust: findDistrust(terminal),
-    queries: options.queries === undefined ? null : pathOf(call, options.queries),
-    ...(options.roundTrips !== undefined && { roundTrips: pathOf(call, options.roundTrips) }),
+    queries: options.queries === undefined ? null : resolveArgumentPath(call, options.queries),
+    ...(options.roundTrips !== undefined && {
+      roundTrips: resolveArgumentPath(call, options.roundTrips),
+    }),
     load: options.load === undefined ? null : Number(options.load),
     ...(options.resources !== undefined && { resources: parseAmounts(options.resources) }),
     down: options.down?.split(",").filter((subject) => subject !== "") ?? [],
@@ -160,7 +162,7 @@ async function runWhatIf(call: WhatIfCall, before: string): Promise<number> {
   });
   if ("error" in report) return refuse(call, report);
 
-  printDocument(call, report, whatIfText);
+  printDocument(call, report, formatWhatIfReport);
   const mostMoved = Math.max(0, ...report.cases.map(({ moved }) => moved));
   const limit = Number(options.maxMoved ?? Number.POSITIVE_INFINITY);
   if (mostMoved * 100 <= limit) return exitCodes.GOOD;
@@ -172,11 +174,15 @@ async function runWhatIf(call: WhatIfCall, before: string): Promise<number> {
 
 async function runTest(call: TestCall, config: string): Promise<number> {
   const file = call.options.file ?? config.replace(/(\.ya?ml)?$/, ".tests.yaml");
-  const report = await call.actions.test(config, pathOf(call, file), findDistrust(call.terminal));
+  const report = await call.actions.test(
+    config,
+    resolveArgumentPath(call, file),
+    findDistrust(call.terminal),
+  );
   if ("error" in report) return refuse(call, report);
 
   for (const line of report.warnings ?? [])
     call.terminal.err(`azimuth: warning: ${printable(line)}\n`);
-  printDocument(call, report, testText);
+  printDocument(call, report, formatTestReport);
   return report.results.some(({ why }) => why !== null) ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }

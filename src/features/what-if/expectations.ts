@@ -19,21 +19,26 @@ import { stripProvider } from "../../base/common/provider-region.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
-import { lookupWarnings } from "../../reconciler/desired/stored-lookups.ts";
+import { pickLookupWarnings } from "../../reconciler/desired/stored-lookups.ts";
 import { type AskedName, findSteered } from "../../reconciler/what-if/asked-names.ts";
-import { fullness, loadsOf, type Mix, mixOf } from "../../reconciler/what-if/fullness.ts";
+import {
+  computeEndpointLoads,
+  computePopFullness,
+  computeResourceMix,
+  type Mix,
+} from "../../reconciler/what-if/fullness.ts";
 import { createSampler, type SampleClient } from "../../reconciler/what-if/samples.ts";
-import { asksSite, type Trial, tryConfig } from "../../reconciler/what-if/trial.ts";
+import { type Trial, tryConfig, usesServerLocation } from "../../reconciler/what-if/trial.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
 import { isAtOrBelow, refuseFile } from "../../state/config/file-bounds.ts";
 import { readConfig } from "../../state/config/read-text.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
 import { keyHigh, parseAddress, parsePrefix, v4Octets } from "../../steering/geo/prefix.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import { momentField, nameField, recordTypeField } from "../../steering/resource/fields.ts";
-import { check } from "../../steering/resource/issues.ts";
+import { checkWithSchema } from "../../steering/resource/issues.ts";
 import { parseMoment } from "../../steering/resource/moment.ts";
 import { resourceName } from "../../steering/resource/schema/schema-load.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
@@ -102,8 +107,10 @@ export async function testConfig(
     trial.setMoment(Date.now());
     const { survive: scope, load = null } = tests;
     if (scope !== undefined)
-      results.push(...(await checkSurvival(trial, scope, load, mixOf(load, tests.resources))));
-    return { file, results, ...lookupWarnings(faults) };
+      results.push(
+        ...(await checkSurvival(trial, scope, load, computeResourceMix(load, tests.resources))),
+      );
+    return { file, results, ...pickLookupWarnings(faults) };
   } finally {
     await trial.close();
   }
@@ -119,7 +126,7 @@ function readTestFile(file: string): z.infer<typeof fileShape> | Refusal {
 
   const { value, faults, placeOf } = parseYaml(file, octets);
   if (hasError(faults)) return { error: `${file} has errors`, faults };
-  const checked = check(fileShape, value ?? {}, [], placeOf);
+  const checked = checkWithSchema(fileShape, value ?? {}, [], placeOf);
   if (checked.value === null) return { error: `${file} has errors`, faults: checked.faults };
 
   const { expect, survive } = checked.value;
@@ -138,7 +145,7 @@ async function checkExpectation(trial: Trial, expected: Expectation): Promise<Te
   if (steered === null) return fail("the name is not steered");
 
   const site = SITE_CLIENT.exec(client);
-  if (site !== null && !asksSite(trial, steered)) {
+  if (site !== null && !usesServerLocation(trial, steered)) {
     return fail(`policy ${steered.policy} does not have the setting \`client: site\``);
   }
   const addresses = site === null ? sampleClientAddresses(trial, steered, client) : [null];
@@ -239,7 +246,7 @@ function sampleClientAddresses(
 
   // In a map with `isRouted`, a country also includes its states.
   const { policies, maps } = trial.compiled.core.desired;
-  const isRouted = resourceOf(maps, resourceOf(policies, policy)?.map ?? "")?.isRouted;
+  const isRouted = findResource(maps, findResource(policies, policy)?.map ?? "")?.isRouted;
   const isSelected = networks.regions.map(
     (name, i) =>
       i === region ||
@@ -316,7 +323,7 @@ async function checkSurvival(
   const baselineRefusal = await trial.setScene([]);
   if (baselineRefusal !== null)
     return [{ what: `without each ${what}`, why: baselineRefusal.refusal }];
-  const normalLoads = load === null ? undefined : loadsOf(trial, samples, load);
+  const normalLoads = load === null ? undefined : computeEndpointLoads(trial, samples, load);
 
   const policiesById = new Map(
     trial.compiled.core.desired.policies.map((policy) => [policy.id, policy]),
@@ -326,7 +333,9 @@ async function checkSurvival(
    * one POP works.
    */
   const skipsBestPops = ({ policy }: SteeredName): boolean =>
-    [...reachOf(policiesById.get(policy)!, policiesById).policies].some(({ skip = 0 }) => skip > 0);
+    [...collectPolicyReach(policiesById.get(policy)!, policiesById).policies].some(
+      ({ skip = 0 }) => skip > 0,
+    );
   /** For each name, the record types that are answered while everything is up. */
   const answeredTypes = samples.map(({ name, clients }) => {
     const first = clients.filter(({ part }) => part > 0).slice(0, 1);
@@ -348,7 +357,9 @@ async function checkSurvival(
     if (lost.length > 0) return { what, why: `${lost.join(", ")}: no healthy endpoint is left` };
 
     const overloaded = [
-      ...(load === null ? [] : fullness(trial, loadsOf(trial, samples, load), mix)),
+      ...(load === null
+        ? []
+        : computePopFullness(trial, computeEndpointLoads(trial, samples, load), mix)),
     ].flatMap(([pop, part]) => (part > 1.005 ? [`${pop} at ${Math.round(100 * part)} %`] : []));
     return { what, why: overloaded.length === 0 ? null : overloaded.join(", ") };
   };

@@ -3,7 +3,7 @@
 import { paint, printable } from "../../runtime/terminal/table.ts";
 import type { TestReport } from "./expectations.ts";
 
-export function testText({ results }: TestReport, colour: boolean): string {
+export function formatTestReport({ results }: TestReport, colour: boolean): string {
   const lines = results.map(({ what, why }) =>
     why === null
       ? `${paint("ok", "good", colour)}      ${printable(what)}\n`

@@ -10,16 +10,16 @@ import { dirname, join, relative } from "node:path";
 import { forgetSetbacks } from "../../base/system/budget/setbacks.ts";
 import type { ControlTransfer } from "../../reconciler/desired/transfer.ts";
 import {
+  explainMissingKeys,
   faultLine,
-  keylessLines,
   STILL_COMPILING,
 } from "../../reconciler/desired/unserved-text.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import type { EditReview } from "../../reconciler/live-review/edits.ts";
 import { ORDER_WAIT_MS, waitUntil } from "../../reconciler/service-host/settled.ts";
 import type { Condition, ZoneAction } from "../../state/documents/documents.ts";
-import { isInside, SHARED_FOLDER } from "../../state/revision/revision.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { isSafeRelativePath, SHARED_FOLDER } from "../../state/revision/revision.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
@@ -82,7 +82,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     if (serving.kind === "pending") return refuse(STILL_COMPILING);
     if (serving.kind === "failed") return { ok: false, reasons: serving.faults.map(faultLine) };
 
-    const keyless = keylessLines(loop.signing.keys, apex);
+    const keyless = explainMissingKeys(loop.signing.keys, apex);
     if (keyless.length > 0) return { ok: false, reasons: keyless };
     return loop.core.zones.has(apex)
       ? { ok: true, reasons: await finishReport() }
@@ -92,7 +92,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
   return {
     flushed: (apex, reason) => flushes.get(apex)?.(reason),
     async order(apex, action) {
-      const zone = zoneAt(desired(), apex);
+      const zone = findZoneByApex(desired(), apex);
       if (zone === undefined) return null;
 
       if (action !== "flush" && action !== "notify") forgetSetbacks(apex);
@@ -162,7 +162,7 @@ async function findUnappliedEdit(
   { file }: Zone,
 ): Promise<string | null> {
   const path = relative(join(stateFolder, SHARED_FOLDER), file);
-  if (!isInside(path)) return null;
+  if (!isSafeRelativePath(path)) return null;
 
   const original = join(dirname(configFile), path);
   try {

@@ -9,7 +9,7 @@
 import {
   type Call,
   type Commands,
-  pathOf,
+  resolveArgumentPath,
   type Verb,
   withActions,
   withServer,
@@ -136,7 +136,8 @@ const verbs: readonly Verb<ZoneActions>[] = [
     ],
     run: (call: Call<{ readonly strict?: true }, ZoneActions>) => {
       const { config: configArgument, strict = false } = call.options;
-      const config = configArgument === undefined ? null : pathOf(call, configArgument);
+      const config =
+        configArgument === undefined ? null : resolveArgumentPath(call, configArgument);
       return runZoneCheck(call, { ...readMasterFileArguments(call), config, strict });
     },
   },
@@ -188,5 +189,9 @@ export const commands: Commands = {
 /** The arguments `<apex> <file>`; `-` is standard input. */
 function readMasterFileArguments(call: Call): MasterFile {
   const [apex, file] = call.args as [string, string];
-  return { apex, file: pathOf(call, file), ...(file === "-" ? { isInput: true } : {}) };
+  return {
+    apex,
+    file: resolveArgumentPath(call, file),
+    ...(file === "-" ? { isInput: true } : {}),
+  };
 }

@@ -8,8 +8,8 @@
 import { rcodeText } from "../../dns/protocol/iana.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { needsTransfer, type ZoneExchange } from "../../runtime/dataplane/transfer-link.ts";
-import { remoteAt } from "../../steering/resource/address-remote.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { remoteFromAddressId } from "../../steering/resource/address-remote.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import { printServer } from "../../steering/resource/server-address.ts";
 import type { AccessRule, Remote, Zone } from "../../steering/resource/types.ts";
 import type { TransfersDocument } from "./schemas.ts";
@@ -47,13 +47,13 @@ export function createExchanges({ transfer, configuration }: Host) {
       const exchange = needsTransfer([zone])
         ? await requestResults(zone.apex)
         : { notified: [], sent: [] };
-      return documentOf(zone, configuration.desired().remotes, exchange);
+      return buildTransfersDocument(zone, configuration.desired().remotes, exchange);
     },
   };
 }
 
 /** Builds the document of the API. `exchange` is null if the transfer thread did not answer. */
-export function documentOf(
+export function buildTransfersDocument(
   { apex, transfer }: Pick<Zone, "apex" | "transfer">,
   remotes: readonly Remote[],
   exchange: ZoneExchange | null,
@@ -61,9 +61,11 @@ export function documentOf(
   const { notified = [], sent = [] } = exchange ?? {};
 
   const describeServer = (id: string) => {
-    const configured = resourceOf(remotes, id);
+    const configured = findResource(remotes, id);
     const remote =
-      configured ?? remoteAt(id) ?? notified.find((target) => target.remote.id === id)?.remote;
+      configured ??
+      remoteFromAddressId(id) ??
+      notified.find((target) => target.remote.id === id)?.remote;
     const addresses = remote?.addresses.map(printServer) ?? [];
     const [key, tls] = [remote?.key ?? null, Boolean(remote?.tls)];
     return { remote: configured?.id ?? (remote ? null : id), addresses, key, tls };

@@ -5,18 +5,24 @@
  * the event loop.
  */
 
-import { type Converted, convert, type Export, zoneNameOf } from "../../dns/formats/convert.ts";
+import {
+  type Converted,
+  convertZoneExport,
+  type Export,
+  findExportedZoneName,
+} from "../../dns/formats/convert.ts";
 import { type RecordNote, Unreadable } from "../../dns/formats/records.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
-import { refused, type ZoneFailure } from "./resource.ts";
+import { makeZoneRefusal, type ZoneFailure } from "./resource.ts";
 import type { Imported } from "./schemas.ts";
 
-export const convertExport = (file: Export, apex: string) => runOrRefuse(convert(file, apex));
+export const convertExport = (file: Export, apex: string) =>
+  runOrRefuse(convertZoneExport(file, apex));
 
 /** Returns the name of the zone that the file is for, or null if it contains no valid one. */
-export async function nameOfExport(file: Export): Promise<string | null | ZoneFailure> {
-  const name = await runOrRefuse(zoneNameOf(file));
+export async function findExportZoneName(file: Export): Promise<string | null | ZoneFailure> {
+  const name = await runOrRefuse(findExportedZoneName(file));
   if (typeof name !== "string") return name;
   return nameFromText(name) === null ? null : name;
 }
@@ -26,7 +32,7 @@ async function runOrRefuse<T>(work: Generator<void, T>): Promise<T | ZoneFailure
   try {
     return await finishInSlices(work);
   } catch (error) {
-    if (error instanceof Unreadable) return refused(`The file ${error.message}`);
+    if (error instanceof Unreadable) return makeZoneRefusal(`The file ${error.message}`);
     throw error;
   }
 }
@@ -35,7 +41,7 @@ async function runOrRefuse<T>(work: Generator<void, T>): Promise<T | ZoneFailure
  * Summarizes an import for the reply, with the notes grouped by reason. `laterNotes` come from the
  * steps after the conversion.
  */
-export function importedOf(
+export function summarizeImport(
   { format, notes }: Converted,
   laterNotes: readonly RecordNote[],
 ): Imported {

@@ -9,7 +9,7 @@ import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
-import { zonesSignedElsewhere } from "../../serving/table/find-zone.ts";
+import { listZonesSignedElsewhere } from "../../serving/table/find-zone.ts";
 import { currentEpoch, currentRoot } from "../../serving/table/publish.ts";
 import { readZoneHeader } from "../../serving/table/table-image.ts";
 import { zoneNode } from "../../serving/table/zone-records.ts";
@@ -76,7 +76,7 @@ export function watchForeignSignatures({
   const refreshExpiries = (): void => {
     const next = new Map<number, ZoneExpiry>();
     let readsLeft = READ_MAX;
-    for (const ref of zonesSignedElsewhere(table, currentRoot(control))) {
+    for (const ref of listZonesSignedElsewhere(table, currentRoot(control))) {
       const [cached, digest] = [expiries.get(ref), table.i32[(ref + SEGMENT_DIGEST) >> 2]!];
       if (cached?.digest === digest) next.set(ref, cached);
       else if (readsLeft-- > 0) next.set(ref, readExpiry(ref, digest));

@@ -6,18 +6,18 @@
  */
 
 import { nameFromText } from "../../dns/protocol/names.ts";
-import { chainEnd, filterZones } from "../../reconciler/review/pointers.ts";
+import { filterZones, findChainEnd } from "../../reconciler/review/pointers.ts";
 import { zonesInTable } from "../../reconciler/review/served-names.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { mayRead } from "../../runtime/http/rights.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
-import { rightsIn } from "../../steering/resource/rights.ts";
+import { evaluateZoneRights } from "../../steering/resource/rights.ts";
 import type { Rights } from "../../steering/resource/types.ts";
 
 type Aliases = NonNullable<ZoneStatus["aliases"]>;
 
-export function limitStatus(
+export function limitStatusToRights(
   host: Pick<Host, "memory">,
   status: ZoneStatus,
   rights: Rights | undefined,
@@ -44,9 +44,9 @@ export function limitAliases(
   if (rights === undefined) return aliases;
 
   const allZones = zonesInTable(memory.table, currentRoot(memory.control));
-  const readableZones = filterZones(allZones, (apex) => rightsIn(rights, apex).mayRead);
+  const readableZones = filterZones(allZones, (apex) => evaluateZoneRights(rights, apex).mayRead);
   return aliases.map((alias) =>
-    "unknown" in chainEnd(nameFromText(alias.target)!, readableZones)
+    "unknown" in findChainEnd(nameFromText(alias.target)!, readableZones)
       ? { ...alias, kind: "remote", policy: null, regions: [], notes: [] }
       : alias,
   );

@@ -13,18 +13,18 @@ import { requireRoom } from "../../base/system/budget/room.ts";
 import { type RecordNote, UNKNOWN } from "../../dns/formats/records.ts";
 import { Type, typeText } from "../../dns/protocol/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/protocol/names.ts";
-import { lookAhead } from "../../dns/zone/ahead.ts";
+import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
 import { readSpelling } from "../../dns/zone/aliases.ts";
 import { checkRecords } from "../../dns/zone/check-records.ts";
 import { withNewlines } from "../../dns/zone/encoding.ts";
-import { indexZone, rrsetsOf } from "../../dns/zone/owner-index.ts";
+import { indexZone, iterateRRsets } from "../../dns/zone/owner-index.ts";
 import { type RRset, recordLine } from "../../dns/zone/records.ts";
 import { scanZone } from "../../dns/zone/scan.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
 import { measureVolume } from "../../dns/zone/volume.ts";
 import type { FieldError, ProblemCode } from "../../runtime/http/problem.ts";
 import { limitWarnings } from "./changes/findings.ts";
-import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
+import { makeZoneRefusal, type NewZone, type ZoneFailure } from "./resource.ts";
 
 /**
  * A zone with these types is refused, because its signatures would not survive the first change.
@@ -59,11 +59,11 @@ export interface GivenRecords {
 }
 
 /** Estimates the records and octets of a request, before its text is scanned. */
-export function measureGiven({ sets = [], text }: Given): Volume {
+export function measureGivenRecords({ sets = [], text }: Given): Volume {
   if (text === undefined) return measureVolume(sets);
 
   const octets = Buffer.from(text);
-  const generated = lookAhead(octets, () => 0);
+  const generated = estimateDirectiveOutput(octets, () => 0);
   const lineCount = text.match(/^[ \t]*[^\s;]/gm)?.length ?? 0;
 
   // The scan ends at the limit of records.
@@ -78,21 +78,21 @@ export function measureGiven({ sets = [], text }: Given): Volume {
  * Returns the RRsets of the request, or a refusal. It yields between its passes over the records,
  * so that other work can run.
  */
-export function* givenRecords(
+export function* readGivenRecords(
   apex: Uint8Array,
   request: Given,
   strict: boolean,
 ): Generator<void, GivenRecords | ZoneFailure> {
   const { text, converted } = request;
   const refuse = (detail: string, code?: ProblemCode) =>
-    refused(INVALID, [{ field: fieldOf(request), detail, ...(code && { code }) }]);
+    makeZoneRefusal(INVALID, [{ field: fieldOf(request), detail, ...(code && { code }) }]);
   if (text !== undefined && request.sets?.length) return refuse("cannot be combined with records");
 
   const dropsSignatures = request.dropSignatures === true;
   const scanned = text === undefined ? null : yield* scanAndCheckText(apex, text, dropsSignatures);
   const formatRefusal =
     converted && scanned?.sets.length === 0 && refuseUnknownFormat(scanned.faults, request);
-  const textRefusal = formatRefusal || refusalOf(scanned?.faults ?? [], request, strict);
+  const textRefusal = formatRefusal || refuseZoneFaults(scanned?.faults ?? [], request, strict);
   if (textRefusal !== null) return textRefusal;
 
   const { sets = [], dropped = [] } = Object.groupBy(
@@ -112,16 +112,19 @@ export function* givenRecords(
     );
   }
 
-  const notes = dropped.map((set) => noteOn("Signatures and keys are left out", set));
+  const notes = dropped.map((set) => makeRecordNote("Signatures and keys are left out", set));
   const isForOtherZone =
     scanned?.sets.length === 0 && scanned.faults.some(({ key }) => key === "ZONE_OUTSIDE");
   const otherZoneWarning = `The file is for another zone: it has no record of ${nameToText(apex)}`;
   const faults = scanned?.faults ?? [];
-  const warnings = [...(isForOtherZone ? [otherZoneWarning] : []), ...warningsOf(faults, request)];
+  const warnings = [
+    ...(isForOtherZone ? [otherZoneWarning] : []),
+    ...faultsToWarnings(faults, request),
+  ];
   return { sets, warnings, reported: new Set(faults.map(({ detail }) => detail)), notes };
 }
 
-export function noteOn(reason: string, { owner, type }: RRset): RecordNote {
+export function makeRecordNote(reason: string, { owner, type }: RRset): RecordNote {
   return { reason, record: `${nameToText(owner)} ${typeText(type)}` };
 }
 
@@ -131,7 +134,7 @@ const fieldOf = ({ text }: Given): string => (text === undefined ? "records" : "
  * Returns a refusal with one error for each fault that makes the zone invalid, or null if there is
  * none.
  */
-export function refusalOf(
+export function refuseZoneFaults(
   faults: readonly Fault[],
   request: Given,
   strict: boolean,
@@ -146,10 +149,10 @@ export function refusalOf(
       ...(isLineOfFile(place.line, request) && { line: place.line }),
     };
   });
-  return errors.length === 0 ? null : refused(INVALID, errors);
+  return errors.length === 0 ? null : makeZoneRefusal(INVALID, errors);
 }
 
-export const warningsOf = (faults: readonly Fault[], request: Given): readonly string[] =>
+export const faultsToWarnings = (faults: readonly Fault[], request: Given): readonly string[] =>
   limitWarnings([...new Set(describeFaults(faults, request))]);
 
 /**
@@ -181,7 +184,7 @@ function refuseUnknownFormat(faults: readonly Fault[], request: Given): ZoneFail
   const errors = faults.filter((fault) => severityOf(fault) === "error");
   const isUnknown = errors.length > 0 && !errors.some(({ key }) => RECORD_FAULTS.test(key));
   if (!isUnknown || request.converted!.ownLines === 0) return null;
-  return refused(`The file ${UNKNOWN} (${describeFaults(errors.slice(0, 1), request)[0]})`);
+  return makeZoneRefusal(`The file ${UNKNOWN} (${describeFaults(errors.slice(0, 1), request)[0]})`);
 }
 
 /**
@@ -189,7 +192,7 @@ function refuseUnknownFormat(faults: readonly Fault[], request: Given): ZoneFail
  * numbers.
  */
 function* scanAndCheckText(apex: Uint8Array, text: string, dropsSignatures: boolean) {
-  // `measureGiven` misses what the modifiers of $GENERATE add.
+  // `measureGivenRecords` misses what the modifiers of $GENERATE add.
   const onGrowth = (scanned: Volume): void => requireRoom(estimateObjects(scanned));
   const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX, onGrowth };
   const octets = withNewlines(new TextEncoder().encode(text));
@@ -210,6 +213,6 @@ function* scanAndCheckText(apex: Uint8Array, text: string, dropsSignatures: bool
   );
   yield;
 
-  const sets = [...rrsetsOf(value, index)].filter(({ owner }) => isSubdomain(owner, apex));
+  const sets = [...iterateRRsets(value, index)].filter(({ owner }) => isSubdomain(owner, apex));
   return { sets, faults: [...faults, ...checkFaults] };
 }

@@ -12,7 +12,7 @@
 
 import { putStoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 
 /** The most zones in one transaction. */
 const BATCH_MAX = 2000;
@@ -70,7 +70,7 @@ function listDueZones({ storedZones, loop, configuration }: Host): readonly stri
 
   const desired = configuration.desired();
   const isDue = (apex: string): boolean => {
-    const zone = zoneAt(desired, apex);
+    const zone = findZoneByApex(desired, apex);
     if (zone === undefined || zone.isFromApi) return true;
     const record = loop.core.zones.get(apex);
     return (

@@ -27,20 +27,20 @@ import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import { measureZone } from "../../serving/table/zone-volume.ts";
-import { withoutChallenges } from "../../state/store/challenge-rows.ts";
+import { createChallengeFilter } from "../../state/store/challenge-rows.ts";
 import { baseOf } from "../../state/store/zone-rows.ts";
-import { namesAt } from "../../steering/resource/steered-names.ts";
+import { findSteeredRows } from "../../steering/resource/steered-names.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
-import { convertExport, importedOf } from "./exports.ts";
+import { convertExport, summarizeImport } from "./exports.ts";
 import {
   type GivenRecords,
-  givenRecords,
-  measureGiven,
-  noteOn,
+  makeRecordNote,
+  measureGivenRecords,
+  readGivenRecords,
   SIGNER_TYPES,
 } from "./given-records.ts";
 import { DEFAULT_TEMPLATE, withNameservers } from "./new-records.ts";
-import { refused, type ZoneFailure } from "./resource.ts";
+import { makeZoneRefusal, type ZoneFailure } from "./resource.ts";
 import type { Imported } from "./schemas.ts";
 
 export interface ImportRequest extends Export {
@@ -78,18 +78,18 @@ export async function readImport(host: Host, zone: string, request: ImportReques
 
   const { dropSignatures } = request;
   const file = { text: converted.text, converted, dropSignatures };
-  const order = orderChange(zone, estimateObjects(measureGiven(file)));
+  const order = orderChange(zone, estimateObjects(measureGivenRecords(file)));
   const fileRecords = await withWork(order, () =>
-    finishInSlices(givenRecords(nameFromText(zone)!, file, false)),
+    finishInSlices(readGivenRecords(nameFromText(zone)!, file, false)),
   );
   if ("outcome" in fileRecords) return fileRecords;
   if (fileRecords.sets.length === 0)
-    return refused(fileRecords.warnings[0] ?? "The file has no records");
+    return makeZoneRefusal(fileRecords.warnings[0] ?? "The file has no records");
 
   return async (): Promise<ImportPlan | ZoneFailure> => {
     const plan = await finishInSlices(compareWithZone(host, zone, fileRecords.sets, request));
     if ("outcome" in plan) return plan;
-    const imported = importedOf(converted, [...fileRecords.notes, ...plan.notes]);
+    const imported = summarizeImport(converted, [...fileRecords.notes, ...plan.notes]);
     return { ...plan, warnings: fileRecords.warnings, reported: fileRecords.reported, imported };
   };
 }
@@ -113,13 +113,15 @@ function* compareWithZone(
     };
 
   const header = sourceZone(memory.table, currentRoot(memory.control), apex);
-  if (header === null) return refused(`The zone ${zone} has no data`);
+  if (header === null) return makeZoneRefusal(`The zone ${zone} has no data`);
   if (header.ownerCount > OWNERS_MAX)
-    return refused(`The zone has more than ${OWNERS_MAX} names, which is too many for an import`);
+    return makeZoneRefusal(
+      `The zone has more than ${OWNERS_MAX} names, which is too many for an import`,
+    );
   requireRoom(estimateObjects(measureZone(memory.table, header)));
 
   // Copy the served RRsets.
-  const dropChallenges = withoutChallenges(store.reader);
+  const dropChallenges = createChallengeFilter(store.reader);
   const served = new Map<string, RRset>();
   for (const set of copiedRRsets(memory.table, header)) {
     served.set(rrsetKey(set), set);
@@ -155,7 +157,7 @@ function* compareWithZone(
     wanted.delete(key);
     if (dropSignatures && SIGNER_TYPES.has(old.type)) continue;
     if (givesAddress(old.type) && serversWithoutAddress.has(nameToText(old.owner)))
-      notes.push(noteOn(GLUE, old));
+      notes.push(makeRecordNote(GLUE, old));
     else if (replacement.ttl !== old.ttl || !equalRecords(replacement, old)) sets.push(replacement);
   }
 
@@ -195,9 +197,9 @@ function takeFileSet(
   const name = nameToText(set.owner);
   if (isApexSoaOrNs(set, apex)) {
     const isDifferent = baseOf(set) !== baseOf(wanted.get(rrsetKey(set)) ?? null);
-    if (isDifferent) notes.push(noteOn(OWN_APEX, set));
-  } else if (isSteeredAway(typesOfKind(steeredKind(namesAt(steered, name))), set.type)) {
-    notes.push(noteOn(STEERED, set));
+    if (isDifferent) notes.push(makeRecordNote(OWN_APEX, set));
+  } else if (isSteeredAway(typesOfKind(steeredKind(findSteeredRows(steered, name))), set.type)) {
+    notes.push(makeRecordNote(STEERED, set));
   } else {
     wanted.set(rrsetKey(set), set);
   }

@@ -18,10 +18,16 @@ import {
   routeOf,
 } from "../../runtime/http/route.ts";
 import { NAMESERVERS_MAX } from "../../steering/resource/schema/schema-template.ts";
-import { changing, doneReply, STATUSES } from "./records/record-routes.ts";
+import { changeRouteFields, makeChangeReply, OUTCOME_STATUSES } from "./records/record-routes.ts";
 import { domainName } from "./records/record-sets.ts";
-import { type changeQuery, serialOf, textFields, withApex, zoneParam } from "./requests.ts";
-import { failureReply } from "./resource-routes.ts";
+import {
+  type changeQuery,
+  parseIfMatchSerial,
+  textFields,
+  withApex,
+  zoneParam,
+} from "./requests.ts";
+import { makeZoneFailureReply } from "./resource-routes.ts";
 import { importDocument } from "./schemas.ts";
 import { service, type ZoneService } from "./service.ts";
 
@@ -43,7 +49,7 @@ const importBody = deferStrictObject(() => ({
 
 export const importRoutes: readonly RouteRow[] = [
   routeOf(service)({
-    ...changing,
+    ...changeRouteFields,
     id: "importRecords",
     needsMember: true,
     method: "POST",
@@ -52,7 +58,7 @@ export const importRoutes: readonly RouteRow[] = [
     params: zoneParam,
     body: importBody,
     bodyMax: NEW_ZONE_BODY_MAX,
-    replies: [one(importDocument, "The change is served."), ...changing.replies.slice(1)],
+    replies: [one(importDocument, "The change is served."), ...changeRouteFields.replies.slice(1)],
     handle: (zones, query, request, body) =>
       withApex(request, (apex) => importIntoZone(zones, apex, { query, request, body })),
   }),
@@ -69,19 +75,19 @@ async function importIntoZone(
   apex: string,
   { query, request, body }: ImportCall,
 ): Promise<Reply> {
-  const requiredSerial = serialOf(request.ifMatch);
+  const requiredSerial = parseIfMatchSerial(request.ifMatch);
   if (typeof requiredSerial === "object") return requiredSerial;
 
   const forbiddenEarly = await refuseGenerated(zones, apex, request, body);
   if (forbiddenEarly !== null) return forbiddenEarly;
 
   const compare = await zones.readImport(apex, body);
-  if ("outcome" in compare) return failureReply(compare);
+  if ("outcome" in compare) return makeZoneFailureReply(compare);
 
   const dryRun = query.dryRun === "true";
   for await (const _ of attempts({ count: TRIES_MAX })) {
     const plan = await compare();
-    if ("outcome" in plan) return failureReply(plan);
+    if ("outcome" in plan) return makeZoneFailureReply(plan);
 
     const { serial, sets, imported } = plan;
     const forbidden = refuseWrite(request, apex, sets);
@@ -109,12 +115,12 @@ async function importIntoZone(
     if (result.outcome === "done") {
       const unreported = result.warnings?.filter((warning) => !plan.reported.has(warning)) ?? [];
       const warnings = [...new Set([...plan.warnings, ...unreported])];
-      return doneReply(zones, apex, { ...result, warnings, imported }, dryRun);
+      return makeChangeReply(zones, apex, { ...result, warnings, imported }, dryRun);
     }
 
     const harms = result.warnings?.map((detail) => ({ field: "force", detail }));
     if (harms !== undefined) return errorsReply(`${result.reason}.`, harms, 422);
-    return problemReply(STATUSES[result.outcome], `${result.reason}.`);
+    return problemReply(OUTCOME_STATUSES[result.outcome], `${result.reason}.`);
   }
 
   return problemReply(

@@ -8,7 +8,7 @@
 
 import { listText } from "../../base/common/list-text.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { findSparedKeys, fingerprintOf } from "../../reconciler/reload/keyring.ts";
+import { findSparedKeys, fingerprintTsigSecret } from "../../reconciler/reload/keyring.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type {
   SharedNote,
@@ -25,7 +25,7 @@ const NAMED_MAX = 5;
 type Servers = Pick<SharedNote, "servers" | "count">;
 
 /** Returns this server's answer to the surveys of this file, or null for another topic. */
-export function lacksPart(
+export function answerLacksSurvey(
   { configuration, loop }: Host,
   question: SurveyQuestion,
 ): SurveyPart | null {
@@ -33,7 +33,7 @@ export function lacksPart(
     const state = configuration.desired();
     const spared = findSparedKeys(configuration.state.loaded.node, state.keys, () => state);
     const keys = state.keys.filter((key) => hasFile(key) && !spared.has(key.id));
-    return makeSurveyPart(keys.map((key) => `${key.id} ${fingerprintOf(key)}`));
+    return makeSurveyPart(keys.map((key) => `${key.id} ${fingerprintTsigSecret(key)}`));
   }
 
   if (question.topic === "private-zones") return makeSurveyPart([]);
@@ -55,7 +55,7 @@ function makeSurveyPart(keys: readonly string[]): SurveyPart {
  * Warns if a zone that should be signed is not, after the wait for its first keys. For a new zone
  * the other servers are not asked, because they serve it only when it is signed.
  */
-export async function signingWarnings(
+export async function collectSigningWarnings(
   host: Host,
   zone: string,
   isNew: boolean,
@@ -73,7 +73,7 @@ export async function signingWarnings(
 }
 
 /** Warns of each TSIG key of the zone that some server or follower cannot verify. */
-export async function secretWarnings(
+export async function listSecretWarnings(
   host: Host,
   { apex, transfer }: Zone,
   absent: readonly string[],
@@ -90,7 +90,7 @@ export async function secretWarnings(
     const reasons = hasFile(key)
       ? describeSecretFaults(
           key,
-          survey?.notes ?? new Map([[`${key.id} ${fingerprintOf(key)}`, thisServer]]),
+          survey?.notes ?? new Map([[`${key.id} ${fingerprintTsigSecret(key)}`, thisServer]]),
         )
       : ["the API has no such key: add a TSIG key of that name, or remove it from the zone"];
     const consequence = `${apex}: transfers, updates and NOTIFY with the key ${key.id} can fail`;
@@ -103,7 +103,7 @@ export async function secretWarnings(
  * Warns of servers that may ignore `allowQuery`. Versions before 0.6.0 ignore it in the store, and
  * do not answer this survey either.
  */
-export async function privacyWarnings(host: Host, { apex, transfer }: Zone): Promise<string[]> {
+export async function listPrivacyWarnings(host: Host, { apex, transfer }: Zone): Promise<string[]> {
   if (transfer.allowQuery === undefined) return [];
 
   const survey = await getCluster(host.services).survey({ topic: "private-zones" });

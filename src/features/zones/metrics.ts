@@ -12,7 +12,7 @@ import { type Family, family } from "../../runtime/telemetry/metrics.ts";
  * Collects the serial and the expiry time of each zone whose answers are counted individually. That
  * set is limited, which bounds the number of series.
  */
-export function zoneFamilies(
+export function collectZoneMetrics(
   { loop }: Host,
   secondaries: ReadonlyMap<string, SecondaryStatus>,
 ): readonly Family[] {
@@ -41,7 +41,7 @@ export function zoneFamilies(
 }
 
 /** Collects three gauges for each catalog. A server without catalogs has none of these families. */
-export function catalogFamilies({ catalogs }: Host): readonly Family[] {
+export function collectCatalogMetrics({ catalogs }: Host): readonly Family[] {
   const rows = catalogs.apexes().flatMap((apex) => {
     const status = catalogs.statusOf(apex);
     return status === null ? [] : [{ labels: { catalog: apex }, status }];

@@ -5,22 +5,22 @@
  * compiled.
  */
 
-import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
+import { describeNonAsciiName, isAscii } from "../../dns/formats/record-data.ts";
 import type { RecordNote } from "../../dns/formats/records.ts";
 import { isMetaType, Type, typeText } from "../../dns/protocol/iana.ts";
 import { equalName, nameFromText, nameToText, ROOT_NAME } from "../../dns/protocol/names.ts";
 import { rdataFromText } from "../../dns/protocol/rdata-text.ts";
 import { AS_NAMED, AS_STORED, checkRecords } from "../../dns/zone/check-records.ts";
-import { linesOf } from "../../dns/zone/master.ts";
-import { indexZone, rrsetsOf } from "../../dns/zone/owner-index.ts";
+import { rrsetToLines } from "../../dns/zone/master.ts";
+import { indexZone, iterateRRsets } from "../../dns/zone/owner-index.ts";
 import { equalRecords, type RRset, zoneOfRRsets } from "../../dns/zone/records.ts";
 import { serialNewer, soaSerial, soaWithSerial } from "../../dns/zone/serial.ts";
-import { steeredIndex } from "../../reconciler/compile/steered-owners.ts";
+import { buildIndexOfSteeredNames } from "../../reconciler/compile/steered-owners.ts";
 import { nextCount } from "../../state/store/transaction.ts";
 import { zoneTemplateFields } from "../../steering/resource/schema/schema-template.ts";
 import type { ZoneTemplate } from "../../steering/resource/types.ts";
-import { givenRecords, INVALID, refusalOf, warningsOf } from "./given-records.ts";
-import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
+import { faultsToWarnings, INVALID, readGivenRecords, refuseZoneFaults } from "./given-records.ts";
+import { makeZoneRefusal, type NewZone, type ZoneFailure } from "./resource.ts";
 
 /** The most lines of records that a dry run shows. */
 const LINES_MAX = 200;
@@ -46,9 +46,11 @@ export interface RecordRules {
   readonly lastSerial: number | null;
 }
 
-/** Runs all steps of `newRecordSteps` without a pause. */
-export function newRecords(...args: Parameters<typeof newRecordSteps>): NewRecords | ZoneFailure {
-  const steps = newRecordSteps(...args);
+/** Runs all steps of `buildNewRecordsInSteps` without a pause. */
+export function buildNewRecords(
+  ...args: Parameters<typeof buildNewRecordsInSteps>
+): NewRecords | ZoneFailure {
+  const steps = buildNewRecordsInSteps(...args);
   for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
 }
 
@@ -56,13 +58,13 @@ export function newRecords(...args: Parameters<typeof newRecordSteps>): NewRecor
  * Builds and checks the records, or returns a refusal. It yields between its passes over the
  * records, so that failover is not blocked.
  */
-export function* newRecordSteps(
+export function* buildNewRecordsInSteps(
   zone: string,
   request: Omit<NewZone, "settings" | "attributes">,
   { template, strict, lastSerial }: RecordRules,
 ): Generator<void, NewRecords | ZoneFailure> {
   const apex = nameFromText(zone)!;
-  const supplied = yield* givenRecords(apex, request, strict);
+  const supplied = yield* readGivenRecords(apex, request, strict);
   if ("outcome" in supplied) return supplied;
 
   // A meta type such as OPT or TSIG in the answer section makes a reply unreadable. In a text, the
@@ -70,7 +72,7 @@ export function* newRecordSteps(
   const metaSet = !request.wereServed && supplied.sets.find(({ type }) => isKnownMetaType(type));
   if (metaSet) {
     const detail = `${nameToText(metaSet.owner)} has ${typeText(metaSet.type)}, a type that a zone cannot contain`;
-    return refused(INVALID, [{ field: "records", detail }]);
+    return makeZoneRefusal(INVALID, [{ field: "records", detail }]);
   }
 
   const { nameservers = [], converted } = request;
@@ -90,12 +92,12 @@ export function* newRecordSteps(
   yield;
   // The ALIAS records of a text have already been checked, together with their lines.
   const spelling = request.text !== undefined || request.wereServed ? AS_STORED : AS_NAMED;
-  const steered = steeredIndex(request.steered ?? []);
+  const steered = buildIndexOfSteeredNames(request.steered ?? []);
   const faults = checkRecords(value, index, { steered, spelling });
   yield;
 
   const unreported = faults.filter(({ detail }) => !supplied.reported.has(detail));
-  const warnings = [...supplied.warnings, ...warningsOf(unreported, request)];
+  const warnings = [...supplied.warnings, ...faultsToWarnings(unreported, request)];
   const notes = [...supplied.notes, ...renamed.notes];
 
   const serial = chooseFirstSerial(requestSets, request, lastSerial);
@@ -103,8 +105,8 @@ export function* newRecordSteps(
     set.type === Type.SOA
       ? { ...set, rdatas: [soaWithSerial(Uint8Array.from(set.rdatas[0]!), serial)] }
       : set;
-  const sets = Array.from(rrsetsOf(value, index), withSerial);
-  return refusalOf(faults, request, strict) ?? { sets, serial, warnings, notes };
+  const sets = Array.from(iterateRRsets(value, index), withSerial);
+  return refuseZoneFaults(faults, request, strict) ?? { sets, serial, warnings, notes };
 }
 
 /** Unassigned numbers in the range of meta types do no harm, and release 0.4.0 served them. */
@@ -116,7 +118,7 @@ function isKnownMetaType(type: number): boolean {
  * Summarizes the records for a dry run: their number, the count of each type, and the first lines,
  * with the SOA and the apex first.
  */
-export function contentsOf(zone: string, sets: readonly RRset[]) {
+export function summarizeZoneContents(zone: string, sets: readonly RRset[]) {
   const apex = nameFromText(zone)!;
   const counts = new Map<number, number>();
   for (const { type, rdatas } of sets) counts.set(type, (counts.get(type) ?? 0) + rdatas.length);
@@ -124,7 +126,9 @@ export function contentsOf(zone: string, sets: readonly RRset[]) {
 
   const rank = ({ owner, type }: RRset) => (type === Type.SOA ? 0 : equalName(owner, apex) ? 1 : 2);
   const sortedSets = sets.toSorted((a, b) => rank(a) - rank(b)).values();
-  const lines = sortedSets.flatMap((set) => linesOf(set).trimEnd().split("\n")).take(LINES_MAX);
+  const lines = sortedSets
+    .flatMap((set) => rrsetToLines(set).trimEnd().split("\n"))
+    .take(LINES_MAX);
 
   return {
     records: types.reduce((sum, { records }) => sum + records, 0),
@@ -161,7 +165,7 @@ export function withNameservers(
     rdata.set(old.rdatas[0]!.subarray(-SOA_NUMBERS_SIZE), rdata.length - SOA_NUMBERS_SIZE);
     return { ...old, rdatas: [rdata] };
   };
-  const lines = [ns, soa].flatMap((set) => (set ? linesOf(set).trimEnd().split("\n") : []));
+  const lines = [ns, soa].flatMap((set) => (set ? rrsetToLines(set).trimEnd().split("\n") : []));
   return {
     sets: sets.map((set) => (set === ns ? newNs : set === soa ? withOldNumbers(set) : set)),
     notes: lines.map((record) => ({ reason: REPLACED, record })),
@@ -177,7 +181,7 @@ function withTemplateRecords(
   { nameservers = [], mayLackNs = false }: NewZone,
 ): readonly RRset[] | ZoneFailure {
   const refuse = (field: string, detail: string): ZoneFailure =>
-    refused(INVALID, [{ field, detail }]);
+    makeZoneRefusal(INVALID, [{ field, detail }]);
   const findAtApex = (type: number): RRset | undefined =>
     sets.find((set) => set.type === type && equalName(set.owner, apex));
   const makeApexSet = (type: number, rdatas: readonly Uint8Array[]): RRset => {
@@ -190,7 +194,7 @@ function withTemplateRecords(
   }
   for (const [i, name] of nameservers.entries()) {
     if (nameFromText(name) === null) return refuse(`nameservers.${i}`, "is not a domain name");
-    if (!isAscii(name)) return refuse(`nameservers.${i}`, notAscii(name));
+    if (!isAscii(name)) return refuse(`nameservers.${i}`, describeNonAsciiName(name));
   }
 
   const names = nameservers.length > 0 ? nameservers : template.nameservers;

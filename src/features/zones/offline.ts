@@ -19,7 +19,7 @@ import { diffZones } from "../../dns/zone/diff.ts";
 import { diffLines } from "../../dns/zone/master.ts";
 import { scanZone } from "../../dns/zone/scan.ts";
 import { compileZone, readZone } from "../../reconciler/compile/zone.ts";
-import { withStored } from "../../reconciler/desired/stored-steering.ts";
+import { applyStoredChanges } from "../../reconciler/desired/stored-steering.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
@@ -79,7 +79,7 @@ const TABLE_OCTETS = 1024 * 2 ** 20;
  * Calls `run` with the path of a temporary copy of the text if it comes from standard input or a
  * pipe, which can be read only once and asynchronously. For a regular file, `run` gets no argument.
  */
-export async function withText<T>(
+export async function withSpooledInput<T>(
   { file, isInput = false }: { readonly file: string; readonly isInput?: boolean },
   run: (copyPath?: string) => T,
 ): Promise<T> {
@@ -122,7 +122,7 @@ function loadSteeredNames(config: string, apex: string): SteeredNames | Refusal 
   const loaded = loadConfig(resolve(config), { defaultCountryFile: defaultCountryFile() });
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };
 
-  const { state } = withStored(config, loaded.value, loaded.value.node.stateFolder);
+  const { state } = applyStoredChanges(config, loaded.value, loaded.value.node.stateFolder);
   const zone = state.zones.find((candidate) => candidate.apex === apex);
   return zone?.steered ?? { error: `there is no zone ${apex} in ${config}` };
 }

@@ -8,7 +8,7 @@ import { resourceService } from "../../reconciler/resources/service.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
 import { resourceText } from "../../steering/resource/overlay/keys.ts";
-import { refused, type ZoneFailure, type ZoneOptions } from "./resource.ts";
+import { makeZoneRefusal, type ZoneFailure, type ZoneOptions } from "./resource.ts";
 
 interface Orphans extends Pick<Transaction, "reads" | "writes"> {
   /** The names of the orphans, for the reply. */
@@ -19,7 +19,7 @@ interface Orphans extends Pick<Transaction, "reads" | "writes"> {
  * Prepares the reads and writes that delete the orphans. They join the transaction that deletes the
  * zone.
  */
-export async function prepareOrphans(
+export async function prepareOrphanDeletion(
   { services }: Host,
   apex: string,
   { holder, role = "operate" }: Pick<ZoneOptions, "holder" | "role">,
@@ -37,7 +37,8 @@ export async function prepareOrphans(
   const deletions = names.map(({ kind, parent, id }) => ({ kind, parent, id, value: null }));
   const options = { prunes: true, force: true, role };
   const prepared = await resources.prepare(deletions, options);
-  if ("refusal" in prepared) return refused(prepared.refusal.detail, prepared.refusal.errors);
+  if ("refusal" in prepared)
+    return makeZoneRefusal(prepared.refusal.detail, prepared.refusal.errors);
 
   const titles = prepared.resources.filter(({ kind }) => kind !== "names").map(resourceText);
   return { reads: prepared.reads, writes: prepared.writes, titles };

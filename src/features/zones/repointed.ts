@@ -9,8 +9,8 @@ import type { Repointed } from "../../base/common/chain-end.ts";
 import { reviewRepointed } from "../../reconciler/review/addresses.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { ZoneChange } from "../../runtime/dataplane/transfer-link.ts";
-import { presentHealth } from "../../steering/planning/lost-addresses.ts";
-import { withZones, zoneAt } from "../../steering/resource/changes.ts";
+import { readPresentHealth } from "../../steering/planning/lost-addresses.ts";
+import { findZoneByApex, withZones } from "../../steering/resource/changes.ts";
 import type { ReviewedResult } from "./changes/review.ts";
 
 /**
@@ -18,7 +18,7 @@ import type { ReviewedResult } from "./changes/review.ts";
  * refused the change only to have it reviewed here, and the review finds no harm, it is submitted
  * again.
  */
-export async function changeReviewed(
+export async function submitReviewedChange(
   host: Host,
   apex: string,
   change: ZoneChange,
@@ -28,17 +28,17 @@ export async function changeReviewed(
   if (repointed === undefined) return result;
 
   const [{ core }, { steered }] = [host.loop, change];
-  const zone = zoneAt(core.desired, apex);
+  const zone = findZoneByApex(core.desired, apex);
   const after = zone && steered ? withZones(core.desired, [{ ...zone, steered }]) : core.desired;
   const warnings = [
     ...(result.warnings ?? []),
-    ...reviewRepointed(repointed, [before, after], () => presentHealth(core), Date.now()),
+    ...reviewRepointed(repointed, [before, after], () => readPresentHealth(core), Date.now()),
   ];
 
   if (warnings.length > 0) return { ...result, warnings: [...new Set(warnings)] };
   return result.outcome === "done"
     ? result
-    : changeReviewed(host, apex, { ...change, allowsRepointed: true });
+    : submitReviewedChange(host, apex, { ...change, allowsRepointed: true });
 }
 
 /** Logs the harms of a change that is already stored. */
@@ -48,6 +48,6 @@ export function logRepointed(
   names: readonly Repointed[],
 ): void {
   const states = [core.desired, core.desired] as const;
-  for (const harm of reviewRepointed(names, states, () => presentHealth(core), Date.now()))
+  for (const harm of reviewRepointed(names, states, () => readPresentHealth(core), Date.now()))
     log.warn({ zone, harm }, "a changed CNAME or ALIAS takes addresses away from clients");
 }

@@ -40,13 +40,13 @@ export const textFields = {
 };
 
 /** Returns the name absolute and in lower case, or null if `text` is not a domain name. */
-export function apexIn(text: string): string | null {
+export function parseApex(text: string): string | null {
   const name = nameFromText(text);
   return name === null ? null : nameToText(lowerName(name));
 }
 
 /** Returns the Unicode form of a name, or undefined if it contains no valid Punycode. */
-export function unicodeOf(apex: string): string | undefined {
+export function punycodeToUnicode(apex: string): string | undefined {
   const text = apex.includes("xn--") ? domainToUnicode(apex) : "";
   return text === "" || text === apex ? undefined : text;
 }
@@ -54,7 +54,7 @@ export function unicodeOf(apex: string): string | undefined {
 /** Calls `handle` with the zone of the path, if that is a name. */
 export function withApex<R>({ params }: RouteRequest, handle: (apex: string) => R): R | Reply {
   const text = params["zone"] ?? "";
-  const apex = apexIn(text);
+  const apex = parseApex(text);
   if (apex === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
   return handle(apex);
 }
@@ -63,7 +63,7 @@ export function withApex<R>({ params }: RouteRequest, handle: (apex: string) => 
  * Returns the serial that If-Match requires, undefined if any will do, or an error reply for a
  * malformed header.
  */
-export function serialOf(ifMatch: string | undefined): number | undefined | Reply {
+export function parseIfMatchSerial(ifMatch: string | undefined): number | undefined | Reply {
   if (ifMatch === undefined || ifMatch.trim() === "*") return undefined;
   const digits = /^\s*"(\d{1,10})"\s*$/.exec(ifMatch)?.[1];
   if (digits !== undefined) return Number(digits);

@@ -29,14 +29,18 @@ import {
 } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
-import { budgetExcess, budgetOf } from "../../serving/sign/budget.ts";
+import { computeSignatureBudget, describeBudgetExcess } from "../../serving/sign/budget.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import { measureZone } from "../../serving/table/zone-volume.ts";
 import { signingOf } from "../../state/config/node/section.ts";
-import { hasSameRole, withEdit } from "../../state/merge/settings/field-changes.ts";
+import { hasSameRole, recordSettingsEdit } from "../../state/merge/settings/field-changes.ts";
 import { withFields } from "../../state/merge/settings/fields.ts";
-import { afterDeletion, changedFields, deletionIn } from "../../state/merge/settings/home.ts";
+import {
+  changedFields,
+  inheritZoneDeletion,
+  recordZoneDeletion,
+} from "../../state/merge/settings/home.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import {
   decodeCounter,
@@ -52,20 +56,20 @@ import {
   writesOfRemovedZone,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
-import { withZones, zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex, withZones } from "../../steering/resource/changes.ts";
 import { requirementText } from "../../steering/resource/issues.ts";
 import { keyText } from "../../steering/resource/overlay/keys.ts";
 import { type Path, valueAt } from "../../steering/resource/place.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { decodeSettings, hasPrimaries } from "../../steering/resource/zone-settings.ts";
-import { measureGiven } from "./given-records.ts";
-import { DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
-import { prepareOrphans } from "./prune.ts";
+import { decodeApiZoneSettings, hasPrimaries } from "../../steering/resource/zone-settings.ts";
+import { measureGivenRecords } from "./given-records.ts";
+import { buildNewRecords, buildNewRecordsInSteps, DEFAULT_TEMPLATE } from "./new-records.ts";
+import { prepareOrphanDeletion } from "./prune.ts";
 import {
   describeZone,
+  makeZoneRefusal,
   type NewZone,
-  refused,
   type ZoneFailure,
   type ZoneOptions,
   type ZoneOutcome,
@@ -92,7 +96,7 @@ export function createZone(
   request: NewZone,
   options: ZoneOptions = {},
 ): Promise<ZoneOutcome> {
-  const order = orderChange(apex, estimateNewZone(measureGiven(request)));
+  const order = orderChange(apex, estimateNewZone(measureGivenRecords(request)));
   return withWork(order, () => commitNewZone(host, apex, request, options));
 }
 
@@ -114,7 +118,7 @@ function commitNewZone(host: Host, apex: string, request: NewZone, options: Zone
     if (recordsField === undefined) return planSecondary(host, checked);
 
     const detail = "cannot be combined with primaries, from which a secondary gets its records";
-    return refused(INVALID_SETTINGS, [
+    return makeZoneRefusal(INVALID_SETTINGS, [
       { field: recordsField === "sets" ? "records" : recordsField, detail },
     ]);
   });
@@ -162,7 +166,7 @@ export async function deleteZone(
     const rows = await host.services.rowsOfDeletion(apex);
     if (!options.prunes) return rows;
 
-    const orphans = await prepareOrphans(host, apex, options);
+    const orphans = await prepareOrphanDeletion(host, apex, options);
     if ("outcome" in orphans) return orphans;
     pruned = orphans.titles;
     return {
@@ -189,7 +193,7 @@ export async function deleteZone(
       };
     }
 
-    const deletion = afterDeletion(host.configuration.state.loaded.state, oldRow);
+    const deletion = recordZoneDeletion(host.configuration.state.loaded.state, oldRow);
     const row = putStoredZone(apex, { settings: null, attributes: {}, ...deletion });
     const steering = removeSteeredNames(host, apex);
     return {
@@ -213,14 +217,14 @@ function checkProperties(
       field: issue.path.join("."),
       detail: requirementText(issue, valueAt(properties, issue.path as Path)),
     }));
-    return refused(INVALID_SETTINGS, errors);
+    return makeZoneRefusal(INVALID_SETTINGS, errors);
   }
 
   const { settings, attributes } = parsed.data;
   if (!hasPrimaries(settings)) delete settings.primaries;
-  const { errors, ...decoded } = decodeSettings(settings, host.configuration.desired());
+  const { errors, ...decoded } = decodeApiZoneSettings(settings, host.configuration.desired());
   if (errors.length > 0) {
-    return refused(
+    return makeZoneRefusal(
       INVALID_SETTINGS,
       errors.map(({ field, detail }) => ({ field: `settings.${field}`, detail })),
     );
@@ -291,9 +295,9 @@ function planExportedZoneChange(
   if (!hasSameRole(zone, settings) || switchesCatalog)
     return refuseForeignZone(host, current, "change its role");
 
-  const exported = withEdit(
+  const exported = recordSettingsEdit(
     files,
-    zoneAt(files, zone.apex)!,
+    findZoneByApex(files, zone.apex)!,
     oldRow.exported,
     [current.settings, settings],
     host.storedZones.stagedZone(zone.apex),
@@ -319,8 +323,8 @@ async function planPrimary(
 
   const isLarge = (request.text?.length ?? 0) > TEXT_AT_ONCE_MAX;
   const records = isLarge
-    ? await finishInSlices(newRecordSteps(apex, request, rules))
-    : newRecords(apex, request, rules);
+    ? await finishInSlices(buildNewRecordsInSteps(apex, request, rules))
+    : buildNewRecords(apex, request, rules);
   if ("outcome" in records) return records;
 
   const { sets, serial, warnings, notes } = records;
@@ -349,7 +353,7 @@ function planSecondary(host: Host, { zone, row }: CheckedProperties): Plan {
 
 /** Plans to write the row of the zone, and none of its records. */
 function planRow(host: Host, { zone, row }: CheckedProperties): Plan {
-  const deletion = deletionIn(host.storedZones.rowOf(zone.apex));
+  const deletion = inheritZoneDeletion(host.storedZones.rowOf(zone.apex));
   return {
     zone,
     resource: describeZone(host, zone, row),
@@ -368,8 +372,10 @@ function checkSigningBudget(
 
   const state = withZones(configuration.desired(), [{ ...after, steered: before.steered }]);
   const { variantsMax } = signingOf(configuration.state.loaded.node);
-  const detail = budgetExcess(budgetOf(state), variantsMax);
-  return detail === null ? null : refused(INVALID_SETTINGS, [{ field: "settings.dnssec", detail }]);
+  const detail = describeBudgetExcess(computeSignatureBudget(state), variantsMax);
+  return detail === null
+    ? null
+    : makeZoneRefusal(INVALID_SETTINGS, [{ field: "settings.dnssec", detail }]);
 }
 
 /**
@@ -382,7 +388,7 @@ function checkStrict(host: Host, { apex }: Zone, plan: Plan): Plan | ZoneFailure
   const sets = readServedRecords(host, apex);
   if ("outcome" in sets) return sets;
 
-  const records = newRecords(
+  const records = buildNewRecords(
     apex,
     { sets, wereServed: true },
     { template: DEFAULT_TEMPLATE, strict: true, lastSerial: null },
@@ -394,7 +400,9 @@ function readServedRecords({ memory }: Host, apex: string): readonly RRset[] | Z
   const header = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
   if (header === null) return [];
   if (header.ownerCount > NEW_RECORDS_MAX)
-    return refused(`This change is not possible for a zone of more than ${NEW_RECORDS_MAX} names`);
+    return makeZoneRefusal(
+      `This change is not possible for a zone of more than ${NEW_RECORDS_MAX} names`,
+    );
 
   requireRoom(estimateNewZone(measureZone(memory.table, header)));
   return [...copiedRRsets(memory.table, header)];
@@ -450,14 +458,14 @@ function refuseForeignZone(
   const { configFile, node } = host.data;
   const file = node.cluster ? "azimuth.yaml, and run `azimuth apply`" : resolve(configFile);
   if (origin === "file") {
-    return refused(
+    return makeZoneRefusal(
       `The zone ${zone} comes from the configuration: ${action} in section zones of ${file}`,
     );
   }
 
   // The caller may lack rights in the catalog, so only the status of the zone names it.
   const where = `at the primary of that catalog, or change its entry in section zones of ${file}`;
-  return refused(`The zone ${zone} comes from a catalog: ${action} ${where}`);
+  return makeZoneRefusal(`The zone ${zone} comes from a catalog: ${action} ${where}`);
 }
 
 function refuseMissing(apex: string): ZoneFailure {

@@ -22,15 +22,15 @@ import { canKeep, type HistoryEntry, withHistory } from "../../state/store/histo
 import { describeDsOnRemoval } from "../../state/store/own-ds-rows.ts";
 import { type Range, type Write } from "../../state/store/transaction.ts";
 import { zoneScope } from "../../state/store/zone-rows.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { limitWarnings } from "./changes/findings.ts";
-import { privacyWarnings, secretWarnings, signingWarnings } from "./lacks.ts";
-import { contentsOf } from "./new-records.ts";
+import { collectSigningWarnings, listPrivacyWarnings, listSecretWarnings } from "./lacks.ts";
+import { summarizeZoneContents } from "./new-records.ts";
 import {
   describeZone,
-  refused,
+  makeZoneRefusal,
   type ZoneFailure,
   type ZoneOptions,
   type ZoneOutcome,
@@ -77,7 +77,7 @@ export async function commitPlan(
   const { dryRun, also } = options;
   const isShown = options.holder && createReadTest(options.holder);
   const listSigningWarnings = watchSigningWarnings(host, apex, { readsZone: true, isShown });
-  const isNew = zoneAt(host.loop.core.desired, apex) === undefined;
+  const isNew = findZoneByApex(host.loop.core.desired, apex) === undefined;
   const staged = isNew ? await host.rollout.hiddenBy(apex) : null;
 
   // Each attempt sets these, so afterwards they describe the last attempt.
@@ -90,11 +90,11 @@ export async function commitPlan(
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
 
-    before = zoneAt(configuration.desired(), apex);
+    before = findZoneByApex(configuration.desired(), apex);
     const plan = await makePlan(before);
     if ("outcome" in plan) return { declined: plan };
 
-    const isInFiles = zoneAt(loaded.state, apex) !== undefined;
+    const isInFiles = findZoneByApex(loaded.state, apex) !== undefined;
     const ignored = isInFiles ? await checkEarlierServers(host, before, plan) : null;
     if (ignored !== null) return { declined: ignored };
 
@@ -105,7 +105,8 @@ export async function commitPlan(
     if ("outcome" in harms) return { declined: harms };
 
     const shortage = findZoneShortage(host, before, plan);
-    if (shortage !== null) return { declined: refused(`The table has no room: ${shortage}`) };
+    if (shortage !== null)
+      return { declined: makeZoneRefusal(`The table has no room: ${shortage}`) };
 
     const otherRows = (await also?.()) ?? { reads: [], writes: [] };
     if ("outcome" in otherRows) return { declined: otherRows };
@@ -130,10 +131,10 @@ export async function commitPlan(
   if (outcome.outcome !== "done" || after === undefined) return outcome;
 
   // The remaining warnings need the other servers, or the zone as it is served now.
-  const serverWarnings = await secretWarnings(host, after, outcome.absent);
-  serverWarnings.push(...(await privacyWarnings(host, after)));
+  const serverWarnings = await listSecretWarnings(host, after, outcome.absent);
+  serverWarnings.push(...(await listPrivacyWarnings(host, after)));
   if (!dryRun && isToBeSigned(after))
-    serverWarnings.push(...(await signingWarnings(host, apex, !before, outcome.absent)));
+    serverWarnings.push(...(await collectSigningWarnings(host, apex, !before, outcome.absent)));
   const zoneWarnings = dryRun
     ? []
     : [
@@ -167,7 +168,7 @@ function makeDone(
   { dryRun }: ZoneOptions,
 ): Done {
   const done: Done = { outcome: "done", resource, absent: [], warnings, notes };
-  return dryRun && sets ? { ...done, contents: contentsOf(resource.zone, sets) } : done;
+  return dryRun && sets ? { ...done, contents: summarizeZoneContents(resource.zone, sets) } : done;
 }
 
 /** Adds the history to the writes. In a cluster the transaction also depends on the revision. */
@@ -204,7 +205,7 @@ async function checkEarlierServers(
 
   const names = await getCluster(host.services).earlierServers();
   if (names.length === 0) return null;
-  return refused(
+  return makeZoneRefusal(
     `The zone ${resource.zone} is in the files, so servers before version 0.4.0 would ignore this change: upgrade ${listText(names, NAMED_MAX)}, or edit the files and run \`azimuth apply\``,
   );
 }

@@ -16,40 +16,40 @@ import {
   reviewCnamesOfRemoval,
 } from "../../reconciler/live-review/aliases.ts";
 import type { Hidden } from "../../reconciler/live-review/rollout.ts";
-import { steeredTypes } from "../../reconciler/review/addresses.ts";
+import { listSteeredTypesAt } from "../../reconciler/review/addresses.ts";
 import { createHiddenNames } from "../../reconciler/review/hidden-names.ts";
 import { NEEDS_FORCE } from "../../reconciler/review/records.ts";
-import { servedNames } from "../../reconciler/review/served-names.ts";
+import { readServedNames } from "../../reconciler/review/served-names.ts";
 import {
-  endedCatalogs,
-  hiddenText,
-  idleSettings,
+  describeHiddenNames,
   reviewZones,
-  trustWarnings,
+  warnOfBrokenTrust,
+  warnOfIneffectiveSettings,
+  warnOfRemovedCatalogs,
 } from "../../reconciler/review/zones.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { createReadTest, type Holder, mayRead, refuseWrite } from "../../runtime/http/rights.ts";
 import { nameAuthor } from "../../runtime/http/route.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { sourceZone, zoneRRsets } from "../../serving/table/zone-records.ts";
+import { readZoneRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import {
+  collectFormerNotes,
   type FormerResource,
-  formerNotes,
-  formerSets,
   type HistoryEntry,
+  listFormerSets,
 } from "../../state/store/history-rows.ts";
-import { STEERING_SCOPE, withRows } from "../../state/store/steering-rows.ts";
+import { applySteeringRows, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import { readRRsetRows, zoneScope } from "../../state/store/zone-rows.ts";
-import { parentOf, zoneAbove, zoneAt } from "../../steering/resource/changes.ts";
+import { findEnclosingZone, findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
 import { keyText, NO_OVERRIDES } from "../../steering/resource/overlay/keys.ts";
 import { writtenName } from "../../steering/resource/overlay/view.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
-import { countNames, namesIn } from "../../steering/resource/steered-names.ts";
+import { countNames, iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import {
   describeZone,
-  refused,
+  makeZoneRefusal,
   type ZoneFailure,
   type ZoneOptions,
   type ZoneResource,
@@ -80,7 +80,7 @@ export function reviewZoneChange(
   const { holder, refusesHarm, dryRun } = options;
   const { before, after } = change;
   const apex = change.resource.zone;
-  const served = servedNames(host.memory);
+  const served = readServedNames(host.memory);
   const isShown = createReadTest(holder ?? {});
 
   const denial = holder?.rights ? checkRights(holder, change, served) : null;
@@ -96,7 +96,7 @@ export function reviewZoneChange(
 
   const needsForce = harms.length > 0 && refusesHarm && !dryRun;
   if (!needsForce) return [...harms, ...warnings];
-  return refused(
+  return makeZoneRefusal(
     NEEDS_FORCE,
     harms.map((detail) => ({ field: "force", detail })),
   );
@@ -107,7 +107,7 @@ interface ZoneReview {
   readonly apex: string;
   readonly old: { readonly zones: readonly Zone[] };
   readonly changes: { readonly removed: readonly string[]; readonly put: readonly Zone[] };
-  readonly served: ReturnType<typeof servedNames>;
+  readonly served: ReturnType<typeof readServedNames>;
   readonly isShown: ReturnType<typeof createReadTest>;
 }
 
@@ -124,8 +124,10 @@ function listHarms(
   if (before === undefined && records)
     harms.push(...reviewHiddenRecords(loop.core.desired, apex, records, isShown));
   if (staged && typeof staged !== "string")
-    harms.push(`the revision that is being rolled out adds ${hiddenText(apex, staged)}`);
-  harms.push(...endedCatalogs(old, changes, (name) => catalogs.statusOf(name)?.members ?? 0));
+    harms.push(`the revision that is being rolled out adds ${describeHiddenNames(apex, staged)}`);
+  harms.push(
+    ...warnOfRemovedCatalogs(old, changes, (name) => catalogs.statusOf(name)?.members ?? 0),
+  );
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(
       `${apex}: all names get NXDOMAIN, because no records were received from its primaries`,
@@ -146,9 +148,11 @@ function listWarnings(
 
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings =
-    isNewPrimary && isParentShown(host, apex, holder) ? trustWarnings(after, hasKeys, served) : [];
+    isNewPrimary && isParentShown(host, apex, holder)
+      ? warnOfBrokenTrust(after, hasKeys, served)
+      : [];
   if (typeof staged === "string") warnings.push(staged);
-  warnings.push(...idleSettings(old, changes.put, served));
+  warnings.push(...warnOfIneffectiveSettings(old, changes.put, served));
   if (isDemoted)
     warnings.push(
       `${apex}: its records will be replaced by those of its primaries, or will expire if no transfer succeeds`,
@@ -168,7 +172,7 @@ function listWarnings(
 export function isParentShown({ loop }: Host, apex: string, holder: Holder | undefined): boolean {
   if (holder?.rights === undefined) return true;
 
-  const parent = apex === "." ? undefined : zoneAbove(loop.core.desired, parentOf(apex));
+  const parent = apex === "." ? undefined : findEnclosingZone(loop.core.desired, parentOf(apex));
   return parent !== undefined && mayRead(holder, parent.apex);
 }
 
@@ -181,7 +185,7 @@ export function isParentShown({ loop }: Host, apex: string, holder: Holder | und
 function checkRights(
   holder: Holder,
   { before, after, resource: { zone: apex }, staged }: PlannedZoneChange,
-  served: ReturnType<typeof servedNames>,
+  served: ReturnType<typeof readServedNames>,
 ): ZoneFailure | null {
   if (typeof staged === "string") {
     const reason =
@@ -215,7 +219,7 @@ function reviewHiddenRecords(
 ): string[] {
   const hidden = createHiddenNames(
     apex,
-    (name) => zoneAt(state, name) !== undefined && isShown(name),
+    (name) => findZoneByApex(state, name) !== undefined && isShown(name),
   );
   let byOwner: Map<string, RRset[]> | undefined;
   const typesAt = (name: Uint8Array): number[] => {
@@ -254,8 +258,8 @@ export function makeHistoryEntry(
 
   return {
     ...entry,
-    ...formerNotes(host.store.reader, apex, writes),
-    sets: formerSets({ removed, added: [] }),
+    ...collectFormerNotes(host.store.reader, apex, writes),
+    sets: listFormerSets({ removed, added: [] }),
     resources: after ? [] : listFormerSteeredNames(host, before),
   };
 }
@@ -273,12 +277,12 @@ function readFormerRecords(
   const allSets: Iterable<RRset> =
     isFromStore || header === null
       ? readRRsetRows(store.reader, zoneScope(apex))
-      : zoneRRsets(memory.table, header);
+      : readZoneRRsets(memory.table, header);
 
   const withSerial = (set: RRset): RRset =>
     set.type === Type.SOA ? { ...set, rdatas: [soaWithSerial(set.rdatas[0]!, serial)] } : set;
   const isAnsweredByPolicy = ({ owner, type }: RRset): boolean =>
-    isSteeredAway(steeredTypes({ steered }, nameToText(owner)), type);
+    isSteeredAway(listSteeredTypesAt({ steered }, nameToText(owner)), type);
   const sets = Iterator.from(allSets).filter(
     (set) => set.rdatas.length > 0 && !isAnsweredByPolicy(set),
   );
@@ -291,8 +295,8 @@ function listFormerSteeredNames(
   { apex: parent, steered }: Zone,
 ): FormerResource[] {
   const stored = store.reader.list(STEERING_SCOPE, keyText({ kind: "names", parent, id: "" }));
-  const { rows } = withRows(NO_OVERRIDES, stored);
-  return [...Map.groupBy(namesIn(steered), ({ owner }) => owner)].map(([id, names]) => {
+  const { rows } = applySteeringRows(NO_OVERRIDES, stored);
+  return [...Map.groupBy(iterateSteeredNames(steered), ({ owner }) => owner)].map(([id, names]) => {
     const key = { kind: "names", parent, id } as const;
     return { ...key, value: writtenName(names), note: rows.get(keyText(key))?.note, etag: null };
   });

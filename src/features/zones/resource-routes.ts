@@ -8,9 +8,9 @@
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { NEW_ZONE_BODY_MAX } from "../../base/common/new-zone.ts";
-import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
+import { describeNonAsciiName, isAscii } from "../../dns/formats/record-data.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
-import { tagsIn } from "../../runtime/http/condition.ts";
+import { parseEntityTags } from "../../runtime/http/condition.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { refuseManage } from "../../runtime/http/rights.ts";
 import {
@@ -24,12 +24,12 @@ import {
 } from "../../runtime/http/route.ts";
 import { NAMESERVERS_MAX } from "../../steering/resource/schema/schema-template.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
-import { dataShape, domainName, namedShape, readSets } from "./records/record-sets.ts";
+import { dataShape, domainName, namedShape, parseRecordSets } from "./records/record-sets.ts";
 import {
-  apexIn,
   changeQuery,
   NO_ZONE,
-  serialOf,
+  parseApex,
+  parseIfMatchSerial,
   textFields,
   withApex,
   zoneParam,
@@ -145,7 +145,7 @@ export const resourceRoutes: readonly RouteRow[] = [
     replies: [one(resourceDocument, "The zone as it was."), NO_ZONE, CHANGED, ...FAILURES],
     handle: (zones, query, request) =>
       withApex(request, async (apex) => {
-        const serial = serialOf(request.ifMatch);
+        const serial = parseIfMatchSerial(request.ifMatch);
         if (typeof serial === "object") return serial;
         return makeOutcomeReply(
           zones,
@@ -219,18 +219,18 @@ async function handleCreateZone(
 ): Promise<Reply> {
   // Without a name in the request, the zone's name is taken from the file.
   const file = rest.text === undefined ? null : { text: rest.text, encoding };
-  const zone = zoneInBody ?? (file && (await (await loadConverter()).nameOfExport(file)));
+  const zone = zoneInBody ?? (file && (await (await loadConverter()).findExportZoneName(file)));
   if (zone === null) return fieldReply("zone", "The name of the zone is missing.");
-  if (typeof zone === "object") return failureReply(zone);
+  if (typeof zone === "object") return makeZoneFailureReply(zone);
 
   const forbidden = refuseManage(request, zone);
   if (forbidden !== null) return forbidden;
-  if (!isAscii(zone)) return fieldReply("zone", `The zone ${notAscii(zone)}.`);
+  if (!isAscii(zone)) return fieldReply("zone", `The zone ${describeNonAsciiName(zone)}.`);
 
-  const apex = apexIn(zone)!;
+  const apex = parseApex(zone)!;
   const ttl = zones.defaultTtl();
   const setsWithTtl = records.map((set) => ({ ...set, ttl: set.ttl ?? ttl }));
-  const parsed = await readSets(
+  const parsed = await parseRecordSets(
     setsWithTtl,
     nameFromText(apex)!,
     (i, field) => `records.${i}.${field}`,
@@ -238,7 +238,7 @@ async function handleCreateZone(
   if ("errors" in parsed) return errorsReply("A record is not valid.", parsed.errors);
 
   const converted = file ? await (await loadConverter()).convertExport(file, apex) : undefined;
-  if (converted && "outcome" in converted) return failureReply(converted);
+  if (converted && "outcome" in converted) return makeZoneFailureReply(converted);
 
   const newZone = { ...rest, sets: parsed.sets, text: converted?.text, converted };
   const outcome = await zones.createZone(apex, newZone, options);
@@ -247,9 +247,10 @@ async function handleCreateZone(
   }
   if (outcome.outcome === "exists" && zoneInBody === undefined)
     return problemReply(409, outcome.reason.replace(/\.?$/, "."), [apex]);
-  if (outcome.outcome !== "done") return failureReply(outcome);
+  if (outcome.outcome !== "done") return makeZoneFailureReply(outcome);
 
-  const imported = converted && (await loadConverter()).importedOf(converted, outcome.notes ?? []);
+  const imported =
+    converted && (await loadConverter()).summarizeImport(converted, outcome.notes ?? []);
   const reply = makeOutcomeReply(zones, outcome, imported);
   if (options.dryRun) return reply;
 
@@ -265,7 +266,7 @@ function handleChangeZone(
   edit: (current: ZoneProperties) => ZoneProperties,
 ): Reply | Promise<Reply> {
   const { ifMatch: header = "*" } = request;
-  const ifMatch = header.trim() === "*" ? undefined : tagsIn(header);
+  const ifMatch = header.trim() === "*" ? undefined : parseEntityTags(header);
   if (ifMatch === null)
     return fieldReply("If-Match", "If-Match must be the ETag of the settings, or *.");
 
@@ -309,7 +310,7 @@ const STATUSES = {
 } as const;
 
 function makeOutcomeReply(zones: ZoneService, result: ZoneOutcome, imported?: Imported): Reply {
-  if (result.outcome !== "done") return failureReply(result);
+  if (result.outcome !== "done") return makeZoneFailureReply(result);
 
   const { resource, absent, late, warnings, contents, pruned } = result;
   return jsonReply({
@@ -323,7 +324,7 @@ function makeOutcomeReply(zones: ZoneService, result: ZoneOutcome, imported?: Im
   });
 }
 
-export function failureReply(failure: ZoneFailure): Reply {
+export function makeZoneFailureReply(failure: ZoneFailure): Reply {
   const detail = failure.reason.replace(/\.?$/, ".");
   if (failure.outcome !== "refused") return problemReply(STATUSES[failure.outcome], detail);
   return failure.errors.length === 0

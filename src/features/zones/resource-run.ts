@@ -5,12 +5,17 @@
  */
 import { ZONE_FILE } from "../../base/common/new-zone.ts";
 import { reasonOf } from "../../base/common/reason.ts";
-import { type Call, type Outcome, pathOf, withServer } from "../../runtime/terminal/command.ts";
+import {
+  type Call,
+  type Outcome,
+  resolveArgumentPath,
+  withServer,
+} from "../../runtime/terminal/command.ts";
 import { askForChange } from "../../runtime/terminal/confirm.ts";
 import { ask, type Question } from "../../runtime/terminal/request.ts";
 import { cell, listText, printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
-import { differenceText } from "./records/record-run.ts";
+import { formatRecordDifference } from "./records/record-run.ts";
 import { type ZoneActions, zonePath } from "./run.ts";
 import {
   type ImportDocument,
@@ -19,7 +24,7 @@ import {
   type ResourceDocument,
   resourceDocument,
 } from "./schemas.ts";
-import { absentText, changePath, DRY_RUN_TEXT, warningsText } from "./text.ts";
+import { absentText, DRY_RUN_TEXT, warningsText, withChangeFlags } from "./text.ts";
 
 type AccessLists = "allowQuery" | "allowTransfer" | "allowUpdate";
 type Lists = "primaries" | "notify" | AccessLists | "nameservers" | "unset";
@@ -51,14 +56,14 @@ export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<O
     const { zone, serial, servedSerial = serial, imported, warnings } = result;
     const head = formatImportNotes(imported) + warningsText(warnings);
     if (result.unchanged) return `${head}The zone already has these records.\n`;
-    if (call.options.dryRun) return head + differenceText(result, colour) + DRY_RUN_TEXT;
+    if (call.options.dryRun) return head + formatRecordDifference(result, colour) + DRY_RUN_TEXT;
     return `${head}${zone} is served with serial ${servedSerial}.\n${absentText(result)}`;
   };
 
   const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
   return withServer(call, (server) =>
     askForChange(server, { method: "POST", body, read, print }, call.options, (flags) =>
-      changePath(`${zonePath(call.args[0]!)}/import`, flags),
+      withChangeFlags(`${zonePath(call.args[0]!)}/import`, flags),
     ),
   );
 }
@@ -74,7 +79,9 @@ async function readRecordFields(call: Call<Options, ZoneActions>, file: string |
 
   let problem: string;
   try {
-    const contents = await call.actions.readZoneText(file === "-" ? null : pathOf(call, file));
+    const contents = await call.actions.readZoneText(
+      file === "-" ? null : resolveArgumentPath(call, file),
+    );
     // A failed export leaves an empty file, and the zone would deny all its names.
     if (contents.text.trim() !== "") return { ...fields, ...contents };
     problem = `is empty${call.options.file ? "; for an empty zone omit --file" : ""}`;
@@ -146,8 +153,10 @@ function sendChange(
   const question = { ...request, read, print };
   return withServer(call, (server) =>
     call.options.yes
-      ? ask(server, { ...question, path: changePath(request.path, call.options) })
-      : askForChange(server, question, call.options, (flags) => changePath(request.path, flags)),
+      ? ask(server, { ...question, path: withChangeFlags(request.path, call.options) })
+      : askForChange(server, question, call.options, (flags) =>
+          withChangeFlags(request.path, flags),
+        ),
   );
 }
 

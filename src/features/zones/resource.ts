@@ -13,10 +13,10 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import type { FieldError } from "../../runtime/http/problem.ts";
 import type { Holder } from "../../runtime/http/rights.ts";
 import { type Role } from "../../state/documents/roles.ts";
-import { shownSettings } from "../../state/merge/settings/field-changes.ts";
+import { buildShownSettings } from "../../state/merge/settings/field-changes.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
-import { remoteAt } from "../../steering/resource/address-remote.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { remoteFromAddressId } from "../../steering/resource/address-remote.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { printServer } from "../../steering/resource/server-address.ts";
 import type { SteeredNames, Zone } from "../../steering/resource/types.ts";
@@ -122,7 +122,7 @@ export interface ZoneOptions {
   readonly role?: Role;
 }
 
-export function refused(reason: string, errors: readonly FieldError[] = []): ZoneFailure {
+export function makeZoneRefusal(reason: string, errors: readonly FieldError[] = []): ZoneFailure {
   return { outcome: "refused", reason, errors };
 }
 
@@ -146,13 +146,13 @@ export function describeZone(
   const { state } = host.configuration.state.loaded;
 
   let settings: ZoneSettings = {};
-  if (row?.exported) settings = shownSettings(state, zone, row.exported);
+  if (row?.exported) settings = buildShownSettings(state, zone, row.exported);
   else if (zone.isFromApi) settings = row?.settings ?? {};
   const attributes = row?.attributes ?? {};
 
   // A primary is the id of a remote, or an address.
   const listAddresses = (id: string) =>
-    (resourceOf(state.remotes, id) ?? remoteAt(id))?.addresses ?? [];
+    (findResource(state.remotes, id) ?? remoteFromAddressId(id))?.addresses ?? [];
   return {
     zone: apex,
     origin: findOrigin(host, zone),

@@ -33,7 +33,7 @@ import type { SteeredName } from "../../steering/resource/types.ts";
 import { importRoutes } from "./import-routes.ts";
 import { recordRoutes } from "./records/record-routes.ts";
 import { searchRoutes } from "./records/search-routes.ts";
-import { NO_ZONE, unicodeOf, withApex, zoneParam } from "./requests.ts";
+import { NO_ZONE, punycodeToUnicode, withApex, zoneParam } from "./requests.ts";
 import { resourceRoutes } from "./resource-routes.ts";
 import { transfersDocument } from "./schemas.ts";
 import { service, type ZoneService } from "./service.ts";
@@ -228,7 +228,7 @@ function answerZoneStatus(zones: ZoneService, request: RouteRequest, steeredMax?
   // A signed zone serves its serial with an offset, but If-Match is compared with the serial
   // without it.
   const etag = (status.dnssec && readSerialTag(zones, apex)) ?? `"${status.serial}"`;
-  const extraFields = { access: accessTo(request, apex), unicode: unicodeOf(apex) };
+  const extraFields = { access: accessTo(request, apex), unicode: punycodeToUnicode(apex) };
   const shown = zones.limitStatus(status, request.rights);
   return { ...jsonReply({ ...shown, ...extraFields }), headers: { etag } };
 }

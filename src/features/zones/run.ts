@@ -7,7 +7,7 @@
  */
 import { createReadStream } from "node:fs";
 import { hasError } from "../../base/common/faults.ts";
-import { fileFields } from "../../base/common/new-zone.ts";
+import { zoneFileToRequestFields } from "../../base/common/new-zone.ts";
 import { jsonText, printFaults, refuse, type VerbContext } from "../../runtime/terminal/context.ts";
 import { faultsDocument, reportFaults } from "../../runtime/terminal/report.ts";
 import {
@@ -21,7 +21,7 @@ import { isColoured } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { ZoneAction, ZoneStatus } from "../../state/documents/documents.ts";
 import type { CheckRequest, DiffRequest, MasterFile, ZoneDiffReport } from "./offline.ts";
-import { steeredText, zonesText, zoneText } from "./text.ts";
+import { formatSteeredNames, formatZoneDetails, formatZoneTable } from "./text.ts";
 
 /**
  * The operations that read files. Commands get them as `actions`. The checker is imported on first
@@ -31,15 +31,15 @@ export const ownActions = {
   /** Reads a file, or standard input if `file` is null. Throws if the content is not text. */
   readZoneText: async (file: string | null) => {
     const octets = await (file === null ? process.stdin : createReadStream(file)).toArray();
-    return fileFields(Buffer.concat(octets));
+    return zoneFileToRequestFields(Buffer.concat(octets));
   },
   checkZone: async (request: CheckRequest) => {
-    const { checkZoneFile, withText } = await import("./offline.ts");
-    return withText(request, (text) => checkZoneFile(request, text));
+    const { checkZoneFile, withSpooledInput } = await import("./offline.ts");
+    return withSpooledInput(request, (text) => checkZoneFile(request, text));
   },
   diffZone: async (request: DiffRequest) => {
-    const { diffZoneFile, withText } = await import("./offline.ts");
-    return withText(request, (text) => diffZoneFile(request, text));
+    const { diffZoneFile, withSpooledInput } = await import("./offline.ts");
+    return withSpooledInput(request, (text) => diffZoneFile(request, text));
   },
 };
 
@@ -106,7 +106,7 @@ export async function runZoneDiff(
     terminal.out(lines.map((line) => `${formatDiffLine(line, colour)}\n`).join(""));
     if (steered.length > 0) {
       terminal.err(
-        `azimuth: not compared, because policies answer these names: ${steeredText(status)}\n`,
+        `azimuth: not compared, because policies answer these names: ${formatSteeredNames(status)}\n`,
       );
     }
   }
@@ -191,7 +191,7 @@ export function runZones(
     return ask(context, {
       path: "/api/v1/zones",
       read: ({ zones }) => zones,
-      print: zonesText,
+      print: formatZoneTable,
       code: chooseExitCode,
     });
   }
@@ -201,7 +201,7 @@ export function runZones(
       ({ zones }) =>
       (value) =>
         zones([value])?.[0] ?? null,
-    print: (document, colour) => zoneText(document, Date.now(), colour),
+    print: (document, colour) => formatZoneDetails(document, Date.now(), colour),
     code: (document) => chooseExitCode([document]),
   });
 }

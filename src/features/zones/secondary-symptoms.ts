@@ -15,7 +15,7 @@ const RESTEERED = "its steered names have other records, but the serial is the s
  * `refused` has, by apex, the last secondary that was refused because of the zone's steered names.
  * An entry is deleted here once the zone's settings no longer cause the refusal.
  */
-export function* secondarySymptoms(
+export function* listSecondarySymptoms(
   { loop, review }: Pick<Host, "loop" | "review">,
   refused: Map<string, string>,
 ): Iterable<Symptom> {

@@ -5,9 +5,9 @@
  */
 
 import { childZones } from "../../reconciler/live-review/signing.ts";
-import { type AliasTargets, failingAliases } from "../../reconciler/review/aliases.ts";
+import { type AliasTargets, warnOfFailingAliases } from "../../reconciler/review/aliases.ts";
 import { isSigned, withChildren } from "../../reconciler/review/signed-zones.ts";
-import { servedSource, signingFindings } from "../../reconciler/review/signing.ts";
+import { findSigningFaults, openServedSource } from "../../reconciler/review/signing.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import type { Rights } from "../../steering/resource/types.ts";
@@ -23,7 +23,7 @@ export function findFailingAliases(
   if (targets.length === 0) return [];
 
   const { aliases = [] } = host.services.zonePart(apex);
-  return failingAliases(targets, limitAliases(host, aliases, rights));
+  return warnOfFailingAliases(targets, limitAliases(host, aliases, rights));
 }
 
 interface Scope {
@@ -74,8 +74,8 @@ function checkSignedZone(
   if (!record?.inForce || !isSigned(record.zone)) return [];
 
   const { zone, children } = withChildren(core.desired, record.zone, childZones);
-  const source = servedSource(memory.table, currentRoot(memory.control), apex);
+  const source = openServedSource(memory.table, currentRoot(memory.control), apex);
   const place = { file: zone.file, line: 0, column: 0 };
-  const faults = signingFindings({ zone, children: children.filter(isShown) }, source, place);
+  const faults = findSigningFaults({ zone, children: children.filter(isShown) }, source, place);
   return faults.map(({ detail }) => detail);
 }

@@ -9,7 +9,7 @@ import type { AliasEffects } from "../../base/common/alias-id.ts";
 import { rowsAfter } from "../../base/common/sorted-list.ts";
 import { serialAdd } from "../../dns/zone/serial.ts";
 import { reviewAliases } from "../../reconciler/live-review/aliases.ts";
-import { changedTypes } from "../../reconciler/live-review/rollout.ts";
+import { listChangedTypes } from "../../reconciler/live-review/rollout.ts";
 import { listAliasTargets } from "../../reconciler/review/aliases.ts";
 import { concernsSigning } from "../../reconciler/review/signed-zones.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
@@ -27,22 +27,22 @@ import type {
 import type { Lag } from "../../state/store/progress.ts";
 import { zoneScope } from "../../state/store/zone-rows.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
-import { namesIn } from "../../steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { Rights, SteeredName } from "../../steering/resource/types.ts";
 import { TEMPLATE_TTL_SECS } from "../../steering/resource/zone-settings.ts";
 import { createZoneActions } from "./actions.ts";
 import { createClusterSecondaries } from "./cluster-secondaries.ts";
 import { createExchanges } from "./exchange.ts";
 import { watchForeignSignatures } from "./foreign-signatures.ts";
-import { limitStatus } from "./foreign-zones.ts";
+import { limitStatusToRights } from "./foreign-zones.ts";
 import { createHandover } from "./handover.ts";
 import type { ImportPlan, ImportRequest } from "./import-plan.ts";
-import { lacksPart } from "./lacks.ts";
-import { catalogFamilies, zoneFamilies } from "./metrics.ts";
+import { answerLacksSurvey } from "./lacks.ts";
+import { collectCatalogMetrics, collectZoneMetrics } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
 import type { Found, Search } from "./records/record-search.ts";
-import { readRecords, recordState, zoneFile } from "./records/records.ts";
-import { changeReviewed, logRepointed } from "./repointed.ts";
+import { dumpZoneFile, readRecordState, readRecords } from "./records/records.ts";
+import { logRepointed, submitReviewedChange } from "./repointed.ts";
 import {
   describeZone,
   type NewZone,
@@ -53,11 +53,11 @@ import {
   type ZoneResource,
 } from "./resource.ts";
 import type { RecordState, TransfersDocument } from "./schemas.ts";
-import { secondarySymptoms } from "./secondary-symptoms.ts";
+import { listSecondarySymptoms } from "./secondary-symptoms.ts";
 import { findFailingAliases, logServedFindings, watchSigningWarnings } from "./served-findings.ts";
 import { createSettingsLags } from "./settings-lags.ts";
 import { createStatuses } from "./statuses.ts";
-import { zoneSymptoms } from "./symptoms.ts";
+import { listZoneSymptoms } from "./symptoms.ts";
 import type { FoundZones, SearchQuery } from "./zone-search-shapes.ts";
 
 export type RecordsChange = Omit<ZoneChange, "records"> & Partial<Pick<ZoneChange, "records">>;
@@ -178,13 +178,14 @@ export const service = defineService("zones", (host): ZoneService => {
       overridden: host.storedZones.preview(state).overridden,
       broken: host.storedZones.brokenBy(state),
     }),
-    surveyPart: (question) => clusterSecondaries?.surveyPart(question) ?? lacksPart(host, question),
+    surveyPart: (question) =>
+      clusterSecondaries?.surveyPart(question) ?? answerLacksSurvey(host, question),
     reportPart: () => clusterSecondaries?.reportPart() ?? {},
-    metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
+    metrics: () => [...collectCatalogMetrics(host), ...collectZoneMetrics(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     *symptoms() {
-      yield* zoneSymptoms(host, secondaries, foreignSignatures(Date.now()));
-      yield* secondarySymptoms(host, refusedSecondaries);
+      yield* listZoneSymptoms(host, secondaries, foreignSignatures(Date.now()));
+      yield* listSecondarySymptoms(host, refusedSecondaries);
       yield* clusterSecondaries?.listSymptoms() ?? [];
     },
 
@@ -198,7 +199,7 @@ export const service = defineService("zones", (host): ZoneService => {
     zoneStatus: (zone, steeredMax) => createStatuses(host, secondaries, steeredMax)(zone),
     search: async (...args) =>
       finishInSlices((await import("./zone-search.ts")).searchZones(host, secondaries, ...args)),
-    steeredIn: (apex) => (zoneAt(apex) ? namesIn(zoneAt(apex)!.steered) : null),
+    steeredIn: (apex) => (zoneAt(apex) ? iterateSteeredNames(zoneAt(apex)!.steered) : null),
     transfers: async (apex) => (zoneAt(apex) ? exchanges.describe(zoneAt(apex)!) : null),
 
     *resources(after = "") {
@@ -218,13 +219,13 @@ export const service = defineService("zones", (host): ZoneService => {
     zoneAction: actions.order,
 
     ...createRecordReaders(host),
-    limitStatus: (status, rights) => limitStatus(host, status, rights),
+    limitStatus: (status, rights) => limitStatusToRights(host, status, rights),
     changeRecords: (...args) => changeRecords(host, ...args),
     servedSerial(zone, serial) {
       const offset = loop.signing.factsOf(zone)?.serialOffset;
       return offset ? serialAdd(serial, offset) : undefined;
     },
-    zoneFile: (zone) => zoneFile(memory, zone, zoneAt(zone)?.steered),
+    zoneFile: (zone) => dumpZoneFile(memory, zone, zoneAt(zone)?.steered),
   };
 });
 
@@ -240,7 +241,7 @@ async function changeRecords(
   const isShown = createReadTest(request);
   const readsZone = [...change.sets, ...change.records].some(concernsSigning);
   const listSigningWarnings = watchSigningWarnings(host, zone, { readsZone, isShown });
-  const { hasDanglingTarget, ...result } = await changeReviewed(host, zone, change);
+  const { hasDanglingTarget, ...result } = await submitReviewedChange(host, zone, change);
 
   const isDone = result.outcome === "done";
   const warnings = [
@@ -248,7 +249,7 @@ async function changeRecords(
     // A dangling target has a warning already, which this one would repeat.
     ...(isDone && !hasDanglingTarget ? checkNewAliases(host, zone, request, result) : []),
     ...(isDone ? listSigningWarnings() : []),
-    ...(await host.rollout.losses(zone, () => changedTypes(result), !request.dryRun)),
+    ...(await host.rollout.losses(zone, () => listChangedTypes(result), !request.dryRun)),
   ];
   if (warnings.length === 0) return result;
   return { ...result, warnings: [...(result.warnings ?? []), ...warnings] };
@@ -281,7 +282,7 @@ function createRecordReaders({ memory, loop, configuration, data }: Host) {
       (await import("./records/record-search.ts")).searchRecords(memory, search),
     recordState(apex) {
       const zone = loop.core.zones.get(apex)?.zone;
-      const state = zone && recordState(memory, zone);
+      const state = zone && readRecordState(memory, zone);
       if (!state) return null;
       return { ...(isFollower && { readOnly: "follower" }), ...state, defaultTtl: defaultTtl() };
     },

@@ -6,7 +6,7 @@
 
 import { errorsFirst } from "../../base/common/faults.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { phaseOf } from "../../reconciler/core/serving.ts";
+import { getShownPhase } from "../../reconciler/core/serving.ts";
 import type { CatalogStatus } from "../../reconciler/desired/catalogs.ts";
 import { faultLine } from "../../reconciler/desired/unserved-text.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -14,7 +14,7 @@ import { readersEnd } from "../../runtime/dataplane/reader-counts.ts";
 import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
 import { answersByZone } from "../../runtime/dataplane/zone-tallies.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
-import { countNames, namesIn } from "../../steering/resource/steered-names.ts";
+import { countNames, iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { findOrigin } from "./resource.ts";
 
@@ -48,7 +48,7 @@ export function createStatuses(
       serial: record.serial,
       owners: record.owners,
       file: zone.file,
-      state: phaseOf(loop.core, record),
+      state: getShownPhase(loop.core, record),
       faults: errorsFirst(record.faults).map(faultLine),
       loadedAt: record.loadedAt === null ? null : host.timeText(record.loadedAt),
       answers: answers.get(apex) ?? null,
@@ -62,7 +62,7 @@ function describeSteeredNames(
   zone: Zone,
   max: number,
 ): Pick<ZoneStatus, "steered" | "steeredCount"> {
-  const shownNames = [...namesIn(zone.steered).take(max)];
+  const shownNames = [...iterateSteeredNames(zone.steered).take(max)];
   const steered = shownNames.map(({ owner, types, policy }) => ({ owner, types, policy }));
   const steeredCount = countNames(zone.steered);
   return steeredCount > steered.length ? { steered, steeredCount } : { steered };

@@ -4,12 +4,20 @@
  * primaries. The feature `troubles` collects the symptoms of all services.
  */
 import { mainFault } from "../../base/common/faults.ts";
-import { phaseOf } from "../../reconciler/core/serving.ts";
-import { isAwaited, type ZonePhase, type ZoneRecord } from "../../reconciler/core/state.ts";
+import { getShownPhase } from "../../reconciler/core/serving.ts";
+import {
+  isAwaitingFirstTransfer,
+  type ZonePhase,
+  type ZoneRecord,
+} from "../../reconciler/core/state.ts";
 import { faultText } from "../../reconciler/desired/unserved-text.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
-import { type Symptom, type Symptoms, warned } from "../../state/documents/symptom.ts";
+import {
+  type Symptom,
+  type Symptoms,
+  symptomsFromWarnings,
+} from "../../state/documents/symptom.ts";
 
 /**
  * The generator yields null, a pause, after this many loading zones. The number of pauses also
@@ -17,19 +25,19 @@ import { type Symptom, type Symptoms, warned } from "../../state/documents/sympt
  */
 const ZONES_PER_PAUSE = 10;
 
-export function* zoneSymptoms(
+export function* listZoneSymptoms(
   { loop, catalogs, storedZones }: Host,
   secondaries: ReadonlyMap<string, SecondaryStatus>,
   signatureSymptoms: Symptoms,
 ): Symptoms {
   yield* signatureSymptoms;
-  yield* warned("catalogs", catalogs.warnings());
-  yield* warned("stored-changes", storedZones.warnings());
+  yield* symptomsFromWarnings("catalogs", catalogs.warnings());
+  yield* symptomsFromWarnings("stored-changes", storedZones.warnings());
 
   const { unsettled } = loop.core.zones;
   let count = 0;
   for (const record of unsettled.values()) {
-    const [subject, phase] = [record.zone.apex, phaseOf(loop.core, record)];
+    const [subject, phase] = [record.zone.apex, getShownPhase(loop.core, record)];
     if (record.zone.forward !== undefined || phase === "loaded") continue;
 
     // A zone that is loading, or waits for its first transfer, is only counted unless a transfer
@@ -59,7 +67,7 @@ export function* zoneSymptoms(
 /** Whether a secondary zone counts as failed only because it has not been transferred yet. */
 function awaitsFirstTransfer(loop: Host["loop"], record: ZoneRecord, phase: ZonePhase): boolean {
   if (phase !== "failed" || record.phase !== "failed") return false;
-  return isAwaited(loop.core, { apex: record.zone.apex, faults: record.faults });
+  return isAwaitingFirstTransfer(loop.core, { apex: record.zone.apex, faults: record.faults });
 }
 
 /** Describes a zone that is not loaded, by the error of its last transfer or else by its fault. */

@@ -14,7 +14,7 @@ import {
   estimateSigning,
   measureRoom,
 } from "../../serving/table/room.ts";
-import { headerOf } from "../../serving/table/table-image.ts";
+import { findHeaderRef } from "../../serving/table/table-image.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 
@@ -35,7 +35,7 @@ export function findZoneShortage(
   if (before === undefined)
     return describeShortage(room, estimateNewZone(sets, apex, isToBeSigned(zone)));
 
-  const header = headerOf(image, apex);
+  const header = findHeaderRef(image, apex);
   const beginsSigning = isToBeSigned(zone) && !isToBeSigned(before);
   if (!beginsSigning || header === 0 || sourceAt(image.views, header) !== 0) return null;
   return describeShortage(room, estimateSigning(image.views, header, apex));

@@ -3,14 +3,14 @@
  * Formats zones for the terminal: all of them as a table, or one in detail. It also has the lines
  * that the commands print after a change.
  */
-import { type AbsentServers, absentLines } from "../../base/common/absent-text.ts";
+import { type AbsentServers, describeAbsentServers } from "../../base/common/absent-text.ts";
 import type { ChangeFlags } from "../../runtime/terminal/confirm.ts";
 import { faultLines, state } from "../../runtime/terminal/state-text.ts";
 import { type Cell, cell, listText, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
 
 /** Formats the details of one zone. `now` is the UNIX time in milliseconds, for relative times. */
-export function zoneText(zone: ZoneStatus, now: number, colour: boolean): string {
+export function formatZoneDetails(zone: ZoneStatus, now: number, colour: boolean): string {
   const rows: (readonly [string, Cell])[] = [
     ["zone", cell(zone.zone, "bold")],
     ["state", state(zone.state)],
@@ -22,7 +22,7 @@ export function zoneText(zone: ZoneStatus, now: number, colour: boolean): string
     ["answers", cell(zone.answers ?? "-")],
     ...listSecondaryRows(zone.secondary, now),
   ];
-  if (zone.steered.length > 0) rows.push(["steered", cell(steeredText(zone))]);
+  if (zone.steered.length > 0) rows.push(["steered", cell(formatSteeredNames(zone))]);
   if (zone.dnssec !== undefined) rows.push(["dnssec", makeDnssecCell(zone.dnssec, now)]);
   for (const alias of zone.aliases ?? []) rows.push(["alias", makeAliasCell(alias)]);
 
@@ -78,7 +78,7 @@ function listSecondaryRows(
 const STEERED_SHOWN = 8;
 
 /** Formats the steered names, as in `www.example.org. A AAAA (nearest), and 3 more`. */
-export function steeredText({
+export function formatSteeredNames({
   steered,
   steeredCount = steered.length,
 }: Pick<ZoneStatus, "steered" | "steeredCount">): string {
@@ -106,7 +106,7 @@ function formatTimeWithAge(time: string | null, now: number): string {
   return `${time}, ${secs > 0 ? `in ${age}` : `${age} ago`}`;
 }
 
-export function zonesText(zones: readonly ZoneStatus[], colour: boolean): string {
+export function formatZoneTable(zones: readonly ZoneStatus[], colour: boolean): string {
   if (zones.length === 0) return "There are no zones.\n";
 
   const hasMembers = zones.some(({ member }) => member !== null);
@@ -175,7 +175,7 @@ export const DRY_RUN_TEXT = "This was a dry run: nothing has changed.\n";
 
 /** Formats the line that names the servers that have missed a change. It is empty if none has. */
 export function absentText(servers: AbsentServers): string {
-  const lines = absentLines(servers);
+  const lines = describeAbsentServers(servers);
   return lines.length === 0 ? "" : `${printable(lines.join(" "))}\n`;
 }
 
@@ -187,7 +187,7 @@ export function warningsText(warnings: readonly string[] = []): string {
  * Appends `dryRun` or `force` to the path of a change. An unset flag is left out, because earlier
  * versions refuse parameters that they do not know.
  */
-export function changePath(path: string, { dryRun, force }: ChangeFlags): string {
+export function withChangeFlags(path: string, { dryRun, force }: ChangeFlags): string {
   const flag = dryRun ? "dryRun=true" : force ? "force=true" : "";
   return flag === "" ? path : `${path}${path.includes("?") ? "&" : "?"}${flag}`;
 }

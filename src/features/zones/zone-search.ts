@@ -8,7 +8,7 @@
  */
 import { domainToASCII } from "node:url";
 import { severityOf } from "../../base/common/faults.ts";
-import { phaseOf } from "../../reconciler/core/serving.ts";
+import { getShownPhase } from "../../reconciler/core/serving.ts";
 import type { ZoneRecord } from "../../reconciler/core/state.ts";
 import { faultLine } from "../../reconciler/desired/unserved-text.ts";
 import type { Host, ZoneTrouble } from "../../reconciler/service-host/service.ts";
@@ -17,7 +17,7 @@ import type { ZoneStatus } from "../../state/documents/documents.ts";
 import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { unicodeOf } from "./requests.ts";
+import { punycodeToUnicode } from "./requests.ts";
 import { createStatuses } from "./statuses.ts";
 import type { FoundZones, SearchQuery } from "./zone-search-shapes.ts";
 
@@ -35,7 +35,10 @@ export function* searchZones(
   isShown: (apex: string) => boolean,
 ): Generator<void, FoundZones> {
   const { core } = host.loop;
-  const { named, matches } = nameTest(query.find, (apex) => core.zones.has(apex) && isShown(apex));
+  const { named, matches } = createZoneNameTest(
+    query.find,
+    (apex) => core.zones.has(apex) && isShown(apex),
+  );
 
   // Count all zones, and keep the cursors of the matches after `query.cursor`: up to one more than
   // a page in each rank.
@@ -91,14 +94,16 @@ function countWarnings({ faults }: ZoneRecord): number {
  * Creates the test for the search text. `named` is the zone of exactly that name, or else the zone
  * that contains a host of that name.
  */
-export function nameTest(find: string, exists: (apex: string) => boolean) {
+export function createZoneNameTest(find: string, exists: (apex: string) => boolean) {
   const searchText = find.trim().toLowerCase().normalize("NFC");
   const ascii = /^[ -~]*$/.test(searchText) ? searchText : domainToASCII(searchText);
   const labels = ascii.replace(/\.$/, "").split(".");
   const named =
     ascii === "" ? undefined : labels.map((_, i) => `${labels.slice(i).join(".")}.`).find(exists);
   const matches = (apex: string): boolean =>
-    apex.includes(searchText) || apex === named || (unicodeOf(apex)?.includes(searchText) ?? false);
+    apex.includes(searchText) ||
+    apex === named ||
+    (punycodeToUnicode(apex)?.includes(searchText) ?? false);
   return { named, matches };
 }
 
@@ -124,7 +129,7 @@ function isInState(
   if (state === undefined) return true;
   if (state === "trouble") return trouble !== null;
   const record = loop.core.zones.unsettled.get(apex);
-  return state === (record === undefined ? "loaded" : phaseOf(loop.core, record));
+  return state === (record === undefined ? "loaded" : getShownPhase(loop.core, record));
 }
 
 /** Returns the most severe problem of a zone, from this service or from another one. */
@@ -138,7 +143,7 @@ function findWorstTrouble(host: Host, secondaries: Secondaries, zone: Zone): Zon
 /** Returns the problem with the loading, the transfers or the catalog of a zone, or null. */
 function findLoadTrouble({ loop, catalogs }: Host, secondaries: Secondaries, zone: Zone) {
   const record = loop.core.zones.unsettled.get(zone.apex);
-  const phase = record === undefined ? "loaded" : phaseOf(loop.core, record);
+  const phase = record === undefined ? "loaded" : getShownPhase(loop.core, record);
   const transferError = isSecondary(zone) ? secondaries.get(zone.apex)?.lastError : null;
   const failure = transferError && `the transfer fails: ${transferError}`;
 
@@ -165,5 +170,14 @@ function summarizeZone(status: ZoneStatus, trouble: ZoneTrouble | null, warnings
   const { zone, state, serial, owners, source, origin, dnssec } = status;
   const [steeredCount, answers] = [status.steeredCount ?? 0, status.answers ?? null];
   const figures = { serial, owners, steeredCount, answers, warnings };
-  return { zone, unicode: unicodeOf(zone), state, source, origin, ...figures, dnssec, trouble };
+  return {
+    zone,
+    unicode: punycodeToUnicode(zone),
+    state,
+    source,
+    origin,
+    ...figures,
+    dnssec,
+    trouble,
+  };
 }

@@ -25,7 +25,7 @@ interface Texts {
   readonly read: (file: string) => Uint8Array | Fault;
 }
 
-export function withAliases(
+export function applyAliasRecords(
   aliased: AliasedZone,
   { job, text, read }: Texts,
 ): ReturnType<typeof steerAliases> {

@@ -32,7 +32,7 @@ const GROW_OCTETS_MIN = 8 * 1024 * 1024;
 const GROW_ZONE_OCTETS = 4 * 1024;
 
 /** A zone to be compiled: from its file, or from a received text that is to be checked. */
-export type Wanted = Zone & {
+export type ZoneToCompile = Zone & {
   readonly check?: TextCheck;
   /** The text of a secondary that could not be written to its file. */
   readonly unsaved?: Uint8Array;
@@ -50,7 +50,7 @@ export interface CompiledZone extends Omit<ZoneResult, "built" | "recordCount" |
 }
 
 export interface Build {
-  readonly zone: Wanted;
+  readonly zone: ZoneToCompile;
   /**
    * `result` is null if the build was interrupted. `job` is absent if the zone was built in a pack.
    */
@@ -66,10 +66,12 @@ export interface Batch<T = Build> {
   readonly isLarge: boolean;
 }
 
-export function* batches<T extends Pick<Build, "zone">>(builds: Iterable<T>): Generator<Batch<T>> {
+export function* groupIntoBatches<T extends Pick<Build, "zone">>(
+  builds: Iterable<T>,
+): Generator<Batch<T>> {
   let batch = { builds: [] as T[], size: 0, isLarge: false };
   for (const build of builds) {
-    const text = textOf(build.zone);
+    const text = getZoneTextOrFile(build.zone);
     const size = typeof text === "string" && !build.zone.isFromStore ? sizeOf(text) : text.length;
     batch.builds.push(build);
     batch.size += size;
@@ -85,17 +87,17 @@ export function* batches<T extends Pick<Build, "zone">>(builds: Iterable<T>): Ge
 /** Whether the zones form a single batch of at most `sizeMax` octets. */
 export function isOneBatch(zones: readonly Zone[], sizeMax: number): boolean {
   // The generator is lazy, so only two batches are made.
-  const [first, second] = batches(zones.values().map((zone) => ({ zone })));
+  const [first, second] = groupIntoBatches(zones.values().map((zone) => ({ zone })));
   return second === undefined && (first?.size ?? 0) <= sizeMax;
 }
 
 /** Whether these batches of `count` zones are large enough to justify more threads. */
-export function isMuch(all: readonly Batch[], count: number): boolean {
+export function isWorthMoreThreads(all: readonly Batch[], count: number): boolean {
   const size = all.reduce((sum, batch) => sum + batch.size, 0);
   return size >= Math.max(GROW_OCTETS_MIN, GROW_ZONE_OCTETS * count);
 }
 
 /** The zone's text, or the file that has it. */
-export function textOf({ file, check, unsaved }: Wanted): ReceivedText {
+export function getZoneTextOrFile({ file, check, unsaved }: ZoneToCompile): ReceivedText {
   return check?.text ?? unsaved ?? file;
 }

@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { BUILTIN_NAME } from "../../state/config/node/databases.ts";
-import { buildTime } from "../../steering/mmdb/build-time.ts";
+import { readDatabaseBuildTime } from "../../steering/mmdb/build-time.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
 
 let packaged: string | undefined;
@@ -15,7 +15,7 @@ let packaged: string | undefined;
  * Finds the database that is shipped with the program: beside the sources, or in the folder of the
  * compiled program.
  */
-export function packagedFile(): string {
+export function findPackagedDatabase(): string {
   for (let folder = import.meta.dirname; packaged === undefined; folder = dirname(folder)) {
     const file = join(folder, "data/world.mmdb");
     if (existsSync(file) || dirname(folder) === folder) packaged = file;
@@ -28,7 +28,9 @@ export const downloadedFile = ({ listFolder = "" }: Pick<GeoMap, "listFolder">):
   join(listFolder, BUILTIN_NAME);
 
 /** Returns the packaged or the downloaded database, whichever was built later. */
-export function builtinFile(map: Pick<GeoMap, "listFolder">): string {
-  const [shipped, downloaded] = [packagedFile(), downloadedFile(map)];
-  return (buildTime(downloaded) ?? 0) > (buildTime(shipped) ?? 0) ? downloaded : shipped;
+export function chooseBuiltinDatabase(map: Pick<GeoMap, "listFolder">): string {
+  const [shipped, downloaded] = [findPackagedDatabase(), downloadedFile(map)];
+  return (readDatabaseBuildTime(downloaded) ?? 0) > (readDatabaseBuildTime(shipped) ?? 0)
+    ? downloaded
+    : shipped;
 }

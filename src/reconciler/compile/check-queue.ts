@@ -9,7 +9,7 @@ import { sizeOf } from "../../base/system/file.ts";
 import type { ReceivedValue } from "../../dns/zone/received.ts";
 import type { ReceivedText } from "../../runtime/dataplane/transfer-link.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import type { CompiledZone, Wanted } from "./batches.ts";
+import type { CompiledZone, ZoneToCompile } from "./batches.ts";
 
 export interface CheckQueue {
   readonly add: (zone: Zone, text: ReceivedText, value?: ReceivedValue) => Promise<CompiledZone>;
@@ -21,10 +21,10 @@ const SMALL_SIZE_MAX = 16 * 1024;
 const GATHER_MS = 50;
 
 export function createCheckQueue(
-  start: (zones: readonly Wanted[]) => void,
+  start: (zones: readonly ZoneToCompile[]) => void,
   isBusy: () => boolean,
 ): CheckQueue {
-  const gathered: Wanted[] = [];
+  const gathered: ZoneToCompile[] = [];
   let timer: NodeJS.Timeout | undefined;
   const mayWait = (text: ReceivedText): boolean =>
     (gathered.length > 0 || isBusy()) &&

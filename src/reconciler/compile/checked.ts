@@ -18,7 +18,7 @@ import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "./batches.ts";
-import { isSameText, stampOf, type ZoneJob } from "./zone.ts";
+import { isSameText, readFileStamp, type ZoneJob } from "./zone.ts";
 import type { ZoneInForce } from "./zone-source.ts";
 
 /** The file is renamed as soon as the check has passed. */
@@ -61,7 +61,7 @@ export function createCheckedZones(): CheckedZones {
       if (cached === undefined) return null;
 
       const [first, ...others] = cached.result.files;
-      const stamp = stampOf(zone.file);
+      const stamp = readFileStamp(zone.file);
       const isUsable =
         isSameText(first?.stamp ?? "", stamp) &&
         serializeSettings(cached.job) === serializeSettings(zone) &&

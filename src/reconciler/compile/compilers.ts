@@ -30,7 +30,14 @@ import { collectIfLarge } from "../../base/system/garbage.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { type Batch, type Build, batches, isMuch, textOf, type Wanted } from "./batches.ts";
+import {
+  type Batch,
+  type Build,
+  getZoneTextOrFile,
+  groupIntoBatches,
+  isWorthMoreThreads,
+  type ZoneToCompile,
+} from "./batches.ts";
 import { buildPacks, type PackOptions } from "./bulk.ts";
 import { isQuickMap } from "./folded-file.ts";
 import type { MapJob, MapResult } from "./map.ts";
@@ -50,9 +57,9 @@ import type { SignJob } from "./sign-job.ts";
 import { describeSigning, type OnProgress, signInPool } from "./sign-pool.ts";
 import {
   compileQuick,
+  estimateWrittenSize,
   type FileStamp,
-  stampOf,
-  workSize,
+  readFileStamp,
   type ZoneBatch,
   type ZoneJob,
   type ZoneResult,
@@ -91,7 +98,7 @@ export interface BuildOptions extends PackOptions {
   readonly isUrgent: boolean;
   /** The largest size of zones, in octets, that may be compiled in the calling thread. */
   readonly ownSizeMax: number;
-  jobOf(zone: Wanted): ZoneJob;
+  jobOf(zone: ZoneToCompile): ZoneJob;
 }
 
 /** The deadline of a job, before time is added for the size of its input. */
@@ -146,7 +153,7 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
       const edit = await pools.run({ isUrgent, need }, (pool, { signal }) =>
         pool.run(job, { name: "rows", signal }),
       );
-      collectIfLarge(workSize(edit?.built ?? null), trimMemory);
+      collectIfLarge(estimateWrittenSize(edit?.built ?? null), trimMemory);
       return edit;
     },
     sign: (job, isUrgent, onProgress, abort) =>
@@ -171,10 +178,10 @@ function buildBatches(state: State, builds: readonly Build[], options: BuildOpti
     troubled.has(zone.apex) ? "alone" : "usual",
   );
   for (const build of alone)
-    for (const batch of batches([build])) void buildInPool(state, batch, options, false);
+    for (const batch of groupIntoBatches([build])) void buildInPool(state, batch, options, false);
 
-  const usualBatches = [...batches(usual)];
-  const shouldGrowPool = isMuch(usualBatches, builds.length);
+  const usualBatches = [...groupIntoBatches(usual)];
+  const shouldGrowPool = isWorthMoreThreads(usualBatches, builds.length);
   for (const batch of usualBatches) {
     const runsInThisThread =
       (usualBatches.length === 1 && !state.pools.hasThreads()) ||
@@ -251,11 +258,11 @@ async function buildInPool(
  * Names a build for the memory budget. A received text is in a new file each time, so its size
  * identifies it.
  */
-function nameBuild(zone: Wanted): WorkName {
-  const text = textOf(zone);
+function nameBuild(zone: ZoneToCompile): WorkName {
+  const text = getZoneTextOrFile(zone);
   const name = { kind: "the build of", subject: zone.apex };
   if (typeof text !== "string") return { ...name, input: String(text.length) };
-  return { ...name, input: zone.check ? String(sizeOf(text)) : stampOf(text) };
+  return { ...name, input: zone.check ? String(sizeOf(text)) : readFileStamp(text) };
 }
 
 /** One attempt at the zones that are left of a run. */
@@ -278,7 +285,7 @@ async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchA
       const job = jobs.at(-run.left.length)!;
       const { zone, done } = run.left.shift()!;
       state.runs.delete(zone.apex);
-      collectIfLarge(workSize(result.built), trimMemory);
+      collectIfLarge(estimateWrittenSize(result.built), trimMemory);
       done(withSteered(result, zone.steered), job);
     }
     setDeadlineTimer(run);
@@ -362,7 +369,7 @@ function describeMap(job: MapJob): Task {
 function stampMapFiles({ map }: MapJob): FileStamp[] {
   const { cityFile, countryFile, asnFile, latencyFile, resolverFile, feedFiles = [] } = map;
   const files = [cityFile, countryFile, asnFile, latencyFile, resolverFile, ...feedFiles];
-  return files.flatMap((file) => (file ? { file, stamp: stampOf(file) } : []));
+  return files.flatMap((file) => (file ? { file, stamp: readFileStamp(file) } : []));
 }
 
 async function compileMapHere(job: MapJob): Promise<MapResult> {
@@ -377,7 +384,7 @@ async function compileMapHere(job: MapJob): Promise<MapResult> {
 function createFailedResult(zone: Zone, error: Error): ZoneResult {
   const faults = [compilerFault(zone.file, error)];
   // The file is stamped, so that a repair is noticed as a change.
-  const files = zone.isFromStore ? [] : [{ file: zone.file, stamp: stampOf(zone.file) }];
+  const files = zone.isFromStore ? [] : [{ file: zone.file, stamp: readFileStamp(zone.file) }];
   return { apex: zone.apex, built: null, faults, files, recordCount: 0, source: null };
 }
 

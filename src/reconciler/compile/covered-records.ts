@@ -5,10 +5,10 @@
  * In a zone file such a record is a mistake. A primary needs it for its other secondaries, which cannot steer.
  * The saved text keeps the record, so it is served again when the steering ends.
  */
-import { doubtfulOwners } from "../../dns/zone/check-steered.ts";
+import { listSuspectSteeredOwners } from "../../dns/zone/check-steered.ts";
 import { isCoveredBySteering } from "../../dns/zone/exclusion.ts";
 import { createFaultList } from "../../dns/zone/fault-list.ts";
-import { withRecords, type ZoneIndex } from "../../dns/zone/owner-index.ts";
+import { filterZoneRecords, type ZoneIndex } from "../../dns/zone/owner-index.ts";
 import { recordOwner, recordType } from "../../dns/zone/records.ts";
 import { isSigned } from "../../dns/zone/signed.ts";
 import { createSteeredTypes, type SteeredIndex, steeredName } from "../../dns/zone/steered.ts";
@@ -31,7 +31,7 @@ export function dropCoveredRecords(indexed: IndexedZone, steered: SteeredIndex):
   const apex = index.find(zone.apex, 0, zone.apex.length);
   const check = { zone, index, apex, steered: createSteeredTypes([]), ...createFaultList() };
   const covered = new Set<number>();
-  for (const owner of doubtfulOwners(check, steered)) {
+  for (const owner of listSuspectSteeredOwners(check, steered)) {
     const name = steeredName(steered, owner);
     const id = index.find(name, 0, name.length);
     if (id < 0) continue;
@@ -51,5 +51,5 @@ export function dropCoveredRecords(indexed: IndexedZone, steered: SteeredIndex):
   }
 
   const isShared = zone.octets.buffer instanceof SharedArrayBuffer;
-  return withRecords(zone, (record) => !covered.has(record), isShared ? sharedBuffer : null);
+  return filterZoneRecords(zone, (record) => !covered.has(record), isShared ? sharedBuffer : null);
 }

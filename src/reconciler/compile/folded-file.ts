@@ -13,9 +13,9 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { parseLocation } from "../../steering/geo/location.ts";
 import { type Means, type Point, pointOfPath } from "../../steering/geo/regions.ts";
 import type { FoldedMap, Region } from "../../steering/geo/types.ts";
-import { buildTime } from "../../steering/mmdb/build-time.ts";
+import { readDatabaseBuildTime } from "../../steering/mmdb/build-time.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
-import { builtinFile, packagedFile } from "./builtin-map.ts";
+import { chooseBuiltinDatabase, findPackagedDatabase } from "./builtin-map.ts";
 
 interface Head {
   /** The build time of the database that the file was made from. */
@@ -27,24 +27,24 @@ interface Head {
 
 export const FOLDED_GRANULARITY = "subdivision";
 
-export const foldedFile = (): string => packagedFile().replace(/mmdb$/, "folded.gz");
+export const foldedFile = (): string => findPackagedDatabase().replace(/mmdb$/, "folded.gz");
 
 /** Whether the map has the networks of the packaged database, and no others. */
-export function comesFolded(map: GeoMap): boolean {
+export function canUsePackagedFolding(map: GeoMap): boolean {
   if (!map.isBuiltin || map.granularity !== FOLDED_GRANULARITY) return false;
   if (map.cityFile || map.asnFile || map.resolverFile || map.feedFiles?.length) return false;
   if (map.networks.length > 0 || map.asns.length > 0) return false;
 
   // An invalid default location is left to the full folding, which reports it.
   if (map.defaultLocation !== "" && parseLocation(map.defaultLocation) === null) return false;
-  return builtinFile(map) === packagedFile();
+  return chooseBuiltinDatabase(map) === findPackagedDatabase();
 }
 
 /** Whether the map compiles in less time than a thread needs to start. */
-export const isQuickMap = (map: GeoMap): boolean => comesFolded(map) && !map.latencyFile;
+export const isQuickMap = (map: GeoMap): boolean => canUsePackagedFolding(map) && !map.latencyFile;
 
 export function packFolded({ regions, v4Leaves, v6Leaves }: FoldedMap, means: Means): Uint8Array {
-  const builtAtMs = buildTime(packagedFile());
+  const builtAtMs = readDatabaseBuildTime(findPackagedDatabase());
   const head: Head = { builtAtMs, regions, means: [...means], v4Count: v4Leaves.length };
   const text = JSON.stringify(head);
   const padded = Buffer.from(text + " ".repeat(-Buffer.byteLength(text) & 3));
@@ -61,7 +61,7 @@ export function readFolded(location: string, file = foldedFile()): FoldedMap | n
 
   const headEnd = 4 + octets.readUInt32LE();
   const head: Head = JSON.parse(octets.toString("utf8", 4, headEnd));
-  if (head.builtAtMs !== buildTime(packagedFile())) return null;
+  if (head.builtAtMs !== readDatabaseBuildTime(findPackagedDatabase())) return null;
 
   const count = (octets.length - headEnd) / 4;
   const leaves = new Uint32Array(octets.buffer, octets.byteOffset + headEnd, count);

@@ -11,17 +11,21 @@ import { sha256 } from "../../base/system/digest.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import { soaSerial, soaWithSerial } from "../../dns/zone/serial.ts";
-import { condense } from "../../serving/transfer/difference.ts";
+import { condenseSteps } from "../../serving/transfer/difference.ts";
 import type { TransferRecord, TransferStep } from "../../serving/transfer/receive.ts";
 import { readUpdates, serialWithUpdates, type UpdateLog } from "../../serving/transfer/updates.ts";
 import { readUpdatesFile } from "../../state/files/updates-file.ts";
-import { isSignedFile, rrsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
+import {
+  isSignedFile,
+  listFileRRsetsAt,
+  type ScannedFile,
+} from "../../state/merge/records/judge.ts";
 import type { OwnerChanges } from "../../state/store/journal-merge.ts";
 import {
+  countImportedSteps,
+  createJournalMark,
   type FoundJournal,
   type JournalMark,
-  markOf,
-  stepsTaken,
 } from "../../state/store/journal-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 
@@ -41,21 +45,21 @@ export function readJournal(path: string): ReadJournal | string | null {
 
   const log = readUpdates(octets, sha256);
   if (typeof log === "string") return log;
-  return { log, octets, mark: markOf(octets, log.size, log.steps.length) };
+  return { log, octets, mark: createJournalMark(octets, log.size, log.steps.length) };
 }
 
 /**
  * Returns the changes of the journal that neither the store nor the file has yet. `file.digest` is
  * the same as in a `FileRow`. Throws if the store cannot be read.
  */
-export function restOfJournal(
+export function findUnimportedJournalChanges(
   reader: StoreReader,
   { log, octets, mark }: ReadJournal,
   file: ScannedFile & { readonly apex: string; readonly digest: string },
 ): FoundJournal {
   const { apex, digest } = file;
-  const steps = log.steps.slice(stepsTaken(reader, apex, octets));
-  const soa = rrsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
+  const steps = log.steps.slice(countImportedSteps(reader, apex, octets));
+  const soa = listFileRRsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
   const digestOctets = Buffer.from(digest, "hex");
   const isFlushed = log.flushed !== null && sameOctets(log.flushed, digestOctets);
 
@@ -66,7 +70,7 @@ export function restOfJournal(
   const serial = serialWithUpdates(log, digestOctets, inFile.serial);
   return {
     mark,
-    rest: { apex, file: inFile, serial, owners: groupChangesByOwner(file, condense(steps)) },
+    rest: { apex, file: inFile, serial, owners: groupChangesByOwner(file, condenseSteps(steps)) },
   };
 }
 
@@ -92,7 +96,7 @@ function groupChangesByOwner(file: ScannedFile, net: TransferStep): OwnerChanges
   return [...Map.groupBy(records, ({ owner }) => nameToText(owner)).values()].map(
     (ownerRecords) => {
       const { owner } = ownerRecords[0]!;
-      const inFile = rrsetsAt(file, owner).map(({ type, ttl, rdatas }) => {
+      const inFile = listFileRRsetsAt(file, owner).map(({ type, ttl, rdatas }) => {
         return { owner, type, ttl, rdatas: rdatas.map((rdata) => copyRdata(type, rdata)) };
       });
       const changes = [...Map.groupBy(ownerRecords, ({ type }) => type)].map(

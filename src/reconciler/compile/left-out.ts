@@ -9,7 +9,7 @@
 
 import { type Fault, hasError } from "../../base/common/faults.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { checkRow, doubtfulOwners } from "../../dns/zone/check-steered.ts";
+import { checkSteeredRow, listSuspectSteeredOwners } from "../../dns/zone/check-steered.ts";
 import { createFaultList } from "../../dns/zone/fault-list.ts";
 import type { Check } from "../../dns/zone/findings.ts";
 import { reportLeftOut } from "../../dns/zone/left-out.ts";
@@ -19,7 +19,7 @@ import { createSteeredTypes, type SteeredIndex, steeredName } from "../../dns/zo
 import type { ZoneValue } from "../../dns/zone/value.ts";
 
 /** Returns the steered names that stay, and a warning for each that is left out. */
-export function withoutUnfit(
+export function dropConflictingApiNames(
   { zone, index }: { readonly zone: ZoneValue; readonly index: ZoneIndex },
   steered: SteeredIndex,
 ): { readonly steered: SteeredIndex; readonly faults: readonly Fault[] } {
@@ -36,7 +36,9 @@ export function withoutUnfit(
   const kinds = [...steered.kinds];
   const kindOf = steered.kindOf.slice();
 
-  for (const owner of hasSignatures ? kindOf.keys() : doubtfulOwners(createCheck(), steered)) {
+  for (const owner of hasSignatures
+    ? kindOf.keys()
+    : listSuspectSteeredOwners(createCheck(), steered)) {
     const name = steeredName(steered, owner);
     const kind = kinds[kindOf[owner]!]!;
     const kept = kind.filter((row) => {
@@ -60,7 +62,7 @@ function findConflict(
   row: Kinds[number][number],
   hasSignatures: boolean,
 ): string | null {
-  checkRow(check, name, row);
+  checkSteeredRow(check, name, row);
   if (!hasError(check.faults) && !hasSignatures) return null;
   return check.faults[0]?.detail ?? "the zone is signed";
 }

@@ -18,7 +18,7 @@ import { explainShortage } from "../../base/system/budget/room.ts";
 import { readRegular, sizeOf } from "../../base/system/file.ts";
 import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
 import { writePieces } from "../../state/files/write-file.ts";
-import { type FileStamp, stampOf } from "./zone.ts";
+import { type FileStamp, readFileStamp } from "./zone.ts";
 
 /** The number of lines that could not be used, and the line number of the first. */
 interface SkippedLines {
@@ -52,7 +52,7 @@ export interface SavedList {
 }
 
 /** Collects the files that were read and the faults that were found while a map is compiled. */
-export interface Found {
+export interface MapFindings {
   readonly files: FileStamp[];
   readonly faults: Fault[];
   readonly bounds?: FileBounds | undefined;
@@ -75,7 +75,7 @@ export function readList<T extends SkippedLines>(
   file: string,
   kind: ListKind<T>,
   saved: SavedList,
-  { files, faults, bounds }: Found,
+  { files, faults, bounds }: MapFindings,
 ): T | null {
   if (file === "") {
     // The copy is deleted, or it would later be taken for the last good version of another list.
@@ -83,7 +83,7 @@ export function readList<T extends SkippedLines>(
     return null;
   }
 
-  files.push({ file, stamp: stampOf(file) });
+  files.push({ file, stamp: readFileStamp(file) });
   const place = { file, line: 0, column: 0 };
   const { octets, text, list, problem } = examineList(file, kind, saved.file, bounds);
 
@@ -125,7 +125,7 @@ function examineList<T extends SkippedLines>(
   // The reason why a line was skipped quotes that line, so it is withheld for a file outside the
   // bounds.
   const list: T = isOutside(bounds, file) ? { ...parsed, why: "" } : parsed;
-  return { octets, text, list, problem: problemIn(text, list, kind, savedFile) };
+  return { octets, text, list, problem: findListProblem(text, list, kind, savedFile) };
 }
 
 /** Reads the last good version of a list, with the day on which it was saved. Null if there is no usable one. */
@@ -140,7 +140,7 @@ function readFallback(savedFile: string, sizeMax: number, refusedText: string) {
 }
 
 /** Returns the reason why the list must not replace the previous one, or null. */
-export function problemIn<T extends SkippedLines>(
+export function findListProblem<T extends SkippedLines>(
   text: string,
   list: T,
   { problem, isForeign }: ListKind<T>,

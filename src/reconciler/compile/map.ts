@@ -14,26 +14,26 @@ import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { foldMap } from "../../steering/geo/build.ts";
 import {
   FEED_SIZE_MAX,
-  feedProblem,
+  findFeedProblem,
   type Geofeed,
   readGeofeed,
 } from "../../steering/geo/geofeed.ts";
 import { type Latency, readLatencies, SAMPLES_MIN } from "../../steering/geo/latency.ts";
 import {
-  doubtOf,
-  problemOf,
+  findResolverListProblem,
+  findResolverListWarning,
   type ResolverList,
   readResolvers,
 } from "../../steering/geo/resolvers.ts";
-import { withSizes } from "../../steering/geo/sizes.ts";
+import { addRegionSizes } from "../../steering/geo/sizes.ts";
 import type { FoldedMap, Region, WalkedDatabase } from "../../steering/geo/types.ts";
 import { readMmdb } from "../../steering/mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../../steering/resource/types.ts";
-import { builtinFile, downloadedFile } from "./builtin-map.ts";
-import { comesFolded, readFolded } from "./folded-file.ts";
-import { type Found, type ListKind, readList, savedListFile } from "./lists.ts";
-import { stateCodesOf } from "./state-codes.ts";
-import { type FileStamp, stampOf } from "./zone.ts";
+import { chooseBuiltinDatabase, downloadedFile } from "./builtin-map.ts";
+import { canUsePackagedFolding, readFolded } from "./folded-file.ts";
+import { type ListKind, type MapFindings, readList, savedListFile } from "./lists.ts";
+import { createStateCodeLookup } from "./state-codes.ts";
+import { type FileStamp, readFileStamp } from "./zone.ts";
 
 export interface MapJob {
   readonly map: GeoMap;
@@ -95,7 +95,7 @@ export function compileMap(job: MapJob): MapResult {
     id: map.id,
     latencies: latencies?.rows ?? [],
     built: buildMap(map.id, folded, sha256),
-    regions: withSizes(folded).map((region) =>
+    regions: addRegionSizes(folded).map((region) =>
       map.isRouted ? { ...region, isRouted: true } : region,
     ),
     faults,
@@ -111,17 +111,17 @@ export function compileMap(job: MapJob): MapResult {
  * Reads the databases and lists, and folds them into one partition. The packaged folding is used if
  * it fits the map.
  */
-function foldSources(job: MapJob, findings: Found): FoldedMap | null {
+function foldSources(job: MapJob, findings: MapFindings): FoldedMap | null {
   const { map } = job;
   const isBuiltin = map.isBuiltin && map.cityFile === "";
-  const geoFile = isBuiltin ? builtinFile(map) : map.cityFile || map.countryFile;
+  const geoFile = isBuiltin ? chooseBuiltinDatabase(map) : map.cityFile || map.countryFile;
   // The download is stamped even while it is not used, so that a new one is noticed.
   const futureDownload = isBuiltin && geoFile !== downloadedFile(map) ? downloadedFile(map) : "";
   for (const file of [futureDownload, geoFile, map.asnFile]) {
-    if (file !== "") findings.files.push({ file, stamp: stampOf(file) });
+    if (file !== "") findings.files.push({ file, stamp: readFileStamp(file) });
   }
 
-  const packaged = comesFolded(map) ? readFolded(map.defaultLocation) : null;
+  const packaged = canUsePackagedFolding(map) ? readFolded(map.defaultLocation) : null;
   if (packaged !== null) return packaged;
 
   const walked = [geoFile, map.asnFile].map((file) => (file === "" ? null : readMmdb(file)));
@@ -134,7 +134,7 @@ function foldSources(job: MapJob, findings: Found): FoldedMap | null {
     ...job,
     geo,
     asn,
-    stateCodes: stateCodesOf(geo),
+    stateCodes: createStateCodeLookup(geo),
     feeds: readFeeds(job, findings),
     ...(resolvers && { resolvers }),
   });
@@ -152,7 +152,7 @@ const RESOLVERS: ListKind<ResolverList> = {
   lack: "network or location",
   sizeMax: RESOLVERS_SIZE_MAX,
   read: readResolvers,
-  problem: problemOf,
+  problem: findResolverListProblem,
 };
 
 export const GEOFEED: ListKind<Geofeed> = {
@@ -160,11 +160,11 @@ export const GEOFEED: ListKind<Geofeed> = {
   lack: "network or country",
   sizeMax: FEED_SIZE_MAX,
   read: readGeofeed,
-  problem: feedProblem,
+  problem: findFeedProblem,
   isForeign: true,
 };
 
-function readFeeds({ map, keeps = false }: MapJob, findings: Found): Geofeed[] {
+function readFeeds({ map, keeps = false }: MapJob, findings: MapFindings): Geofeed[] {
   const { id, feedFiles = [], listFolder = "" } = map;
   return feedFiles.flatMap((file) => {
     // The copy is named after the base name, since the folder differs from one revision of a
@@ -178,7 +178,7 @@ function readFeeds({ map, keeps = false }: MapJob, findings: Found): Geofeed[] {
 function readResolverList(
   { map, keeps = false }: MapJob,
   geo: WalkedDatabase | null,
-  findings: Found,
+  findings: MapFindings,
 ): ResolverList | null {
   const { id, resolverFile = "", learnsResolvers = false, listFolder = "" } = map;
   // A learned list may be empty or missing, and its entries expire, so no last good version is
@@ -200,7 +200,7 @@ function readResolverList(
   const doubt =
     geo === null
       ? "the user addresses in this list have no effect without a country or city database"
-      : doubtOf(list);
+      : findResolverListWarning(list);
   if (doubt !== null) findings.faults.push(fault("MAP_RESOLVERS", place, doubt));
   return list;
 }

@@ -13,17 +13,17 @@ import { ownerName, typesAt } from "../../dns/zone/owner-index.ts";
 import { digest } from "../../runtime/keys/key-pair.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
-import { rrsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
-import { namesIn } from "../../steering/resource/steered-names.ts";
+import { listFileRRsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { steeredTypes } from "../review/addresses.ts";
-import { noEffects } from "../review/aliases.ts";
-import { childrenOf } from "../review/children.ts";
+import { listSteeredTypesAt } from "../review/addresses.ts";
+import { createAliasEffects } from "../review/aliases.ts";
+import { createChildZoneView } from "../review/children.ts";
 import { createHiddenNames } from "../review/hidden-names.ts";
-import { chainEnd, type RecordsAt, withZone, type Zones } from "../review/pointers.ts";
+import { findChainEnd, type RecordsAt, withZone, type Zones } from "../review/pointers.ts";
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
-import { resteered, zonesInTable } from "../review/served-names.ts";
-import { type NameTypes, reviewVersion, typesInTable } from "../review/versions.ts";
+import { withReplacedSteering, zonesInTable } from "../review/served-names.ts";
+import { type NameTypes, readTypesInTable, reviewVersion } from "../review/versions.ts";
 import { readChangedZone, type ZoneJob } from "./zone.ts";
 
 export interface ServedTable {
@@ -62,11 +62,13 @@ export interface ChangedZones {
  * Returns a lookup of all zones as they will be after a change. The file of a zone in `jobs` is
  * read only when it is looked up.
  */
-export function zonesAfter(
+export function createZonesAfterChange(
   { served, unknown, steering }: ChangedZones,
   jobs?: ReadonlyMap<string, NextZoneJob>,
 ): Zones {
-  const kept = resteered(zonesInTable(served.views, served.root), (apex) => steering.get(apex));
+  const kept = withReplacedSteering(zonesInTable(served.views, served.root), (apex) =>
+    steering.get(apex),
+  );
   const filesRead = new Map<string, RecordsAt | null>();
 
   return (name) => {
@@ -85,13 +87,13 @@ export function zonesAfter(
 }
 
 /** Follows each of `owners` to its addresses, unless `ends` has it already. */
-export function addEnds(
+export function addChainEnds(
   ends: Map<string, ChainEnd>,
   owners: readonly string[],
   zones: Zones,
 ): void {
   for (const owner of owners)
-    if (!ends.has(owner)) ends.set(owner, chainEnd(nameFromText(owner)!, zones));
+    if (!ends.has(owner)) ends.set(owner, findChainEnd(nameFromText(owner)!, zones));
 }
 
 /** `owners`: the names whose types and ends the caller needs. `others`: all zones after the change. */
@@ -105,21 +107,21 @@ export function reviewNextZone(
   const types = new Map<string, readonly number[]>();
   const ends = new Map<string, ChainEnd>();
   const overrides = overridden.length > 0;
-  const result = { aliases: noEffects(), repointed: [], faults, overrides, types, ends };
+  const result = { aliases: createAliasEffects(), repointed: [], faults, overrides, types, ends };
   if (zone === null) return { ...result, harms: [] };
 
   const { value } = zone;
-  const children = childrenOf(views, () => root, value.apex, digest);
+  const children = createChildZoneView(views, () => root, value.apex, digest);
   const next = createFileTypeLookup(zone, job);
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
   for (const owner of owners) types.set(owner, recordsAt(nameFromText(owner)!));
-  addEnds(ends, owners, withZone(others, value.apex, next));
+  addChainEnds(ends, owners, withZone(others, value.apex, next));
 
   // A child zone hides new names below its apex, also in a zone that is not served yet.
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
   const childApexes = new Set(job.children);
   const hidden = createHiddenNames(job.apex, (name) => childApexes.has(name));
-  const servedAt = (owner: Uint8Array) => typesInTable(views, served, owner);
+  const servedAt = (owner: Uint8Array) => readTypesInTable(views, served, owner);
   for (const owner of childApexes.size > 0 ? listOwners(zone) : [])
     hidden.addRecords(owner, (name) => servedAt(name).records, recordsAt);
   if (served === null) return { ...result, harms: hidden.harms() };
@@ -137,7 +139,7 @@ export function reviewNextZone(
   return { ...result, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
 }
 
-/** The counterpart of `typesInTable` for a zone that is not built. */
+/** The counterpart of `readTypesInTable` for a zone that is not built. */
 function createFileTypeLookup(
   zone: ScannedFile,
   job: NextZoneJob,
@@ -146,10 +148,12 @@ function createFileTypeLookup(
   return (owner) => {
     const records = typesAt(zone, owner);
     const findRdatas = (type = 0) =>
-      records.includes(type) ? rrsetsAt(zone, owner).find((set) => set.type === type)!.rdatas : [];
+      records.includes(type)
+        ? listFileRRsetsAt(zone, owner).find((set) => set.type === type)!.rdatas
+        : [];
     return {
       records,
-      steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
+      steered: job.steered.length === 0 ? [] : listSteeredTypesAt(job, nameToText(owner)),
       target: findRdatas(records.find(isPointer))[0] ?? null,
       dname: findRdatas(Type.DNAME)[0] ?? null,
       ds: findRdatas(Type.DS),
@@ -179,6 +183,6 @@ function collectParents(zone: ScannedFile, { steered }: NextZoneJob): Set<string
   };
 
   for (const owner of listOwners(zone)) addParents(owner);
-  for (const { owner } of namesIn(steered)) addParents(nameFromText(owner)!);
+  for (const { owner } of iterateSteeredNames(steered)) addParents(nameFromText(owner)!);
   return parents;
 }

@@ -27,7 +27,7 @@ import {
   type Writer,
 } from "../../serving/table/build/writer.ts";
 import { joinDigests } from "../../serving/table/digest.ts";
-import { openSegment } from "../../serving/table/open/open.ts";
+import { verifySegment } from "../../serving/table/open/open.ts";
 import { viewsOf } from "../../serving/table/reader.ts";
 import { loadNativeZones, type NativeZones } from "./native-zones.ts";
 import type { StoreJob } from "./stored-rows.ts";
@@ -93,7 +93,7 @@ export function packZones(
 ): PackedZones {
   const count = job.apexes.length;
   const stored = readStoredZones(job);
-  if (stored === null) return packNothing(count);
+  if (stored === null) return createEmptyPack(count);
 
   // In a smaller table a zone may be refused for its size.
   const usableNative =
@@ -102,7 +102,7 @@ export function packZones(
   const w = spareWriter ?? createWriter();
   spareWriter = null;
   skip(w, SEGMENT_ALIGN);
-  const { at, endsLine } = packNothing(count);
+  const { at, endsLine } = createEmptyPack(count);
   const packing: Packing = {
     job,
     w,
@@ -180,7 +180,7 @@ function packWithTypeScript(packing: Packing, i: number, hasRows: boolean): void
 }
 
 /** The result in which no zone is packed. */
-export function packNothing(count: number): PackedZones {
+export function createEmptyPack(count: number): PackedZones {
   return {
     octets: new Uint8Array(SEGMENT_ALIGN),
     at: new Uint32Array(count + 1).fill(SEGMENT_ALIGN),
@@ -237,7 +237,7 @@ function putZone(w: Writer, zone: BuiltZone): boolean {
   for (const [i, { octets }] of denial.segments.entries()) putLeaf(ZONE_DENIALS, i, octets, false);
 
   const views = viewsOf(w.octets);
-  if (unverified.every((ref) => openSegment(views, ref) === null)) return true;
+  if (unverified.every((ref) => verifySegment(views, ref) === null)) return true;
   rewind(w, start);
   return false;
 }

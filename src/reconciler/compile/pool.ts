@@ -68,7 +68,7 @@ export function beginPool(entry: URL, control: SharedArrayBuffer | null = null):
 /**
  * Hands the pool that `beginPool` has made for `entry` over to the caller. Null if there is none.
  */
-export function begunPool(entry: URL): Piscina | null {
+export function takeBegunPool(entry: URL): Piscina | null {
   const pool = earlyPools.get(entry.href) ?? null;
   earlyPools.delete(entry.href);
   return pool;
@@ -103,7 +103,7 @@ interface Slot {
  * no pool.
  */
 export function createPools(entry: URL): Pools {
-  const main: Slot = { pool: begunPool(entry), tasks: new Set() };
+  const main: Slot = { pool: takeBegunPool(entry), tasks: new Set() };
   const spare: Slot = { pool: null, tasks: new Set() };
   const isOccupied = () => main.tasks.values().some((task) => task.longFrom <= performance.now());
 

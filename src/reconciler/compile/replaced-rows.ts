@@ -13,7 +13,11 @@ import { checkFittedZone } from "../../dns/zone/check.ts";
 import { type RRset } from "../../dns/zone/records.ts";
 import { refusesStrict } from "../../dns/zone/strict.ts";
 import { isChallengeName } from "../../state/merge/records/export-line.ts";
-import { isSignedFile, rrsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
+import {
+  isSignedFile,
+  listFileRRsetsAt,
+  type ScannedFile,
+} from "../../state/merge/records/judge.ts";
 import { readZonePast } from "../../state/merge/records/past.ts";
 import { mergeRRset } from "../../state/merge/records/rrset.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
@@ -26,10 +30,10 @@ import {
   rowKey,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
-import { packedNames } from "../../steering/resource/steered-names.ts";
+import { toPackedNames } from "../../steering/resource/steered-names.ts";
 import type { Steering, Zone } from "../../steering/resource/types.ts";
-import { steeredIndex } from "./steered-owners.ts";
-import { readerOf, withRows } from "./stored-rows.ts";
+import { buildIndexOfSteeredNames } from "./steered-owners.ts";
+import { applyRowsAndSerial, getSharedStoreReader } from "./stored-rows.ts";
 import { readChangedZone } from "./zone.ts";
 
 export interface ReplacedRowsJob {
@@ -54,7 +58,7 @@ export interface ReplacedRows {
 /** Throws if the zone cannot be compared now. */
 export function findReplacedRows(job: ReplacedRowsJob): ReplacedRows {
   const old = openStoreReader(job.stateFolder, job.name);
-  const reader = readerOf(job.stateFolder);
+  const reader = getSharedStoreReader(job.stateFolder);
   try {
     return reader.consistently(() => compareStores(job, old, reader));
   } finally {
@@ -117,7 +121,8 @@ function mergeOldRows(
   const candidates: Candidate[] = [];
   for (const oldRow of readRRsetRows(oldStore, scope)) {
     const stored = reader.get({ scope, key: rowKey(oldRow) });
-    const served = rrsetsAt(present, oldRow.owner).find(({ type }) => type === oldRow.type) ?? null;
+    const served =
+      listFileRRsetsAt(present, oldRow.owner).find(({ type }) => type === oldRow.type) ?? null;
     // A row needs no merge if the cluster has the same records, or if it has changed nothing.
     if (baseOf(served) === baseOf(oldRow) || baseOf(oldRow) === oldRow.base) continue;
 
@@ -183,8 +188,14 @@ function selectValidOwners(
 function isZoneValidWithRows(zone: Zone, present: ScannedFile, rows: readonly RRsetRow[]): boolean {
   // Names that were steered by API give way to records, so they are left out of the check.
   const keepFileSteering = (steering: Steering) => steering.filter(({ isFromApi }) => !isFromApi);
-  const steered = steeredIndex(mapValues(packedNames(zone.steered), keepFileSteering));
-  const { value, index } = withRows({ ...present, apex: zone.apex, digest: "", steered }, rows, 1);
+  const steered = buildIndexOfSteeredNames(
+    mapValues(toPackedNames(zone.steered), keepFileSteering),
+  );
+  const { value, index } = applyRowsAndSerial(
+    { ...present, apex: zone.apex, digest: "", steered },
+    rows,
+    1,
+  );
   const faults = checkFittedZone(value, index, steered);
   return !hasError(faults) && !(zone.strict && faults.some(refusesStrict));
 }

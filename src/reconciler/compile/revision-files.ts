@@ -12,16 +12,16 @@ import { estimateScan } from "../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../base/system/budget/room.ts";
 import { sizeOf } from "../../base/system/file.ts";
 import { createScratchFolder } from "../../base/system/scratch.ts";
-import { lookAhead } from "../../dns/zone/ahead.ts";
-import { exportMarkOf } from "../../state/config/export-mark.ts";
+import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
+import { readExportMark } from "../../state/config/export-mark.ts";
 import { expandFolders } from "../../state/config/folders.ts";
 import { parseConfig, withCutNames } from "../../state/config/steer-cut.ts";
 import {
-  changedTree,
+  applyTreeChanges,
   FILES_FOLDER,
   type FileDigest,
-  isInside,
-  loadedTree,
+  isSafeRelativePath,
+  parseStampTree,
   SHARED_CONFIG_NAME,
   SHARED_LOADED,
   type Tree,
@@ -68,22 +68,22 @@ export function createScratch(stateFolder?: string) {
 }
 
 /** The files of the revision that a server has loaded. */
-export function presentTree(stateFolder: string): Tree {
+export function readLoadedTree(stateFolder: string): Tree {
   const list = join(stateFolder, SHARED_LOADED);
-  return loadedTree(existsSync(list) ? readFileSync(list, "utf8") : "");
+  return parseStampTree(existsSync(list) ? readFileSync(list, "utf8") : "");
 }
 
 /**
  * Opens the server's loaded revision with `changes` applied. A file that the server lacks reads as
  * empty, and is added to `missing`.
  */
-export function nextRevision(
+export function openNextRevision(
   stateFolder: string,
   changes: TreeChanges,
   missing: Set<FileDigest>,
 ): RevisionSource {
   return {
-    tree: changedTree(presentTree(stateFolder), changes),
+    tree: applyTreeChanges(readLoadedTree(stateFolder), changes),
     async read(digest) {
       const file = join(stateFolder, FILES_FOLDER, digest);
       // The file is copied, and then read and scanned once more.
@@ -112,7 +112,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   const raw = withDefaultMap((value ?? {}) as Written);
   const hasFolders = raw["zoneFolders"] !== undefined;
   // The zones of a folder follow from its file names, so empty files are enough.
-  for (const path of hasFolders ? [...tree.keys()].filter(isInside) : []) {
+  for (const path of hasFolders ? [...tree.keys()].filter(isSafeRelativePath) : []) {
     scratch.write(join(name, path), new Uint8Array());
   }
 
@@ -130,7 +130,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   if (hasError(decodeFaults) || hasError(checkState(decoded, raw, placeOf))) return null;
 
   return {
-    state: { ...withCutNames(decoded.state, blocks), ...exportMarkOf(octets) },
+    state: { ...withCutNames(decoded.state, blocks), ...readExportMark(octets) },
     raw,
     pathOf: ({ file }) => relative(root, file),
   };
@@ -163,7 +163,7 @@ const FILE_SECTIONS = ["keys", "remotes", "probes", "loads", "maps", "sources"];
 export async function readNextConfig({ stateFolder, changes, text }: NextConfigJob) {
   const missing = new Set<FileDigest>();
   const source = {
-    ...nextRevision(stateFolder, changes, missing),
+    ...openNextRevision(stateFolder, changes, missing),
     ...(text && { read: async () => text }),
   };
   const config = await readRevisionConfig(source).finally(source.scratch.remove);
@@ -173,12 +173,12 @@ export async function readNextConfig({ stateFolder, changes, text }: NextConfigJ
     state: { ...config.state, zones },
     raw: Object.fromEntries(writtenSections.map((name) => [name, config.raw[name]])),
     fileSections: Object.fromEntries(FILE_SECTIONS.map((name) => [name, config.raw[name]])),
-    paths: pathsOf(zones, config.pathOf),
+    paths: mapZonePaths(zones, config.pathOf),
   };
   return { next, missing: [...missing] };
 }
 
-export function pathsOf(
+export function mapZonePaths(
   zones: readonly Zone[],
   pathOf: (zone: Zone) => string,
 ): Map<string, string> {
@@ -194,10 +194,10 @@ export async function fetchZone(source: RevisionSource, first: string): Promise<
   // The set grows during the loop, as `$INCLUDE` lines are found.
   const paths = new Set([first]);
   for (const path of paths) {
-    if (!tree.has(path) || !isInside(path)) continue;
+    if (!tree.has(path) || !isSafeRelativePath(path)) continue;
     const octets = await read(tree.get(path)!);
     scratch.write(join(name, path), octets);
-    lookAhead(octets, (included) => {
+    estimateDirectiveOutput(octets, (included) => {
       paths.add(join(dirname(path), included));
       return 0;
     });
@@ -205,6 +205,6 @@ export async function fetchZone(source: RevisionSource, first: string): Promise<
 
   // The review does not read a zone file of the server, and reports it as missing.
   return scratch.pathOf(
-    isInside(first) ? join(name, first) : join(name, "file outside the revision"),
+    isSafeRelativePath(first) ? join(name, first) : join(name, "file outside the revision"),
   );
 }

@@ -15,7 +15,7 @@ import { rdataToText } from "../../dns/protocol/rdata.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
 import { openSource, type Source } from "../../serving/sign/source.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
-import { judgeRows, overrideText, rrsetText } from "../../state/merge/records/judge.ts";
+import { describeOverride, judgeRows, rrsetText } from "../../state/merge/records/judge.ts";
 import { isOverride } from "../../state/merge/records/judge-rrset.ts";
 import { readZonePast } from "../../state/merge/records/past.ts";
 import type { FileDigest, TreeChanges } from "../../state/revision/revision.ts";
@@ -28,22 +28,22 @@ import {
 } from "../../state/store/zone-rows.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { addEffects, noEffects } from "../review/aliases.ts";
+import { createAliasEffects, mergeAliasEffects } from "../review/aliases.ts";
 import type { SignedZone } from "../review/signed-zones.ts";
-import { servedSource, signingFindings } from "../review/signing.ts";
+import { findSigningFaults, openServedSource } from "../review/signing.ts";
 import {
-  addEnds,
+  addChainEnds,
   type ChangedZones,
+  createZonesAfterChange,
   type NextZoneJob,
   type NextZoneReview,
   reviewNextZone,
   type ServedTable,
-  zonesAfter,
 } from "./next-zone.ts";
-import { fetchZone, nextRevision } from "./revision-files.ts";
-import { steeredIndex } from "./steered-owners.ts";
-import { unexportedIn } from "./stored-rows.ts";
-import { compileZone, type FileStamp, readZone, stampOf, type ZoneJob } from "./zone.ts";
+import { fetchZone, openNextRevision } from "./revision-files.ts";
+import { buildIndexOfSteeredNames } from "./steered-owners.ts";
+import { createUnexportedTest } from "./stored-rows.ts";
+import { compileZone, type FileStamp, readFileStamp, readZone, type ZoneJob } from "./zone.ts";
 
 export interface NextZone
   extends Pick<NextZoneJob, "apex" | "steered" | "aliases" | "children" | "verifiesZonemd"> {
@@ -97,12 +97,12 @@ export interface RevisionZones {
   readonly missing: FileDigest[];
 }
 
-export const noZones = (): RevisionZones => {
+export const createEmptyRevisionZones = (): RevisionZones => {
   return {
     overridden: [],
     harms: [],
     rejected: [],
-    aliases: noEffects(),
+    aliases: createAliasEffects(),
     faults: [],
     types: new Map(),
     ends: new Map(),
@@ -120,12 +120,12 @@ const FAULTS_MAX = 1000;
 export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   const { stateFolder, changes } = job;
   const missing = new Set<FileDigest>();
-  const source = nextRevision(stateFolder, changes, missing);
+  const source = openNextRevision(stateFolder, changes, missing);
   const reader = openStoreReader(stateFolder);
   // The first call creates the folder.
   const folderOfCopy = () => source.scratch.pathOf(source.name);
   const boundsOfCopy = () => ({ ...job.bounds, folder: folderOfCopy() });
-  const result = noZones();
+  const result = createEmptyRevisionZones();
 
   try {
     // A first pass finds all missing files, so that the client can send them at once.
@@ -172,7 +172,7 @@ function reviewZones(
   zones: readonly NextZone[],
   folderOfCopy: () => string,
 ): ReadonlyMap<string, string> {
-  const others = zonesAfter(job, jobs);
+  const others = createZonesAfterChange(job, jobs);
   const newFiles = new Map<string, string>();
   for (const zone of zones) {
     const { apex, owners, keepsFile } = zone;
@@ -186,7 +186,7 @@ function reviewZones(
     if (review.overrides && zoneJob.file !== "")
       for (const line of listOverriddenRows(reader, zoneJob)) result.overridden.push(line);
   }
-  addEnds(result.ends, job.owners, others);
+  addChainEnds(result.ends, job.owners, others);
   return newFiles;
 }
 
@@ -202,7 +202,7 @@ function reviewSignedZones(
     const store = findStore(reader, job.stateFolder, apex);
     const records = openNextSource(job.served, signed.zone, file, { store, bounds });
     const place = { file: signed.path, line: 0, column: 0 };
-    result.faults.push(...signingFindings(signed, records, place).slice(0, FAULTS_MAX));
+    result.faults.push(...findSigningFaults(signed, records, place).slice(0, FAULTS_MAX));
   }
 }
 
@@ -218,7 +218,7 @@ function addReview(result: RevisionZones, zone: NextZone, review: NextZoneReview
   if (keepsFile) return;
 
   result.harms.push(...review.harms);
-  addEffects(result.aliases, review.aliases);
+  mergeAliasEffects(result.aliases, review.aliases);
   result.edited.add(apex);
   for (const [owner, types] of review.types) result.types.set(owner, types);
   append(result.repointed, review.repointed);
@@ -238,7 +238,7 @@ function openNextSource(
   file: string | null,
   sources: Pick<ZoneJob, "store" | "bounds">,
 ): Source | null {
-  if (file === null) return servedSource(views, root, zone.apex);
+  if (file === null) return openServedSource(views, root, zone.apex);
 
   const { built } = compileZone({
     ...zone,
@@ -258,7 +258,11 @@ function isServedFrom(
   { files: [mainFile, included] }: NextZone,
   digest: FileDigest | undefined,
 ): boolean {
-  if (mainFile === undefined || included !== undefined || stampOf(mainFile.file) !== mainFile.stamp)
+  if (
+    mainFile === undefined ||
+    included !== undefined ||
+    readFileStamp(mainFile.file) !== mainFile.stamp
+  )
     return false;
 
   const octets = readRegular(mainFile.file);
@@ -274,13 +278,13 @@ function* listOverriddenRows(
   if (zone === null) return;
 
   const scope = zoneScope(apex);
-  const isUnexported = unexportedIn(steeredIndex([]));
+  const isUnexported = createUnexportedTest(buildIndexOfSteeredNames([]));
   const rows = readRRsetRows(reader, scope);
   const past = readZonePast(reader, scope, { ...changed, isUnexported });
   for (const verdict of judgeRows(zone, rows, past)) {
     if (verdict.fate === "overridden") yield describeRow(verdict.row);
     else if (verdict.lostChange) yield describeRow(verdict.lostChange);
-    else if (isOverride(verdict)) yield overrideText(verdict);
+    else if (isOverride(verdict)) yield describeOverride(verdict);
   }
 }
 

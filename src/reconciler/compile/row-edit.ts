@@ -16,7 +16,7 @@ import { serialNewer, soaWithSerial } from "../../dns/zone/serial.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
-import { editZone, withVerifiedShards } from "../../serving/table/edit/edit-zone.ts";
+import { editZone, verifyEditedShards } from "../../serving/table/edit/edit-zone.ts";
 import { wholeNode, zoneNode, zoneSoa } from "../../serving/table/zone-records.ts";
 import { decodeCounter, type Row } from "../../state/store/transaction.ts";
 import {
@@ -78,7 +78,7 @@ function mayCountChildren({ key, value }: Row): boolean {
  */
 export function editRowsVerified(job: RowsJob): RowEdit | null {
   const edit = editRows(job);
-  return edit?.built ? { ...edit, built: withVerifiedShards(edit.built) } : edit;
+  return edit?.built ? { ...edit, built: verifyEditedShards(edit.built) } : edit;
 }
 
 /** Returns null if the zone has to be compiled as a whole. Throws if a row is damaged. */

@@ -16,11 +16,11 @@ import { createWriter, skip, type Writer } from "../../serving/table/build/write
 import { PackedZone } from "../../serving/table/packed-zone.ts";
 import { viewsOf } from "../../serving/table/reader.ts";
 import { isSecondary, verifiesZonemd } from "../../steering/resource/roles.ts";
-import type { CompiledZone, Wanted } from "./batches.ts";
+import type { CompiledZone, ZoneToCompile } from "./batches.ts";
 import { loadNativeZones } from "./native-zones.ts";
 
 /** The result of a secondary before its first transfer; null for any other zone. */
-export function compileUnreceived(zone: Wanted): CompiledZone | null {
+export function compileUnreceived(zone: ZoneToCompile): CompiledZone | null {
   const { apex, file } = zone;
   if (!isSecondary(zone) || zone.unsaved !== undefined || !isMissing(file)) return null;
 
@@ -38,7 +38,7 @@ function isMissing(file: string): boolean {
 }
 
 /** The result of a secondary whose file the addon compiles; null for any other zone. */
-export function compileReceived(zone: Wanted, tableOctets: number): CompiledZone | null {
+export function compileReceived(zone: ZoneToCompile, tableOctets: number): CompiledZone | null {
   const { apex, file } = zone;
   if (!isSecondary(zone) || zone.unsaved !== undefined) return null;
   if (zone.steered.length > 0 || zone.aliases || verifiesZonemd(zone)) return null;

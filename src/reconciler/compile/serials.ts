@@ -23,7 +23,7 @@ export interface ZoneVersion {
  * Returns one warning or none. `filesBefore` are the files that `before` was read from, if they are
  * known.
  */
-export function serialFaults(
+export function warnOfUnraisedSerial(
   before: ZoneVersion | null,
   filesBefore: readonly FileStamp[] | undefined,
   { built, files }: Pick<CompiledZone, "built" | "files">,

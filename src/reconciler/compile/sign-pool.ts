@@ -12,7 +12,7 @@ import { collectIfLarge } from "../../base/system/garbage.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { keptZone } from "../../serving/table/kept-zone.ts";
+import { builtZoneFromTable } from "../../serving/table/kept-zone.ts";
 import type { SignedFacts } from "../../serving/table/signed-facts.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
 import { callHelper, followSignal, growLater, type Task, THREADS } from "./pool.ts";
@@ -53,7 +53,8 @@ export async function signInPool(
 ): Promise<Result<BuiltZone>> {
   const abort = followSignal(signal);
   const { inForce } = job;
-  const source = job.source ?? keptZone({ ...inForce!, header: sourceOf(inForce!.header) });
+  const source =
+    job.source ?? builtZoneFromTable({ ...inForce!, header: sourceOf(inForce!.header) });
   const links = THREADS > 1 && isLargeSigning(job) ? createWorkLinks() : null;
   const link = links?.leader ?? null;
 

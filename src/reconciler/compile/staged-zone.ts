@@ -8,7 +8,7 @@ import { ownerName, typesAt } from "../../dns/zone/owner-index.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import { isSignedFile } from "../../state/merge/records/judge.ts";
-import { typesInTable } from "../review/versions.ts";
+import { readTypesInTable } from "../review/versions.ts";
 import type { ServedTable } from "./next-zone.ts";
 import { readChangedZone, type ZoneJob } from "./zone.ts";
 
@@ -42,7 +42,7 @@ export function compareStagedZone({
   const { value, index } = zone;
   const before = sourceZone(served.views, served.root, value.apex);
   const noteAddedTypes = (owner: Uint8Array): void => {
-    const { records } = typesInTable(served.views, before, owner);
+    const { records } = readTypesInTable(served.views, before, owner);
     const types = typesAt(zone, owner).filter((type) => !records.includes(type));
     if (types.length > 0) added.set(nameToText(owner), types);
   };

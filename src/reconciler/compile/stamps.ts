@@ -7,7 +7,7 @@ import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
  * Returns modification time, size, change time and inode, or "" if the file cannot be examined. The
  * change time cannot be set, so it reveals an edit after which the modification time was put back.
  */
-export function stampOf(file: string): string {
+export function readFileStamp(file: string): string {
   try {
     const stats = statSync(file, { bigint: true, throwIfNoEntry: false });
     return stats === undefined ? "" : stampText(stats);
@@ -23,9 +23,9 @@ export const MANY_FILES = 32;
  * Returns the stamp of each file. For many files the addon is used, which avoids a `Stats` object
  * for each.
  */
-export function stampsOf(files: readonly string[]): string[] {
+export function readFileStamps(files: readonly string[]): string[] {
   const nativeStamps = files.length < MANY_FILES ? undefined : currentAddon()?.stampFiles(files);
-  return files.map((file, i) => nativeStamps?.[i] || stampOf(file));
+  return files.map((file, i) => nativeStamps?.[i] || readFileStamp(file));
 }
 
 /** Joined and not concatenated: a concatenated string keeps its parts, at five times the memory. */

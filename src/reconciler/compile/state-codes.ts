@@ -10,7 +10,7 @@
  *       one code. A rule that uses such a code is then reported.
  */
 import { createRequire } from "node:module";
-import { hasStateCodes, type StateCodes, stateCode } from "../../steering/geo/states.ts";
+import { findStateCode, hasStateCodes, type StateCodes } from "../../steering/geo/states.ts";
 import type { WalkedDatabase } from "../../steering/geo/types.ts";
 
 /** Words for the kind of a state, which one source includes in the name and another does not. */
@@ -49,10 +49,10 @@ function listLookupKeys(country: string, name: string): readonly string[] {
   return [`${country} ${keepLetters(text)}`, `${country}~${keepLetters(text.replace(KINDS, ""))}`];
 }
 
-export function stateCodesOf(database: WalkedDatabase | null): StateCodes {
+export function createStateCodeLookup(database: WalkedDatabase | null): StateCodes {
   let codes: ReadonlyMap<string, string> | undefined;
   return (country, name) => {
-    if (hasStateCodes(country)) return stateCode(country, name);
+    if (hasStateCodes(country)) return findStateCode(country, name);
     if (!isName(name)) return null;
     codes ??= matchNames(database!);
     return codes.get(`${country} ${name}`) ?? null;

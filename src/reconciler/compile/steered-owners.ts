@@ -37,7 +37,7 @@ export function steeredSize(names: SteeredNames): number {
  * Builds the index of the names. `make` allocates its memory, if the zone is shared between
  * threads.
  */
-export function steeredIndex(names: SteeredNames, make?: MakeBuffer): SteeredIndex {
+export function buildIndexOfSteeredNames(names: SteeredNames, make?: MakeBuffer): SteeredIndex {
   if (!isPacked(names)) return indexSteered(names.map(steeredOwner));
 
   // On the wire a name is no longer than its text with the newline.

@@ -14,9 +14,9 @@ import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone } from "../../serving/table/edit/edit-zone.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { stampOf } from "./stamps.ts";
+import { readFileStamp } from "./stamps.ts";
 import type { ZoneResult } from "./zone.ts";
-import { steeringEdits, type ZoneInForce } from "./zone-source.ts";
+import { listSteeringEdits, type ZoneInForce } from "./zone-source.ts";
 
 /**
  * Returns the basis of the zone in force, if that has all rows and none of them belongs to
@@ -70,10 +70,11 @@ export function createSteeringEditor(): SteeringEditor {
       if (last === undefined || last.zone.file !== zone.file || zone.strict) return null;
 
       const { files, recordCount } = last;
-      const inForce = files.every(({ file, stamp }) => stampOf(file) === stamp) && inForceNow();
+      const inForce =
+        files.every(({ file, stamp }) => readFileStamp(file) === stamp) && inForceNow();
       if (!inForce) return null;
 
-      const edits = steeringEdits(last.zone.steered, zone.steered, inForce.policies) ?? [];
+      const edits = listSteeringEdits(last.zone.steered, zone.steered, inForce.policies) ?? [];
       const owners = edits.map(({ owner }) => owner);
       const basis = edits.length === 0 ? null : settled(apex, owners);
       if (basis === null) return null;

@@ -10,9 +10,9 @@ import { nameToText } from "../../dns/protocol/names.ts";
 import type { Rebase } from "../../runtime/dataplane/transfer-link.ts";
 import { staleExportText } from "../../state/merge/records/export-line.ts";
 import {
+  describeOverride,
   judgeRows,
-  overrideText,
-  rrsetsAt,
+  listFileRRsetsAt,
   type ScannedFile,
 } from "../../state/merge/records/judge.ts";
 import { isChange, isOverride, type Verdict } from "../../state/merge/records/judge-rrset.ts";
@@ -20,14 +20,14 @@ import {
   type ChangedFile,
   decodeTaken,
   encodeTaken,
-  putApplied,
+  putAppliedExport,
   putKnownFile,
   putTaken,
   putTtls,
   readZonePast,
   type ZonePast,
 } from "../../state/merge/records/past.ts";
-import { goneBefore } from "../../state/merge/records/seen.ts";
+import { createLongGoneTest } from "../../state/merge/records/seen.ts";
 import { createPacker } from "../../state/store/packed-puts.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Put } from "../../state/store/transaction.ts";
@@ -109,7 +109,7 @@ function collectVerdicts(
     const { row, fate, stored } = verdict;
     const key = rowKey(row);
     nextPast.add(key, verdict);
-    if (isOverride(verdict)) overridden.push(overrideText(verdict));
+    if (isOverride(verdict)) overridden.push(describeOverride(verdict));
     if (fate !== "counts") {
       if (stored !== undefined) droppedKeys.push(key);
       continue;
@@ -125,7 +125,7 @@ function collectVerdicts(
     mergedRows.add(key, encodeRRset(row));
     writtenCount += 1;
     if (stored !== undefined) rewrittenKeys.push(key);
-    for (const { ttl } of rrsetsAt(file, row.owner)) baseTtls.add(ttl);
+    for (const { ttl } of listFileRRsetsAt(file, row.owner)) baseTtls.add(ttl);
   }
 
   return {
@@ -167,7 +167,7 @@ function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: Z
   /** `after` is encoded as if the file lacked nothing. It is missing for an untouched row, and null for a deleted one. */
   const drafts = createPacker<[key: string, before: string | null, after?: string | null]>();
   const lackedVersions = new Set<number>();
-  const isGone = goneBefore(past.files);
+  const isGone = createLongGoneTest(past.files);
 
   return {
     add(key: string, { taken = [], takenText = null, isUntouched }: Verdict): void {
@@ -182,7 +182,7 @@ function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: Z
         if (isAhead && version !== undefined) lackedVersions.add(version);
     },
     *puts(): Generator<Put> {
-      yield* putApplied(reader, scope, file.exported);
+      yield* putAppliedExport(reader, scope, file.exported);
       if (drafts.finish().length === 0 && !past.isCluster) return;
 
       const lacks = [...lackedVersions];

@@ -31,12 +31,12 @@ import {
 import type { Rebase, ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import { isChallengeName } from "../../state/merge/records/export-line.ts";
 import {
+  computeServedSerial,
   isSignedFile,
   laterSerial,
-  rrsetsAt,
+  listFileRRsetsAt,
+  readFileSerial,
   type ScannedFile,
-  serialIn,
-  serialOf,
 } from "../../state/merge/records/judge.ts";
 import type { ChangedFile } from "../../state/merge/records/past.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
@@ -75,7 +75,7 @@ const readers = new Map<string, StoreReader>();
  * Returns this thread's connection to the store. It closes in the next microtask, so the zones of a
  * batch share it and an idle thread has none.
  */
-export function readerOf(stateFolder: string): StoreReader {
+export function getSharedStoreReader(stateFolder: string): StoreReader {
   const existing = readers.get(stateFolder);
   if (existing !== undefined) return existing;
 
@@ -90,7 +90,7 @@ export function readerOf(stateFolder: string): StoreReader {
 
 /** Reads the head of a zone, and none of its RRsets. Throws if the store cannot be read. */
 export function peekRows({ stateFolder }: StoreJob, apex: string): ZoneHead & { resets: number } {
-  const reader = readerOf(stateFolder);
+  const reader = getSharedStoreReader(stateFolder);
   return reader.consistently(() => {
     const head = readZoneHead(reader, zoneScope(apex));
     return { ...head, resets: head.version === 0 ? 0 : reader.head().resets };
@@ -108,12 +108,12 @@ export function overlayRows(
   file: OverlayInput,
   onMany: () => void,
 ): Overlaid | Fault {
-  const reader = readerOf(job.stateFolder);
+  const reader = getSharedStoreReader(job.stateFolder);
   return reader.consistently(() => {
     const head = peekRows(job, file.apex);
     const scope = zoneScope(file.apex);
     const rows = () => readRRsetRows(reader, scope, onMany);
-    const fileSerial = serialIn(file) ?? head.serial;
+    const fileSerial = readFileSerial(file) ?? head.serial;
     const isChanged = head.file !== null && head.file.digest !== file.digest;
 
     const revisionFault = isChanged ? refuseEarlierFile(job, head, file.apex) : null;
@@ -128,7 +128,7 @@ export function overlayRows(
     const next = isSignedFile(file) ? fileSerial : chooseSerial(head, file.digest, fileSerial, job);
     // In a cluster, a merge that rewrites rows skips one serial (merged-serial).
     const serial = writes.isMerged && job.revision !== undefined ? nextCount(next) : next;
-    const { value, index } = withRows(file, counted, serial);
+    const { value, index } = applyRowsAndSerial(file, counted, serial);
 
     // The store needs a write if it has another file or another serial.
     const { version, resets } = head;
@@ -157,12 +157,12 @@ function mergeWithFile(
   rows: () => Iterable<RRsetRow>,
 ): Rebased {
   const isFlushed = head.file?.flushed === file.digest;
-  const changedFile = { ...file, isUnexported: unexportedIn(file.steered) };
+  const changedFile = { ...file, isUnexported: createUnexportedTest(file.steered) };
   return rebaseRows({ reader, scope, file: changedFile, isFlushed, onMany }, rows);
 }
 
 /** Returns a test for the rows that an export leaves out: those that steering hides, and ACME challenges. */
-export function unexportedIn(steered: Steered): (row: RRset) => boolean {
+export function createUnexportedTest(steered: Steered): (row: RRset) => boolean {
   let types: ReturnType<typeof createSteeredTypes> | undefined;
   return ({ owner, type }) => {
     types ??= createSteeredTypes(steered);
@@ -171,7 +171,11 @@ export function unexportedIn(steered: Steered): (row: RRset) => boolean {
 }
 
 /** Returns the zone with `rows` in place of its own RRsets, and with this serial. */
-export function withRows(file: OverlayInput, rows: Iterable<RRset>, serial: number): ScannedFile {
+export function applyRowsAndSerial(
+  file: OverlayInput,
+  rows: Iterable<RRset>,
+  serial: number,
+): ScannedFile {
   const value = replaceRRsets(file, rows);
   const zone = { value, index: indexZone(value) };
   writeSerial(zone, serial);
@@ -179,7 +183,7 @@ export function withRows(file: OverlayInput, rows: Iterable<RRset>, serial: numb
 }
 
 function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
-  const serial = serialOf(head, { digest, serial: inFile });
+  const serial = computeServedSerial(head, { digest, serial: inFile });
   if (floor === undefined || head.file === null) return serial;
 
   // The serial of the floor may be used again only for the same records.
@@ -241,6 +245,6 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
 
 /** Changes the SOA in place. The checks report a zone without one. */
 function writeSerial(zone: ScannedFile, serial: number): void {
-  const soa = rrsetsAt(zone, zone.value.apex).find(({ type }) => type === Type.SOA);
+  const soa = listFileRRsetsAt(zone, zone.value.apex).find(({ type }) => type === Type.SOA);
   for (const rdata of soa?.rdatas ?? []) rdata.set(soaWithSerial(rdata, serial));
 }

@@ -11,7 +11,7 @@
 import { Type } from "../../dns/protocol/iana.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import { decodeFile, FILE_KEY, NO_FILE, zoneScope } from "../../state/store/zone-rows.ts";
-import { readerOf, type StoreJob } from "./stored-rows.ts";
+import { getSharedStoreReader, type StoreJob } from "./stored-rows.ts";
 import { QUICK_SIZE_MAX } from "./zone.ts";
 
 export interface StoredText {
@@ -31,7 +31,7 @@ export function readStoredTexts(
   apexes: readonly string[],
   files: readonly string[],
 ): Map<number, StoredText | null> {
-  const reader = readerOf(stateFolder);
+  const reader = getSharedStoreReader(stateFolder);
   const scopes = apexes.map((apex) => zoneScope(apex));
   return reader.consistently(() => {
     const fileless = floor === undefined ? [...files.keys()].filter((i) => files[i] === "") : [];

@@ -13,17 +13,17 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
 import { mergeJournal } from "../../state/merge/records/journal.ts";
-import { laterSerial, rrsetsAt } from "../../state/merge/records/judge.ts";
+import { laterSerial, listFileRRsetsAt } from "../../state/merge/records/judge.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
-import { type ReadJournal, readJournal, restOfJournal } from "./journal.ts";
+import { findUnimportedJournalChanges, type ReadJournal, readJournal } from "./journal.ts";
 import {
+  applyRowsAndSerial,
+  getSharedStoreReader,
   type Overlaid,
   type OverlayInput,
   overlayRows,
   peekRows,
-  readerOf,
   type StoreJob,
-  withRows,
 } from "./stored-rows.ts";
 
 /** The fields of a ZoneJob that matter here. */
@@ -88,7 +88,7 @@ function overlayNothing(
   { version, resets }: Pick<Changes, "version" | "resets">,
 ): Overlaid {
   const { value, index, digest } = file;
-  const soa = rrsetsAt(file, value.apex).find(({ type }) => type === Type.SOA);
+  const soa = listFileRRsetsAt(file, value.apex).find(({ type }) => type === Type.SOA);
   const serial = soa === undefined ? 0 : soaSerial(soa.rdatas[0]!);
   const basis = { file: digest, version, resets, counter: null, serial };
   return { value, index, basis, overridden: [] };
@@ -99,10 +99,10 @@ function overlayNothing(
  * serial.
  */
 function overlayJournal(store: StoreJob, read: ReadJournal, file: OverlayInput): Overlaid | Fault {
-  const reader = readerOf(store.stateFolder);
+  const reader = getSharedStoreReader(store.stateFolder);
   return reader.consistently(() => {
     const head = peekRows(store, file.apex);
-    const journal = restOfJournal(reader, read, file);
+    const journal = findUnimportedJournalChanges(reader, read, file);
     const stored =
       head.file === null ? overlayNothing(file, head) : overlayRows(store, file, () => {});
     if ("key" in stored) return stored;
@@ -114,7 +114,7 @@ function overlayJournal(store: StoreJob, read: ReadJournal, file: OverlayInput):
     const serial = rest.file.isSigned ? basis.serial : laterSerial(rest.serial, basis.serial);
     const merged = [...mergeJournal(reader, rest, store.revision === undefined)];
     const rows = merged.flatMap((ownerRows) => ownerRows.rows);
-    const zone = withRows({ ...file, ...stored }, rows, serial);
+    const zone = applyRowsAndSerial({ ...file, ...stored }, rows, serial);
     return { ...stored, ...zone, basis: { ...basis, file: null, serial, journal } };
   });
 }

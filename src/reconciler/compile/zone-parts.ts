@@ -20,7 +20,7 @@ import {
   type ChunkMemory,
   type ChunkOptions,
   type ChunkScan,
-  roomOf,
+  measureChunkMemory,
   scanChunk,
   type ZoneChunk,
 } from "../../dns/zone/chunks.ts";
@@ -32,7 +32,11 @@ import {
 } from "../../dns/zone/owner-index.ts";
 import type { Steered } from "../../dns/zone/steered.ts";
 import { RECORD_WORDS, type ZoneValue } from "../../dns/zone/value.ts";
-import { buildRange, roomFor, type ShardRange } from "../../serving/table/build/build-shard.ts";
+import {
+  buildRange,
+  estimateShardOctets,
+  type ShardRange,
+} from "../../serving/table/build/build-shard.ts";
 import { prepareZone } from "../../serving/table/build/build-zone.ts";
 import {
   type DealtNodes,
@@ -88,14 +92,14 @@ export const doZonePart: DoPart<Work, Part> = (work, part) => {
       const { zone, steered, served } = work;
       if (part > 0) return checkFittedZone(zone, openIndex(zone, work.index), steered);
       const index = openIndex(served.zone, served.index);
-      return prepareZone({ zone: served.zone, index, steered }, sharedWords);
+      return prepareZone({ zone: served.zone, index, steered }, allocateSharedWords);
     }
     case "deal": {
       const { zone, index, draft } = work;
       const { count } = draft.nodes;
       const from = Math.floor((count * part) / PIECES);
       const to = Math.floor((count * (part + 1)) / PIECES);
-      return dealNodes(zone, index, draft, from, to, sharedWords);
+      return dealNodes(zone, index, draft, from, to, allocateSharedWords);
     }
     case "build":
       return buildPart(work, part);
@@ -110,16 +114,16 @@ function buildPart(work: BuildWork, part: number): ShardRange | Fault {
 }
 
 /** Allocates `length` words of shared memory. */
-export function sharedWords(length: number): Uint32Array {
+export function allocateSharedWords(length: number): Uint32Array {
   return new Uint32Array(new SharedArrayBuffer(length * 4));
 }
 
 /** Memory for all chunks, as large as the largest text could need. */
-export function chunkMemory(chunks: readonly ZoneChunk[]): ChunkMemory {
-  const { octets, words } = roomOf(chunks);
+export function allocateChunkMemory(chunks: readonly ZoneChunk[]): ChunkMemory {
+  const { octets, words } = measureChunkMemory(chunks);
   return {
     octets: new Uint8Array(new SharedArrayBuffer(octets)),
-    records: sharedWords(words),
+    records: allocateSharedWords(words),
     hashes: new Int32Array(new SharedArrayBuffer((words / RECORD_WORDS) * 4)),
   };
 }
@@ -170,7 +174,7 @@ export function buildRanges(
 
   const ranges = 2 ** draft.rangeBits;
   // Shards are of about equal size. A range that does not fit into its piece moves to other memory.
-  const room = (roomFor(zone.recordCount, draft.nodes.count) * 1.25) / ranges;
+  const room = (estimateShardOctets(zone.recordCount, draft.nodes.count) * 1.25) / ranges;
   const piece = (Math.ceil(room / PAGE_SIZE) + 16) * PAGE_SIZE;
   const memory = new Uint8Array(new SharedArrayBuffer(piece * ranges));
 

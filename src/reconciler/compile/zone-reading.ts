@@ -12,14 +12,14 @@ import { requireRoom } from "../../base/system/budget/room.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../../base/system/file.ts";
 import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
-import { lookAhead } from "../../dns/zone/ahead.ts";
-import { masterText, refuseForm } from "../../dns/zone/encoding.ts";
+import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
+import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.ts";
 import { FILES_MAX, POOL_SIZE_MAX } from "../../dns/zone/state.ts";
 import { RECORD_WORDS } from "../../dns/zone/value.ts";
 import { refuseFile } from "../../state/config/file-bounds.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
 import type { WorkLink } from "./shared-work.ts";
-import { stampOf, stampText } from "./stamps.ts";
+import { readFileStamp, stampText } from "./stamps.ts";
 import { steeredSize } from "./steered-owners.ts";
 import { type FileStamp, QUICK_SIZE_MAX, type ZoneJob } from "./zone-job.ts";
 import { readInto } from "./zone-source.ts";
@@ -66,12 +66,12 @@ export function openReading(
   // FILE_SIZE_MAX bounds a zone together with all files that it includes.
   let sizeLeft = FILE_SIZE_MAX;
   const read = (file: string, onOpen?: (stats: BigIntStats) => void): Uint8Array | Fault => {
-    const octets = readRegular(findCopy(job, file), sizeLeft, refuseForm, onOpen);
+    const octets = readRegular(findCopy(job, file), sizeLeft, findZoneFileRefusal, onOpen);
     if (typeof octets === "string") return unreadable(file, octets);
     sizeLeft -= octets.length;
     if (needsDigests) digests.push(sha256(octets));
 
-    const text = masterText(octets);
+    const text = decodeMasterFile(octets);
     if (text === octets) noteLineEnd(files, file, octets);
     if (typeof text !== "string") return text;
     return fault("ZONE_FORMAT", { file, line: 0, column: 0 }, text);
@@ -93,12 +93,12 @@ export function openReading(
   }
 
   const path = job.text ?? job.file;
-  const mainFile = { file: job.file, stamp: link === null ? "" : stampOf(path) };
+  const mainFile = { file: job.file, stamp: link === null ? "" : readFileStamp(path) };
   files.push(mainFile);
 
   const refusal = job.octets === undefined ? refuseFile(job.bounds, path) : null;
   if (refusal !== null) {
-    mainFile.stamp = stampOf(path);
+    mainFile.stamp = readFileStamp(path);
     return unreadable(job.file, refusal);
   }
 
@@ -119,7 +119,7 @@ export function openReading(
       mainFile.stamp = stampText(stats);
     });
   // A file that cannot be opened still needs a stamp, so that the watcher notices its repair.
-  if (mainFile.stamp === "") mainFile.stamp = stampOf(path);
+  if (mainFile.stamp === "") mainFile.stamp = readFileStamp(path);
   if ("key" in text) return text;
 
   const added = estimateDirectives(job, text, files);
@@ -148,7 +148,7 @@ function estimateDirectives(
   const includedSizes = new Map<string, number>();
   // A Buffer is searched by memchr, a plain array octet by octet.
   const searched = Buffer.from(text.buffer, text.byteOffset, text.length);
-  const { records, generatedOctets, octets } = lookAhead(searched, (path) => {
+  const { records, generatedOctets, octets } = estimateDirectiveOutput(searched, (path) => {
     const file = resolve(dirname(job.file), path);
     const size = includedSizes.get(file) ?? sizeOf(findCopy(job, file));
     includedSizes.set(file, size);
@@ -171,7 +171,7 @@ function estimateDirectives(
 
   // The operator may shorten any of the included files, so all of them are watched.
   const included = [...includedSizes.keys()].slice(0, FILES_MAX);
-  files.push(...included.map((file) => ({ file, stamp: stampOf(file) })));
+  files.push(...included.map((file) => ({ file, stamp: readFileStamp(file) })));
   const detail = `the file and its includes have ${text.length + octets} bytes, but the maximum is ${textMax}`;
   return fault("ZONE_TOO_LARGE", place, detail);
 }

@@ -10,7 +10,7 @@ import { type Volume } from "../../base/common/volume.ts";
 import { estimateBuild } from "../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../base/system/budget/room.ts";
 import { sha256 } from "../../base/system/digest.ts";
-import { withDifferences } from "../../dns/zone/appended.ts";
+import { applyAppendedDifferences } from "../../dns/zone/appended.ts";
 import { cutZone, hashOwners, joinChunks, pushPieces } from "../../dns/zone/chunks.ts";
 import type { Checkpoint } from "../../dns/zone/edit.ts";
 import { indexZone, type ZoneIndex } from "../../dns/zone/owner-index.ts";
@@ -21,9 +21,9 @@ import type { ZoneValue } from "../../dns/zone/value.ts";
 import { measureScanned } from "../../dns/zone/volume.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import type { WorkLink } from "./shared-work.ts";
-import { stampOf } from "./stamps.ts";
+import { readFileStamp } from "./stamps.ts";
 import type { ZoneJob } from "./zone-job.ts";
-import { chunkMemory, scanChunks } from "./zone-parts.ts";
+import { allocateChunkMemory, scanChunks } from "./zone-parts.ts";
 import { type Reading, zoneSizeMax } from "./zone-reading.ts";
 import { findDifferences } from "./zone-source.ts";
 
@@ -58,7 +58,12 @@ export function scanText(reading: Reading, link: WorkLink | null): Scanned {
   const differencesAt = findDifferences(text);
   if (differencesAt < 0) return scanned;
   const appended = { text, at: differencesAt };
-  const latest = withDifferences(scanned, appended, sha256, isShared ? sharedBuffer : null);
+  const latest = applyAppendedDifferences(
+    scanned,
+    appended,
+    sha256,
+    isShared ? sharedBuffer : null,
+  );
   return { ...latest, checkpoints: [] };
 }
 
@@ -81,7 +86,7 @@ function scanInChunks({ job, apex, text }: Reading, link: WorkLink | null): Scan
   const chunks = cutZone(text, options, CHUNKS_MAX);
   if (chunks === null) return null;
 
-  const memory = chunkMemory(chunks);
+  const memory = allocateChunkMemory(chunks);
   const scans = scanChunks(link, { text, options, chunks, memory });
   const joined = joinChunks(options, chunks, scans, memory);
   if (joined === null) return null;
@@ -95,7 +100,7 @@ function scanInChunks({ job, apex, text }: Reading, link: WorkLink | null): Scan
 function scanWhole({ job, apex, text, files, read }: Reading, isShared: boolean): Scanned {
   const open = (path: string, from: string): IncludedFile | Fault => {
     const name = isAbsolute(path) ? path : join(dirname(from), path);
-    const stamp = stampOf(name);
+    const stamp = readFileStamp(name);
     files.push({ file: name, stamp });
     const octets = read(name);
     if (!("key" in octets)) return { name, octets };

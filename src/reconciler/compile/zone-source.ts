@@ -24,22 +24,26 @@ import { nameFromText } from "../../dns/protocol/names.ts";
 import { APPENDABLE_SIZE_MIN, DIFFERENCE_MARK } from "../../dns/zone/appended.ts";
 import { isSoundKind } from "../../dns/zone/check-steered.ts";
 import {
-  addressedServers,
   type Checkpoint,
   type EqualOctets,
+  listAddressedServers,
   readEdit,
   type ZoneText,
 } from "../../dns/zone/edit.ts";
-import { masterText, refuseForm } from "../../dns/zone/encoding.ts";
+import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.ts";
 import type { ZoneIndex } from "../../dns/zone/owner-index.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { steeredTypes } from "../../serving/table/build/zone-nodes.ts";
+import { listSteeredTypes } from "../../serving/table/build/zone-nodes.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone, type SteeringEdit } from "../../serving/table/edit/edit-zone.ts";
 import type { ZoneInTable } from "../../serving/table/kept-zone.ts";
 import { apexKey } from "../../serving/table/table-image.ts";
-import { changedNames, isPacked, policiesIn } from "../../steering/resource/steered-names.ts";
+import {
+  diffSteeredNames,
+  isPacked,
+  listSteeredPolicyIds,
+} from "../../steering/resource/steered-names.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
 import { steeredKind, steeredSize } from "./steered-owners.ts";
 
@@ -80,13 +84,13 @@ export function steeringKey(steered: SteeredNames): string {
  * Makes the source of a zone that was compiled without a fault. Returns null if the zone is too
  * small, too large or otherwise unsuitable.
  */
-export function keepSource(compiled: CompiledZone): ZoneSource | null {
+export function createZoneSource(compiled: CompiledZone): ZoneSource | null {
   const { text, zone, steered, built } = compiled;
   const size = text.length + steeredSize(steered);
   if (size < SOURCE_SIZE_MIN || text.length === 0 || text.length > SOURCE_SIZE_MAX) return null;
   if (zone.files.length > 1 || findDifferences(text) >= 0) return null;
 
-  const servers = addressedServers(zone, compiled.index);
+  const servers = listAddressedServers(zone, compiled.index);
   if (servers === null) return null;
 
   const { file, checkpoints } = compiled;
@@ -190,7 +194,7 @@ export function editSource(
   if (findDifferences(octets) >= 0) return null;
   const { text, fixed, children } = source;
 
-  const edits = steeringEdits(source.steered, steered, zone.policies);
+  const edits = listSteeringEdits(source.steered, steered, zone.policies);
   const edit = edits && readEdit(text, octets, equalOctets);
   if (edits === null || edit === null) return null;
 
@@ -220,22 +224,22 @@ const STEERING_EDITS_MAX = 256;
  * Lists the edits that turn one set of steered names into another. Returns null if the zone has to
  * be compiled as a whole.
  */
-export function steeringEdits(
+export function listSteeringEdits(
   before: SteeredNames,
   after: SteeredNames,
   policies: readonly string[],
 ): SteeringEdit[] | null {
-  const changes = [...changedNames(before, after).take(STEERING_EDITS_MAX + 1)];
+  const changes = [...diffSteeredNames(before, after).take(STEERING_EDITS_MAX + 1)];
   if (changes.length === 0) return [];
   if (changes.length > STEERING_EDITS_MAX) return null;
 
   // Shards refer to a policy by its index in the zone's list, so that list must stay the same.
-  if (!sameValue(policiesIn(after).toSorted(), policies)) return null;
+  if (!sameValue(listSteeredPolicyIds(after).toSorted(), policies)) return null;
   const kinds = changes.map(([, , steering = []]) => steeredKind(steering));
   if (!kinds.every(isSoundKind)) return null;
   return changes.map(([owner], i) => ({
     owner: nameFromText(owner)!,
-    types: steeredTypes(kinds[i]!, (id) => policies.indexOf(id)),
+    types: listSteeredTypes(kinds[i]!, (id) => policies.indexOf(id)),
   }));
 }
 
@@ -274,12 +278,12 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
       );
       if (readSize === 0) {
         const octets = buffer.subarray(0, offset);
-        return masterText(octets) === octets ? octets : null;
+        return decodeMasterFile(octets) === octets ? octets : null;
       }
       // A large file that is not text is given up early. The normal reader then reports the error.
       if (
         readSize === READ_SIZE_MAX &&
-        refuseForm(buffer.subarray(offset, offset + readSize), offset) !== null
+        findZoneFileRefusal(buffer.subarray(offset, offset + readSize), offset) !== null
       )
         return null;
       offset += readSize;

@@ -15,7 +15,7 @@ import { estimateBuild } from "../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../base/system/budget/room.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { lookAhead } from "../../dns/zone/ahead.ts";
+import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
 import { checkFittedZone } from "../../dns/zone/check.ts";
 import { checkDates } from "../../dns/zone/check-dates.ts";
 import { fitZone } from "../../dns/zone/fit.ts";
@@ -29,29 +29,29 @@ import { measureScanned } from "../../dns/zone/volume.ts";
 import { verifyZonemd } from "../../dns/zone/zonemd.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import { buildDenial } from "../../serving/table/build/build-denial.ts";
-import { roomFor } from "../../serving/table/build/build-shard.ts";
+import { estimateShardOctets } from "../../serving/table/build/build-shard.ts";
 import {
   type BuiltZone,
   buildZone,
   joinRanges,
-  servedPart,
+  selectNodeRecords,
 } from "../../serving/table/build/build-zone.ts";
 import { hideOutsideText } from "../../state/config/file-bounds.ts";
-import { type ZoneExport, zoneExportOf } from "../../state/merge/records/export-line.ts";
+import { readZoneExportLine, type ZoneExport } from "../../state/merge/records/export-line.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { NO_FILE } from "../../state/store/zone-rows.ts";
-import { withAliases } from "./aliases.ts";
+import { applyAliasRecords } from "./aliases.ts";
 import { dropCoveredRecords } from "./covered-records.ts";
-import { withoutUnfit } from "./left-out.ts";
+import { dropConflictingApiNames } from "./left-out.ts";
 import type { WorkLink } from "./shared-work.ts";
-import { stampOf } from "./stamps.ts";
-import { steeredIndex } from "./steered-owners.ts";
+import { readFileStamp } from "./stamps.ts";
+import { buildIndexOfSteeredNames } from "./steered-owners.ts";
 import { applyChanges, type Changes, findChanges } from "./zone-changes.ts";
 import { type FileStamp, QUICK_SIZE_MAX, type ZoneJob } from "./zone-job.ts";
 import { buildRanges, examineZone } from "./zone-parts.ts";
 import { openReading, type Reading } from "./zone-reading.ts";
 import { type Scanned, scanText, sharedBuffer } from "./zone-scan.ts";
-import { keepSource, type ZoneSource } from "./zone-source.ts";
+import { createZoneSource, type ZoneSource } from "./zone-source.ts";
 
 /** Zones for one thread, one after the other; results go out through the port in the same order. */
 export interface ZoneBatch {
@@ -81,7 +81,7 @@ export interface ZoneResult {
   readonly overridden?: readonly string[];
 }
 
-export { type FileStamp, QUICK_SIZE_MAX, stampOf, type ZoneJob };
+export { type FileStamp, QUICK_SIZE_MAX, readFileStamp, type ZoneJob };
 
 /** The size of the file in octets; infinity for an empty stamp. */
 export function sizeOfStamp(stamp: string): number {
@@ -106,11 +106,14 @@ export function hasGrown(before: string, after: string): boolean {
  * Estimates the octets of the shards that a job has written. Unchanged shards count too, since they
  * have also made garbage.
  */
-export function workSize(built: BuiltZone | null): number {
+export function estimateWrittenSize(built: BuiltZone | null): number {
   if (built === null) return 0;
   const { at, verified } = built.shards;
   // An edit writes only some shards, and does not verify them.
-  return Math.max(at.at(-1)!, verified ? roomFor(0, built.ownerCount) - roomFor(0, 0) : 0);
+  return Math.max(
+    at.at(-1)!,
+    verified ? estimateShardOctets(0, built.ownerCount) - estimateShardOctets(0, 0) : 0,
+  );
 }
 
 /**
@@ -141,7 +144,8 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
 
   const changes = findChanges(job, onSlow);
   if ("key" in changes) {
-    if (!job.isFromStore) files.push({ file: job.file, stamp: stampOf(job.text ?? job.file) });
+    if (!job.isFromStore)
+      files.push({ file: job.file, stamp: readFileStamp(job.text ?? job.file) });
     return failWith([changes]);
   }
 
@@ -165,7 +169,7 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   const isAsWritten = !changes.hasRows && changes.journal === null && !scanned.hasCovered;
   const hasSource = faults.length === 0 && !strict && !job.verifiesZonemd && isAsWritten;
   const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, built };
-  const source = hasSource ? keepSource({ ...compiled, steered: job.steered }) : null;
+  const source = hasSource ? createZoneSource({ ...compiled, steered: job.steered }) : null;
 
   return { apex: job.apex, built, faults, files, recordCount, source, ...storeFacts };
 }
@@ -179,7 +183,7 @@ function fitAndBuild(
 ) {
   const isShared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
   const allocate = isShared ? sharedBuffer : undefined;
-  const { steered, ...aliased } = withAliases(scanned, reading);
+  const { steered, ...aliased } = applyAliasRecords(scanned, reading);
   const fitting = fitZone(aliased.zone, aliased.index, steered, allocate);
   const { zone, index } = fitting;
   const scanFaults = [...scanned.faults, ...aliased.faults, ...fitting.faults];
@@ -222,7 +226,7 @@ function scanWithChanges(
   onSlow: () => void,
 ) {
   const isShared = reading.text.buffer instanceof SharedArrayBuffer;
-  const owners = steeredIndex(reading.job.steered, isShared ? sharedBuffer : undefined);
+  const owners = buildIndexOfSteeredNames(reading.job.steered, isShared ? sharedBuffer : undefined);
   const written = scanText(reading, link);
   const mismatch = reading.job.verifiesZonemd ? findZonemdFault(written, reading.job) : null;
   if (mismatch !== null) return mismatch;
@@ -237,7 +241,7 @@ function scanWithChanges(
   const dropCovered = (names: SteeredIndex) =>
     reading.job.isSecondary ? dropCoveredRecords(scanned, names) : scanned;
   const uncovered = dropCovered(owners);
-  const { steered, faults } = withoutUnfit(uncovered, owners);
+  const { steered, faults } = dropConflictingApiNames(uncovered, owners);
   // A name that is left out covers nothing.
   const { zone, index } = faults.length === 0 ? uncovered : dropCovered(steered);
 
@@ -279,11 +283,11 @@ export function readChangedZone(job: Omit<ZoneJob, "known" | "strict">): Changed
 
 /** Checks a zone as if its ALIAS records were policies, for a caller that keeps them as records. */
 function checkAsServed(written: Omit<Indexed, "known">, reading: Reading): AliasFindings {
-  const { zone, index, steered, faults, opaqueOwners } = withAliases(written, reading);
+  const { zone, index, steered, faults, opaqueOwners } = applyAliasRecords(written, reading);
   return { faults: [...faults, ...checkFittedZone(zone, index, steered)], opaqueOwners };
 }
 
-type AliasFindings = Pick<ReturnType<typeof withAliases>, "faults" | "opaqueOwners">;
+type AliasFindings = Pick<ReturnType<typeof applyAliasRecords>, "faults" | "opaqueOwners">;
 
 type ChangedZone = Omit<ReturnType<typeof readZone>, "digest"> &
   Pick<ZoneResult, "basis" | "overridden"> &
@@ -301,7 +305,12 @@ function addRunTimeChanges(
   // The memory is checked first, because copying the zone with its rows cannot be interrupted.
   if (changes.hasRows)
     requireRoom(valueSize(scanned.zone) + estimateBuild(measureScanned(scanned.zone)));
-  const changed = applyChanges(job, changes, { ...file, exported: zoneExportOf(text) }, onSlow);
+  const changed = applyChanges(
+    job,
+    changes,
+    { ...file, exported: readZoneExportLine(text) },
+    onSlow,
+  );
   if ("key" in changed) return changed;
 
   const { value, index, warnings = [], ...storeFacts } = changed;
@@ -325,8 +334,9 @@ export function digestOfZoneFile(first: string): string {
     if (typeof octets === "string") return 0;
 
     digests.push(sha256(octets));
-    return lookAhead(octets, (path) => addFile(resolve(dirname(file), path), [...includers, file]))
-      .octets;
+    return estimateDirectiveOutput(octets, (path) =>
+      addFile(resolve(dirname(file), path), [...includers, file]),
+    ).octets;
   };
   addFile(first, []);
   return digestOfFiles(digests);
@@ -344,13 +354,13 @@ export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   if ("key" in reading) return { zone: null, faults: [reading], digest: "" };
 
   const scanned = scanText(reading, null);
-  const steered = steeredIndex(job.steered);
+  const steered = buildIndexOfSteeredNames(job.steered);
   const { zone, index, faults: fitFaults } = fitZone(scanned.zone, scanned.index, steered);
   const { faults: checkFaults } = checkAsServed({ zone, index, steered }, reading);
   const faults = hideOutsideText(job.bounds, [...scanned.faults, ...fitFaults, ...checkFaults]);
 
   const digest = digestOfFiles(reading.digests);
-  const exported = zoneExportOf(reading.text);
+  const exported = readZoneExportLine(reading.text);
   return { zone: hasError(faults) ? null : { value: zone, index }, faults, digest, exported };
 }
 
@@ -397,7 +407,7 @@ function buildLargeZone(
   link: WorkLink | null,
 ): Finished {
   const { zone, index, steered, known } = input;
-  const served = servedPart(zone, index, sharedBuffer);
+  const served = selectNodeRecords(zone, index, sharedBuffer);
   const { draft, faults } = examineZone(link, { zone, index }, served, steered);
   if (hasError(scanFaults) || hasError(faults)) return { built: null, faults };
   if ("key" in draft) return { built: null, faults: [...faults, draft] };

@@ -47,42 +47,42 @@
 
 import type { Fault } from "../../base/common/faults.ts";
 import {
+  computeSettleTime,
   createSteeringCore,
   isSameSteering,
-  settleTime,
   stepSteering,
 } from "../../steering/planning/core.ts";
 import { noteEffect } from "../../steering/planning/effect.ts";
-import { retimedPolicies } from "../../steering/planning/retime.ts";
+import { findRetimedPolicies } from "../../steering/planning/retime.ts";
 import { RULE_PARTS } from "../../steering/planning/state.ts";
-import { parentOf, zoneAbove, zoneChanges } from "../../steering/resource/changes.ts";
+import { diffZones, findEnclosingZone, parentOf } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { ControlEffect, Steer } from "./effect.ts";
 import type { Configured, ControlEvent, FilesChanged, PublicationDone } from "./event.ts";
 import { noteChangedAccess } from "./private-zones.ts";
 import {
-  callAgain,
   hasServedZones,
   mustDelaySteering,
+  noteTableRefusal,
   onTurnEnded,
   publishAccess,
   publishFewer,
   publishIfReady,
-  refusalNote,
+  schedulePublication,
 } from "./publication.ts";
 import { noteRemovals } from "./removals.ts";
 import { forgetShortages, retrySteering } from "./shortage.ts";
 import { noteSigned } from "./signed-zones.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
-import { onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
+import { compileChangedMaps, onMapCompiled, requestMapCompilation } from "./wanted-maps.ts";
 import {
+  applyZoneListChanges,
   compileZones,
-  joinSteering,
   onZoneCompiled,
   onZoneExpired,
   onZoneSigned,
   onZonesKnown,
-  wantZones,
+  tieCompilingZonesToSteering,
 } from "./wanted-zones.ts";
 import { createZoneTable, putZone } from "./zone-table.ts";
 
@@ -165,7 +165,7 @@ function onConfigured(
   // A change that only retimes policies needs new plans, but no publication.
   const steeringDiffers = isFirst || (previous !== state && !isSameSteering(previous, state));
   const mayBeRetimed = steeringDiffers && !isFirst && !core.steeringDirty;
-  const retimed = mayBeRetimed ? retimedPolicies(core, state) : null;
+  const retimed = mayBeRetimed ? findRetimedPolicies(core, state) : null;
   const hasNewSteering = steeringDiffers && retimed === null;
 
   const change = hasNewSteering ? "structure" : (retimed ?? []);
@@ -177,12 +177,12 @@ function onConfigured(
   core.hasSeveralChanges ||= isFirst || (hasNewSteering && core.steeringRefusal.length > 0);
   core.steeringRefusal = [];
 
-  effects.push(...wantMaps(core));
+  effects.push(...compileChangedMaps(core));
   if (!isFirst) effects.push(...noteEffect(noteRemovals(previous, state)));
   const isWithSteering = hasNewSteering && !isFirst;
-  const changes = zoneChanges(previous, state);
+  const changes = diffZones(previous, state);
   if (!isFirst) noteChangedAccess(core, changes.put);
-  effects.push(...wantZones(core, changes, event.zonesInForce, isWithSteering));
+  effects.push(...applyZoneListChanges(core, changes, event.zonesInForce, isWithSteering));
 
   if (isFirst) prepareFirstPublication(core, previous, event);
   if (core.changedAccess.size > 0) return [...effects, ...publishAccess(core, now)];
@@ -214,7 +214,7 @@ function setDesiredState(
 
 /** Records the policies and the revision of the table that already serves at a start. */
 function adoptSavedTable(core: ControlCore, event: Configured): void {
-  core.settleBy = settleTime(core, event.now);
+  core.settleBy = computeSettleTime(core, event.now);
   core.policiesInForce = new Set(event.policiesInForce);
   core.revision = event.revisionInForce ?? 0;
 }
@@ -222,7 +222,7 @@ function adoptSavedTable(core: ControlCore, event: Configured): void {
 /** Decides whether the zones wait for the first steering, and notes those whose access has changed. */
 function prepareFirstPublication(core: ControlCore, saved: DesiredState, event: Configured): void {
   core.hasStarted = continuesSavedTable(core, saved, event);
-  if (!core.hasStarted && hasServedZones(core)) joinSteering(core);
+  if (!core.hasStarted && hasServedZones(core)) tieCompilingZonesToSteering(core);
   for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);
 }
 
@@ -243,7 +243,9 @@ function continuesSavedTable(
   const added = [...zones.absent.keys().filter((apex) => !apexesInForce.has(apex))];
   const hasRemovedZone = apexesInForce.size + added.length !== zones.size;
   if (hasRemovedZone) return false;
-  const hasAddedChild = added.some((apex) => zoneAbove(state, parentOf(apex)) !== undefined);
+  const hasAddedChild = added.some(
+    (apex) => findEnclosingZone(state, parentOf(apex)) !== undefined,
+  );
   if (hasAddedChild) return false;
 
   return policiesInForce.size + state.policies.length === 0 || isSameSteering(saved, state);
@@ -283,7 +285,7 @@ function onFilesChanged(core: ControlCore, event: FilesChanged): readonly Contro
   const maps = core.desired.maps.filter((map) => event.maps.includes(map.id));
 
   const effects = compileZones(core, zones);
-  for (const map of maps) effects.push(wantMap(core, map));
+  for (const map of maps) effects.push(requestMapCompilation(core, map));
   return effects;
 }
 
@@ -304,12 +306,12 @@ function onPublicationDone(
   // The table did not change, so the next publication uses this revision number.
   if (event.unchanged === true) core.revision -= 1;
 
-  if (publishing === null) return refusalNote(faults);
+  if (publishing === null) return noteTableRefusal(faults);
   if (faults.length > 0) {
     const retry = hadSteering
       ? retrySteering(core, publishing, event, steer)
       : publishFewer(core, now, publishing);
-    return [...refusalNote(faults), ...retry];
+    return [...noteTableRefusal(faults), ...retry];
   }
 
   markZonesInForce(core, publishing.put);
@@ -325,7 +327,7 @@ function onPublicationDone(
 
   // refusal-visible: zones that were left out of this retry are tried again, which restores their refusal.
   const hasLeftOutZones = wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0;
-  return hasLeftOutZones ? callAgain(core) : [];
+  return hasLeftOutZones ? schedulePublication(core) : [];
 }
 
 /**

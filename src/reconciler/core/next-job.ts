@@ -18,10 +18,16 @@
  *   file-before-rows   In a cluster, rows that belong to the file of a later revision wait for that file.
  */
 import { isPrimary } from "../../steering/resource/roles.ts";
-import { nextSigning, type SigningFacts, type SigningJob } from "./next-signing.ts";
-import { refusalOf } from "./serving.ts";
+import { chooseNextSigningStep, type SigningFacts, type SigningJob } from "./next-signing.ts";
+import { listZoneRefusalFaults } from "./serving.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
-import { cancel, isWorking, retrySigning, type WantedRows, type ZoneWork } from "./zone-work.ts";
+import {
+  cancelZoneWork,
+  isWorking,
+  retrySigning,
+  type WantedRows,
+  type ZoneWork,
+} from "./zone-work.ts";
 
 export type Job =
   /** The zone is to count as changed, as if its file had been touched. */
@@ -56,12 +62,12 @@ export interface RowFacts {
 }
 
 /** Null if there is nothing to do now. Also drops work that is done, or whose zone is gone. */
-export function nextJob(core: ControlCore, work: ZoneWork, facts: ZoneFacts): Job | null {
+export function chooseNextJob(core: ControlCore, work: ZoneWork, facts: ZoneFacts): Job | null {
   // A forwarded zone has no data, so it counts as not configured.
   const configured = core.zones.get(work.apex);
   const record = configured?.zone.forward === undefined ? configured : undefined;
 
-  if (record === undefined) cancel(work);
+  if (record === undefined) cancelZoneWork(work);
   if (work.rows !== null && areRowsDone(core, work, record, facts)) work.rows = null;
 
   const job = work.running === null ? chooseJob(core, work, record, facts) : null;
@@ -70,10 +76,10 @@ export function nextJob(core: ControlCore, work: ZoneWork, facts: ZoneFacts): Jo
 }
 
 /**
- * Called at each tick. Requests the retries that are due, and returns whether `nextJob` should be
+ * Called at each tick. Requests the retries that are due, and returns whether `chooseNextJob` should be
  * called again.
  */
-export function isDue(work: ZoneWork, now: number): boolean {
+export function requestDueRetries(work: ZoneWork, now: number): boolean {
   const { signing, blocked } = work;
   if (signing !== null && signing.retryAt <= now) retrySigning(work);
   else if (isWorking(work)) return false;
@@ -119,7 +125,7 @@ function chooseSigningJob(
   const mustBeReceived = order.kind === "receive";
   if (mustBeReceived !== facts.isReceived(work.apex)) return { kind: "reload" };
 
-  return nextSigning(core, work, record, order, facts);
+  return chooseNextSigningStep(core, work, record, order, facts);
 }
 
 function areRowsDone(
@@ -145,7 +151,7 @@ function chooseJobForRows(
 
   if (core.zones.waiting.has(apex)) {
     // New rows wait for the publication of that version. If the table has refused it, they may be the repair.
-    const isRefused = refusalOf(core, apex).length > 0;
+    const isRefused = listZoneRefusalFaults(core, apex).length > 0;
     if (!isRefused || facts.hasRows(apex, "waiting", rows.version)) return null;
   } else {
     const canEdit = !isEditRefused && facts.canEditRows(apex);

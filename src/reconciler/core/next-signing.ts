@@ -12,18 +12,18 @@
 
 import type { Fault } from "../../base/common/faults.ts";
 import { sameOctets } from "../../base/common/octets.ts";
-import { flattenedVersions } from "../../serving/sign/flatten.ts";
+import { listFlattenedVersions } from "../../serving/sign/flatten.ts";
 import { type PoolsAndPolicies } from "../../serving/sign/offers.ts";
 import type { PrivateKeys, SigningSpec } from "../../serving/sign/types.ts";
-import { policyVersion } from "../../serving/sign/variants.ts";
-import { DIGEST_ONLY_SPEC, isDue, nextRenewal } from "../../serving/sign/windows.ts";
+import { computePolicyVersion } from "../../serving/sign/variants.ts";
+import { computeNextRenewal, DIGEST_ONLY_SPEC, isSigningDue } from "../../serving/sign/windows.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { ZoneInTable } from "../../serving/table/kept-zone.ts";
 import { unpackZone } from "../../serving/table/packed-zone.ts";
 import type { SignedFacts } from "../../serving/table/signed-facts.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
 import { type ForcedState } from "../../steering/health/verdict.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import { generatesZonemd } from "../../steering/resource/roles.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { sendsFlattened } from "../../steering/rules/flatten.ts";
@@ -105,7 +105,7 @@ const DIGEST_ONLY: SignOrder = {
   variantsMax: 0,
 };
 
-export function nextSigning(
+export function chooseNextSigningStep(
   core: ControlCore,
   work: ZoneWork,
   record: ZoneRecord,
@@ -126,7 +126,8 @@ export function nextSigning(
   if (latest === undefined) return step;
 
   const { spec, nowSecs } = order;
-  const renewAfterSecs = nextRenewal(spec, latest.apex, latest.ownerCount, nowSecs) - nowSecs;
+  const renewAfterSecs =
+    computeNextRenewal(spec, latest.apex, latest.ownerCount, nowSecs) - nowSecs;
 
   // A job would start from the table that is about to be replaced, so it waits for the scheduled
   // publication. It waits only once, since the version may be left out of that publication.
@@ -159,7 +160,8 @@ function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningS
     return { ...order, of, inForce, source, states, isFlattened, wantsZonemd, orders };
   };
   const needsRenewal = ({ signing, apex, ownerCount }: BuiltZone | ZoneInTable["header"]) =>
-    signing !== undefined && isDue(signing.facts, order.spec, apex, ownerCount, order.nowSecs);
+    signing !== undefined &&
+    isSigningDue(signing.facts, order.spec, apex, ownerCount, order.nowSecs);
 
   // A placeholder has no SOA, and nothing to sign.
   const header = inForce !== null && inForce.header.negativeSoa.length > 0 ? inForce.header : null;
@@ -211,7 +213,7 @@ function listStatesToSignFor(
   const refused = work.signing?.refused;
   if (refused && wanted.includes(refused)) wanted.length = wanted.indexOf(refused);
 
-  const states = [...new Set([served(core).desired, ...wanted])];
+  const states = [...new Set([servingConfiguration(core).desired, ...wanted])];
   const fitting = states.filter((state) => policies.every((id) => hasPolicy(state, id)));
   return fitting.length > 0 ? fitting : [core.desired];
 }
@@ -231,11 +233,11 @@ function isSignedForVersions(
 
   const { states, isFlattened } = job;
   const wantedFlat = isFlattened
-    ? flattenedVersions(true, listSteerings(job), policies)
+    ? listFlattenedVersions(true, listSteerings(job), policies)
     : undefined;
   if (`${flattened}` !== `${wantedFlat}`) return false;
   return policies.every((id) => {
-    const wanted = new Set(states.map((state) => policyVersion(state, id)));
+    const wanted = new Set(states.map((state) => computePolicyVersion(state, id)));
     const signed = versions[id] ?? [];
     return signed.length === wanted.size && signed.every((version) => wanted.has(version));
   });

@@ -19,16 +19,21 @@ import { STAGE_POLICIES_MAX } from "../../serving/table/plans.ts";
 import { awaitsCluster } from "../../steering/planning/following.ts";
 import { HANDOVER_MS_MAX, isHandingOver } from "../../steering/planning/handover.ts";
 import { isAwaitingOutcomes } from "../../steering/planning/plan.ts";
-import { plansOf } from "../../steering/planning/plan-contents.ts";
-import { served } from "../../steering/planning/state.ts";
-import { parentOf, resourceOf, zoneAbove } from "../../steering/resource/changes.ts";
+import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { findEnclosingZone, findResource, parentOf } from "../../steering/resource/changes.ts";
 import { countPolicyRows, listPolicyKinds } from "../../steering/resource/equal-policies.ts";
 import { isBranch, withBranches } from "../../steering/resource/shares.ts";
 import type { Policy, Pool } from "../../steering/resource/types.ts";
-import { regionsOfPolicy } from "../../steering/rules/site-region.ts";
+import { listPolicyRegions } from "../../steering/rules/site-region.ts";
 import type { ControlEffect, Steer, SteeringChange } from "./effect.ts";
 import { listAccess } from "./private-zones.ts";
-import { coversServed, fewerZones, hasPolicy, unsignedSteering } from "./signed-zones.ts";
+import {
+  chooseZonesToRetry,
+  coversServed,
+  findSigningObstacle,
+  hasPolicy,
+} from "./signed-zones.ts";
 import type { ControlCore, CoreView, Publishing, ZoneList, ZoneRecord } from "./state.ts";
 
 /** sources-first: the longest wait for a source or a host name. Milliseconds. */
@@ -36,7 +41,7 @@ export const SOURCES_MS_MAX = 10_000;
 
 /** Whether any zone or map is being compiled. */
 export function isCompiling(core: CoreView): boolean {
-  return core.zones.compiling.size > 0 || mapsCompiling(core);
+  return core.zones.compiling.size > 0 || isAnyMapCompiling(core);
 }
 
 /** Whether a compilation or a publication will follow without a further change. */
@@ -47,7 +52,7 @@ export function isBusy(core: ControlCore): boolean {
   if (core.refusal.length > 0) return false;
 
   // Steered zones cannot be published while a policy lacks its map.
-  const lacksMap = core.steeringDirty && !mapsComplete(core);
+  const lacksMap = core.steeringDirty && !areMapsComplete(core);
   for (const { zone } of core.zones.waiting.values())
     if (!lacksMap || zone.steered.length === 0) return true;
 
@@ -75,7 +80,7 @@ export function isSteeringHeldBack(core: ControlCore): boolean {
   );
 }
 
-export function mapsCompiling(core: CoreView): boolean {
+export function isAnyMapCompiling(core: CoreView): boolean {
   for (const map of core.maps.values()) if (map.compiling) return true;
   return false;
 }
@@ -92,7 +97,7 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
   const isFirstTable = !core.hasStarted && !hasServedZones(core);
   if (isFirstTable && isCompiling(core)) return [];
 
-  if (isSteeringHeldBack(core) || mapsCompiling(core)) {
+  if (isSteeringHeldBack(core) || isAnyMapCompiling(core)) {
     const publishable = core.zones.independent
       .values()
       .filter((zone) => isSteeringInForce(core, zone));
@@ -119,17 +124,17 @@ function publishZones(core: ControlCore, now: number): ControlEffect[] {
  */
 function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   const waiting = [...core.zones.waiting.values()];
-  const unsigned = unsignedSteering(core);
+  const unsigned = findSigningObstacle(core);
   const ready = waiting.filter((record) => hasAliasPolicies(core, record));
   const awaitsAliases = ready.length < waiting.length && dropsPolicy(core);
 
   const mustDelay = mustDelaySteering(core, now);
-  const hasMaps = mapsComplete(core);
+  const hasMaps = areMapsComplete(core);
   core.isSteeringDelayed = mustDelay && hasMaps;
   if (mustDelay || !hasMaps || unsigned === "signing" || awaitsAliases)
     return publishUnsteered(core, now);
 
-  const refusal = refusePlans(core) ?? unsigned;
+  const refusal = findPlanLimitFault(core) ?? unsigned;
   if (refusal === null) {
     const put = ready.filter((record) => !mayBeLeftOut(core, record));
     return publishSteering(core, now, put, steer);
@@ -138,7 +143,7 @@ function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): C
   const isNewRefusal = core.steeringRefusal.length === 0;
   core.steeringRefusal = [refusal];
   core.refusal = [refusal];
-  const notes = isNewRefusal ? refusalNote(core.refusal) : [];
+  const notes = isNewRefusal ? noteTableRefusal(core.refusal) : [];
   return [...notes, ...publishUnsteered(core, now)];
 }
 
@@ -168,7 +173,7 @@ export function isUnknownPool({ isPending, endpoints }: Pool): boolean {
 function awaitsSources(core: ControlCore, now: number): boolean {
   const { pools, policies } = core.desired;
   const wasKnown = ({ id, isPending }: Policy): boolean => {
-    const before = isPending && resourceOf(served(core).desired.policies, id);
+    const before = isPending && findResource(servingConfiguration(core).desired.policies, id);
     return Boolean(before && !before.isPending);
   };
 
@@ -200,7 +205,7 @@ function dropsPolicy({ desired, policiesInForce }: ControlCore): boolean {
 }
 
 /** Every policy has a map that could be compiled; without it there are no regions to plan for. */
-export function mapsComplete(core: ControlCore): boolean {
+export function areMapsComplete(core: ControlCore): boolean {
   return listPolicyKinds(core.desired.policies).every(
     ({ sample }) => core.maps.get(sample.map)?.built,
   );
@@ -210,11 +215,11 @@ export function mapsComplete(core: ControlCore): boolean {
  * Returns a fault if the plans of all policies exceed the limits of the table. The plans are only
  * counted, because making a hundred times too many would keep the thread busy for minutes.
  */
-export function refusePlans({ desired, maps }: ControlCore): Fault | null {
+export function findPlanLimitFault({ desired, maps }: ControlCore): Fault | null {
   const policies = withBranches(desired.policies);
   const rows = countPolicyRows(
     policies,
-    (policy) => regionsOfPolicy(policy, maps.get(policy.map)!.regions).length,
+    (policy) => listPolicyRegions(policy, maps.get(policy.map)!.regions).length,
   );
 
   if (rows <= POLICY_REGIONS_MAX && policies.length <= STAGE_POLICIES_MAX) return null;
@@ -245,7 +250,7 @@ export function publishSteering(
   const effects = steer({ kind: "prepare", now, maps: new Map(changedMaps) });
 
   const maps = [...core.maps.values()].flatMap((map) => map.built ?? []);
-  const steering = { state: core.desired, maps, ...plansOf(core.prepared!) };
+  const steering = { state: core.desired, maps, ...buildPlansChange(core.prepared!) };
   return [...effects, requestPublication(core, now, put, steering)];
 }
 
@@ -275,7 +280,7 @@ function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]
 
 /** access-first: publishes the changed lists now, and whatever else is ready at the end of the turn. */
 export function publishAccess(core: ControlCore, now: number): ControlEffect[] {
-  return [...publishAhead(core, now, []), ...callAgain(core)];
+  return [...publishAhead(core, now, []), ...schedulePublication(core)];
 }
 
 /** Retries a refused publication with fewer zones (room-for-renewals of signed-zones.ts). */
@@ -284,7 +289,7 @@ export function publishFewer(
   now: number,
   { kind, put }: Publishing,
 ): ControlEffect[] {
-  const fewer = fewerZones(put);
+  const fewer = chooseZonesToRetry(put);
   const tried = new Set(fewer);
   for (const record of put) if (!tried.has(record)) core.unfit.add(record.waiting!);
 
@@ -294,7 +299,7 @@ export function publishFewer(
     : [requestPublication(core, now, fewer, null)];
 }
 
-export function refusalNote(faults: readonly Fault[]): ControlEffect[] {
+export function noteTableRefusal(faults: readonly Fault[]): ControlEffect[] {
   const reason = faults.map(({ detail }) => detail).join("; ");
   const note = { subject: "table", name: "", from: "", to: "refused", reason } as const;
   return [{ kind: "note", notes: [note] }];
@@ -333,7 +338,7 @@ function isLeftToParent(
   const { compiling, expired, phase } = zones.get(apex)!;
   if (!compiling || expired || phase !== "loading") return false;
 
-  const parent = zoneAbove(desired, parentOf(apex))?.apex;
+  const parent = findEnclosingZone(desired, parentOf(apex))?.apex;
   return parent !== undefined && !coming.has(parent) && zones.get(parent)?.inForce === true;
 }
 
@@ -386,7 +391,7 @@ function awaitsOutcomes(core: ControlCore, now: number): boolean {
 const PUBLISH_INTERVAL_MS = 50;
 
 /** one-publication: requests one `turn-ended` event for all results of a turn. */
-export function callAgain(core: ControlCore, afterMs = 0): ControlEffect[] {
+export function schedulePublication(core: ControlCore, afterMs = 0): ControlEffect[] {
   if (core.isPublishScheduled) return [];
   core.isPublishScheduled = true;
   return [{ kind: "call-again", afterMs }];
@@ -401,6 +406,6 @@ export function onTurnEnded(
 
   const leftMs = core.publishedAt + PUBLISH_INTERVAL_MS - now;
   // While more results are expected, the interval keeps 5,000 quick zones from causing 5,000 publications.
-  if (leftMs > 0 && isCompiling(core)) return callAgain(core, leftMs);
+  if (leftMs > 0 && isCompiling(core)) return schedulePublication(core, leftMs);
   return publishIfReady(core, now, steer);
 }

@@ -14,7 +14,7 @@
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
 import type { TransitionNote } from "../../steering/planning/effect.ts";
-import { zoneChanges } from "../../steering/resource/changes.ts";
+import { diffZones } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
 type Zones = Pick<DesiredState, "zones">;
@@ -28,8 +28,8 @@ const NAMED_MAX = 5;
 const MASS_REMOVAL_MIN = 2;
 
 /** Apexes that are in `before` and not in `after`, in the order of `before`. */
-export function removedZones(before: Zones, after: Zones): readonly string[] {
-  return zoneChanges(before, after).removed;
+export function listRemovedApexes(before: Zones, after: Zones): readonly string[] {
+  return diffZones(before, after).removed;
 }
 
 /**
@@ -37,8 +37,8 @@ export function removedZones(before: Zones, after: Zones): readonly string[] {
  * than half of them.
  */
 export function refuseRemoval(before: Zones, after: Zones, file: string): Fault | null {
-  const gone = removedZones(before, after);
-  const detail = gone.length === 0 ? null : massRemoval(gone, countGuarded(before));
+  const gone = listRemovedApexes(before, after);
+  const detail = gone.length === 0 ? null : describeMassRemoval(gone, countGuarded(before));
   if (detail === null) return null;
   return fault("CONFIG_ZONES_REMOVED", { file, line: 0, column: 0 }, detail);
 }
@@ -52,7 +52,7 @@ export function countGuarded({ zones }: Zones): number {
  * Returns the reason for refusing to remove `gone` out of `total` zones, or null if the removal is
  * allowed.
  */
-export function massRemoval(gone: readonly string[], total: number): string | null {
+export function describeMassRemoval(gone: readonly string[], total: number): string | null {
   const isMajority = gone.length >= MASS_REMOVAL_MIN && gone.length > total / 2;
   if (gone.length === 0 || (!isMajority && gone.length < total)) return null;
   return `${gone.length} of ${total} zones would be removed: ${formatApexes(gone)}. If this is intended, run \`azimuth reload\` or send SIGHUP`;
@@ -63,7 +63,7 @@ export function massRemoval(gone: readonly string[], total: number): string | nu
  * refused.
  */
 export function noteRemovals(before: Zones, after: Zones): readonly TransitionNote[] {
-  const gone = removedZones(before, after);
+  const gone = listRemovedApexes(before, after);
   if (gone.length === 0) return [];
 
   return [

@@ -15,20 +15,20 @@
  */
 import { errorsOf, type Fault, type FaultKey, hasError } from "../../base/common/faults.ts";
 import { findLeftOut } from "../../dns/zone/left-out.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
 import {
+  areMapsComplete,
+  isAnyMapCompiling,
   isBusy,
   isSteeringHeldBack,
   isUnknownPool,
-  mapsCompiling,
-  mapsComplete,
 } from "./publication.ts";
-import { uncoveredZones, unsignedSteering } from "./signed-zones.ts";
+import { findSigningObstacle, listUncoveredZones } from "./signed-zones.ts";
 import {
   type ControlCore,
   type CoreView,
-  isAwaited as lacksOnlyTransfer,
+  isAwaitingFirstTransfer as lacksOnlyTransfer,
   type ZoneRecord,
 } from "./state.ts";
 
@@ -59,7 +59,7 @@ export interface ServingView extends Jobs {
   ofMap(id: string): Serving;
   /** `steering` is the result of `ofSteering`, which is too slow to be repeated for each name. */
   ofSteeredName(apex: string, owner: string, steering: Serving): Serving;
-  /** What any zone or the steering still waits for. `errorsOfAll` lists the failures. */
+  /** What any zone or the steering still waits for. `listAllKnownErrors` lists the failures. */
   awaited(): "job" | "keys" | null;
   /** Why the table has refused the version of the zone that is ready; empty if it has not. */
   refusalOf(apex: string): readonly Fault[];
@@ -148,7 +148,7 @@ export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
       const waitsForSteering = steering.kind !== "served" && core.zones.waiting.has(apex);
       return waitsForSteering ? steering : judgeSteeredName(core, jobs, apex, owner);
     },
-    refusalOf: (apex) => refusalOf(core, apex),
+    refusalOf: (apex) => listZoneRefusalFaults(core, apex),
     hasNewSteering: () => core.steeringDirty,
     awaitsSources: () => core.sourcesBy !== null,
     leaving: core.removed,
@@ -167,7 +167,7 @@ export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
 }
 
 /** Why the table has refused the waiting version. Empty while a publication is due, since that may succeed. */
-export function refusalOf(core: ControlCore, apex: string): readonly Fault[] {
+export function listZoneRefusalFaults(core: ControlCore, apex: string): readonly Fault[] {
   return core.zones.waiting.has(apex) && !core.isPublishScheduled ? core.refusal : [];
 }
 
@@ -175,7 +175,7 @@ export function refusalOf(core: ControlCore, apex: string): readonly Fault[] {
  * The phase that the status and the console show. A zone that has compiled counts as `stale` or `failed` while the
  * table refuses it, for example because it is full.
  */
-export function phaseOf(
+export function getShownPhase(
   core: CoreView,
   { phase, waiting, inForce }: ZoneRecord,
 ): ZoneRecord["phase"] {
@@ -185,7 +185,7 @@ export function phaseOf(
 }
 
 /** The thing that the zone still needs from other servers, according to its faults. */
-export function lackOf({ faults }: Pick<ZoneRecord, "faults">): Lack | undefined {
+export function findZoneLack({ faults }: Pick<ZoneRecord, "faults">): Lack | undefined {
   return faults.map(({ key }) => LACKS[key]).find((lack) => lack !== undefined);
 }
 
@@ -223,26 +223,26 @@ function judgeUnpublished(core: ControlCore, jobs: Jobs, isSteered: boolean): Se
 }
 
 function judgeSteering(core: ControlCore, jobs: Jobs): Serving {
-  if (mapsCompiling(core)) return AWAITS_JOB;
+  if (isAnyMapCompiling(core)) return AWAITS_JOB;
   if (!core.steeringDirty) return SERVED;
 
   // own-result: during these waits, `core.refusal` belongs to an earlier attempt.
   if (isSteeringHeldBack(core)) return AWAITS_JOB;
-  if (uncoveredZones(core).some((apex) => jobs.isRunning(apex))) return AWAITS_JOB;
+  if (listUncoveredZones(core).some((apex) => jobs.isRunning(apex))) return AWAITS_JOB;
   if (core.isPublishScheduled || core.isSteeringDelayed) return AWAITS_PUBLICATION;
   if (awaitsSigner(core, jobs)) return AWAITS_PUBLICATION;
 
   if (core.refusal.length > 0) return failWith(core.refusal);
-  return mapsComplete(core) ? AWAITS_PUBLICATION : failWith(listMapFaults(core));
+  return areMapsComplete(core) ? AWAITS_PUBLICATION : failWith(listMapFaults(core));
 }
 
 /** own-result: after a refusal, new steering waits for another server's signatures, and has not been tried yet. */
 function awaitsSigner(core: ControlCore, { isReceived }: Jobs): boolean {
   const isUntried = core.steeringDirty && core.steeringRefusal.length === 0;
-  if (core.refusal.length === 0 || !isUntried || !mapsComplete(core)) return false;
+  if (core.refusal.length === 0 || !isUntried || !areMapsComplete(core)) return false;
 
-  const needsSigner = uncoveredZones(core).some((apex) => isReceived(apex));
-  return needsSigner && unsignedSteering(core) === "signing";
+  const needsSigner = listUncoveredZones(core).some((apex) => isReceived(apex));
+  return needsSigner && findSigningObstacle(core) === "signing";
 }
 
 function judgeMap({ maps }: CoreView, id: string): Serving {
@@ -270,7 +270,10 @@ function listAddedOrLeaving({ zones: { absent }, removed }: ControlCore, max: nu
 }
 
 /** The errors that are known so far, also while something is pending. `counts` selects the zones. */
-export function errorsOfAll(core: CoreView, counts: (record: ZoneRecord) => boolean): Fault[] {
+export function listAllKnownErrors(
+  core: CoreView,
+  counts: (record: ZoneRecord) => boolean,
+): Fault[] {
   const zoneFaults = core.zones.unsettled
     .values()
     .filter((record) => record.phase !== "loaded" && counts(record))
@@ -302,7 +305,7 @@ function judgeReadiness(core: ControlCore, facts: ReadinessFacts): Readiness {
   if (hasOnlyExpired(core, facts)) return { kind: "all-expired" };
 
   const mayWait = isStarting && facts.mayAwaitLookups;
-  const count = mayWait ? served(core).desired.pools.filter(isUnknownPool).length : 0;
+  const count = mayWait ? servingConfiguration(core).desired.pools.filter(isUnknownPool).length : 0;
   if (count > 0) return { kind: "awaits-lookups", count };
 
   const awaited = isStarting && facts.transfers ? countAwaitedTransfers(core, facts.transfers) : 0;
@@ -354,7 +357,7 @@ function countWithoutStore({ zones }: CoreView, { store }: ReadinessFacts): numb
 
   // A job that began before the store was back fails later, and is repeated with the next tick.
   const isComing = (record: ZoneRecord): boolean =>
-    record.compiling || record.waiting !== null || lackOf(record) === "store";
+    record.compiling || record.waiting !== null || findZoneLack(record) === "store";
   return [...zones.unsettled.values()].filter(
     (record) => isPrimary(record.zone) && !record.inForce && (store === "away" || isComing(record)),
   ).length;
@@ -365,7 +368,7 @@ function countWithoutSignatures({ zones }: CoreView, { received }: ReadinessFact
   if (!received?.any()) return 0;
 
   const isAwaited = (record: ZoneRecord): boolean =>
-    (record.compiling || lackOf(record) === "signatures") &&
+    (record.compiling || findZoneLack(record) === "signatures") &&
     received.has(record.zone.apex) &&
     !received.isSigned(record.zone.apex);
   const records = new Set([...zones.compiling.values(), ...zones.unsettled.values()]);
@@ -374,7 +377,8 @@ function countWithoutSignatures({ zones }: CoreView, { received }: ReadinessFact
 
 /** Zones that a signer cannot serve until it has fetched their keys from the cluster. */
 function countWithoutKeys({ zones }: CoreView): number {
-  const isAwaited = (record: ZoneRecord): boolean => !record.inForce && lackOf(record) === "keys";
+  const isAwaited = (record: ZoneRecord): boolean =>
+    !record.inForce && findZoneLack(record) === "keys";
   return [...zones.faulty.values()].filter(isAwaited).length;
 }
 

@@ -8,14 +8,14 @@
  */
 import { fault } from "../../base/common/faults.ts";
 import type { UnfitMap } from "../../serving/table/room.ts";
-import { served as readServed } from "../../steering/planning/state.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { servingConfiguration as readServed } from "../../steering/planning/state.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import type { ControlEffect, Steer } from "./effect.ts";
 import type { PublicationDone } from "./event.ts";
-import { callAgain, publishSteering, publishUnsteered } from "./publication.ts";
-import { coversWanted, fewerZones } from "./signed-zones.ts";
+import { publishSteering, publishUnsteered, schedulePublication } from "./publication.ts";
+import { chooseZonesToRetry, coversWanted } from "./signed-zones.ts";
 import type { ControlCore, Publishing, ZoneRecord } from "./state.ts";
-import { compileBare, hasDatabase } from "./wanted-maps.ts";
+import { compileMapWithoutDatabases, hasDatabase } from "./wanted-maps.ts";
 
 /** Retries a refused publication of steering without the zones or maps that did not fit. */
 export function retrySteering(
@@ -29,7 +29,7 @@ export function retrySteering(
   const separable = put.filter((record) => isSeparable(core, record));
   if (separable.length > 0) {
     const leftOut = new Set(separable);
-    for (const record of fewerZones(separable)) leftOut.delete(record);
+    for (const record of chooseZonesToRetry(separable)) leftOut.delete(record);
     const fewer = put.filter((record) => !leftOut.has(record));
     return publishSteering(core, now, fewer, steer);
   }
@@ -56,11 +56,11 @@ function setMapAside(core: ControlCore, { id, reason, served }: UnfitMap): Contr
     const { isRouted } = record.source[0];
     const regions = served.regions.map((region) => (isRouted ? { ...region, isRouted } : region));
     core.maps.set(id, { ...record, built: served.built, regions, faults, isSetAside: true });
-    return callAgain(core);
+    return schedulePublication(core);
   }
 
   if (wouldLoseLocations(core, id)) return [];
-  return compileBare(core, id, { ...record, faults, isSetAside: true }) ?? [];
+  return compileMapWithoutDatabases(core, id, { ...record, faults, isSetAside: true }) ?? [];
 }
 
 /**
@@ -72,7 +72,7 @@ function wouldLoseLocations(core: ControlCore, mapId: string): boolean {
   return core.desired.policies.some(({ id, map }) => {
     if (map !== mapId || !core.policiesInForce.has(id)) return false;
 
-    const former = resourceOf(maps, resourceOf(policies, id)?.map ?? "");
+    const former = findResource(maps, findResource(policies, id)?.map ?? "");
 
     return former === undefined || hasDatabase(former);
   });

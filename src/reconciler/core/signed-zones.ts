@@ -16,10 +16,10 @@
  */
 import { isHidden } from "../../base/common/alias-id.ts";
 import type { Fault } from "../../base/common/faults.ts";
-import { policyVersion } from "../../serving/sign/variants.ts";
+import { computePolicyVersion } from "../../serving/sign/variants.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import type { SignedFacts } from "../../serving/table/signed-facts.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
 
@@ -39,7 +39,7 @@ function covers(versions: Versions | null | undefined, state: DesiredState): boo
 
   // Waiting cannot help a zone that names a missing policy. It passes here, and the table refuses the reference.
   if (entries.some(([id]) => !hasPolicy(state, id))) return true;
-  return entries.every(([id, signed]) => signed.includes(policyVersion(state, id)));
+  return entries.every(([id, signed]) => signed.includes(computePolicyVersion(state, id)));
 }
 
 const policyIds = new WeakMap<object, ReadonlySet<string>>();
@@ -54,7 +54,8 @@ export function hasPolicy({ policies }: Pick<DesiredState, "policies">, id: stri
 export function coversServed(core: CoreView, { zone, waiting }: ZoneRecord): boolean {
   const versions = readSignedVersions(waiting);
   if (versions === null) return true;
-  if (core.policies.size > 0 || core.saved !== null) return covers(versions, served(core).desired);
+  if (core.policies.size > 0 || core.saved !== null)
+    return covers(versions, servingConfiguration(core).desired);
 
   // The rules of the saved table are unknown. The served zone covers them, so the new one needs all its versions.
   const inForce = core.signedVersions.get(zone.apex);
@@ -78,7 +79,7 @@ export function canBeServed(
   const visiblePolicies = policies.filter((id) => !isHidden(id));
   const signed = Object.fromEntries(Object.entries(versions).filter(([id]) => !isHidden(id)));
 
-  return [core.desired, served(core).desired, ...core.heldBack].some(
+  return [core.desired, servingConfiguration(core).desired, ...core.heldBack].some(
     (state) => visiblePolicies.every((id) => hasPolicy(state, id)) && covers(signed, state),
   );
 }
@@ -87,9 +88,9 @@ export function canBeServed(
  * Returns the fault that refuses new steering (unsignable-refuses), "signing" if the steering must
  * wait for signatures (covers-new), or null if it can be published.
  */
-export function unsignedSteering(core: CoreView): Fault | "signing" | null {
+export function findSigningObstacle(core: CoreView): Fault | "signing" | null {
   let obstacle: "signing" | null = null;
-  for (const apex of uncoveredZones(core)) {
+  for (const apex of listUncoveredZones(core)) {
     const fault = core.signingFaults.get(apex);
     if (fault !== undefined) return fault;
     obstacle = "signing";
@@ -107,8 +108,8 @@ export function unsignedSteering(core: CoreView): Fault | "signing" | null {
  * Example: of zones with 1, 1, 50 and 60 MiB it takes the first three, since 60 > 52. If these are refused too, it takes
  * the first two. Of four unsigned zones of equal size it takes none.
  */
-export function fewerZones(refused: readonly ZoneRecord[]): ZoneRecord[] {
-  const sorted = bySize(refused);
+export function chooseZonesToRetry(refused: readonly ZoneRecord[]): ZoneRecord[] {
+  const sorted = sortWaitingBySize(refused);
 
   let outweighedCount = 0;
   let sizeSoFar = 0;
@@ -124,7 +125,7 @@ export function fewerZones(refused: readonly ZoneRecord[]): ZoneRecord[] {
 }
 
 /** Sorts waiting zones by the octets that each adds to the table, smallest first. Packed zones are estimated. */
-export function bySize(records: readonly ZoneRecord[]) {
+export function sortWaitingBySize(records: readonly ZoneRecord[]) {
   const measure = (zone: ReadyZone): number =>
     "shards" in zone ? zone.shards.at.at(-1)! : 256 * zone.ownerCount;
   return records
@@ -133,7 +134,7 @@ export function bySize(records: readonly ZoneRecord[]) {
 }
 
 /** The signed zones that the wanted steering waits for. */
-export function* uncoveredZones(
+export function* listUncoveredZones(
   core: CoreView,
   state = core.desired,
 ): Generator<string, undefined> {
@@ -144,10 +145,12 @@ export function* uncoveredZones(
   }
 }
 
-/** For a zone of `uncoveredZones`: the policies that it is not signed for. */
-export function uncoveredPolicies(core: CoreView, apex: string, state: DesiredState): string[] {
+/** For a zone of `listUncoveredZones`: the policies that it is not signed for. */
+export function listUncoveredPolicies(core: CoreView, apex: string, state: DesiredState): string[] {
   const entries = Object.entries(readLatestVersions(core, core.zones.get(apex)!) ?? {});
-  return entries.flatMap(([id, signed]) => (signed.includes(policyVersion(state, id)) ? [] : id));
+  return entries.flatMap(([id, signed]) =>
+    signed.includes(computePolicyVersion(state, id)) ? [] : id,
+  );
 }
 
 const readLatestVersions = (core: CoreView, { zone, waiting }: ZoneRecord) =>

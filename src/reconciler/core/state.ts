@@ -200,7 +200,7 @@ export interface CoreView
 }
 
 /** True for a secondary before its first transfer. Its file is missing, which is no error. */
-export function isAwaited(
+export function isAwaitingFirstTransfer(
   core: CoreView,
   { apex, faults }: { readonly apex: string; readonly faults: readonly Fault[] },
 ): boolean {

@@ -12,14 +12,14 @@ import { noteEffect } from "../../steering/planning/effect.ts";
 import type { GeoMap, Pop } from "../../steering/resource/types.ts";
 import type { ControlEffect } from "./effect.ts";
 import type { MapCompiled } from "./event.ts";
-import { callAgain } from "./publication.ts";
+import { schedulePublication } from "./publication.ts";
 import type { ControlCore, MapRecord } from "./state.ts";
 
 /**
  * Requests the compilation of each map that is new or whose inputs have changed. Forgets maps that
  * were removed.
  */
-export function wantMaps(core: ControlCore): ControlEffect[] {
+export function compileChangedMaps(core: ControlCore): ControlEffect[] {
   const { desired, maps } = core;
   const effects: ControlEffect[] = [];
   const ids = new Set(desired.maps.map((map) => map.id));
@@ -27,12 +27,12 @@ export function wantMaps(core: ControlCore): ControlEffect[] {
 
   for (const map of desired.maps) {
     if (!sameValue(maps.get(map.id)?.source, collectMapInputs(core, map)))
-      effects.push(wantMap(core, map));
+      effects.push(requestMapCompilation(core, map));
   }
   return effects;
 }
 
-export function wantMap(core: ControlCore, map: GeoMap): ControlEffect {
+export function requestMapCompilation(core: ControlCore, map: GeoMap): ControlEffect {
   const old = core.maps.get(map.id);
   const source = collectMapInputs(core, map);
   const isSame = old !== undefined && sameValue(old.source, source);
@@ -76,7 +76,9 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
     // databases.
     core.maps.set(event.id, { ...old, faults, compiling: false });
     const hasGoodVersion = old.built !== null || isMapInForce(core, event.id);
-    const effects = hasGoodVersion ? null : compileBare(core, event.id, { ...old, faults });
+    const effects = hasGoodVersion
+      ? null
+      : compileMapWithoutDatabases(core, event.id, { ...old, faults });
     if (effects !== null) return effects;
   } else {
     const allFaults = old.bare ? [...old.faults, ...faults] : faults;
@@ -99,7 +101,7 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
   const to = built === null ? "refused" : "compiled";
   const reason = mainFault(faults)?.detail ?? `${event.regions.length} regions`;
   const note: TransitionNote = { subject: "map", name: event.id, from: "", to, reason };
-  return [...noteEffect([note]), ...callAgain(core)];
+  return [...noteEffect([note]), ...schedulePublication(core)];
 }
 
 /**
@@ -114,7 +116,7 @@ function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): bo
  * Requests a compilation of the map without its databases. Returns null and changes nothing if that
  * has been tried, or if the map has no database.
  */
-export function compileBare(
+export function compileMapWithoutDatabases(
   core: ControlCore,
   id: string,
   record: MapRecord,

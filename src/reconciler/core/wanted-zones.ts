@@ -12,7 +12,7 @@ import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { ControlEffect } from "./effect.ts";
 import type { Configured, ZoneCompiled, ZoneExpired, ZoneSigned, ZonesKnown } from "./event.ts";
-import { callAgain } from "./publication.ts";
+import { schedulePublication } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 
@@ -21,7 +21,7 @@ import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
  * The caller watches their files. `hasOtherSteering` is true if the same change has brought new
  * steering.
  */
-export function wantZones(
+export function applyZoneListChanges(
   core: ControlCore,
   { removed, put }: ListChanges<Zone>,
   inForce: Configured["zonesInForce"],
@@ -52,7 +52,7 @@ export function wantZones(
  * Ties all zones that are being compiled to the new steering (whole-changes). A zone that turns out
  * to be unchanged is released again.
  */
-export function joinSteering({ zones }: ControlCore): void {
+export function tieCompilingZonesToSteering({ zones }: ControlCore): void {
   for (const record of zones.compiling.values())
     putZone(zones, record.zone.apex, { ...record, isWithSteering: true });
 }
@@ -97,7 +97,7 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
   // The result for an expired zone is not published (expired-has-no-data).
   if (old.expired) {
     putZone(core.zones, event.apex, { ...old, faults, compiling: false });
-    return callAgain(core);
+    return schedulePublication(core);
   }
 
   // A record update or a superseded result does not end a compilation that a later change has
@@ -121,7 +121,7 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
   if (next.phase === "failed" && !next.held) core.zonesDirty = true;
 
   const notes = describeZoneTransition(old, next, event);
-  return [...noteEffect(notes), ...callAgain(core)];
+  return [...noteEffect(notes), ...schedulePublication(core)];
 }
 
 /** Returns a note for the log if the phase or the serial of the zone has changed. */
@@ -152,7 +152,7 @@ export function onZoneSigned(core: ControlCore, event: ZoneSigned): readonly Con
   if (old !== undefined && !old.expired && built !== null) {
     putZone(core.zones, apex, { ...old, waiting: built });
   }
-  return callAgain(core);
+  return schedulePublication(core);
 }
 
 export function onZonesKnown(
@@ -166,7 +166,7 @@ export function onZonesKnown(
     // An expired zone keeps its phase (expired-has-no-data).
     putZone(core.zones, apex, old.expired ? record : { ...record, phase: "loaded", loadedAt: now });
   }
-  return callAgain(core);
+  return schedulePublication(core);
 }
 
 /** The serial of the waiting version, or else of the served one. */
@@ -201,5 +201,5 @@ export function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly C
   putZone(core.zones, apex, { ...old, expired, phase, waiting: null, inForce: false, held: false });
   core.zonesDirty = true;
   core.mayHaveUnwanted = true;
-  return [...noteEffect([note]), ...callAgain(core)];
+  return [...noteEffect([note]), ...schedulePublication(core)];
 }

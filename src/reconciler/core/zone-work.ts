@@ -98,7 +98,7 @@ export function isSettled(work: ZoneWork): boolean {
   );
 }
 
-export function wantReview(work: ZoneWork): void {
+export function requestSigningReview(work: ZoneWork): void {
   work.needsReview = true;
   work.deferredTo = null;
 }
@@ -107,14 +107,14 @@ export function wantReview(work: ZoneWork): void {
 export function retrySigning(work: ZoneWork): void {
   if (work.signing) Object.assign(work.signing, { refused: null, notBefore: 0, retryAt: NEVER });
   if (work.blocked?.by === "signing") work.blocked.retryAt = 0;
-  wantReview(work);
+  requestSigningReview(work);
 }
 
 /**
  * Drops the outstanding build and draft, because the zone was removed or its versions come from
  * another server.
  */
-export function cancel(work: ZoneWork): void {
+export function cancelZoneWork(work: ZoneWork): void {
   if (work.running !== null) work.running.isCancelled = true;
   work.isOutdated = false;
   work.draft = null;

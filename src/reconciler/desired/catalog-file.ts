@@ -12,7 +12,12 @@
  */
 
 import type { CatalogMember, Membership } from "../../serving/transfer/catalog.ts";
-import { logProblem, type Parsed, type StateLog, stateFile } from "../../state/files/state-file.ts";
+import {
+  defineStateFile,
+  logReadProblem,
+  type Parsed,
+  type StateLog,
+} from "../../state/files/state-file.ts";
 
 /** The last good version of a catalog. */
 export interface CatalogList {
@@ -36,7 +41,7 @@ const SIZE_MAX = 1024 * 1024 * 1024;
 /** A member, and whether this catalog owns it. */
 type Row = CatalogMember & { readonly owned: boolean };
 
-const file = stateFile(FILE_NAME, { sizeMax: SIZE_MAX, parse });
+const file = defineStateFile(FILE_NAME, { sizeMax: SIZE_MAX, parse });
 
 /** The entry of one catalog in the file. */
 interface Entry {
@@ -59,7 +64,7 @@ export function writeCatalogs(stateFolder: string, { lists, memberships }: Catal
 /** Returns an empty state if the file is missing or unusable (M1). */
 export function readCatalogs(stateFolder: string, log: StateLog): CatalogMemory {
   const { value, ...status } = file.read(stateFolder);
-  logProblem(log, FILE_NAME, status);
+  logReadProblem(log, FILE_NAME, status);
 
   const lists = new Map<string, CatalogList>();
   const memberships = new Map<string, Membership>();

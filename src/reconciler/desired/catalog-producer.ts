@@ -20,9 +20,9 @@ import { serialNewer } from "../../dns/zone/serial.ts";
 import {
   CATALOGS_SCOPE,
   type CatalogState,
-  putState,
-  readMembers,
-  readStates,
+  putCatalogState,
+  readCatalogMembers,
+  readCatalogStates,
   writesOfMember,
   writesOfNewCatalog,
 } from "../../state/store/catalog-rows.ts";
@@ -35,7 +35,7 @@ import {
   writesOfRemovedZone,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState, ProducedCatalog } from "../../steering/resource/types.ts";
 import { ZONES_SCOPE } from "./stored-zone-rows.ts";
 
@@ -83,7 +83,7 @@ export function createProducer(
     want(next) {
       const before = state;
       state = next;
-      const { removed = [], put = [] } = works.size === 0 ? {} : zoneChanges(before, next);
+      const { removed = [], put = [] } = works.size === 0 ? {} : diffZones(before, next);
 
       const updateWork = (catalog: ProducedCatalog): Work => {
         const work = works.get(catalog.apex);
@@ -98,9 +98,9 @@ export function createProducer(
       for (const [apex, { catalog }] of works) works.set(apex, createFullCheck(catalog));
     },
     next(reader) {
-      const states = readStates(reader);
+      const states = readCatalogStates(reader);
       const unixSecs = Math.floor(unixNow() / 1000);
-      const isWanted = (apex: string): boolean => works.has(apex) && !zoneAt(state, apex);
+      const isWanted = (apex: string): boolean => works.has(apex) && !findZoneByApex(state, apex);
 
       for (const [apex, { phase }] of states) {
         if (phase !== "removed" && !isWanted(apex)) return planRemoval(reader, state, apex);
@@ -135,14 +135,14 @@ function chooseNextSerial(serial: number, unixSecs: number): number {
 }
 
 function planCompletion(apex: string): Change {
-  return { reads: [], writes: [putState(apex, { phase: "complete" })] };
+  return { reads: [], writes: [putCatalogState(apex, { phase: "complete" })] };
 }
 
 const rowOfZone = (key: string) => ({ scope: ZONES_SCOPE, key });
 
 function planCreation(apex: string, stored: CatalogState | undefined, unixSecs: number): Change {
   const serial = stored?.phase === "removed" ? chooseNextSerial(stored.serial, unixSecs) : unixSecs;
-  const writes = [...writesOfNewCatalog(apex, serial), putState(apex, { phase: "filling" })];
+  const writes = [...writesOfNewCatalog(apex, serial), putCatalogState(apex, { phase: "filling" })];
   return { reads: [rowOfZone(apex)], writes };
 }
 
@@ -150,9 +150,9 @@ function planRemoval(reader: StoreReader, state: Zones, apex: string): Change {
   const scope = zoneScope(apex);
   const { serial } = readZoneHead(reader, scope);
   // A zone of the API that has taken the name has replaced the rows with its own.
-  const rows = zoneAt(state, apex)?.isFromApi ? [] : writesOfRemovedZone(apex);
+  const rows = findZoneByApex(state, apex)?.isFromApi ? [] : writesOfRemovedZone(apex);
   const reads = [rowOfZone(apex), { scope, key: SERIAL_KEY }];
-  return { reads, writes: [...rows, putState(apex, { phase: "removed", serial })] };
+  return { reads, writes: [...rows, putCatalogState(apex, { phase: "removed", serial })] };
 }
 
 /**
@@ -167,8 +167,8 @@ function planMemberUpdates(
   const { catalog, unchecked, cursor } = work;
   if (unchecked.size === 0) {
     if (cursor === null) return "done";
-    const page = readMembers(reader, catalog.apex, { after: cursor, limit: ZONES_OF_STEP });
-    for (const zone of page.zones) if (!zoneAt(state, zone)) unchecked.add(zone);
+    const page = readCatalogMembers(reader, catalog.apex, { after: cursor, limit: ZONES_OF_STEP });
+    for (const zone of page.zones) if (!findZoneByApex(state, zone)) unchecked.add(zone);
     work.cursor = page.next;
     return "more";
   }
@@ -177,7 +177,7 @@ function planMemberUpdates(
   const writes: Write[] = [];
   let left = ZONES_OF_STEP;
   for (const name of unchecked) {
-    const memberWrites = writesOfMember(reader, catalog, name, zoneAt(state, name));
+    const memberWrites = writesOfMember(reader, catalog, name, findZoneByApex(state, name));
     if (memberWrites.length === 0) unchecked.delete(name);
     else reads.push(rowOfZone(name));
     writes.push(...memberWrites);

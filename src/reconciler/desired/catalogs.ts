@@ -36,26 +36,26 @@ import type { Log } from "../../runtime/telemetry/log.ts";
 import { findZoneHeader } from "../../serving/table/find-zone.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { type ZoneHeader } from "../../serving/table/table-image.ts";
-import { sourceZone, zoneRRsets } from "../../serving/table/zone-records.ts";
+import { readZoneRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import {
   type CatalogMember,
   type Clash,
-  groupOf,
+  findCatalogGroup,
   type Membership,
   readCatalog,
   settleCatalogs,
 } from "../../serving/transfer/catalog.ts";
 import { removeSavedZone } from "../../state/files/saved-zone.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
-import { savedFile } from "../../steering/resource/decode/decode-zones.ts";
-import { dnssecOf } from "../../steering/resource/signing.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
+import { buildSavedZonePath } from "../../steering/resource/decode/decode-zones.ts";
+import { pickDnssec } from "../../steering/resource/signing.ts";
 import type {
   CatalogTemplates,
   DesiredState,
   MemberTemplate,
   Zone,
 } from "../../steering/resource/types.ts";
-import { countGuarded, massRemoval } from "../core/removals.ts";
+import { countGuarded, describeMassRemoval } from "../core/removals.ts";
 import { type CatalogList, readCatalogs, writeCatalogs } from "./catalog-file.ts";
 
 export interface Catalogs {
@@ -241,7 +241,7 @@ export function createCatalogs(
  */
 function applyUnrelatedChanges(tracker: CatalogState, desired: DesiredState): boolean {
   if (tracker.given === null) return false;
-  const changes = zoneChanges(tracker.given, desired);
+  const changes = diffZones(tracker.given, desired);
 
   const listed = new Set(tracker.clashes.map(({ zone }) => zone));
   const isRelated = (apex: string): boolean =>
@@ -319,7 +319,7 @@ function readCatalogIfNew(
   const total = gone.length === 0 ? 0 : countGuarded(tracker.given!) + tracker.memberships.length;
   const reason = isConfirmed
     ? null
-    : massRemoval(
+    : describeMassRemoval(
         gone.map(({ zone }) => zone),
         total,
       );
@@ -346,7 +346,7 @@ function readWithinMemory(
   const unreadable = explainShortage(estimateCatalog(header.ownerCount));
   if (unreadable !== null) return refuse(unreadable);
 
-  const catalog = readCatalog(header.apex.slice(), zoneRRsets(views, header));
+  const catalog = readCatalog(header.apex.slice(), readZoneRRsets(views, header));
   if ("broken" in catalog) return catalog;
 
   const shortage = explainShortage(
@@ -364,7 +364,7 @@ function listDroppedMembers(
   const others = [...lists].flatMap(([catalog, list]) => (catalog === apex ? [] : list.members));
   const listed = new Set([...members, ...others].map(({ zone }) => zone));
   return (lists.get(apex)?.members ?? []).filter(
-    ({ zone }) => !listed.has(zone) && owned.has(zone) && !(given && zoneAt(given, zone)),
+    ({ zone }) => !listed.has(zone) && owned.has(zone) && !(given && findZoneByApex(given, zone)),
   );
 }
 
@@ -415,7 +415,7 @@ function findCatalogTemplates(
   desired: DesiredState | null,
   catalog: string,
 ): CatalogTemplates | null {
-  return (desired && zoneAt(desired, catalog)?.transfer.catalog) ?? null;
+  return (desired && findZoneByApex(desired, catalog)?.transfer.catalog) ?? null;
 }
 
 function findMembership(
@@ -428,7 +428,7 @@ function findMembership(
   const { catalog, groups } = member;
   const configuredGroups =
     findCatalogTemplates(desired, catalog)?.groups.map(({ group }) => group) ?? [];
-  return { catalog, groups, group: groupOf(groups, configuredGroups) };
+  return { catalog, groups, group: findCatalogGroup(groups, configuredGroups) };
 }
 
 /** Returns the settings for a member, or null if they have no primaries. */
@@ -446,7 +446,7 @@ function findMemberTemplate(
 
 function addMemberZones(tracker: CatalogState, desired: DesiredState): SortedList<Zone> {
   const members = tracker.memberships.flatMap(({ zone }) =>
-    zoneAt(desired, zone) ? [] : (createMemberZone(tracker, zone, desired) ?? []),
+    findZoneByApex(desired, zone) ? [] : (createMemberZone(tracker, zone, desired) ?? []),
   );
   return withChanges(desired.zones, { removed: [], put: members }, apexOf);
 }
@@ -456,8 +456,8 @@ function createMemberZone(tracker: CatalogState, apex: string, desired: DesiredS
   const template = tracker.leaving.has(apex) ? null : findMemberTemplate(tracker, apex, desired);
   if (template === null) return null;
   const { transfer, strict } = template;
-  const file = savedFile(tracker.folders.zones, apex);
-  return { apex, file, steered: [], transfer, strict, ...dnssecOf(template) };
+  const file = buildSavedZonePath(tracker.folders.zones, apex);
+  return { apex, file, steered: [], transfer, strict, ...pickDnssec(template) };
 }
 
 function warnOfMissingSettings(tracker: CatalogState): void {
@@ -485,7 +485,7 @@ function warnOfMissingSettings(tracker: CatalogState): void {
 function deleteSavedCopies({ given, zones, forgotten, folders }: CatalogState): string[] {
   if (forgotten.size === 0) return [];
   const inUse = new Set(Array.from(zones ?? given?.zones ?? [], ({ file }) => file));
-  const files = [...forgotten].map((zone) => savedFile(folders.zones, zone));
+  const files = [...forgotten].map((zone) => buildSavedZonePath(folders.zones, zone));
   const unused = files.filter((file) => !inUse.has(file));
   for (const file of unused) removeSavedZone(file);
   forgotten.clear();

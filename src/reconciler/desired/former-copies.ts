@@ -6,7 +6,7 @@
  */
 
 import { removeSavedZone } from "../../state/files/saved-zone.ts";
-import { zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
@@ -22,8 +22,8 @@ export function removeFormerCopies(
   isLoaded: (apex: string) => boolean,
 ): void {
   if (before.zones.length === 0) return;
-  for (const { apex, file } of zoneChanges(before, after).put.filter(isSecondary)) {
-    const former = zoneAt(before, apex);
+  for (const { apex, file } of diffZones(before, after).put.filter(isSecondary)) {
+    const former = findZoneByApex(before, apex);
     if (former === undefined || !isPrimary(former) || former.file === file) continue;
     if (isLoaded(apex)) removeSavedZone(file);
   }

@@ -5,7 +5,7 @@
  * Before that, the cluster's revision and store would lack its records and zones, and have lower
  * serials. When the hold ends, both come into force together.
  */
-import { replacedStores } from "../../state/store/database.ts";
+import { listReplacedStores } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 
 /** A merge that makes no progress for so long must not keep the server from its cluster. Milliseconds. */
@@ -40,7 +40,7 @@ export function createJoining({ stateFolder, canHold, now }: JoiningOptions): Jo
   const progressed = (): void => void (endsAt = now() + HOLD_MS_MAX);
   // The order matters, because the server's own store is set aside before it is replaced.
   const isUnmerged = (isRevision: boolean): boolean =>
-    (isRevision && hasOwnStore(stateFolder)) || replacedStores(stateFolder).length > 0;
+    (isRevision && hasOwnStore(stateFolder)) || listReplacedStores(stateFolder).length > 0;
 
   return {
     holds(isRevision) {

@@ -10,12 +10,12 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
 import { ENDPOINTS_MAX } from "../../base/layout/limits.ts";
-import { budgetOf } from "../../serving/sign/budget.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
+import { computeSignatureBudget } from "../../serving/sign/budget.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
-import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import { compareByCodeUnits } from "../../steering/resource/decode/decode-rows.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
-import { policiesIn } from "../../steering/resource/steered-names.ts";
+import { listSteeredPolicyIds } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool, Zone } from "../../steering/resource/types.ts";
 
 /**
@@ -53,7 +53,7 @@ export function createLimiter(): <S extends DesiredState>(state: S, limits: Limi
 
   return (state, { variantsMax, endpointsMax = ENDPOINTS_MAX }) => {
     const { policies } = state;
-    if (!state.pools.some(hasOutside)) return { state, cuts: [] };
+    if (!state.pools.some(hasOutsideEndpoints)) return { state, cuts: [] };
 
     const zones = [...filterSignedZones(state.zones).values()];
     const cuts: Cut[] = [];
@@ -67,7 +67,7 @@ export function createLimiter(): <S extends DesiredState>(state: S, limits: Limi
     }
 
     const countSignatures = (candidate: readonly Pool[]) =>
-      budgetOf({ pools: candidate, policies, zones }).signatures;
+      computeSignatureBudget({ pools: candidate, policies, zones }).signatures;
     if (zones.length > 0 && countSignatures(pools) > variantsMax) {
       const why = `signed names would need more than ${variantsMax} signatures (node.signing.variantsMax)`;
       const signedPoolIds = findReachablePools(zones, state);
@@ -107,7 +107,7 @@ function createPoolReuser(): (pools: readonly Pool[]) => readonly Pool[] {
 
 const hasOutsideByPool = new WeakMap<Pool, boolean>();
 
-export function hasOutside(pool: Pool): boolean {
+export function hasOutsideEndpoints(pool: Pool): boolean {
   if (!hasOutsideByPool.has(pool)) {
     hasOutsideByPool.set(
       pool,
@@ -123,9 +123,9 @@ function findReachablePools(
   { policies }: DesiredState,
 ): ReadonlySet<string> {
   const byId = new Map(policies.map((policy) => [policy.id, policy]));
-  const used = [...new Set(zones.flatMap(({ steered }) => policiesIn(steered)))];
+  const used = [...new Set(zones.flatMap(({ steered }) => listSteeredPolicyIds(steered)))];
   return new Set(
-    used.flatMap((id) => (byId.has(id) ? [...reachOf(byId.get(id)!, byId).pools] : [])),
+    used.flatMap((id) => (byId.has(id) ? [...collectPolicyReach(byId.get(id)!, byId).pools] : [])),
   );
 }
 
@@ -153,7 +153,7 @@ function rankOutsideEndpoints(pools: readonly Pool[]): readonly Queued[] {
 
     return [...Map.groupBy(queued, originText).values()].flatMap((ofOrigin) =>
       ofOrigin
-        .sort((a, b) => a.sinceMs - b.sinceMs || byCode(a.endpoint.id, b.endpoint.id))
+        .sort((a, b) => a.sinceMs - b.sinceMs || compareByCodeUnits(a.endpoint.id, b.endpoint.id))
         .map((entry, rank) => ({ entry, rank })),
     );
   });

@@ -13,7 +13,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { attempts } from "../../base/system/attempts.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import { EMPTY_HEAD, type LocalHead } from "../../state/store/database.ts";
-import type { Lag, Made, Progress, Unserved } from "../../state/store/progress.ts";
+import type { Lag, Progress, StoredChange, Unserved } from "../../state/store/progress.ts";
 import { openServedStore, type StoreReader } from "../../state/store/reader.ts";
 import { horizonOf, type Row, type Transaction } from "../../state/store/transaction.ts";
 import type { Joining } from "./joining.ts";
@@ -52,7 +52,7 @@ export type Prepared<T> =
   /** `awaits`: scopes to wait for besides those that it writes. */
   | { readonly transaction: Omit<Transaction, "base">; readonly awaits?: readonly string[] }
   /** An earlier change has written the same. It may not be served yet, so it is waited for. */
-  | { readonly repeats: Made }
+  | { readonly repeats: StoredChange }
   | { readonly declined: T };
 
 export interface ControlStore {
@@ -172,7 +172,7 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
  * Holds a report with lags back for a moment. Most end with the next publication, and each report
  * wakes the transfer thread and goes to all servers.
  */
-export function withoutPassingLags(send: (progress: Progress) => void): typeof send {
+export function delayShortLivedLags(send: (progress: Progress) => void): typeof send {
   let latest: Progress;
   let timer: NodeJS.Timeout | undefined;
   const flush = (): void => {

@@ -8,7 +8,7 @@ import { signingOf } from "../../state/config/node/section.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import { readLookups } from "../../state/store/lookup-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
-import { lookupKey, lookupText } from "../../steering/discovery/lookups.ts";
+import { lookupKey, lookupKeyToText } from "../../steering/discovery/lookups.ts";
 import { expandPools } from "../../steering/discovery/pools.ts";
 import type { FindLookup } from "../../steering/discovery/types.ts";
 import type { PlainState } from "../../steering/resource/types.ts";
@@ -20,7 +20,7 @@ const NAMED_MAX = 5;
  * Returns a finder that reads the rows at its first call. If the store cannot be read, it finds
  * nothing.
  */
-export function storedLookups(stateFolder: string): FindLookup {
+export function createStoredLookupFinder(stateFolder: string): FindLookup {
   let find: FindLookup | undefined;
   const read = (): FindLookup => {
     const reader = openStoreReader(stateFolder);
@@ -39,18 +39,19 @@ export function storedLookups(stateFolder: string): FindLookup {
  * Returns the state with the discovered and looked-up endpoints, and a warning if some lookups have
  * no stored result.
  */
-export function withLookups(
+export function addStoredLookups(
   file: string,
   state: PlainState,
   node: NodeConfig,
   stateFolder: string,
 ): { readonly state: PlainState; readonly faults: readonly Fault[] } {
-  const find = storedLookups(stateFolder);
+  const find = createStoredLookupFinder(stateFolder);
   const unknown = new Set<string>();
   const expanded = expandPools(state, (lookup) => {
     const result = find(lookup);
     // A CNAME target is answered without its addresses, so its lookup is not missed.
-    if (result === null && !isOnlyProbed(state, lookup)) unknown.add(lookupText(lookupKey(lookup)));
+    if (result === null && !isOnlyProbed(state, lookup))
+      unknown.add(lookupKeyToText(lookupKey(lookup)));
     return result;
   });
 
@@ -66,7 +67,7 @@ export function withLookups(
 }
 
 /** Returns the warnings about missing lookups, for reports that have no list of faults. */
-export function lookupWarnings(faults: readonly Fault[]): { readonly warnings?: string[] } {
+export function pickLookupWarnings(faults: readonly Fault[]): { readonly warnings?: string[] } {
   const missing = faults.filter(({ key }) => key === "CONFIG_NOT_LOOKED_UP");
   return missing.length === 0
     ? {}

@@ -11,10 +11,14 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
-import { placeSite } from "../../state/config/site.ts";
+import { applyServerLocation } from "../../state/config/site.ts";
 import { type Exported, isDeleted } from "../../state/merge/settings/home.ts";
 import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
-import { conflictLines, type Merged, merge } from "../../state/merge/steering/merge.ts";
+import {
+  describeSteeringConflicts,
+  type Merged,
+  mergeSteering,
+} from "../../state/merge/steering/merge.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { readOverrides } from "../../state/store/steering-rows.ts";
 import { apexOf, plainState } from "../../steering/resource/changes.ts";
@@ -30,7 +34,7 @@ import { withStoredKeys } from "./stored-keys.ts";
 import { createStoredZones } from "./stored-zones.ts";
 
 /** `node` is called each time, since a reload may change the location of the server. */
-export function combineContext(configFile: string, node: () => NodeConfig): CombineContext {
+export function createCombineContext(configFile: string, node: () => NodeConfig): CombineContext {
   const folder = dirname(resolve(configFile));
   return {
     resolvePath: (path) => resolve(folder, path),
@@ -40,12 +44,12 @@ export function combineContext(configFile: string, node: () => NodeConfig): Comb
     get learnedFolder() {
       return node().stateFolder;
     },
-    place: (decoded, placeOf, faults) => placeSite(decoded, node(), placeOf, faults),
+    place: (decoded, placeOf, faults) => applyServerLocation(decoded, node(), placeOf, faults),
     cache: new CombineCache(),
   };
 }
 
-export interface Stored {
+export interface StoredConfiguration {
   /** What a server with these files and this store would serve. */
   readonly state: PlainState;
   /** Null if no steering resource was changed by API. */
@@ -62,7 +66,11 @@ export interface Stored {
 }
 
 /** Throws if the store cannot be read. */
-export function readStored(configFile: string, loaded: LastGood, reader: StoreReader): Stored {
+export function readStoredConfiguration(
+  configFile: string,
+  loaded: LastGood,
+  reader: StoreReader,
+): StoredConfiguration {
   const { node, revision } = loaded;
   const error = (fields: object): never => {
     throw new Error((fields as { readonly reason: string }).reason);
@@ -95,16 +103,16 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
   };
 
   if (overrides.rows.size === 0) return { state, merged: null, ...ofZones };
-  const context = combineContext(configFile, () => node);
-  const merged = merge(viewOfFiles(state), overrides, revision, context);
+  const context = createCombineContext(configFile, () => node);
+  const merged = mergeSteering(viewOfFiles(state), overrides, revision, context);
   return { state: plainState(withCombined(state, merged)), merged, ...ofZones };
 }
 
 /**
- * Like `readStored`, but opens the store in a state folder. It adds a warning for each change by
+ * Like `readStoredConfiguration`, but opens the store in a state folder. It adds a warning for each change by
  * API that these files override.
  */
-export function withStored(
+export function applyStoredChanges(
   configFile: string,
   loaded: LastGood,
   stateFolder: string,
@@ -114,9 +122,10 @@ export function withStored(
   const reader = openStoreReader(stateFolder);
   try {
     const { state, merged, deleted, overridden } = reader.consistently(() =>
-      readStored(configFile, loaded, reader),
+      readStoredConfiguration(configFile, loaded, reader),
     );
-    const lines = merged === null ? [] : [...merged.overridden, ...conflictLines(merged)];
+    const lines =
+      merged === null ? [] : [...merged.overridden, ...describeSteeringConflicts(merged)];
     const unserved = deleted.map(
       (apex) =>
         `the zone ${apex} is in the files, but is not served, because it was deleted by API`,

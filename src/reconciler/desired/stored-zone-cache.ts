@@ -9,18 +9,26 @@
 
 import { join } from "node:path";
 import { remembered } from "../../base/common/remembered.ts";
-import { keysInExport, type LaterZone, zonesAfterExport } from "../../state/merge/after-export.ts";
-import { isEditedIn, settleHome, withLater } from "../../state/merge/settings/exported-zones.ts";
+import {
+  findZonesChangedAfterExport,
+  type LaterZone,
+  listKeysInExport,
+} from "../../state/merge/after-export.ts";
+import {
+  isEditedIn,
+  settleHome,
+  withChangesAfterExport,
+} from "../../state/merge/settings/exported-zones.ts";
 import { withFields } from "../../state/merge/settings/fields.ts";
 import { changedFields, lastExportIn, zoneOfFiles } from "../../state/merge/settings/home.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
-import { savedFile } from "../../steering/resource/decode/decode-zones.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
+import { buildSavedZonePath } from "../../steering/resource/decode/decode-zones.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
 import {
   type DecodedSettings,
-  decodeSettings,
+  decodeApiZoneSettings,
   hasPrimaries,
   type ZoneSettings,
 } from "../../steering/resource/zone-settings.ts";
@@ -133,7 +141,7 @@ export function findRow(
   const row = cache.rows.get(apex);
   const later = cache.later.get(apex);
   if (later === undefined || (row === undefined && !later.wasDeleted)) return row;
-  return withLater(files, row ?? NO_ROW, later);
+  return withChangesAfterExport(files, row ?? NO_ROW, later);
 }
 
 /** The settings that the API has given the zone. Null if all come from the files (files-own-settings). */
@@ -158,12 +166,17 @@ export function findLaterZones(
   };
 
   try {
-    const later = zonesAfterExport(reader(), files, ZONES_SCOPE, knowsOnlyEarlierExports);
+    const later = findZonesChangedAfterExport(
+      reader(),
+      files,
+      ZONES_SCOPE,
+      knowsOnlyEarlierExports,
+    );
 
     // The export was written with these rows, so an editor has made any difference.
-    for (const apex of keysInExport(reader(), files, ZONES_SCOPE, prefix)) {
+    for (const apex of listKeysInExport(reader(), files, ZONES_SCOPE, prefix)) {
       const row = rows.get(apex) ?? NO_ROW;
-      const zone = zoneAt(files, apex);
+      const zone = findZoneByApex(files, apex);
       const atExport = { settings: row.settings ?? {}, wasDeleted: false };
       if (!zone && row.settings !== null && !row.wasExported)
         later.set(apex, { ...atExport, isTakenOut: true });
@@ -183,7 +196,7 @@ export function locateCopy(
   apex: string,
   { copy = "0" }: StoredZone,
 ): string {
-  return savedFile(join(stateFolder, COPIES_FOLDER), `${apex}${copy}.`);
+  return buildSavedZonePath(join(stateFolder, COPIES_FOLDER), `${apex}${copy}.`);
 }
 
 export const settingsText = remembered((settings: ZoneSettings) => JSON.stringify(settings));
@@ -194,6 +207,6 @@ function decodeOnce(
   files: DesiredState,
 ): DecodedSettings {
   const text = settingsText(settings);
-  if (!decoded.has(text)) decoded.set(text, decodeSettings(settings, files));
+  if (!decoded.has(text)) decoded.set(text, decodeApiZoneSettings(settings, files));
   return decoded.get(text)!;
 }

@@ -8,32 +8,32 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import { withChanges } from "../../base/common/sorted-list.ts";
 import { isSameExport } from "../../state/config/export-mark.ts";
-import { keysInExport, readSettingsAtExport } from "../../state/merge/after-export.ts";
+import { listKeysInExport, readSettingsAtExport } from "../../state/merge/after-export.ts";
 import {
   ignoredZoneText,
-  lostAfterExport,
-  lostByAdoption,
-  overriddenIn,
+  listOverriddenSettings,
+  listSettingsLostByAdoption,
+  listSettingsLostToExport,
   settleHome,
 } from "../../state/merge/settings/exported-zones.ts";
 import {
-  contestedFields,
-  exportedSettings,
   FIELDS,
   type Field,
   isAlike,
+  listContestedFields,
+  reconstructApiSettings,
 } from "../../state/merge/settings/fields.ts";
 import {
-  deletionIn,
   hasFilePast,
+  inheritZoneDeletion,
   isDeleted,
   zoneOfFiles,
 } from "../../state/merge/settings/home.ts";
 import type { Write } from "../../state/store/transaction.ts";
-import { apexOf, zoneAt } from "../../steering/resource/changes.ts";
+import { apexOf, findZoneByApex } from "../../steering/resource/changes.ts";
 import { lostToRolloutText } from "../../steering/resource/staged.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { decodeSettings } from "../../steering/resource/zone-settings.ts";
+import { decodeApiZoneSettings } from "../../steering/resource/zone-settings.ts";
 import {
   findLaterZones,
   findOwnSettings,
@@ -67,10 +67,10 @@ export const previewZone = (cache: ZoneCache, files: DesiredState, apex: string)
 export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview {
   const { last } = cache;
   const trial = copyForFiles(cache, next);
-  const isFromApiNow = (apex: string) => last && zoneAt(last.state, apex)?.isFromApi;
-  const isAdopted = (apex: string) => zoneAt(next, apex) && isFromApiNow(apex);
+  const isFromApiNow = (apex: string) => last && findZoneByApex(last.state, apex)?.isFromApi;
+  const isAdopted = (apex: string) => findZoneByApex(next, apex) && isFromApiNow(apex);
   const isDeletedNow = (apex: string) =>
-    last && zoneAt(last.given, apex) && !zoneAt(last.state, apex);
+    last && findZoneByApex(last.given, apex) && !findZoneByApex(last.state, apex);
 
   // Files cannot change a zone that they have never had.
   const rows = [...new Set([...cache.rows.keys(), ...trial.later.keys()])]
@@ -80,7 +80,9 @@ export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview
   const overridden = rows.flatMap(([apex, row]) => {
     if (row.settings === null && isDeletedNow(apex) && zoneOfFiles(next, apex, row))
       return `the zone ${apex} was deleted by API, but these files bring it back`;
-    return isAdopted(apex) ? listOverridden(cache, next, apex, row) : overriddenIn(next, apex, row);
+    return isAdopted(apex)
+      ? listOverridden(cache, next, apex, row)
+      : listOverriddenSettings(next, apex, row);
   });
 
   const apexes = rows.map(([apex]) => apex);
@@ -108,8 +110,12 @@ function listLostToOtherExport(
 
   try {
     return [...readSettingsAtExport(trial.reader(), files)].flatMap(([apex, atExport]) => {
-      const versions = { atExport, inForce: zoneAt(last.state, apex), next: zoneAt(state, apex) };
-      return lostAfterExport(files, apex, findRow(trial, files, apex) ?? NO_ROW, versions);
+      const versions = {
+        atExport,
+        inForce: findZoneByApex(last.state, apex),
+        next: findZoneByApex(state, apex),
+      };
+      return listSettingsLostToExport(files, apex, findRow(trial, files, apex) ?? NO_ROW, versions);
     });
   } catch {
     // A store that cannot be read removes no zone (unreadable-keeps-zones). The error is logged
@@ -127,8 +133,8 @@ export function listOverriddenNow(cache: ZoneCache, apex: string): string[] {
   const later = cache.later.get(apex);
   if (later === undefined || later.isEdited || later.isTakenOut) return lines;
 
-  const versions = { atExport: later.settings, next: zoneAt(state, apex) };
-  return [...new Set([...lines, ...lostAfterExport(files, apex, row, versions)])];
+  const versions = { atExport: later.settings, next: findZoneByApex(state, apex) };
+  return [...new Set([...lines, ...listSettingsLostToExport(files, apex, row, versions)])];
 }
 
 /** One line for each setting of the API that these files override, also if they get the zone without an export. */
@@ -138,10 +144,10 @@ function listOverridden(
   apex: string,
   row: StoredZone,
 ): string[] {
-  const lost = lostByAdoption(files, apex, row);
+  const lost = listSettingsLostByAdoption(files, apex, row);
   const isUnseen =
-    lost.length > 0 && !keysInExport(cache.reader(), files, ZONES_SCOPE, apex).includes(apex);
-  return isUnseen ? lost : overriddenIn(files, apex, row);
+    lost.length > 0 && !listKeysInExport(cache.reader(), files, ZONES_SCOPE, apex).includes(apex);
+  return isUnseen ? lost : listOverriddenSettings(files, apex, row);
 }
 
 /** A request that changes or creates a zone. */
@@ -164,8 +170,9 @@ export function listRolloutLosses(
 
   // The revision has a zone of this name that the API has deleted. The new zone stays, and that one is ignored.
   const isReplaced =
-    !stagedZone || isDeleted(staged, { settings: null, ...deletionIn(cache.rows.get(apex)) });
-  if (!before && isReplaced && zoneAt(staged, apex)) return [ignoredZoneText(apex)];
+    !stagedZone ||
+    isDeleted(staged, { settings: null, ...inheritZoneDeletion(cache.rows.get(apex)) });
+  if (!before && isReplaced && findZoneByApex(staged, apex)) return [ignoredZoneText(apex)];
 
   if (stagedZone === undefined)
     return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
@@ -173,7 +180,7 @@ export function listRolloutLosses(
   if (stagedZone.isFromApi) return [];
 
   const fields = new Set([
-    ...contestedFields(staged, before, after, stagedZone),
+    ...listContestedFields(staged, before, after, stagedZone),
     ...listFieldsLostAtPromotion(cache, staged, request),
   ]);
   return [...fields].map((field) => lostToRolloutText(`replaces ${field} of the zone ${apex}`));
@@ -195,8 +202,8 @@ function listFieldsLostAtPromotion(
   const trial = { ...copyForFiles(cache, staged, apex), rows: new Map([[apex, row]]) };
 
   // The history will show that this is the first change after the export, which has the settings that it replaces.
-  if (keysInExport(cache.reader(), staged, ZONES_SCOPE, apex).includes(apex)) {
-    const settings = exportedSettings(cache.last!.given, before);
+  if (listKeysInExport(cache.reader(), staged, ZONES_SCOPE, apex).includes(apex)) {
+    const settings = reconstructApiSettings(cache.last!.given, before);
     trial.later.set(apex, { settings, wasDeleted: false });
   }
 
@@ -229,7 +236,8 @@ export function listBrokenZones(cache: ZoneCache, next: DesiredState): readonly 
     if (settings === null || cache.broken.has(apex)) return [];
 
     const text = settingsText(settings);
-    if (!errors.has(text)) errors.set(text, decodeSettings(settings, next).errors[0]?.detail);
+    if (!errors.has(text))
+      errors.set(text, decodeApiZoneSettings(settings, next).errors[0]?.detail);
     const error = errors.get(text);
     return error === undefined
       ? []

@@ -23,7 +23,7 @@ import type { Log } from "../../runtime/telemetry/log.ts";
 import { isSameExport } from "../../state/config/export-mark.ts";
 import { lastExportIn } from "../../state/merge/settings/home.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
-import { apexOf, zoneChanges } from "../../steering/resource/changes.ts";
+import { apexOf, diffZones } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { type ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { StoreChanges } from "./store.ts";
@@ -174,7 +174,7 @@ function applyStoredZones(cache: LiveCache, files: DesiredState): DesiredState {
 
 /** Marks the zones that a change of the files concerns. */
 function markOutdated(cache: LiveCache, before: DesiredState, after: DesiredState): void {
-  const { removed, put } = zoneChanges(before, after);
+  const { removed, put } = diffZones(before, after);
   for (const apex of [...removed, ...put.map(apexOf)]) cache.outdated.add(apex);
   if (SHARED_PARTS.every((part) => sameValue(before[part], after[part]))) return;
 

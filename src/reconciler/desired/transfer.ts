@@ -8,8 +8,8 @@ import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../base/common/faults.ts";
 import { omitKnownPages, type SentPages } from "../../base/common/packed-map.ts";
 import {
-  changesOf,
   createFilter,
+  diffSortedLists,
   findRow,
   type SortedList,
 } from "../../base/common/sorted-list.ts";
@@ -210,7 +210,7 @@ function createUpdateOrder(sent: TransferWanted | null, wanted: TransferWanted):
   if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes) return createFullOrder();
   if (sent.resolvers !== wanted.resolvers) return createFullOrder();
 
-  const changes = changesOf(sent.zones, wanted.zones, apexOf);
+  const changes = diffSortedLists(sent.zones, wanted.zones, apexOf);
   const count = changes.removed.length + changes.put.length;
   const isFew = count <= Math.max(CHANGED_ZONES_MAX, wanted.zones.length / 2);
   const aliases = sent.aliases === wanted.aliases ? {} : { aliases: wanted.aliases ?? new Map() };

@@ -30,7 +30,7 @@ export function refusedText(hasLastGood: boolean): string {
  * Explains why a zone is served without signatures. Without an apex, it covers all zones of the
  * files.
  */
-export function keylessLines(
+export function explainMissingKeys(
   keys: { whyUnsaved(apex?: string): Fault | null; missed(): readonly string[] },
   apex?: string,
 ): string[] {

@@ -17,16 +17,16 @@ import type {
   WantedZone,
 } from "../../runtime/dataplane/transfer-link.ts";
 import type { Flattened } from "../../serving/transfer/hints.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import { replacesSignatures } from "../../steering/resource/signing.ts";
-import { packedNames } from "../../steering/resource/steered-names.ts";
+import { toPackedNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy, Zone } from "../../steering/resource/types.ts";
 import {
   type Choice,
-  choiceOf,
-  flattenedRdatas,
+  createFlattenedChoice,
   isFlattened,
+  listFlattenedRdatas,
 } from "../../steering/rules/flatten.ts";
 import { listOrders, type Orders } from "../../steering/rules/orders.ts";
 
@@ -34,7 +34,7 @@ import { listOrders, type Orders } from "../../steering/rules/orders.ts";
  * Builds the whole description for the transfer thread. `keys` are the state's keys with their
  * secrets, from the keyring.
  */
-export function wantedOf(
+export function buildTransferWanted(
   state: DesiredState,
   keys: readonly WantedKey[],
   resolvers: readonly string[] = [],
@@ -69,7 +69,8 @@ function describeZones(
   const choices = new Map<string, Choice>();
   const choiceFor = (id: string): Choice => {
     policies ??= new Map(state.policies.map((policy) => [policy.id, policy]));
-    const choice = choices.get(id) ?? choiceOf({ pools: state.pools, orders }, policies, id);
+    const choice =
+      choices.get(id) ?? createFlattenedChoice({ pools: state.pools, orders }, policies, id);
     choices.set(id, choice);
     return choice;
   };
@@ -96,10 +97,10 @@ interface LastWanted {
 }
 
 /**
- * Returns an incremental `wantedOf`. Its result is the same object as long as state and keys are
+ * Returns an incremental `buildTransferWanted`. Its result is the same object as long as state and keys are
  * the same, so callers can compare by identity.
  */
-export function createWants(): typeof wantedOf {
+export function createTransferWantedCache(): typeof buildTransferWanted {
   let before: LastWanted | null = null;
   const filterFlattened = createFilter(apexOf, isFlattened);
   return (state, keys, resolvers = [], orders = listOrders(state.pops)) => {
@@ -112,9 +113,9 @@ export function createWants(): typeof wantedOf {
 
     let wanted =
       (kept && updateWanted(kept, state, orders, flattenedZones)) ??
-      wantedOf(state, keys, resolvers, orders);
+      buildTransferWanted(state, keys, resolvers, orders);
 
-    const aliases = transferredAliases(state, orders);
+    const aliases = listTransferredAliases(state, orders);
     if (aliases !== (wanted.aliases ?? NO_ALIASES)) wanted = { ...wanted, aliases };
     before = { state, orders, wanted };
     return wanted;
@@ -131,7 +132,7 @@ const aliasRecordsCache = new WeakMap<
  * The addresses that transfers carry for each hidden ALIAS policy. Returns the same object for the
  * same pools, policies and orders.
  */
-export function transferredAliases(state: DesiredState, orders: Orders): AliasRecords {
+export function listTransferredAliases(state: DesiredState, orders: Orders): AliasRecords {
   const { pools, policies } = state;
   if (!isHidden(policies.at(-1)?.id ?? "")) return NO_ALIASES;
 
@@ -142,7 +143,7 @@ export function transferredAliases(state: DesiredState, orders: Orders): AliasRe
   const entries = policies.flatMap(({ id }) => {
     const type = aliasOf(id)?.type;
     if (type === undefined) return [];
-    const { listSent, ttlSecs: ttl } = choiceOf({ pools, orders }, byId, id);
+    const { listSent, ttlSecs: ttl } = createFlattenedChoice({ pools, orders }, byId, id);
     const addresses = new Set(
       listSent(type).flatMap(({ v4, v6 }) => (type === "A" ? v4 : v6) ?? []),
     );
@@ -165,7 +166,7 @@ function updateWanted(
 ): TransferWanted | null {
   if (!sameValue(before.remotes, state.remotes)) return null;
 
-  const { removed, put } = zoneChanges(before, state);
+  const { removed, put } = diffZones(before, state);
   const isSameSteering = before.policies === state.policies && before.pools === state.pools;
   const flattened = isSameSteering && orders === earlierOrders ? [] : allFlattened.values();
   const fresh = describeZones(state, orders, [...put, ...flattened]);
@@ -177,7 +178,7 @@ function updateWanted(
 const flattenedOf = createFilter(apexOf, isFlattened);
 
 /** The zones whose flattened records differ between the two states. */
-export function reflattenedZones(before: DesiredState, after: DesiredState): readonly string[] {
+export function listReflattenedZones(before: DesiredState, after: DesiredState): readonly string[] {
   const [old, current] = [before, after].map((state) => {
     const zones = describeZones(state, listOrders(state.pops), flattenedOf(state.zones).values());
     return new Map(zones.map(({ apex, flattened }) => [apex, flattened]));
@@ -195,17 +196,17 @@ export function reflattenedZones(before: DesiredState, after: DesiredState): rea
  * The zones whose secondaries need new flattened records, but whose serial does not rise for that
  * change.
  */
-export function resentZones(before: DesiredState, after: DesiredState): string[] {
+export function listZonesToResend(before: DesiredState, after: DesiredState): string[] {
   const isSent = (state: DesiredState, apex: string): boolean =>
-    (zoneAt(state, apex)?.transfer.allowTransfer.length ?? 0) > 0;
-  const apexes = reflattenedZones(before, after).filter(
+    (findZoneByApex(state, apex)?.transfer.allowTransfer.length ?? 0) > 0;
+  const apexes = listReflattenedZones(before, after).filter(
     (apex) => isSent(before, apex) && isSent(after, apex),
   );
   if (apexes.length === 0) return [];
 
   // A drain raises the serial of a primary zone by itself (src/features/alias/serials.ts).
-  const edited = new Set(reflattenedZones(withoutDrains(before), withoutDrains(after)));
-  return apexes.filter((apex) => edited.has(apex) || !isPrimary(zoneAt(after, apex)!));
+  const edited = new Set(listReflattenedZones(withoutDrains(before), withoutDrains(after)));
+  return apexes.filter((apex) => edited.has(apex) || !isPrimary(findZoneByApex(after, apex)!));
 }
 
 function withoutDrains(state: DesiredState): DesiredState {
@@ -217,11 +218,11 @@ function withoutDrains(state: DesiredState): DesiredState {
 }
 
 function flattenSteeredNames(zone: Zone, choiceFor: (policy: string) => Choice): Flattened {
-  return mapValues(packedNames(zone.steered), (steering) =>
+  return mapValues(toPackedNames(zone.steered), (steering) =>
     steering.flatMap(({ types, policy }) => {
       const { listSent, ttlSecs: ttl } = choiceFor(policy);
       return types.flatMap((type) => {
-        const rdatas = flattenedRdatas(type, listSent(type));
+        const rdatas = listFlattenedRdatas(type, listSent(type));
         return rdatas.length === 0 ? [] : [{ type: typeNumber(type), ttl, rdatas }];
       });
     }),

@@ -15,7 +15,7 @@ type Rates = ReadonlyMap<string, PolicyRates>;
  * of regions and runs, so that the rates of a server with another map are not added to the same
  * list.
  */
-export function sumsOfRates(rates: Rates): Sums {
+export function ratesToSurveySums(rates: Rates): Sums {
   const sums: Sums = new Map();
   for (const [id, { regions, perSecond, copyOf = id }] of rates) {
     const key = `${regions} ${perSecond.length} ${copyOf}`;
@@ -28,7 +28,7 @@ export function sumsOfRates(rates: Rates): Sums {
  * Decodes the sums of all servers. `localRates` gives the policies that are counted here, even
  * without queries. Sums for another policy, or for another number of regions, are skipped.
  */
-export function ratesOfSums(sums: Sums, localRates: Rates): Rates {
+export function ratesFromSurveySums(sums: Sums, localRates: Rates): Rates {
   const rates = new Map<string, PolicyRates>();
   const regionCounts = new Map<string, number>();
   for (const [id, { regions, copyOf = id }] of localRates) {

@@ -11,10 +11,17 @@
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { Region } from "../../steering/geo/types.ts";
-import { loadsOf } from "../../steering/rules/sites.ts";
+import { computeSiteLoads } from "../../steering/rules/sites.ts";
 import type { ImpactJob } from "./job.ts";
 import type { Scene } from "./scene.ts";
-import { type Amount, add, type Outlet, type PoolAtPopKey, type Spread, siteOf } from "./spread.ts";
+import {
+  type Amount,
+  addToKeyedSum,
+  type Outlet,
+  type PoolAtPopKey,
+  type Spread,
+  toPoolAtPopKey,
+} from "./spread.ts";
 
 /** The clients of one policy, by region. No weight is 0. */
 export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
@@ -26,8 +33,8 @@ export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
 const ADDRESS_WEIGHT = 1e-13;
 
 /** Returns for each site the load that a client causes there, relative to other sites. */
-export function costsOf({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey, number> {
-  return new Map(trims.map(({ pool, pop, trim }) => [siteOf(pool, pop), Math.exp(trim)]));
+export function computeSiteCosts({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey, number> {
+  return new Map(trims.map(({ pool, pop, trim }) => [toPoolAtPopKey(pool, pop), Math.exp(trim)]));
 }
 
 /**
@@ -36,7 +43,7 @@ export function costsOf({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey, number>
  */
 export function estimateLoads(job: ImpactJob, scene: Scene) {
   const reported = collectReportedLoads(job, scene);
-  const costs = costsOf(job);
+  const costs = computeSiteCosts(job);
   const queriedPolicies = new Set(reported.size === 0 ? [] : job.handovers.map(({ from }) => from));
   const { explained, openWeights } = sumBySite(job, scene, queriedPolicies);
 
@@ -107,11 +114,18 @@ function collectReportedLoads(
 
   const { sites } = planned.balance.rows;
   const { groups, endpoints, strengths } = planned;
-  const { load } = loadsOf(sites, groups, endpoints, strengths, job.facts.loads, job.lastLoads);
+  const { load } = computeSiteLoads(
+    sites,
+    groups,
+    endpoints,
+    strengths,
+    job.facts.loads,
+    job.lastLoads,
+  );
 
   return new Map(
     sites.sites.flatMap(({ pool, pop }, i) =>
-      Number.isNaN(load[i]) ? [] : [[siteOf(pool, pop.id), load[i]!] as const],
+      Number.isNaN(load[i]) ? [] : [[toPoolAtPopKey(pool, pop.id), load[i]!] as const],
     ),
   );
 }
@@ -140,8 +154,8 @@ function sumBySite(job: ImpactJob, scene: Scene, policies: Iterable<string>) {
   ];
   for (const [{ sites }, { load, weight }] of byOutlet) {
     for (const [site, part] of sites) {
-      add(explained, site, part * load);
-      add(openWeights, site, part * weight);
+      addToKeyedSum(explained, site, part * load);
+      addToKeyedSum(openWeights, site, part * weight);
     }
   }
   return { explained, openWeights };

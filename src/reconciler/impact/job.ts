@@ -11,14 +11,14 @@ import { sameValue } from "../../base/common/same-value.ts";
 import { runOnce } from "../../runtime/threads/run-once.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 import type { EndpointVerdict, ForcedState } from "../../steering/health/verdict.ts";
-import { type Delays, delayVerdicts } from "../../steering/planning/delays.ts";
-import { forcedTable } from "../../steering/planning/forced.ts";
+import { applyPoolDelays, type Delays } from "../../steering/planning/delays.ts";
+import { buildForcedTable } from "../../steering/planning/forced.ts";
 import { listNewcomers } from "../../steering/planning/newcomers.ts";
 import type { MapFacts } from "../../steering/planning/state.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import { judgeUnreached } from "../../steering/planning/unreached.ts";
-import { innerPolicies } from "../../steering/resource/chain.ts";
+import { findInnerPolicies } from "../../steering/resource/chain.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";
 import { sampleNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
@@ -94,7 +94,11 @@ interface ServerSnapshot {
 }
 
 /** Copies the input of a prediction from the core. Returns null before the first plans are made. */
-export function jobOf(core: CoreView, change: Change, snapshot: ServerSnapshot): ImpactJob | null {
+export function createImpactJob(
+  core: CoreView,
+  change: Change,
+  snapshot: ServerSnapshot,
+): ImpactJob | null {
   if (core.policies.size === 0 && core.desired.policies.length > 0) return null;
 
   const { server, traffic, now } = snapshot;
@@ -140,9 +144,9 @@ function describeForcedChange(
   { forced, delays }: Extract<Change, { readonly forced: unknown }>,
   now: number,
 ): DescribedChange {
-  const present = served(core);
+  const present = servingConfiguration(core);
   const state = extractSteering(present.desired);
-  const inner = innerPolicies(present.desired);
+  const inner = findInnerPolicies(present.desired);
 
   return {
     versions: [
@@ -169,7 +173,7 @@ function describeConfigChange(
   const [before, after] = states.map((state) =>
     extractSteering(applyPeriods(state, Date.now()).state),
   );
-  const judged = computeVerdicts(core, forced, served(core).delays, now);
+  const judged = computeVerdicts(core, forced, servingConfiguration(core).delays, now);
 
   // An endpoint keeps its verdict only if it is still probed in the same way.
   const [oldProbing, newProbing] = [collectProbeSettings(before!), collectProbeSettings(after!)];
@@ -226,9 +230,9 @@ function computeVerdicts(
   delays: Delays,
   now: number,
 ): Version["judged"] {
-  const { desired, endpoints, byProbes, drains } = served(core);
-  const table = forcedTable(desired, forced, drains);
-  const { judged } = delayVerdicts(endpoints, byProbes, delays, table, now);
+  const { desired, endpoints, byProbes, drains } = servingConfiguration(core);
+  const table = buildForcedTable(desired, forced, drains);
+  const { judged } = applyPoolDelays(endpoints, byProbes, delays, table, now);
   const verdicts = judgeUnreached(endpoints, core.unreached, judged);
   return new Map(endpoints.endpoints.map(({ id }, i) => [id, verdicts[i]!]));
 }
@@ -327,7 +331,11 @@ export interface Predicted {
 /** The time limit of a prediction. It is long because a city database compiles slowly. */
 const DEADLINE_MS = 100_000;
 
-export async function runJob(entry: URL, job: ImpactJob, stop: AbortSignal): Promise<Predicted> {
+export async function runImpactJob(
+  entry: URL,
+  job: ImpactJob,
+  stop: AbortSignal,
+): Promise<Predicted> {
   const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
   const result = await runOnce<Impact>(entry, "impact", job, signal);
   if ("value" in result) return { impact: result.value, warnings: [] };

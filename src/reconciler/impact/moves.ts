@@ -5,9 +5,9 @@
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
-import { lossesOf } from "../../steering/planning/served.ts";
+import { listServiceLosses } from "../../steering/planning/served.ts";
 import type { Outcome } from "./scene.ts";
-import { type Amount, NOWHERE, partsOfSite, type Spread } from "./spread.ts";
+import { type Amount, NOWHERE, type Spread, splitPoolAtPopKey } from "./spread.ts";
 
 type Move = Impact["moves"][number];
 
@@ -138,7 +138,7 @@ const lastMovements = new WeakMap<
  * Returns how the clients of a region move, or null if nothing changes. `after` is null if the name
  * is no longer steered.
  */
-export function findWay(before: Outcome, after: Outcome | null): Movement | null {
+export function findClientMovement(before: Outcome, after: Outcome | null): Movement | null {
   const last = lastMovements.get(before);
   if (last?.after === after) return last.way;
 
@@ -150,7 +150,7 @@ export function findWay(before: Outcome, after: Outcome | null): Movement | null
 function compareOutcomes(before: Outcome, after: Outcome | null): Movement | null {
   const [old, next] = [before.spread, after?.spread ?? NOWHERE];
   const [loss] =
-    after === null ? [{ level: 0, family: null }] : lossesOf(before.served, after.served);
+    after === null ? [{ level: 0, family: null }] : listServiceLosses(before.served, after.served);
 
   const [leaving, coming] = [listSurplusSites(old, next), listSurplusSites(next, old)];
   const part = Math.max(
@@ -173,7 +173,7 @@ function compareOutcomes(before: Outcome, after: Outcome | null): Movement | nul
   const listPlaces = (sites: typeof from) =>
     sites
       .slice(0, PLACES_MAX)
-      .map(([site, sitePart]) => ({ ...partsOfSite(site), part: roundPart(sitePart) }));
+      .map(([site, sitePart]) => ({ ...splitPoolAtPopKey(site), part: roundPart(sitePart) }));
   return {
     from: listPlaces(from),
     to: listPlaces(to),

@@ -10,33 +10,33 @@ import type { Impact } from "../../state/documents/documents.ts";
 import { distanceKm } from "../../steering/geo/distance.ts";
 import type { Region } from "../../steering/geo/types.ts";
 import { roundRate } from "../../steering/planning/traffic.ts";
-import { describeRules, isLarge } from "../../steering/resource/equal-policies.ts";
+import { describeRules, isLargeConfiguration } from "../../steering/resource/equal-policies.ts";
 import { isBranch, policyOfBranch } from "../../steering/resource/shares.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { LearnedBalance } from "../../steering/rules/learned.ts";
-import { regionsOfPolicy } from "../../steering/rules/site-region.ts";
+import { listPolicyRegions } from "../../steering/rules/site-region.ts";
 import { compileMap } from "../compile/map.ts";
 import { type Clients, estimateLoads } from "./demand.ts";
 import type { Handover, ImpactJob } from "./job.ts";
-import { findWay, Moves } from "./moves.ts";
-import { receiversOf } from "./receivers.ts";
-import { type Scene, sceneOf } from "./scene.ts";
+import { findClientMovement, Moves } from "./moves.ts";
+import { reportReceivers } from "./receivers.ts";
+import { planScene, type Scene } from "./scene.ts";
 import { type Amount, addAmount, NOWHERE } from "./spread.ts";
 
-export function predict(job: ImpactJob): Impact {
+export function predictImpact(job: ImpactJob): Impact {
   const { versions, server } = job;
   const oldMaps = prepareMaps(job.maps, versions[0].state, versions[0].state);
   const newMaps = prepareMaps(oldMaps, versions[0].state, versions[1].state);
 
   const regions = collectPolicyRegions(versions[0].state, oldMaps);
-  const before = sceneOf(
+  const before = planScene(
     job,
     versions[0],
     oldMaps,
     transferDemand(job, [], regions, versions[0].state, oldMaps),
   );
   const learned = transferDemand(job, job.handovers, regions, versions[1].state, newMaps);
-  const after = sceneOf(job, versions[1], newMaps, learned, before);
+  const after = planScene(job, versions[1], newMaps, learned, before);
 
   const { findClients, background } = estimateLoads(job, before);
   const totals: ClientTotals = { moves: new Moves(), rate: 0, isByFamily: false };
@@ -52,7 +52,7 @@ export function predict(job: ImpactJob): Impact {
     server,
     queriesPerSecond: formatRate(totalRate),
     ...totals.moves.report(formatRate),
-    ...receiversOf({
+    ...reportReceivers({
       job,
       scenes: [before, after],
       hasQueries: totalRate > 0,
@@ -96,7 +96,7 @@ function collectPolicyRegions(
   maps: ImpactJob["maps"],
 ): PolicyRegions {
   return new Map(
-    policies.map((policy) => [policy.id, regionsOfPolicy(policy, maps.get(policy.map)!.regions)]),
+    policies.map((policy) => [policy.id, listPolicyRegions(policy, maps.get(policy.map)!.regions)]),
   );
 }
 
@@ -128,7 +128,7 @@ function transferDemand(
 ): LearnedBalance {
   const newRegions = collectPolicyRegions({ policies }, maps);
   const firstEqual = findFirstEqual(
-    isLarge([...job.asked.values()], ({ length }) => length) ? policies : [],
+    isLargeConfiguration([...job.asked.values()], ({ length }) => length) ? policies : [],
   );
 
   const byPolicy = Map.groupBy(handovers, ({ from }) => from);
@@ -227,7 +227,7 @@ function followClients(
     totals.rate += amount.rate;
     totals.isByFamily ||= old.spread.isByFamily || spread.isByFamily;
 
-    const movement = findWay(old, next);
+    const movement = findClientMovement(old, next);
     if (movement !== null) totals.moves.add(from, regions[region]!.name, movement, amount);
   });
 }

@@ -5,10 +5,16 @@
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
-import { costsOf } from "./demand.ts";
+import { computeSiteCosts } from "./demand.ts";
 import type { ImpactJob } from "./job.ts";
 import type { Scene } from "./scene.ts";
-import { type Amount, addAmount, type PoolAtPopKey, partsOfSite, siteOf } from "./spread.ts";
+import {
+  type Amount,
+  addAmount,
+  type PoolAtPopKey,
+  splitPoolAtPopKey,
+  toPoolAtPopKey,
+} from "./spread.ts";
 
 export interface ReceiversInput {
   readonly job: ImpactJob;
@@ -32,7 +38,7 @@ const ROWS_MAX = 24;
 /** Smaller relative differences are errors of rounding. */
 const CHANGE_MIN = 1e-4;
 
-export function receiversOf(
+export function reportReceivers(
   input: ReceiversInput,
 ): Pick<Impact, "pops" | "morePops" | "endpoints" | "moreEndpoints"> {
   const [old, next] = [createReceiverView(input, 0), createReceiverView(input, 1)];
@@ -51,7 +57,7 @@ export function receiversOf(
     // in one version, the part is NaN, which `differs` treats as no change.
     if (!siteEndpoints.some((id) => differs(old.partOf(id, site), next.partOf(id, site))))
       return [];
-    const { pop } = partsOfSite(site);
+    const { pop } = splitPoolAtPopKey(site);
     return siteEndpoints.map((id) => {
       return { endpoint: id, pop, before: old.ofEndpoint(id), after: next.ofEndpoint(id) };
     });
@@ -115,13 +121,13 @@ function sumReceived({ outlets }: Scene) {
 function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
   const { endpoints: index, balance } = scenes[side].planned;
   const { bySite, byEndpoint } = sumReceived(scenes[side]);
-  const costs = costsOf(job);
+  const costs = computeSiteCosts(job);
 
   const reports = new Map([...job.lastLoads, ...job.facts.loads]);
   const reportingPools = new Set(Array.from(reports.keys(), (id) => id.split("/")[0]));
   const capacities = new Map<PoolAtPopKey, number>();
   balance?.rows.sites.sites.forEach(({ pool, pop }, i) => {
-    capacities.set(siteOf(pool, pop.id), balance.capacity[i]!);
+    capacities.set(toPoolAtPopKey(pool, pop.id), balance.capacity[i]!);
   });
 
   const computeFullRatio = (
@@ -129,7 +135,7 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
     load: number,
     capacity = Number.POSITIVE_INFINITY,
   ) => {
-    if (!reportingPools.has(partsOfSite(site).pool) || capacity === Number.POSITIVE_INFINITY)
+    if (!reportingPools.has(splitPoolAtPopKey(site).pool) || capacity === Number.POSITIVE_INFINITY)
       return null;
     const ratio = load === 0 ? 0 : load / capacity;
     return Number.isFinite(ratio) ? Math.round(100 * ratio) / 100 : null;
@@ -145,8 +151,10 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
     );
   };
 
-  const endpoints = new Map(index.endpoints.map(({ id, pool, pop }) => [id, siteOf(pool, pop.id)]));
-  const pops = Map.groupBy(new Set(endpoints.values()), (site) => partsOfSite(site).pop);
+  const endpoints = new Map(
+    index.endpoints.map(({ id, pool, pop }) => [id, toPoolAtPopKey(pool, pop.id)]),
+  );
+  const pops = Map.groupBy(new Set(endpoints.values()), (site) => splitPoolAtPopKey(site).pop);
   return {
     endpoints,
     pops,

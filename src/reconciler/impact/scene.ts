@@ -7,8 +7,8 @@
 import { planStates } from "../../base/layout/plan.ts";
 import { VERDICT_UNPROBED } from "../../steering/health/verdict.ts";
 import { createSteeringCore } from "../../steering/planning/core.ts";
-import { rowsInForce } from "../../steering/planning/destinations.ts";
-import { forcedTable, overlayForced } from "../../steering/planning/forced.ts";
+import { listRowsInForce } from "../../steering/planning/destinations.ts";
+import { buildForcedTable, overlayForced } from "../../steering/planning/forced.ts";
 import { markNewcomers } from "../../steering/planning/newcomers.ts";
 import { planAll } from "../../steering/planning/plan.ts";
 import { settleVerdict } from "../../steering/planning/preview.ts";
@@ -46,7 +46,7 @@ export interface Scene extends PlanSet {
  * Plans one version in a scratch core. The plans of `earlier` are reused where the change does not
  * affect them.
  */
-export function sceneOf(
+export function planScene(
   job: ImpactJob,
   { state, forced, judged }: Version,
   maps: ImpactJob["maps"],
@@ -70,7 +70,7 @@ export function sceneOf(
   const withForced = overlayForced(
     endpoints,
     settled,
-    forcedTable(state, forced, job.drains),
+    buildForcedTable(state, forced, job.drains),
     null,
   );
   const verdicts = markNewcomers(endpoints, new Set(job.newcomers), withForced);
@@ -122,7 +122,7 @@ function createScene({ policies, planned }: PlanSet): Scene {
     | undefined;
   const listOutcomes = (policy: string): readonly Outcome[] => {
     const record = policies.get(policy)!;
-    const rows = rowsInForce(policies, record);
+    const rows = listRowsInForce(policies, record);
     const inputs = [rows, record.plans, record.structure.policy.allDown];
     if (!last?.inputs.every((input, i) => input === inputs[i]))
       last = { inputs, outcomes: createOutcomes(record, rows) };

@@ -9,9 +9,9 @@ import { readersEnd } from "../../runtime/dataplane/reader-counts.ts";
 import { createTurns } from "../../runtime/http/turns.ts";
 import type { ServiceKey } from "../../runtime/http/view.ts";
 import type { Coverage, Scope, Survey, SurveyQuestion } from "../../state/documents/survey.ts";
-import { type Traffic, trafficOf } from "../../steering/planning/traffic.ts";
+import { createTrafficReader, type Traffic } from "../../steering/planning/traffic.ts";
 import type { Host, Service } from "../service-host/service.ts";
-import { ratesOfSums, sumsOfRates } from "./cluster-traffic.ts";
+import { ratesFromSurveySums, ratesToSurveySums } from "./cluster-traffic.ts";
 import type { Change, Predicted } from "./job.ts";
 
 export interface ImpactService extends Service {
@@ -34,13 +34,13 @@ export function createImpactService(
 ): ImpactService {
   const { data, loop, entries, now } = host;
   const rates = createRates(loop.publisher.tallies, readersEnd(data));
-  const traffic = (): Traffic => trafficOf(loop.core, rates.read(now()));
+  const traffic = (): Traffic => createTrafficReader(loop.core, rates.read(now()));
 
   const trafficIn: ImpactService["trafficIn"] = async (scope) => {
     const survey = scope === "cluster" ? await askServers({ topic: "regions" }) : null;
     if (survey === null) return { traffic: traffic() };
-    const clusterRates = ratesOfSums(survey.sums, rates.read(now()));
-    return { traffic: trafficOf(loop.core, clusterRates), coverage: survey.coverage };
+    const clusterRates = ratesFromSurveySums(survey.sums, rates.read(now()));
+    return { traffic: createTrafficReader(loop.core, clusterRates), coverage: survey.coverage };
   };
 
   const stop = new AbortController();
@@ -51,16 +51,16 @@ export function createImpactService(
     traffic,
     trafficIn,
     surveyPart: ({ topic }) =>
-      topic === "regions" ? { sums: sumsOfRates(rates.read(now())) } : null,
+      topic === "regions" ? { sums: ratesToSurveySums(rates.read(now())) } : null,
     predict: (change, scope = "server") =>
       inTurn("prediction", async () => {
-        const { jobOf, runJob } = await import("./job.ts");
+        const { createImpactJob, runImpactJob } = await import("./job.ts");
         const server = host.configuration.state.loaded.node.name;
         const { traffic: present, coverage } = await trafficIn(scope);
-        const job = jobOf(loop.core, change, { server, traffic: present, now: now() });
+        const job = createImpactJob(loop.core, change, { server, traffic: present, now: now() });
         if (job === null) return { warnings: [] };
 
-        const { impact, warnings } = await runJob(entries.impact, job, stop.signal);
+        const { impact, warnings } = await runImpactJob(entries.impact, job, stop.signal);
         return {
           warnings,
           ...(impact && { impact: { ...impact, ...(coverage && { coverage }) } }),

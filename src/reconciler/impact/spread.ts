@@ -5,22 +5,25 @@
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
-import { createWeights } from "../../steering/planning/destinations.ts";
+import { createPlanWeights } from "../../steering/planning/destinations.ts";
 import type { PlannedWith } from "../../steering/planning/state.ts";
-import { partsOfBranches } from "../../steering/rules/forks.ts";
+import { computeBranchParts } from "../../steering/rules/forks.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 
 /** The part of a pool at a POP, as `pool pop`. */
 export type PoolAtPopKey = string;
 
-export const siteOf = (pool: string, pop: string): PoolAtPopKey => `${pool} ${pop}`;
+export const toPoolAtPopKey = (pool: string, pop: string): PoolAtPopKey => `${pool} ${pop}`;
 
-export function partsOfSite(site: PoolAtPopKey): { readonly pop: string; readonly pool: string } {
+export function splitPoolAtPopKey(site: PoolAtPopKey): {
+  readonly pop: string;
+  readonly pool: string;
+} {
   const [pool, pop] = site.split(" ");
   return { pop: pop!, pool: pool! };
 }
 
-export function add<K>(sums: Map<K, number>, key: K, amount: number): void {
+export function addToKeyedSum<K>(sums: Map<K, number>, key: K, amount: number): void {
   sums.set(key, (sums.get(key) ?? 0) + amount);
 }
 
@@ -73,7 +76,7 @@ export function addAmount(
 /** Returns `findSpread`, and the map in which it collects all outlets that it creates. */
 export function createSpreads(planned: PlannedWith) {
   const { endpoints: index } = planned;
-  const weightsOf = createWeights({ planned }, ({ id }) => id);
+  const weightsOf = createPlanWeights({ planned }, ({ id }) => id);
   const outlets = new Map<string, Outlet>();
 
   const makeOutlet = (weights: ReadonlyMap<string, number>): Outlet => {
@@ -82,7 +85,7 @@ export function createSpreads(planned: PlannedWith) {
     for (const [id, weight] of weights) {
       const { pool, pop } = index.endpoints[index.at.get(id)!]!;
       endpoints.set(id, weight / totalWeight);
-      add(sites, siteOf(pool, pop.id), weight / totalWeight);
+      addToKeyedSum(sites, toPoolAtPopKey(pool, pop.id), weight / totalWeight);
     }
     return { endpoints, sites, received: { rate: 0, weight: 0, load: 0 } };
   };
@@ -98,7 +101,7 @@ export function createSpreads(planned: PlannedWith) {
     if (branches !== undefined)
       return mixOutlets(
         branches.map((branch) => listOutlets(branch.plan, flag)),
-        partsOfBranches(branches, flag),
+        computeBranchParts(branches, flag),
       );
 
     const outlet = getOrCompute(outlets, `${flag} ${describeEntries(plan)}`, () =>
@@ -147,7 +150,7 @@ function sumSites(outlets: Outlets): ReadonlyMap<PoolAtPopKey, number> {
 
   const sites = new Map<PoolAtPopKey, number>();
   for (const { outlet, part } of outlets) {
-    for (const [site, sitePart] of outlet.sites) add(sites, site, part * sitePart);
+    for (const [site, sitePart] of outlet.sites) addToKeyedSum(sites, site, part * sitePart);
   }
   return sites;
 }

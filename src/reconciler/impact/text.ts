@@ -3,7 +3,7 @@
  * Formats the predicted impact of a change for the command line: a summary, and tables of moves,
  * POPs and endpoints.
  */
-import { queriesText } from "../../base/common/coverage-text.ts";
+import { describePredictionBasis } from "../../base/common/coverage-text.ts";
 import { type Cell, cell, paint, tableText } from "../../runtime/terminal/table.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 
@@ -21,7 +21,7 @@ const rateText = (rate: number | null): string => (rate === null ? "-" : String(
 const regionsText = (count: number): string => `${count} region${count === 1 ? "" : "s"}`;
 
 /** Returns "" if nothing moves and no POP gets fuller. */
-export function impactText(impact: Impact, colour: boolean): string {
+export function formatImpact(impact: Impact, colour: boolean): string {
   const { moves, pops, endpoints } = impact;
   if (moves.length + pops.length + endpoints.length === 0) return "";
 
@@ -38,7 +38,7 @@ export function impactText(impact: Impact, colour: boolean): string {
     formatMovesTable(impact, colour),
     formatBeforeAfterTable("POP", byPop, impact.morePops, colour),
     formatBeforeAfterTable("ENDPOINT", byEndpoint, impact.moreEndpoints, colour),
-    paintLines([queriesText(impact), ...impact.notes], "dim"),
+    paintLines([describePredictionBasis(impact), ...impact.notes], "dim"),
   ];
   return parts.filter((part) => part !== "").join("\n");
 }

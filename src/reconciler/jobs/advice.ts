@@ -12,14 +12,18 @@ import { isHidden } from "../../base/common/alias-id.ts";
 import type { Fault, Place } from "../../base/common/faults.ts";
 import { getOrCompute, indexById } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { findChangedPolicies, innerPolicies, reachOf } from "../../steering/resource/chain.ts";
+import {
+  collectPolicyReach,
+  findChangedPolicies,
+  findInnerPolicies,
+} from "../../steering/resource/chain.ts";
 import { checkPlanRows } from "../../steering/resource/check/check.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
-import { steeringIn } from "../../steering/resource/steered-names.ts";
+import { listSteeringRows } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy } from "../../steering/resource/types.ts";
-import { type FailoverInput, failoverFaults } from "../../steering/rules/failover.ts";
-import { familyFaults } from "../../steering/rules/families.ts";
-import { unusedRowFaults } from "../../steering/rules/unused-rows.ts";
+import { type FailoverInput, findFailoverFaults } from "../../steering/rules/failover.ts";
+import { findFamilyFaults } from "../../steering/rules/families.ts";
+import { findUnusedRowFaults } from "../../steering/rules/unused-rows.ts";
 import type { ControlCore, MapRecord } from "../core/state.ts";
 
 type Maps = ReadonlyMap<string, Pick<MapRecord, "regions">>;
@@ -33,7 +37,7 @@ const adviceByState = new WeakMap<
  * All warnings about `state`. They are cached, because the log and the reviews of two changes ask for the same
  * state.
  */
-export function adviceOn(state: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
+export function listAdvice(state: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
   const cached = adviceByState.get(state);
   const isSame =
     cached?.maps.size === maps.size &&
@@ -59,8 +63,8 @@ function findAdvice(fullState: DesiredState, maps: Maps, placeOf: PlaceOf): read
   return [
     ...checkPlanRows(state.policies, regionCounts, placeOf),
     ...adviseOnFailover({ state, regions, placeOf }),
-    ...unusedRowFaults(state.policies, regions, placeOf),
-    ...familyFaults(state, placeOf),
+    ...findUnusedRowFaults(state.policies, regions, placeOf),
+    ...findFamilyFaults(state, placeOf),
   ];
 }
 
@@ -83,18 +87,18 @@ let examined: Examined | null = null;
  */
 function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly Fault[] {
   const { pops, pools, policies } = state;
-  const inner = innerPolicies(state);
+  const inner = findInnerPolicies(state);
   const usedPops = new Set(pools.flatMap(({ endpoints }) => endpoints.map(({ pop }) => pop)));
   const common = [pops, usedPops.size, [...regions], [...inner]];
   const last = sameValue(examined?.common, common) ? examined : null;
   const changed = findChangedPolicies(last ?? { pools: [], policies: [] }, state);
 
   const byId = indexById(policies);
-  const reach = (policy: Policy) => [...reachOf(policy, byId).policies];
+  const reach = (policy: Policy) => [...collectPolicyReach(policy, byId).policies];
   const due = new Set(
     policies.filter(({ id }) => changed.has(id) && !inner.has(id)).flatMap(reach),
   );
-  const warnings = failoverFaults({
+  const warnings = findFailoverFaults({
     state: { ...state, policies: [...due] },
     regions,
     placeOf: (...at): UnresolvedPlace => ({ file: "", line: 0, column: 0, at }),
@@ -124,7 +128,7 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
 }
 
 function listPoliciesSteeringAaaa({ zones }: Pick<DesiredState, "zones">): ReadonlySet<string> {
-  const steering = [...zones].flatMap(({ steered }) => steeringIn(steered));
+  const steering = [...zones].flatMap(({ steered }) => listSteeringRows(steered));
   return new Set(steering.flatMap(({ policy, types }) => (types.includes("AAAA") ? policy : [])));
 }
 
@@ -146,7 +150,7 @@ export function createAdviser(
   let reported: ReadonlySet<string> = new Set();
   let timer: NodeJS.Timeout | undefined;
   const check = (core: ControlCore): void => {
-    const faults = adviceOn(core.desired, core.maps, places());
+    const faults = listAdvice(core.desired, core.maps, places());
     const fresh = faults.filter(({ detail }) => !reported.has(detail));
     reported = new Set(faults.map(({ detail }) => detail));
     if (fresh.length > 0) report(fresh);

@@ -22,24 +22,24 @@ import {
 } from "../../serving/alias/follow.ts";
 import { addAliases, type WithAliases } from "../../serving/alias/policies.ts";
 import { type Outside, type Resolved, resolveAlias } from "../../serving/alias/resolve.ts";
-import { createRoom, type Room } from "../../serving/alias/room.ts";
-import { type SubnetsOf, subnetsIn } from "../../serving/alias/subnets.ts";
-import { orFault } from "../../serving/sign/refusal.ts";
-import { openSource, sourceNode } from "../../serving/sign/source.ts";
+import { createAliasRoom, type Room } from "../../serving/alias/room.ts";
+import { createSubnetChooser, type SubnetsOf } from "../../serving/alias/subnets.ts";
+import { catchRefusal } from "../../serving/sign/refusal.ts";
+import { findSourceNode, openSource } from "../../serving/sign/source.ts";
 import { apexAt } from "../../serving/table/find-zone.ts";
 import { unpackZone } from "../../serving/table/packed-zone.ts";
 import {
   allHeaders,
-  headerOf,
+  findHeaderRef,
   policiesAt,
   type TableImage,
 } from "../../serving/table/table-image.ts";
-import { listUncovered } from "../../steering/resource/access-rules.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { listUncoveredRules } from "../../steering/resource/access-rules.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import type { AccessRule, DesiredState } from "../../steering/resource/types.ts";
 import { hasPolicy } from "../core/signed-zones.ts";
 import type { ControlCore } from "../core/state.ts";
-import { type SignedTable, signedTable } from "./table-zones.ts";
+import { createSignedTable, type SignedTable } from "./table-zones.ts";
 
 export interface Aliases {
   /** The ids of hidden policies by apex, of the zones that have any. */
@@ -129,11 +129,11 @@ export function createAliases(
     core,
     holdMs,
     image,
-    table: signedTable(image),
+    table: createSignedTable(image),
     zones: new Map(),
     byTarget: new Map(),
     entries: new Map(),
-    room: createRoom(),
+    room: createAliasRoom(),
     touched: new Set(),
     passing: new Map(),
     subnets: new Map(),
@@ -183,7 +183,7 @@ const sameMaps = (a: Inputs["maps"], b: Inputs["maps"]): boolean =>
 function updateTouchedZones(tracker: State): void {
   for (const apex of tracker.touched) {
     const record = tracker.core.zones.get(apex);
-    const zone = headerOf(tracker.image(), nameFromText(apex)!);
+    const zone = findHeaderRef(tracker.image(), nameFromText(apex)!);
     const ids = [
       ...(zone === 0 ? [] : policiesAt(tracker.image(), zone)),
       ...(record?.waiting?.policies ?? []),
@@ -348,7 +348,7 @@ function resolveEntry(
  */
 function createZoneFinder(tracker: State, entry: Entry, state: DesiredState): ZoneAt {
   return (apex) => {
-    const zone = zoneAt(state, apex);
+    const zone = findZoneByApex(state, apex);
     if (!zone) return null;
     if (zone.forward !== undefined) return "forwarded";
     tracker.passing.set(apex, (tracker.passing.get(apex) ?? new Set<Entry>()).add(entry));
@@ -372,8 +372,8 @@ function exposesZone(
   state: DesiredState,
 ): boolean {
   return users.values().some((apex) => {
-    const rules = zoneAt(state, apex)?.transfer.allowQuery;
-    return rules === undefined || listUncovered(rules, allowed).length > 0;
+    const rules = findZoneByApex(state, apex)?.transfer.allowQuery;
+    return rules === undefined || listUncoveredRules(rules, allowed).length > 0;
   });
 }
 
@@ -391,7 +391,7 @@ function openLatestVersion({ core, table }: State, apex: string): LocalZone | nu
   return {
     policies: source.built.policies,
     nodeAt(name) {
-      const node = orFault(() => sourceNode(source, name));
+      const node = catchRefusal(() => findSourceNode(source, name));
       return node !== null && "key" in node ? null : node;
     },
   };
@@ -403,7 +403,7 @@ function getMapSubnets(tracker: State, id: string): SubnetsOf | null {
   if (map === undefined) return null;
 
   if (tracker.subnets.get(id)?.digest !== map.digest) {
-    tracker.subnets.set(id, { digest: map.digest, of: subnetsIn(views, map.ref) });
+    tracker.subnets.set(id, { digest: map.digest, of: createSubnetChooser(views, map.ref) });
   }
   return tracker.subnets.get(id)!.of;
 }

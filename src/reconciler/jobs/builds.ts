@@ -21,7 +21,7 @@ import { PackedZone, type ReadyZone, unpackZone } from "../../serving/table/pack
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
 import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
-import { updatesFinder } from "../../state/files/updates-file.ts";
+import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import {
   hasOwnFile,
   isPrimary,
@@ -30,16 +30,16 @@ import {
 } from "../../steering/resource/roles.ts";
 import { type Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "../compile/batches.ts";
-import { type Build, textOf, type Wanted } from "../compile/batches.ts";
+import { type Build, getZoneTextOrFile, type ZoneToCompile } from "../compile/batches.ts";
 import { createCheckedZones } from "../compile/checked.ts";
 import type { BuildOptions } from "../compile/compilers.ts";
 import { HELPER_SIZE_MIN } from "../compile/pool.ts";
 import { compileReceived, compileUnreceived } from "../compile/secondary-zone.ts";
-import { sameFiles, serialFaults } from "../compile/serials.ts";
+import { sameFiles, warnOfUnraisedSerial } from "../compile/serials.ts";
 import { QUICK_SIZE_MAX, type ZoneJob } from "../compile/zone.ts";
 import { isSourceOf } from "../core/next-signing.ts";
-import { lackOf } from "../core/serving.ts";
-import { isAwaited } from "../core/state.ts";
+import { findZoneLack } from "../core/serving.ts";
+import { isAwaitingFirstTransfer } from "../core/state.ts";
 import { isSameZone } from "../core/zone-table.ts";
 import { type Blocked, NEVER } from "../core/zone-work.ts";
 import { uncompiledText } from "../desired/unserved-text.ts";
@@ -47,13 +47,13 @@ import type { Edits } from "./edits.ts";
 import { logFaults, logOverridden } from "./log-faults.ts";
 import { sourceInForce } from "./parts.ts";
 import { putDraft, type Work } from "./queue.ts";
-import { versionBefore } from "./table-zones.ts";
+import { findPreviousVersion } from "./table-zones.ts";
 import {
   adoptSavedBasis,
   commonStoreJob,
   hasCommonJob,
+  makeStoreJob,
   type RowParts,
-  storeJobOf,
 } from "./wanted-rows.ts";
 
 export interface Builds {
@@ -86,12 +86,12 @@ const SUPERSEDED_MAX = 3;
 export function createBuilds(parts: RowParts, edits: Edits): Builds {
   const checked = createCheckedZones();
   const gathered: Build[] = [];
-  const findWantedZone = ({ apex }: Work): Wanted => {
+  const findWantedZone = ({ apex }: Work): ZoneToCompile => {
     const { zone } = parts.core.zones.get(apex)!;
     const unsaved = isSecondary(zone) ? builds.unsaved.get(apex) : undefined;
     return unsaved === undefined ? zone : { ...zone, unsaved };
   };
-  const acceptResult = (work: Work, zone: Wanted, result: CompiledZone): void => {
+  const acceptResult = (work: Work, zone: ZoneToCompile, result: CompiledZone): void => {
     edits.keep(result, zone);
     const refusal = result.built && builds.admit(work.apex, result.built.policies);
     takeResult(parts, work, zone, result, refusal);
@@ -151,7 +151,10 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
 }
 
 /** Shortcuts for a secondary whose file is missing or small. Returns null for any other zone. */
-function compileWithoutJob({ core, publisher }: RowParts, zone: Wanted): CompiledZone | null {
+function compileWithoutJob(
+  { core, publisher }: RowParts,
+  zone: ZoneToCompile,
+): CompiledZone | null {
   const tableOctets = publisher.memory.shared.table.byteLength;
 
   // At a start all results wait for the first table, so they go through packs, which the budget of memory limits.
@@ -159,7 +162,7 @@ function compileWithoutJob({ core, publisher }: RowParts, zone: Wanted): Compile
 }
 
 function makeBuildOptions(parts: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
-  const findUpdates = updatesFinder(parts.stateFolder);
+  const findUpdates = createUpdatesFinder(parts.stateFolder);
   const { shared, control } = parts.publisher.memory;
   return {
     isUrgent,
@@ -185,9 +188,9 @@ function findBounds(parts: RowParts, zone: Zone): FileBounds | undefined {
   return hasOwnFile(zone) ? parts.bounds?.() : undefined;
 }
 
-function makeZoneJob(parts: RowParts, zone: Wanted, updates: string | null): ZoneJob {
+function makeZoneJob(parts: RowParts, zone: ZoneToCompile, updates: string | null): ZoneJob {
   const { apex, file, steered, aliases, strict = false } = zone;
-  const text = textOf(zone);
+  const text = getZoneTextOrFile(zone);
   return {
     apex,
     file,
@@ -198,7 +201,7 @@ function makeZoneJob(parts: RowParts, zone: Wanted, updates: string | null): Zon
     strict,
     verifiesZonemd: verifiesZonemd(zone),
     updates,
-    ...storeJobOf(parts, zone),
+    ...makeStoreJob(parts, zone),
     ...(zone.isFromStore ? { isFromStore: true } : {}),
     ...(typeof text === "string" ? { text } : { octets: text }),
     received: zone.check?.value,
@@ -215,7 +218,7 @@ function makeZoneJob(parts: RowParts, zone: Wanted, updates: string | null): Zon
 function takeResult(
   parts: RowParts,
   work: Work,
-  zone: Wanted,
+  zone: ZoneToCompile,
   result: CompiledZone,
   refusal: Fault | null,
 ): void {
@@ -281,7 +284,7 @@ function reportEdit(
 
 /** For a failed build: its cause and the time of the retry. Null if only a change of the zone can help. */
 function findBlockage({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
-  const lack = lackOf(result);
+  const lack = findZoneLack(result);
   // A file that could not be read for a lack of descriptors does not change, so the watcher reports nothing.
   const isTemporary = result.faults.some(({ detail }) => isTransient(detail));
   if (result.faults.some(lacksMemory)) return { by: "system", retryAt: now() + MEMORY_RETRY_MS };
@@ -312,12 +315,17 @@ function noteResult(
   parts.last.compilations += 1;
 
   const readBefore = parts.filesRead.zones.get(apex);
-  const before = readBefore && built ? versionBefore(parts.publisher.image, core, apex) : null;
-  const faults = [...lateFaults, ...result.faults, ...serialFaults(before, readBefore, result)];
+  const before =
+    readBefore && built ? findPreviousVersion(parts.publisher.image, core, apex) : null;
+  const faults = [
+    ...lateFaults,
+    ...result.faults,
+    ...warnOfUnraisedSerial(before, readBefore, result),
+  ];
   parts.filesRead.zones.set(apex, files);
   parts.onFiles(files, readBefore ?? []);
 
-  if (faults.length > 0 && !isAwaited(core, { apex, faults }))
+  if (faults.length > 0 && !isAwaitingFirstTransfer(core, { apex, faults }))
     logFaults(log, `zone ${apex}`, faults);
   parts
     .tracer?.()

@@ -13,19 +13,19 @@
 import { Breach } from "../../base/common/assert.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { updatesFinder } from "../../state/files/updates-file.ts";
+import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "../compile/batches.ts";
-import { textOf, type Wanted } from "../compile/batches.ts";
+import { getZoneTextOrFile, type ZoneToCompile } from "../compile/batches.ts";
 import { editRows, isQuickEdit, type RowEdit } from "../compile/row-edit.ts";
 import { createSteeringEditor, type SteeringEditor } from "../compile/steering-edit.ts";
-import { digestOfFiles, stampOf, type ZoneResult } from "../compile/zone.ts";
+import { digestOfFiles, readFileStamp, type ZoneResult } from "../compile/zone.ts";
 import { createSources, type Sources } from "../compile/zone-source.ts";
 import { mayBeOfRows, uncompiledText } from "../desired/unserved-text.ts";
 import { reloadZone, sourceInForce, withHold } from "./parts.ts";
 import { putDraft, type Work } from "./queue.ts";
-import { mayHaveRows, type RowParts, settledBasis, storeJobOf } from "./wanted-rows.ts";
+import { makeStoreJob, mayHaveRows, type RowParts, settledBasis } from "./wanted-rows.ts";
 
 export interface Edits {
   /** Must be called with each result of a zone. Keeps what later edits need. */
@@ -34,7 +34,7 @@ export interface Edits {
   /** Drops what is kept of all other zones. */
   retain(isWanted: (apex: string) => boolean): void;
   /** Edits the zone to match its present text and steered names. Null if it has to be built. */
-  ofFiles(zone: Wanted): ZoneResult | null;
+  ofFiles(zone: ZoneToCompile): ZoneResult | null;
   /** Edits the zone to include `work.rows`. Sets `work.isEditRefused` if it has to be built. */
   ofRows(work: Work): void;
   /** Takes a zone that the transfer thread has edited. */
@@ -81,11 +81,12 @@ function editByFiles(
   parts: RowParts,
   sources: Sources,
   steering: SteeringEditor,
-  zone: Wanted,
+  zone: ZoneToCompile,
 ): ZoneResult | null {
   const { apex, file } = zone;
-  const text = textOf(zone);
-  if (typeof text !== "string" || updatesFinder(parts.stateFolder)(zone) !== null) return null;
+  const text = getZoneTextOrFile(zone);
+  if (typeof text !== "string" || createUpdatesFinder(parts.stateFolder)(zone) !== null)
+    return null;
 
   // A ZONEMD covers the whole text, so only a full build can verify it.
   if (verifiesZonemd(zone)) return null;
@@ -94,11 +95,11 @@ function editByFiles(
   // With rows, only changes of steered names can be applied as an edit (rows-need-the-file).
   if (mayHaveRows(parts, zone)) return steering.edit(zone, inForce, settledBasis(parts));
 
-  const files = [{ file, stamp: stampOf(text) }];
+  const files = [{ file, stamp: readFileStamp(text) }];
   const edit = sources.edit({ ...zone, text }, inForce);
   if (edit === null) return null;
   const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
-  if (storeJobOf(parts, zone).updatable !== true) return result;
+  if (makeStoreJob(parts, zone).updatable !== true) return result;
 
   const digest = digestOfFiles([sha256(edit.source.text.octets)]);
   const { serial } = edit.built;

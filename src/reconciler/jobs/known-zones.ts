@@ -12,14 +12,14 @@ import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { reasonOf } from "../../base/common/reason.ts";
-import { placeOf, type SortedList } from "../../base/common/sorted-list.ts";
+import { findLowerBound, type SortedList } from "../../base/common/sorted-list.ts";
 import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import {
+  findHeaderRef,
   findZone,
-  headerOf,
   readZoneHeader,
   type TableImage,
 } from "../../serving/table/table-image.ts";
@@ -29,14 +29,14 @@ import {
   readKnownZones,
   writeKnownZones,
 } from "../../state/files/known-zones.ts";
-import { updatesFinder } from "../../state/files/updates-file.ts";
+import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { readZoneHeads, type ZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { MANY_ZONES } from "../compile/batches.ts";
-import { stampOf, stampsOf } from "../compile/stamps.ts";
+import { readFileStamp, readFileStamps } from "../compile/stamps.ts";
 import { type FileStamp, sizeOfStamp } from "../compile/zone.ts";
 import { SOURCE_SIZE_MIN, steeringKey } from "../compile/zone-source.ts";
 import type { ZoneRecord } from "../core/state.ts";
@@ -147,11 +147,11 @@ interface Search {
 
 function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly UnchangedZone[] {
   const { zones, store, image } = search;
-  const updatesOf = updatesFinder(search.stateFolder);
+  const updatesOf = createUpdatesFinder(search.stateFolder);
 
   const matchRow = (row: KnownZone, resets: number, head?: ZoneHead) => {
     const at =
-      zones[search.next]?.apex === row.apex ? search.next : placeOf(zones, row.apex, apexOf);
+      zones[search.next]?.apex === row.apex ? search.next : findLowerBound(zones, row.apex, apexOf);
     const zone = zones[at];
     search.next = at + 1;
     if (zone?.apex !== row.apex || row.digest !== readZoneDigest(image(), zone.apex)) return [];
@@ -171,7 +171,7 @@ function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly Unc
       return rows.flatMap((row, i) => matchRow(row, resets, heads[i]));
     });
 
-    const stamps = stampsOf(candidates.flatMap(({ files }) => files.map(({ file }) => file)));
+    const stamps = readFileStamps(candidates.flatMap(({ files }) => files.map(({ file }) => file)));
     let stampIndex = 0;
     const unchanged = candidates.filter(
       ({ files }) => files.filter(({ stamp }) => stamp !== stamps[stampIndex++]).length === 0,
@@ -208,7 +208,7 @@ function* listKnownZoneRows(
   image: () => TableImage,
   stateFolder: string,
 ): Generator<KnownZone> {
-  const updatesOf = updatesFinder(stateFolder);
+  const updatesOf = createUpdatesFinder(stateFolder);
   for (const record of records) {
     const { zone, owners, faults } = record;
     const { apex } = zone;
@@ -264,7 +264,7 @@ function storedBasis({ file, serial, version }: ZoneHead, resets: number): ZoneB
  */
 function readZoneDigest(image: TableImage, apex: string): number | null {
   const name = nameFromText(apex);
-  const zone = name === null ? 0 : headerOf(image, name);
+  const zone = name === null ? 0 : findHeaderRef(image, name);
   if (zone === 0) return null;
 
   const { u32 } = image.views;
@@ -282,5 +282,5 @@ function identifyProgram(entry: URL): string {
   if (file.endsWith(".js")) return hash("sha256", readFileSync(file));
   const folder = join(dirname(dirname(file)), "src");
   const names = readdirSync(folder, { recursive: true, encoding: "utf8" }).sort();
-  return hash("sha256", names.map((name) => name + stampOf(join(folder, name))).join());
+  return hash("sha256", names.map((name) => name + readFileStamp(join(folder, name))).join());
 }

@@ -31,7 +31,7 @@ import { EMPTY_HEAD } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { type ForcedState } from "../../steering/health/verdict.ts";
 import type { NoteEffect } from "../../steering/planning/effect.ts";
-import { plansOf } from "../../steering/planning/plan-contents.ts";
+import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import { type PlaceOf, placeNowhere } from "../../steering/resource/place.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
@@ -44,7 +44,7 @@ import type { ZoneInForce } from "../compile/zone-source.ts";
 import { createCore, step } from "../core/core.ts";
 import type { ControlEffect, PublishEffect } from "../core/effect.ts";
 import type { ControlEvent } from "../core/event.ts";
-import { nextJob, type ZoneFacts } from "../core/next-job.ts";
+import { chooseNextJob, type ZoneFacts } from "../core/next-job.ts";
 import { createServingView, type ServingView } from "../core/serving.ts";
 import { type CoreView } from "../core/state.ts";
 import { type Adviser, createAdviser } from "./advice.ts";
@@ -57,10 +57,15 @@ import { type LoopParts, reloadZone, type Surroundings, sourceInForce } from "./
 import { freeRemovedMaps, publishTable } from "./publish.ts";
 import { createQueue, type Runner } from "./queue.ts";
 import { createReceivedZones, type ReceivedStage, type ReceivedZones } from "./received-zones.ts";
-import { answerQuestions, createServedRows, retryEarly, type ServedRows } from "./served-rows.ts";
+import {
+  createServedRows,
+  recheckBasisWaiters,
+  retryZonesAwaitingRevision,
+  type ServedRows,
+} from "./served-rows.ts";
 import { createSigning, type Signing, type SigningStage } from "./signing.ts";
-import { signedTable } from "./table-zones.ts";
-import { awaitZones, type RowParts, rowFacts } from "./wanted-rows.ts";
+import { createSignedTable } from "./table-zones.ts";
+import { createRowFacts, queueRowsOfNewZones, type RowParts } from "./wanted-rows.ts";
 
 export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead" | "last"> {
   readonly core: CoreView;
@@ -217,7 +222,7 @@ function createState(options: LoopOptions): LoopState {
     queue: createQueue(),
     bases: createBases(core, options.stateFolder ?? ""),
     compilers: options.compilers ?? createCompilers(options.compilerEntry),
-    table: signedTable(() => publisher.image),
+    table: createSignedTable(() => publisher.image),
     filesRead: { zones: createFilesRead(), maps: createFilesRead() },
     last: { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 },
   };
@@ -264,7 +269,7 @@ function createState(options: LoopOptions): LoopState {
 function createRunner(loop: LoopState): Runner {
   const { builds, edits, signing } = loop;
   const facts: ZoneFacts = {
-    ...rowFacts(loop),
+    ...createRowFacts(loop),
     now: loop.now,
     orderOf: (zone) => signing.orderOf(zone),
     zoneOf: loop.table.zoneOf,
@@ -281,7 +286,7 @@ function createRunner(loop: LoopState): Runner {
       if (kind === "build" && (work.isOutdated || isCancelled)) builds.interrupt(work);
       if (kind === "sign" && isCancelled) work.abort?.abort();
 
-      const job = nextJob(loop.core, work, facts);
+      const job = chooseNextJob(loop.core, work, facts);
       if (job === null) return false;
       switch (job.kind) {
         case "reload":
@@ -304,7 +309,7 @@ function createRunner(loop: LoopState): Runner {
     },
     flush(isUrgent, backlog) {
       builds.flush(isUrgent, backlog);
-      answerQuestions(loop);
+      recheckBasisWaiters(loop);
       // A report lists all zones that lag. If they are many, the reports at ticks and publications
       // are enough.
       if (hasSeenRows && (isUrgent || loop.queue.works.size < REPORTED_ZONES_MAX))
@@ -340,7 +345,7 @@ function runPeriodicWork(loop: LoopState): void {
   reclaimAll(loop.publisher);
   if (loop.core.policies.size > 0 && lacksSpareRows(loop.publisher)) renewPlanRows(loop);
   loop.bases.floors.save();
-  retryEarly(loop);
+  retryZonesAwaitingRevision(loop);
   loop.signing.tick();
   loop.queue.tick(loop.now());
 }
@@ -352,7 +357,7 @@ function runPeriodicWork(loop: LoopState): void {
 function renewPlanRows(loop: LoopState): void {
   const noteEffects: NoteEffect[] = [];
   const result = renewSharedRows(loop.publisher, {
-    plans: plansOf(loop.core),
+    plans: buildPlansChange(loop.core),
     fill: (layout) =>
       noteEffects.push(...loop.failover.steer({ kind: "tick", now: loop.now() }, layout)),
   });
@@ -472,7 +477,7 @@ function forgetZones(loop: LoopState, removed: readonly string[]): void {
  * has it, or queued.
  */
 function readZones(loop: LoopState, wanted: readonly Zone[]): void {
-  awaitZones(loop, wanted, !loop.hasReadZones);
+  queueRowsOfNewZones(loop, wanted, !loop.hasReadZones);
   const zones = loop.received.take(wanted, (zone) => loop.signing.orderOf(zone).kind === "receive");
 
   const isFirst = !loop.hasReadZones;

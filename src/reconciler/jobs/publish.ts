@@ -16,17 +16,22 @@ import { apexAt } from "../../serving/table/find-zone.ts";
 import { type TableChange } from "../../serving/table/patch.ts";
 import { currentEpoch } from "../../serving/table/publish.ts";
 import { listUnfitMaps, type UnfitMap } from "../../serving/table/room.ts";
-import { allHeaders, apexKey, headerOf, type TableImage } from "../../serving/table/table-image.ts";
+import {
+  allHeaders,
+  apexKey,
+  findHeaderRef,
+  type TableImage,
+} from "../../serving/table/table-image.ts";
 import { encodeAccess, hasAccess, isPrivateZone } from "../../serving/table/zone-access.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { PublishEffect } from "../core/effect.ts";
 import type { PublicationDone } from "../core/event.ts";
-import { bySize } from "../core/signed-zones.ts";
+import { sortWaitingBySize } from "../core/signed-zones.ts";
 import type { CoreView, ZoneRecord } from "../core/state.ts";
 import { logFaults } from "./log-faults.ts";
 import type { LoopParts } from "./parts.ts";
-import { zonesBeyond } from "./table-zones.ts";
+import { listZonesNotKept } from "./table-zones.ts";
 
 export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged" | "unfitMaps">;
 
@@ -101,7 +106,7 @@ function addShortageCause(
   if (fault.key !== "TABLE_FULL") return fault;
   if (map !== undefined) return { ...fault, detail: `map ${map.id}: ${map.reason}` };
 
-  const largest = bySize(put).at(-1);
+  const largest = sortWaitingBySize(put).at(-1);
   if (largest === undefined) return fault;
   const zone = `${largest.record.zone.apex} with ${Math.ceil(largest.size / 1024)} KiB`;
   return { ...fault, detail: `${fault.detail}; the largest unpublished zone is ${zone}` };
@@ -142,12 +147,13 @@ export function findOtherAccess(image: TableImage, state: DesiredState): string[
   const candidates = new Set<Zone>();
   for (const zone of state.zones) if (zone.transfer.allowQuery) candidates.add(zone);
   for (const header of allHeaders(image)) {
-    const zone = isPrivateZone(views, header) && zoneAt(state, nameToText(apexAt(views, header)));
+    const zone =
+      isPrivateZone(views, header) && findZoneByApex(state, nameToText(apexAt(views, header)));
     if (zone) candidates.add(zone);
   }
 
   return [...encodeAccessLists([...candidates]).values()].flatMap(({ apex, list }) => {
-    const header = headerOf(image, apex);
+    const header = findHeaderRef(image, apex);
     return header === 0 || hasAccess(views, header, list) ? [] : nameToText(apex);
   });
 }
@@ -160,5 +166,5 @@ function listZonesToRemove(
   if (keep === null) return remove.flatMap((apex) => nameFromText(apex) ?? []);
   // All zones but the absent ones are in the table. If it has no more, a million need not be compared.
   const hasOthers = image.zoneCount !== core.zones.size - core.zones.absent.size;
-  return hasOthers ? zonesBeyond(image, new Set(keep)) : [];
+  return hasOthers ? listZonesNotKept(image, new Set(keep)) : [];
 }

@@ -16,25 +16,25 @@ import { collectWhenCalm } from "../../base/system/garbage.ts";
 import { trimSoon } from "../../runtime/dataplane/spare-memory.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import type { Row } from "../../state/store/transaction.ts";
-import type { Wanted } from "../compile/batches.ts";
+import type { ZoneToCompile } from "../compile/batches.ts";
 import { BULK_ZONES_MIN, PACK_ZONES_MAX } from "../compile/bulk.ts";
 import { THREADS } from "../compile/pool.ts";
-import { isDue } from "../core/next-job.ts";
+import { requestDueRetries } from "../core/next-job.ts";
 import {
-  cancel,
+  cancelZoneWork,
   isReplaced,
   isSettled,
   isWorking,
   type Running,
+  requestSigningReview,
   type WantedRows,
-  wantReview,
   type ZoneWork,
 } from "../core/zone-work.ts";
 
 /** Adds the fields that jobs need, but that src/reconciler/core/next-job.ts does not. */
 export interface Work extends ZoneWork {
   rows: ChangedRows | null;
-  checks: readonly Wanted[];
+  checks: readonly ZoneToCompile[];
   draft: Draft | null;
   isUrgent: boolean;
   /** Aborts the signing of a large zone in the pool. */
@@ -170,7 +170,7 @@ export function createQueue(): Queue {
     wake: (apexes) => addWork(state, withWork(apexes), () => {}),
     cancel(apexes) {
       for (const apex of apexes) state.backlog.delete(apex);
-      addWork(state, withWork(apexes), cancel);
+      addWork(state, withWork(apexes), cancelZoneWork);
     },
     begin: (work, kind, isLarge = false) => beginJob(state, work, kind, isLarge),
     end(work) {
@@ -193,7 +193,7 @@ export function createQueue(): Queue {
     tick(now) {
       for (const work of works.values()) {
         if (!isWorking(work)) work.isUrgent = false;
-        if (isDue(work, now)) enqueue(state, work);
+        if (requestDueRetries(work, now)) enqueue(state, work);
       }
       scheduleTurn(state);
     },
@@ -205,7 +205,7 @@ export function createQueue(): Queue {
 export function putDraft(work: Work, draft: Draft): void {
   work.draft = draft;
   if (work.blocked?.by === "signing") work.blocked = null;
-  wantReview(work);
+  requestSigningReview(work);
 }
 
 function getOrCreateWork({ works, backlog }: State, apex: string): Work {

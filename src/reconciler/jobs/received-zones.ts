@@ -8,16 +8,16 @@ import { type Fault, severityOf } from "../../base/common/faults.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { keptZone } from "../../serving/table/kept-zone.ts";
+import { builtZoneFromTable } from "../../serving/table/kept-zone.ts";
 import type { Lag } from "../../state/store/progress.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { isAwaited as isFirstTransfer } from "../core/state.ts";
+import { isAwaitingFirstTransfer as isFirstTransfer } from "../core/state.ts";
 import { logFaults } from "./log-faults.ts";
 import type { LoopParts } from "./parts.ts";
 
 export interface Supplier {
   /**
-   * Requests the zone from its signer. With `isAwaited`, it counts as being compiled until `settle`
+   * Requests the zone from its signer. With `isAwaitingFirstTransfer`, it counts as being compiled until `settle`
    * is called.
    */
   want(apex: string, isAwaited: boolean): void;
@@ -167,8 +167,8 @@ function findLatestSigned({ core, table }: LoopParts, apex: string): BuiltZone |
   const zone = table.zoneOf(apex);
   const signing = zone?.header.signing;
   if (zone === null || signing === undefined) return null;
-  const source = keptZone({ ...zone, header: signing.source });
-  return { ...keptZone(zone), signing: { source, facts: signing.facts } };
+  const source = builtZoneFromTable({ ...zone, header: signing.source });
+  return { ...builtZoneFromTable(zone), signing: { source, facts: signing.facts } };
 }
 
 function settleCompilation(context: LoopParts, apex: string, faults: readonly Fault[]): boolean {

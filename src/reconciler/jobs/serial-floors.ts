@@ -6,10 +6,10 @@
  */
 
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
-import { parseRows, stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile, parseRows } from "../../state/files/state-file.ts";
 import type { SerialFloor } from "../compile/stored-rows.ts";
 
-const floorsFile = stateFile("serials.json", {
+const floorsFile = defineStateFile("serials.json", {
   sizeMax: 64 * 1024 * 1024,
   parse: (document) =>
     parseRows(document, "zones", ({ apex, file, counter, serial }) =>

@@ -13,11 +13,11 @@ import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import { measureRoom } from "../../serving/table/room.ts";
 import type { Lag } from "../../state/store/progress.ts";
 import { NO_FILE, zoneScope } from "../../state/store/zone-rows.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
 import { type DesiredState, type Zone } from "../../steering/resource/types.ts";
 import { digestOfZoneFile } from "../compile/zone.ts";
-import { refusalOf } from "../core/serving.ts";
+import { listZoneRefusalFaults } from "../core/serving.ts";
 import type { ZoneRecord } from "../core/state.ts";
 import { isReplaced } from "../core/zone-work.ts";
 import type { StoreChanges } from "../desired/store.ts";
@@ -25,12 +25,12 @@ import { uncompiledText } from "../desired/unserved-text.ts";
 import { reloadZone } from "./parts.ts";
 import type { Work } from "./queue.ts";
 import {
-  fileOfRows,
-  headOf,
-  isAsRead,
-  isCurrent,
+  areFilesUnchanged,
+  classifyFileOfRows,
+  isBasisCurrent,
+  queueStoreChanges,
   type RowParts,
-  takeChanges,
+  tryReadZoneHead,
 } from "./wanted-rows.ts";
 
 export interface ServedRows {
@@ -68,12 +68,12 @@ export function createServedRows(parts: RowParts): ServedRows {
   const listLagging = () => parts.queue.works.values().filter(({ rows }) => rows !== null);
   let staged: Pick<DesiredState, "zones"> | null = null;
   return {
-    changed: (changes) => takeChanges(parts, changes),
+    changed: (changes) => queueStoreChanges(parts, changes),
     lags: () => Array.from(listLagging(), (work) => describeLag(parts, work)),
     async basisOf(apex) {
       const basis = await waitForBasis(parts, apex);
 
-      const next = staged && zoneAt(staged, apex);
+      const next = staged && findZoneByApex(staged, apex);
       if (typeof basis === "string" || !next || !hasOwnFile(next)) return basis;
       const digest = digestOfStaged(next);
       return digest === basis.file ? basis : { ...basis, staged: digest };
@@ -94,24 +94,24 @@ export const digestOfStaged = remembered(({ file }: Zone) => digestOfZoneFile(fi
 const awaitsLaterRevision = (work: Work | undefined): boolean => work?.blocked?.by === "revision";
 
 /** Requests a new build of the zones whose revision has arrived. */
-export function retryEarly(parts: RowParts): void {
+export function retryZonesAwaitingRevision(parts: RowParts): void {
   for (const { apex, blocked } of parts.queue.works.values().filter(awaitsLaterRevision))
-    if ((headOf(parts, apex)?.file?.revision ?? 0) <= (parts.revision?.() ?? 0))
+    if ((tryReadZoneHead(parts, apex)?.file?.revision ?? 0) <= (parts.revision?.() ?? 0))
       blocked!.retryAt = 0;
 }
 
 /** Repeats the check of every change that waits for a basis. */
-export function answerQuestions({ questions }: RowParts): void {
+export function recheckBasisWaiters({ questions }: RowParts): void {
   for (const ofZone of questions.values()) for (const check of ofZone) check();
 }
 
 function describeLag(parts: RowParts, work: Work): Lag {
   const { apex, rows, blocked } = work;
   const served = parts.bases.served.get(apex);
-  const since = served !== undefined && isCurrent(parts, served, 0) ? served.version + 1 : 1;
+  const since = served !== undefined && isBasisCurrent(parts, served, 0) ? served.version + 1 : 1;
   const lag = { scope: zoneScope(apex), since };
 
-  const refusal = refusalOf(parts.core, apex)[0]?.detail ?? null;
+  const refusal = listZoneRefusalFaults(parts.core, apex)[0]?.detail ?? null;
   if (refusal === null && parts.received.has(apex))
     return { ...lag, ...parts.received.lagOf(apex, rows!.version) };
 
@@ -126,7 +126,7 @@ function findFailure(parts: RowParts, { apex, rows }: Work): string | null {
   const { failure, isExhausted } = rows!;
   if (failure !== null || !isExhausted || parts.core.zones.waiting.has(apex)) return failure;
 
-  const differs = fileOfRows(parts, apex) === "other";
+  const differs = classifyFileOfRows(parts, apex) === "other";
   return differs ? "its zone file differs from that of the other servers" : null;
 }
 
@@ -190,13 +190,13 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
   if (obstacle !== "") return obstacle;
 
   // An edit of the file that the watcher has not reported yet is the earlier change, and must be read first.
-  if (!isAsRead(parts, apex) || !hasBasis) {
+  if (!areFilesUnchanged(parts, apex) || !hasBasis) {
     reloadZone(parts, apex);
     return null;
   }
   // A version from another file must be published first, unless the table refuses it.
   if (waiting && waiting.file !== served?.file)
-    return refusalOf(parts.core, apex)[0]?.detail ?? null;
+    return listZoneRefusalFaults(parts.core, apex)[0]?.detail ?? null;
 
   return completeBasis(parts, { record, work, served, isReceived }, isLate);
 }

@@ -29,7 +29,12 @@ import {
   type SigningOrder,
 } from "../core/next-signing.ts";
 import type { Jobs } from "../core/serving.ts";
-import { NEVER, retrySigning, type SigningTrouble, wantReview } from "../core/zone-work.ts";
+import {
+  NEVER,
+  requestSigningReview,
+  retrySigning,
+  type SigningTrouble,
+} from "../core/zone-work.ts";
 import { type Alarms, createAlarms } from "./alarms.ts";
 import { logFaults } from "./log-faults.ts";
 import { type LoopParts, withHold } from "./parts.ts";
@@ -141,7 +146,10 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
       stage.changed(Array.from(queue.works.values().filter(mayRecover), ({ apex }) => apex));
 
       const waiting = state.alarms.among(core.zones.waiting.keys());
-      queue.want([...core.signedVersions.keys(), ...waiting, ...unreviewed.splice(0)], wantReview);
+      queue.want(
+        [...core.signedVersions.keys(), ...waiting, ...unreviewed.splice(0)],
+        requestSigningReview,
+      );
     },
     published(apexes) {
       const signed = state.alarms.among(apexes);
@@ -149,9 +157,9 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
         !isDigestOnly(table.zoneOf(apex)?.header.signing?.facts ?? null);
       for (const apex of [...signed.filter(concernsDnssec), ...apexes.filter(isReceived)])
         for (const listener of servedListeners) listener(apex);
-      queue.want(signed, wantReview);
+      queue.want(signed, requestSigningReview);
     },
-    tick: () => queue.want(state.alarms.ringing(), wantReview),
+    tick: () => queue.want(state.alarms.ringing(), requestSigningReview),
   };
   return stage;
 }
@@ -319,7 +327,7 @@ function takeResult(
   { value, faults }: Result<BuiltZone>,
 ): void {
   const { apex } = work;
-  wantReview(work);
+  requestSigningReview(work);
   if (value === null) return void takeFailure(state, work, job, faults);
 
   clearFault(state, work);

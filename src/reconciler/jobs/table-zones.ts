@@ -13,8 +13,8 @@ import type { SignedFacts } from "../../serving/table/signed-facts.ts";
 import {
   allHeaders,
   factsAt,
+  findHeaderRef,
   findZone,
-  headerOf,
   policiesAt,
   readZoneHeader,
   sourceOf,
@@ -35,10 +35,10 @@ export interface SignedTable {
   allSigned(): Map<string, SignedFacts>;
 }
 
-export function signedTable(getImage: () => TableImage): SignedTable {
+export function createSignedTable(getImage: () => TableImage): SignedTable {
   const read = <T>(apex: string, extract: (image: TableImage, zone: number) => T): T | null => {
     const [image, name] = [getImage(), nameFromText(apex)];
-    const zone = name === null ? 0 : headerOf(image, name);
+    const zone = name === null ? 0 : findHeaderRef(image, name);
     return zone === 0 ? null : extract(image, zone);
   };
 
@@ -97,7 +97,7 @@ export function sourceInTable(
 }
 
 /** The version that a new one is compared with: the waiting one, or else the one in force. */
-export function versionBefore(
+export function findPreviousVersion(
   image: TableImage,
   core: ControlCore,
   apex: string,
@@ -113,7 +113,7 @@ export function versionBefore(
 }
 
 /** Zones of the table that are not in `kept`. */
-export function zonesBeyond(image: TableImage, kept: ReadonlySet<string>): Uint8Array[] {
+export function listZonesNotKept(image: TableImage, kept: ReadonlySet<string>): Uint8Array[] {
   const apexes = allHeaders(image).map((zone) => apexAt(image.views, zone).slice());
   return apexes.filter((apex) => !kept.has(nameToText(apex))).toArray();
 }

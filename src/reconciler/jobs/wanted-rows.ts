@@ -23,7 +23,7 @@ import {
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { SettledBasis } from "../compile/steering-edit.ts";
-import { stampOf, type ZoneJob } from "../compile/zone.ts";
+import { readFileStamp, type ZoneJob } from "../compile/zone.ts";
 import type { RowFacts } from "../core/next-job.ts";
 import type { ControlStore, StoreChanges } from "../desired/store.ts";
 import { type LoopParts, sourceInForce } from "./parts.ts";
@@ -45,7 +45,7 @@ export interface RowParts extends LoopParts {
 /** At a start, so many of the latest rows may belong to requests that still wait. */
 const LATEST_ROWS = 1000;
 
-export function takeChanges(parts: RowParts, changes: StoreChanges): void {
+export function queueStoreChanges(parts: RowParts, changes: StoreChanges): void {
   if (changes === null) queueOutdatedZones(parts);
   else queueChangedRows(parts, changes);
 }
@@ -54,7 +54,11 @@ export function takeChanges(parts: RowParts, changes: StoreChanges): void {
  * Called before these zones are built, so that requests for them wait until they are served. At a
  * start (`isFirst`), the latest rows count as not served. Later, each new zone of the store does.
  */
-export function awaitZones(parts: RowParts, zones: readonly Zone[], isFirst: boolean): void {
+export function queueRowsOfNewZones(
+  parts: RowParts,
+  zones: readonly Zone[],
+  isFirst: boolean,
+): void {
   if (!isFirst) {
     const added = zones.filter(({ apex, isFromStore }) => isFromStore && !isTracked(parts, apex));
     const apexes = added.map(({ apex }) => apex);
@@ -109,7 +113,7 @@ function queueOutdatedZones(parts: RowParts): void {
   const behind = [...versions.keys()].filter(
     (apex) =>
       parts.bases.waiting(apex) ||
-      !isCurrent(parts, parts.bases.served.get(apex), versions.get(apex)!),
+      !isBasisCurrent(parts, parts.bases.served.get(apex), versions.get(apex)!),
   );
 
   parts.queue.want(behind, (work) => {
@@ -137,7 +141,11 @@ function readZoneVersions({ store, bases, core }: RowParts): Map<string, number>
  * Whether the basis includes the rows up to version `wanted`. Versions count anew after a reset of
  * the store, so a basis from before that does not.
  */
-export function isCurrent(parts: RowParts, basis: ZoneBasis | undefined, wanted: number): boolean {
+export function isBasisCurrent(
+  parts: RowParts,
+  basis: ZoneBasis | undefined,
+  wanted: number,
+): boolean {
   if (basis === undefined || basis.version === 0) return wanted === 0;
   return basis.resets >= parts.store.head().resets && basis.version >= wanted;
 }
@@ -154,7 +162,7 @@ function isStoreEmpty({ store }: RowParts): boolean {
 }
 
 /** Null if the store cannot be read, which the next build reports. */
-export function headOf({ store }: RowParts, apex: string): ZoneHead | null {
+export function tryReadZoneHead({ store }: RowParts, apex: string): ZoneHead | null {
   try {
     return readZoneHead(store.reader, zoneScope(apex));
   } catch {
@@ -163,23 +171,26 @@ export function headOf({ store }: RowParts, apex: string): ZoneHead | null {
 }
 
 /** Whether the files of a zone are those that its last job has read. */
-export function isAsRead({ filesRead }: LoopParts, apex: string): boolean {
-  return (filesRead.zones.get(apex) ?? []).every(({ file, stamp }) => stampOf(file) === stamp);
+export function areFilesUnchanged({ filesRead }: LoopParts, apex: string): boolean {
+  return (filesRead.zones.get(apex) ?? []).every(
+    ({ file, stamp }) => readFileStamp(file) === stamp,
+  );
 }
 
-export function rowFacts(parts: RowParts): RowFacts {
+export function createRowFacts(parts: RowParts): RowFacts {
   const { bases, core } = parts;
   return {
     hasRows(apex, which, version) {
-      if (which === "waiting") return isCurrent(parts, bases.waiting(apex), version);
+      if (which === "waiting") return isBasisCurrent(parts, bases.waiting(apex), version);
       // A basis is forgotten as soon as a version without rows waits.
       const served = bases.served.get(apex);
       return (
-        isCurrent(parts, served, version) && (served !== undefined || !core.zones.waiting.has(apex))
+        isBasisCurrent(parts, served, version) &&
+        (served !== undefined || !core.zones.waiting.has(apex))
       );
     },
     canEditRows: (apex) => typeof bases.served.get(apex)?.file === "string",
-    awaitsFile: (apex) => fileOfRows(parts, apex) !== "own",
+    awaitsFile: (apex) => classifyFileOfRows(parts, apex) !== "own",
   };
 }
 
@@ -189,19 +200,23 @@ export function rowFacts(parts: RowParts): RowFacts {
  * another file of the same revision. Servers whose files differ in that way would replace each
  * other's rows for ever.
  */
-export function fileOfRows(parts: RowParts, apex: string): "own" | "later" | "other" {
+export function classifyFileOfRows(parts: RowParts, apex: string): "own" | "later" | "other" {
   const [revision, served] = [parts.revision?.(), parts.bases.served.get(apex)];
   if (revision === undefined || served === undefined || served.file === null) return "own";
 
-  const file = headOf(parts, apex)?.file;
-  if (file?.revision === undefined || file.digest === served.file || !isAsRead(parts, apex))
+  const file = tryReadZoneHead(parts, apex)?.file;
+  if (
+    file?.revision === undefined ||
+    file.digest === served.file ||
+    !areFilesUnchanged(parts, apex)
+  )
     return "own";
   if (file.revision === revision && served.rebase === undefined) return "other";
   return file.revision > revision ? "later" : "own";
 }
 
 /** The fields that the job of a zone needs to find its rows. */
-export function storeJobOf(parts: RowParts, zone: Zone): Pick<ZoneJob, "store" | "updatable"> {
+export function makeStoreJob(parts: RowParts, zone: Zone): Pick<ZoneJob, "store" | "updatable"> {
   if (!isPrimary(zone)) return {};
   const updatable = zone.transfer.allowUpdate.length > 0 || isTracked(parts, zone.apex);
   if (isStoreEmpty(parts) && zone.isFromStore !== true) return { updatable };
@@ -230,7 +245,9 @@ export function hasCommonJob(parts: RowParts, { apex, isFromStore }: Zone): bool
 
 /** False only if the zone is certain to have no rows, and no deleted ones. */
 export function mayHaveRows(parts: RowParts, zone: Zone): boolean {
-  return isPrimary(zone) && !isStoreEmpty(parts) && headOf(parts, zone.apex)?.version !== 0;
+  return (
+    isPrimary(zone) && !isStoreEmpty(parts) && tryReadZoneHead(parts, zone.apex)?.version !== 0
+  );
 }
 
 /**
@@ -244,8 +261,8 @@ export const settledBasis =
     if (work?.rows || work?.blocked || !served || served.file === null || served.rebase)
       return null;
 
-    const head = headOf(parts, apex);
-    if (head === null || !isCurrent(parts, served, head.version)) return null;
+    const head = tryReadZoneHead(parts, apex);
+    if (head === null || !isBasisCurrent(parts, served, head.version)) return null;
     try {
       // Rows that a steered name hides are not in the table, so the store must be checked.
       const hasRows = (owner: Uint8Array): boolean =>
@@ -273,7 +290,7 @@ export function adoptSavedBasis(parts: RowParts, apex: string): void {
   )
     return;
 
-  const [head, serial] = [headOf(parts, apex), sourceInForce(parts, apex)?.header.serial];
+  const [head, serial] = [tryReadZoneHead(parts, apex), sourceInForce(parts, apex)?.header.serial];
   if (!head?.file || serial === undefined) return;
   const basis = {
     file: head.file.digest,

@@ -8,12 +8,12 @@ import type { AliasEffects } from "../../base/common/alias-id.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { namesIn } from "../../steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { lostTargets } from "../review/addresses.ts";
-import { strandedAliases } from "../review/aliases.ts";
+import { findLostAliasTargets } from "../review/addresses.ts";
+import { warnOfStrandedAliases } from "../review/aliases.ts";
 import { findDanglingCnames } from "../review/cnames.ts";
-import { servedNames } from "../review/served-names.ts";
+import { readServedNames } from "../review/served-names.ts";
 
 export interface AliasSources {
   readonly memory: Memory;
@@ -36,7 +36,7 @@ export function reviewAliases(
       .values()
       .filter(includesZone);
   const table = { views: memory.table, root: currentRoot(memory.control) };
-  return strandedAliases(table, findZonesPointingTo, effects);
+  return warnOfStrandedAliases(table, findZonesPointingTo, effects);
 }
 
 /** Like `reviewAliases`, for a change of zones or steered names that changes no served record. */
@@ -46,8 +46,8 @@ export function reviewAliasesOfZones(
   changes: ListChanges<Zone>,
   includesZone: (apex: string) => boolean = () => true,
 ): string[] {
-  const lost = lostTargets(before, changes, () => sources.services.aliasTargets().keys());
-  const effects = lost.effects(servedNames(sources.memory).recordTypes);
+  const lost = findLostAliasTargets(before, changes, () => sources.services.aliasTargets().keys());
+  const effects = lost.effects(readServedNames(sources.memory).recordTypes);
   return reviewAliases(
     sources,
     effects,
@@ -65,8 +65,8 @@ export function reviewCnames(
   put: readonly Zone[],
   owners: readonly string[],
 ): string[] {
-  const lost = lostTargets({ zones }, { removed: [], put }, () => owners);
-  const { ended } = lost.effects(servedNames(memory).recordTypes);
+  const lost = findLostAliasTargets({ zones }, { removed: [], put }, () => owners);
+  const { ended } = lost.effects(readServedNames(memory).recordTypes);
   if (ended.size === 0) return [];
 
   const changedApexes = new Set(put.map(({ apex }) => apex));
@@ -87,7 +87,7 @@ export function reviewCnamesOfRemoval(
   removed: Zone,
   includesZone: (apex: string) => boolean = () => true,
 ): string[] {
-  const targets = new Set(Array.from(namesIn(removed.steered), ({ owner }) => owner));
+  const targets = new Set(Array.from(iterateSteeredNames(removed.steered), ({ owner }) => owner));
   if (targets.size === 0) return [];
 
   const apexes = Iterator.from(zones)

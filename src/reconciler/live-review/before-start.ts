@@ -11,7 +11,7 @@ import { withChanges } from "../../base/common/sorted-list.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { hadLargeFolders, LAST_GOOD_NAME, readLastGood } from "../reload/last-good.ts";
 
@@ -46,8 +46,8 @@ export function readStateBeforeStart(
 
   // The edit is undone in `state`, because `former` lacks the zones that were created through the
   // API.
-  const { removed, put } = zoneChanges(loaded.state, former.state);
-  const changed = put.filter((zone) => !sameValue(zone, zoneAt(loaded.state, zone.apex)));
+  const { removed, put } = diffZones(loaded.state, former.state);
+  const changed = put.filter((zone) => !sameValue(zone, findZoneByApex(loaded.state, zone.apex)));
   const zones = withChanges(state.zones, { removed, put: changed }, apexOf);
 
   const { exportNumber, exportPoint, exportOmits = [] } = former.state;

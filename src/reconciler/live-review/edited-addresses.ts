@@ -8,14 +8,14 @@
 
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
-import { presentHealth } from "../../steering/planning/lost-addresses.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { readPresentHealth } from "../../steering/planning/lost-addresses.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { resentZones } from "../desired/wanted-transfers.ts";
+import { listZonesToResend } from "../desired/wanted-transfers.ts";
 import type { Loop } from "../jobs/loop.ts";
-import { lostTargets, ownersToKnow, reviewAddresses } from "../review/addresses.ts";
-import { type ServedNames, servedNames } from "../review/served-names.ts";
-import { refusesTransfers, staleSecondaries } from "../review/zones.ts";
+import { findLostAliasTargets, listOwnersToLookUp, reviewAddresses } from "../review/addresses.ts";
+import { readServedNames, type ServedNames } from "../review/served-names.ts";
+import { refusesTransfers, warnOfStaleSecondaries } from "../review/zones.ts";
 import { type AliasSources, reviewAliases } from "./aliases.ts";
 
 export interface ConfigEdit {
@@ -27,7 +27,7 @@ export interface ConfigEdit {
 /** Copies from the table what the review will need to know of the state before the edit. */
 export function readFormerNames({ before, after }: ConfigEdit, served: ServedNames) {
   const names = new Map(
-    ownersToKnow(before, after).map((owner) => [
+    listOwnersToLookUp(before, after).map((owner) => [
       owner,
       { types: served.recordTypes(owner), end: served.endOf(owner) },
     ]),
@@ -46,12 +46,12 @@ export function prepareAddressReview(
   { before, after, changes }: ConfigEdit,
   former: ReturnType<typeof readFormerNames>,
 ): () => string[] {
-  const lost = lostTargets(before, changes, () => host.services.aliasTargets().keys());
+  const lost = findLostAliasTargets(before, changes, () => host.services.aliasTargets().keys());
   return () => {
-    const { recordTypes, endOf } = servedNames(host.memory);
+    const { recordTypes, endOf } = readServedNames(host.memory);
     const present = { state: after, recordTypes, endOf };
     return [
-      ...reviewAddresses(former, present, presentHealth(loop().core), Date.now()),
+      ...reviewAddresses(former, present, readPresentHealth(loop().core), Date.now()),
       ...reviewAliases(host, lost.effects(recordTypes)),
     ];
   };
@@ -79,7 +79,7 @@ export class ResteeredZones {
 
   add({ before, after }: Pick<ConfigEdit, "before" | "after">): void {
     const unraised = new Set(this.#listUnraised());
-    for (const apex of resentZones(before, after)) {
+    for (const apex of listZonesToResend(before, after)) {
       this.#unreported.add(apex);
       if (unraised.has(apex)) continue;
       this.#secondaryVersions.set(apex, {
@@ -93,7 +93,7 @@ export class ResteeredZones {
       unraised,
       (apex) => this.#secondaryVersions.get(apex)!.state,
     )) {
-      const different = new Set(resentZones(state, after));
+      const different = new Set(listZonesToResend(state, after));
       for (const apex of apexes) if (!different.has(apex)) this.#secondaryVersions.delete(apex);
     }
   }
@@ -104,7 +104,7 @@ export class ResteeredZones {
    */
   listStale(): string[] {
     return this.#listUnraised().filter(
-      (apex) => !refusesTransfers(zoneAt(this.#secondaryVersions.get(apex)!.state, apex)!),
+      (apex) => !refusesTransfers(findZoneByApex(this.#secondaryVersions.get(apex)!.state, apex)!),
     );
   }
 
@@ -115,7 +115,7 @@ export class ResteeredZones {
   #listUnraised(): string[] {
     if (this.#secondaryVersions.size === 0) return [];
 
-    const { isSigned } = servedNames(this.#memory);
+    const { isSigned } = readServedNames(this.#memory);
     for (const [apex, { serial }] of this.#secondaryVersions) {
       const keepsSerial = serial !== null && serial === this.#loop().signing.sourceSerial(apex);
       if (!keepsSerial || isSigned(apex)) this.#secondaryVersions.delete(apex);
@@ -124,7 +124,9 @@ export class ResteeredZones {
   }
 
   listHarms(): string[] {
-    return staleSecondaries(this.#listUnraised().filter((apex) => this.#unreported.has(apex)));
+    return warnOfStaleSecondaries(
+      this.#listUnraised().filter((apex) => this.#unreported.has(apex)),
+    );
   }
 
   markReported(): void {

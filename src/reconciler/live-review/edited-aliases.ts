@@ -8,10 +8,10 @@
 import { type AliasEffects, aliasOf } from "../../base/common/alias-id.ts";
 import type { Repointed } from "../../base/common/chain-end.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { Loop } from "../jobs/loop.ts";
-import { addEffects, failingAliases, findBrokenAliases } from "../review/aliases.ts";
+import { findBrokenAliases, mergeAliasEffects, warnOfFailingAliases } from "../review/aliases.ts";
 import type { RecordHarms } from "../review/records.ts";
 import { type AliasSources, reviewAliases } from "./aliases.ts";
 import type { EditReport } from "./report.ts";
@@ -65,7 +65,7 @@ export class EditedAliases {
 
     const earlier = this.#effects.get(apex);
     if (earlier === undefined) this.#effects.set(apex, aliases);
-    else addEffects(earlier, aliases);
+    else mergeAliasEffects(earlier, aliases);
   }
 
   /**
@@ -80,7 +80,7 @@ export class EditedAliases {
       for (const [apex, effects] of this.#effects) {
         report.addHarms(reviewAliases(this.#host, effects), apex);
         const { aliases } = this.#host.services.zonePart(apex);
-        report.addHarms(failingAliases(effects.targets, aliases), apex);
+        report.addHarms(warnOfFailingAliases(effects.targets, aliases), apex);
         for (const target of effects.targets.values()) this.#knownTargets.get(apex)?.push(target);
       }
     } catch (error) {
@@ -101,7 +101,7 @@ export class EditedAliases {
     );
 
     for (const [apex, known] of this.#knownTargets) {
-      const zone = zonesWithAliases.has(apex) && zoneAt(this.#loop().core.desired, apex);
+      const zone = zonesWithAliases.has(apex) && findZoneByApex(this.#loop().core.desired, apex);
       if (!zone) continue;
 
       const newAliases = services

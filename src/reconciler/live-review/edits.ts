@@ -19,10 +19,10 @@ import { unpackZone } from "../../serving/table/packed-zone.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { Loaded } from "../../state/config/load.ts";
-import { staleExport } from "../../state/merge/after-export.ts";
+import { checkStaleExport } from "../../state/merge/after-export.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { isSameSteering } from "../../steering/planning/core.ts";
-import { zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
@@ -30,11 +30,11 @@ import { logFaults } from "../jobs/log-faults.ts";
 import type { Loop } from "../jobs/loop.ts";
 import type { EditedZone } from "../jobs/parts.ts";
 import { warnOfForcedStates } from "../review/changed-endpoints.ts";
-import { childrenOf } from "../review/children.ts";
+import { createChildZoneView } from "../review/children.ts";
 import { isNoLongerHidden } from "../review/hidden-names.ts";
-import { servedNames } from "../review/served-names.ts";
-import { reviewAdded, reviewBuilt, typesInTable } from "../review/versions.ts";
-import { idleSettings, reviewZones } from "../review/zones.ts";
+import { readServedNames } from "../review/served-names.ts";
+import { readTypesInTable, reviewAddedZones, reviewBuilt } from "../review/versions.ts";
+import { reviewZones, warnOfIneffectiveSettings } from "../review/zones.ts";
 import { readStateBeforeStart, type StartHost } from "./before-start.ts";
 import {
   type ConfigEdit,
@@ -44,10 +44,10 @@ import {
 } from "./edited-addresses.ts";
 import { type AliasHost, EditedAliases } from "./edited-aliases.ts";
 import { EditReport } from "./report.ts";
-import { steeredAwayRows } from "./rows.ts";
+import { warnOfSteeredAwayRows } from "./rows.ts";
 import { type FinishReport, shareReport } from "./shared-report.ts";
 import { createSigningReview } from "./signing.ts";
-import { findingsOf, type Steering, steeringOf } from "./steering.ts";
+import { listSteeringFindings, type Steering, snapshotSteering } from "./steering.ts";
 import { type Snapshot, takeSnapshot } from "./targets.ts";
 
 export interface EditReview {
@@ -152,8 +152,10 @@ class EditReviewer {
       if (before === null) return;
 
       if (isOwnFiles)
-        this.report.addHarms(staleExport(this.#reader(), previous?.state ?? before, loaded.state));
-      const changes = zoneChanges(before, state);
+        this.report.addHarms(
+          checkStaleExport(this.#reader(), previous?.state ?? before, loaded.state),
+        );
+      const changes = diffZones(before, state);
       if (isOwnFiles) this.#signing.configured(before, state, changes);
 
       // A zone folder can bring other zones although the text of the configuration is the same.
@@ -165,7 +167,7 @@ class EditReviewer {
       this.#finishAddresses();
       this.#isJoining = !isOwnFiles;
       if (previous && isOwnFiles && !isSameSteering(before, state)) {
-        this.#formerSteering ??= steeringOf(core);
+        this.#formerSteering ??= snapshotSteering(core);
         this.report.postponeExpiry();
       }
       this.#compareStates({ before, after: state, changes });
@@ -190,11 +192,11 @@ class EditReviewer {
   #compareStates(edit: ConfigEdit): void {
     const { before, after, changes } = edit;
     const { report } = this;
-    const served = servedNames(this.#host.memory);
+    const served = readServedNames(this.#host.memory);
 
     report.addHarms([
       ...reviewZones(before, changes, served),
-      ...idleSettings(before, changes.put, served),
+      ...warnOfIneffectiveSettings(before, changes.put, served),
     ]);
     report.addHarms(warnOfForcedStates([before, after], this.#loop().core.forced));
 
@@ -203,9 +205,11 @@ class EditReviewer {
     this.resteered.add(edit);
     this.#findAddressHarms = prepareAddressReview(this.#host, this.#loop, edit, formerNames);
 
-    report.addHarms([...steeredAwayRows(this.#reader(), before, changes.put, served.recordTypes)]);
+    report.addHarms([
+      ...warnOfSteeredAwayRows(this.#reader(), before, changes.put, served.recordTypes),
+    ]);
     for (const { apex, isFromApi } of changes.put) {
-      const formerZone = zoneAt(before, apex);
+      const formerZone = findZoneByApex(before, apex);
       if (!isFromApi && !formerZone) {
         this.#newZones.push(apex);
         this.#aliases.noteNewZone(apex);
@@ -229,8 +233,8 @@ class EditReviewer {
 
     const getRoot = () => currentRoot(this.#host.memory.control);
     const listTypesInTable = (owner: Uint8Array) =>
-      typesInTable(views, this.#findInTable(next.apex), owner);
-    const children = childrenOf(views, getRoot, next.apex, digest);
+      readTypesInTable(views, this.#findInTable(next.apex), owner);
+    const children = createChildZoneView(views, getRoot, next.apex, digest);
     this.#snapshot ??= takeSnapshot(this.#loop(), this.#loop().core.desired);
     const { state: before, zones: served } = this.#snapshot;
     const neighbours = { inTable: listTypesInTable, children, isZone: this.#isZone, served };
@@ -318,7 +322,7 @@ class EditReviewer {
     }
 
     const apexes = this.#newZones.splice(0);
-    const work = reviewAdded(this.#host.memory.table, apexes, this.#findInTable, this.#isZone);
+    const work = reviewAddedZones(this.#host.memory.table, apexes, this.#findInTable, this.#isZone);
     const finished = finishInSlices(work).then(
       (harms) => this.report.addHarms(harms),
       (error) => this.report.logFailure(error),
@@ -332,8 +336,8 @@ class EditReviewer {
     const placeOf =
       (this.#loaded as Partial<Loaded>).placeOf ?? placeNowhere(this.#host.data.configFile);
     this.report.addNewWarnings(
-      findingsOf(this.#formerSteering, placeOf),
-      findingsOf(steeringOf(this.#loop().core), placeOf),
+      listSteeringFindings(this.#formerSteering, placeOf),
+      listSteeringFindings(snapshotSteering(this.#loop().core), placeOf),
     );
   }
 
@@ -358,7 +362,7 @@ class EditReviewer {
   }
 
   readonly #isZone = (name: string): boolean =>
-    zoneAt(this.#loop().core.desired, name) !== undefined;
+    findZoneByApex(this.#loop().core.desired, name) !== undefined;
 
   readonly #findInTable = (apex: Uint8Array) => {
     const { table, control } = this.#host.memory;

@@ -18,18 +18,18 @@ import type { ChangeResult } from "../../state/documents/documents.ts";
 import { STAGED_FOLDER } from "../../state/revision/revision.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { nameOfKey, RRSET_KEYS, zoneScope } from "../../state/store/zone-rows.ts";
-import { parentOf, zoneAbove, zoneAt } from "../../steering/resource/changes.ts";
+import { findEnclosingZone, findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
 import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
 import { lostToRolloutText } from "../../steering/resource/staged.ts";
-import { ownersBelow, sameNames } from "../../steering/resource/steered-names.ts";
+import { listOwnersBelow, sameNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { StagedZone } from "../compile/staged-zone.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
 import { digestOfStaged } from "../jobs/served-rows.ts";
 import type { Configuration } from "../reload/configuration.ts";
-import { steeredTypes } from "../review/addresses.ts";
+import { listSteeredTypesAt } from "../review/addresses.ts";
 import { givesAddress, isAnswer } from "../review/records.ts";
-import { type ServedNames, servedNames } from "../review/served-names.ts";
+import { readServedNames, type ServedNames } from "../review/served-names.ts";
 import { type ReviewHost, reviewInThread } from "./thread.ts";
 
 interface Host extends ReviewHost {
@@ -46,7 +46,7 @@ export interface ChangedType {
   readonly change: "set" | "steer" | "delete";
 }
 
-export function changedTypes({ diff }: ChangeResult): ChangedType[] {
+export function listChangedTypes({ diff }: ChangeResult): ChangedType[] {
   const listTypes = (change: ChangedType["change"], sets: readonly RRset[] = []) =>
     sets.map(({ owner, type }) => ({ owner: nameToText(lowerName(owner)), type, change }));
   return [...listTypes("delete", diff?.removed), ...listTypes("set", diff?.added)];
@@ -124,27 +124,27 @@ export function createRolloutReview(host: () => Host): RolloutReview {
 
 async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Promise<Hidden> {
   const { desired } = host.loop.core;
-  const stagedParent = zoneAbove(rollout.steering, apex);
+  const stagedParent = findEnclosingZone(rollout.steering, apex);
   if (!stagedParent || stagedParent.apex === apex) return null;
-  if (!zoneAt(rollout.files, stagedParent.apex)) return null;
+  if (!findZoneByApex(rollout.files, stagedParent.apex)) return null;
 
   // If a zone of the API lies between the two, it hides the names already.
-  const parentInForce = zoneAt(desired, stagedParent.apex);
-  const nearest = zoneAbove(desired, apex);
+  const parentInForce = findZoneByApex(desired, stagedParent.apex);
+  const nearest = findEnclosingZone(desired, apex);
   if (nearest?.isFromApi && nearest.apex.length > stagedParent.apex.length) return null;
 
   // A delegation between them hides the names too.
   const { added } = await compareWithStaged(host, rollout, [parentInForce, stagedParent], []);
-  const { recordTypes } = servedNames(host.memory);
+  const { recordTypes } = readServedNames(host.memory);
   for (let name = apex; name !== stagedParent.apex; name = parentOf(name)) {
     const types = [...(added.get(name) ?? []), ...(recordTypes(name) ?? [])];
     if (types.includes(Type.NS)) return null;
   }
 
   const isInNewZone = (name: string): boolean => name === apex || name.endsWith(`.${apex}`);
-  const newlySteered = [apex, ...ownersBelow(stagedParent.steered, apex)]
-    .filter((owner) => steeredTypes(parentInForce, owner).length === 0)
-    .map((owner) => [owner, steeredTypes(stagedParent, owner)] as const);
+  const newlySteered = [apex, ...listOwnersBelow(stagedParent.steered, apex)]
+    .filter((owner) => listSteeredTypesAt(parentInForce, owner).length === 0)
+    .map((owner) => [owner, listSteeredTypesAt(stagedParent, owner)] as const);
   const sets = [...added.entries().filter(([name]) => isInNewZone(name)), ...newlySteered].flatMap(
     ([name, types]) => types.map((type) => ({ owner: nameFromText(name)!, type })),
   );
@@ -158,9 +158,10 @@ async function findLosses(
   { changed, isMade }: { readonly changed: readonly ChangedType[]; readonly isMade: boolean },
 ): Promise<string[]> {
   const { desired } = host.loop.core;
-  const zone = zoneAt(desired, apex);
+  const zone = findZoneByApex(desired, apex);
   // The member zones of a catalog are not part of any revision.
-  const isConcerned = zone?.isFromApi || zoneAt(host.configuration.state.loaded.state, apex);
+  const isConcerned =
+    zone?.isFromApi || findZoneByApex(host.configuration.state.loaded.state, apex);
   if (zone === undefined || !isConcerned || changed.length === 0) return [];
 
   // The revision may remove the whole zone, or replace all its records.
@@ -171,7 +172,7 @@ async function findLosses(
   if (!isPrimary(staged) && changed.some(({ change }) => change !== "steer"))
     return [lostToRolloutText(`takes the records of ${apex} from other servers`)];
 
-  const { steered } = (!staged.isFromApi && zoneAt(rollout.steering, apex)) || zone;
+  const { steered } = (!staged.isFromApi && findZoneByApex(rollout.steering, apex)) || zone;
   const next = { ...staged, steered };
   const { added, error } = await compareWithStaged(host, rollout, [zone, next], changed);
   if (error !== undefined && isMade)
@@ -181,8 +182,8 @@ async function findLosses(
 
   // Otherwise it may still hide single names.
   const isNewZone = (name: string): boolean =>
-    zoneAt(rollout.files, name) !== undefined &&
-    zoneAt(desired, name) === undefined &&
+    findZoneByApex(rollout.files, name) !== undefined &&
+    findZoneByApex(desired, name) === undefined &&
     host.storedZones.stagedZone(name) !== undefined;
   return additions
     .flatMap((addition) => findCauseOfLoss(addition, next, added, isNewZone) ?? [])
@@ -210,7 +211,8 @@ function findCauseOfLoss(
   }
 
   // Records and steering of one name can exclude each other.
-  const competingTypes = change === "steer" ? (added.get(owner) ?? []) : steeredTypes(next, owner);
+  const competingTypes =
+    change === "steer" ? (added.get(owner) ?? []) : listSteeredTypesAt(next, owner);
   const isLost =
     type === Type.ALIAS ? competingTypes.some(givesAddress) : isSteeredAway(competingTypes, type);
   if (!isLost) return null;
@@ -229,7 +231,7 @@ async function compareWithStaged(
 ): Promise<StagedZone> {
   const { apex, file, aliases, steered, strict } = next;
   const staysTheSame = (): boolean =>
-    digestOfStaged(zoneAt(files, apex)!) === host.loop.rows.served(apex)?.file &&
+    digestOfStaged(findZoneByApex(files, apex)!) === host.loop.rows.served(apex)?.file &&
     zone !== undefined &&
     sameNames(zone.steered, steered) &&
     zone.strict === strict;

@@ -8,27 +8,27 @@ import { nameFromText } from "../../dns/protocol/names.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { hasRRsetRows, rowKey, zoneScope } from "../../state/store/zone-rows.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
-import { changedNames, sameNames } from "../../steering/resource/steered-names.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
+import { diffSteeredNames, sameNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { type RecordTypes, steeredTypes } from "../review/addresses.ts";
+import { listSteeredTypesAt, type RecordTypes } from "../review/addresses.ts";
 
 /**
  * Yields one warning for each such RRset. `zones` are the zones after the change. `servedTypes`
  * gives the record types of a name before it.
  */
-export function* steeredAwayRows(
+export function* warnOfSteeredAwayRows(
   reader: StoreReader,
   before: DesiredState,
   zones: readonly Zone[],
   servedTypes: RecordTypes,
 ): Generator<string> {
   for (const zone of zones) {
-    const old = zoneAt(before, zone.apex);
+    const old = findZoneByApex(before, zone.apex);
     if (!old || sameNames(old.steered, zone.steered) || !hasRRsetRows(reader, zone.apex)) continue;
 
-    for (const [name] of changedNames(old.steered, zone.steered)) {
-      const steered = steeredTypes(zone, name);
+    for (const [name] of diffSteeredNames(old.steered, zone.steered)) {
+      const steered = listSteeredTypesAt(zone, name);
       for (const type of servedTypes(name)?.filter((servedType) =>
         isSteeredAway(steered, servedType),
       ) ?? []) {

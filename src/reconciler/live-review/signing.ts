@@ -6,11 +6,11 @@
  */
 import type { Fault } from "../../base/common/faults.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { Loop } from "../jobs/loop.ts";
-import { concernedZones, isSigned, withChildren } from "../review/signed-zones.ts";
-import { servedSource, signingFindings } from "../review/signing.ts";
+import { isSigned, listSignedZonesToCheck, withChildren } from "../review/signed-zones.ts";
+import { findSigningFaults, openServedSource } from "../review/signing.ts";
 import { createZoneTree } from "../review/zone-tree.ts";
 
 /** Finds the child zones of a zone. All reviews of this thread share it. */
@@ -23,10 +23,10 @@ export function createSigningReview(loop: () => Loop) {
 
   return {
     configured(before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void {
-      for (const apex of concernedZones(before, state, changes)) uncheckedZones.add(apex);
+      for (const apex of listSignedZonesToCheck(before, state, changes)) uncheckedZones.add(apex);
     },
     edited(apex: string): void {
-      if (isSigned(zoneAt(loop().core.desired, apex))) uncheckedZones.add(apex);
+      if (isSigned(findZoneByApex(loop().core.desired, apex))) uncheckedZones.add(apex);
     },
     isDue: (): boolean => uncheckedZones.size > 0,
     /**
@@ -44,12 +44,12 @@ export function createSigningReview(loop: () => Loop) {
       const before = apexes.flatMap((apex) => findings.get(apex) ?? []);
       const after = apexes.flatMap((apex) => {
         findings.delete(apex);
-        const zone = zoneAt(core.desired, apex);
+        const zone = findZoneByApex(core.desired, apex);
         if (!isSigned(zone)) return [];
 
-        const zoneFindings = signingFindings(
+        const zoneFindings = findSigningFaults(
           withChildren(core.desired, zone, childZones),
-          servedSource(views, directory?.ref ?? 0, apex),
+          openServedSource(views, directory?.ref ?? 0, apex),
           { file: zone.file, line: 0, column: 0 },
         );
 

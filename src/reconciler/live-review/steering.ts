@@ -7,7 +7,7 @@ import type { Fault } from "../../base/common/faults.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { CoreView, MapRecord } from "../core/state.ts";
-import { adviceOn } from "../jobs/advice.ts";
+import { listAdvice } from "../jobs/advice.ts";
 
 /**
  * With more policies, computing advice would delay the reply. It still appears in the log a little
@@ -20,16 +20,16 @@ export interface Steering {
   readonly maps: ReadonlyMap<string, Pick<MapRecord, "regions" | "faults">>;
 }
 
-export function steeringOf({ desired, maps }: CoreView): Steering {
+export function snapshotSteering({ desired, maps }: CoreView): Steering {
   const mapEntries = [...maps].map(
     ([id, { regions, faults }]) => [id, { regions, faults }] as const,
   );
   return { state: desired, maps: new Map(mapEntries) };
 }
 
-export function findingsOf({ state, maps }: Steering, placeOf: PlaceOf): Fault[] {
+export function listSteeringFindings({ state, maps }: Steering, placeOf: PlaceOf): Fault[] {
   // A map that has never been compiled has no regions.
   const compiled = new Map([...maps].filter(([, { regions }]) => regions.length > 0));
-  const advice = state.policies.length > POLICIES_MAX ? [] : adviceOn(state, compiled, placeOf);
+  const advice = state.policies.length > POLICIES_MAX ? [] : listAdvice(state, compiled, placeOf);
   return [...[...maps.values()].flatMap(({ faults }) => faults), ...advice];
 }

@@ -8,12 +8,12 @@
 import type { Repointed } from "../../base/common/chain-end.ts";
 import { isHeld, releaseHold, takeHold } from "../../runtime/dataplane/publisher.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { presentHealth } from "../../steering/planning/lost-addresses.ts";
+import { readPresentHealth } from "../../steering/planning/lost-addresses.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { Loop } from "../jobs/loop.ts";
 import { reviewRepointed } from "../review/addresses.ts";
 import type { Zones } from "../review/pointers.ts";
-import { servedNames, zonesInTable } from "../review/served-names.ts";
+import { readServedNames, zonesInTable } from "../review/served-names.ts";
 
 export interface Snapshot {
   readonly state: DesiredState;
@@ -44,9 +44,14 @@ export function reviewServedTargets(
   before: DesiredState,
   names: readonly Repointed[],
 ): string[] {
-  const { endOf } = servedNames(publisher.memory);
+  const { endOf } = readServedNames(publisher.memory);
   const followed = names.map(({ ends: [oldEnd, newEnd], ...rest }): Repointed => {
     return { ...rest, ends: [oldEnd, "unknown" in newEnd ? endOf(newEnd.unknown) : newEnd] };
   });
-  return reviewRepointed(followed, [before, core.desired], () => presentHealth(core), Date.now());
+  return reviewRepointed(
+    followed,
+    [before, core.desired],
+    () => readPresentHealth(core),
+    Date.now(),
+  );
 }

@@ -12,12 +12,12 @@ import type { Fault } from "../../base/common/faults.ts";
 import { locateCredential } from "../../base/system/credentials.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { sizeOf } from "../../base/system/file.ts";
-import { strategyFiles } from "../../runtime/threads/strategy-thread.ts";
+import { listStrategyFiles } from "../../runtime/threads/strategy-thread.ts";
 import { isCheckoutFile, isUsedStateFolder } from "../../state/config/checkout.ts";
-import { sharedCredentialFiles } from "../../state/config/credential-files.ts";
+import { listSharedCredentialFiles } from "../../state/config/credential-files.ts";
 import { type FileBounds, refuseFile } from "../../state/config/file-bounds.ts";
-import { type Loaded, mapFiles } from "../../state/config/load.ts";
-import { stateFolderOf, writtenNode } from "../../state/config/node/written.ts";
+import { type Loaded, listMapFiles } from "../../state/config/load.ts";
+import { readStateFolder, readWrittenNode } from "../../state/config/node/written.ts";
 import { readConfig } from "../../state/config/read-text.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
 import { sharedFileFaults } from "../reload/certificates.ts";
@@ -30,10 +30,10 @@ import { sharedFileFaults } from "../reload/certificates.ts";
 export function isCheckout(config: string, namesRemoteServer: boolean): boolean {
   if (isCheckoutFile(config)) return true;
   if (!namesRemoteServer || sizeOf(config) === 0) return false;
-  if (isUsedStateFolder(stateFolderOf(config))) return false;
+  if (isUsedStateFolder(readStateFolder(config))) return false;
 
   try {
-    const { options, isWhole: hasNode } = writtenNode(config, readConfig(config));
+    const { options, isWhole: hasNode } = readWrittenNode(config, readConfig(config));
     return !hasNode || "cluster" in options;
   } catch {
     // The loader reports why it cannot be read.
@@ -45,7 +45,9 @@ type Bounds = FileBounds | undefined;
 
 /** Checks those secrets and certificates of the shared sections that exist on this machine. */
 export function findPresentFileFaults({ state }: Loaded, bounds: Bounds): readonly Fault[] {
-  const present = new Set(sharedCredentialFiles(state).filter((file) => isReadable(file, bounds)));
+  const present = new Set(
+    listSharedCredentialFiles(state).filter((file) => isReadable(file, bounds)),
+  );
   const keepIfPresent = (file: string): string => (present.has(file) ? file : "");
 
   const faults = sharedFileFaults({
@@ -75,7 +77,7 @@ export function findPresentFileFaults({ state }: Loaded, bounds: Bounds): readon
 /** Lists the files and options that only a server can check, for the report. */
 export function listLeftToServers(loaded: Loaded, bounds: Bounds): string[] {
   const { state, node } = loaded;
-  const files = [...sharedCredentialFiles(state), ...state.maps.flatMap(mapFiles)];
+  const files = [...listSharedCredentialFiles(state), ...state.maps.flatMap(listMapFiles)];
   const unchecked = files.filter((file) => !isReadable(file, bounds));
 
   if (!hasStrategies(loaded)) {
@@ -87,11 +89,13 @@ export function listLeftToServers(loaded: Loaded, bounds: Bounds): string[] {
 }
 
 export function hasStrategies({ node }: Loaded): boolean {
-  return node.strategiesFolder !== null && strategyFiles(node.strategiesFolder).files.length > 0;
+  return (
+    node.strategiesFolder !== null && listStrategyFiles(node.strategiesFolder).files.length > 0
+  );
 }
 
 export function lacksMapFiles(map: GeoMap, bounds: Bounds): boolean {
-  return !mapFiles(map).every((file) => isReadable(file, bounds));
+  return !listMapFiles(map).every((file) => isReadable(file, bounds));
 }
 
 /**

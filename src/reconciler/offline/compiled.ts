@@ -14,16 +14,16 @@ import { sizeOf } from "../../base/system/file.ts";
 import { createMemory, type Memory } from "../../runtime/dataplane/memory.ts";
 import { writePlans } from "../../runtime/dataplane/plan-writer.ts";
 import { createPublisher, type Publisher } from "../../runtime/dataplane/publisher.ts";
-import { budgetFaults } from "../../serving/sign/budget.ts";
+import { checkSignatureBudget } from "../../serving/sign/budget.ts";
 import { findCheckoutBounds, findRevisionBounds } from "../../state/config/bounds.ts";
 import { isCheckoutFile } from "../../state/config/checkout.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
 import { signingOf } from "../../state/config/node/section.ts";
-import { type UpdatesFinder, updatesFinder } from "../../state/files/updates-file.ts";
+import { createUpdatesFinder, type UpdatesFinder } from "../../state/files/updates-file.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
-import { onlyAllowed } from "../../steering/discovery/addresses.ts";
-import { applyPeriods, plannedEnds } from "../../steering/resource/periods.ts";
+import { withAddressFilter } from "../../steering/discovery/addresses.ts";
+import { applyPeriods, listPlannedEnds } from "../../steering/resource/periods.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import { hasOwnFile, isPrimary, verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { DesiredState, GeoMap } from "../../steering/resource/types.ts";
@@ -34,12 +34,12 @@ import { compileZone } from "../compile/zone.ts";
 import { createCore, step } from "../core/core.ts";
 import type { ControlEffect } from "../core/effect.ts";
 import type { ControlEvent } from "../core/event.ts";
-import { type ControlCore, isAwaited } from "../core/state.ts";
-import { storedLookups, withLookups } from "../desired/stored-lookups.ts";
-import { withStored } from "../desired/stored-steering.ts";
+import { type ControlCore, isAwaitingFirstTransfer } from "../core/state.ts";
+import { addStoredLookups, createStoredLookupFinder } from "../desired/stored-lookups.ts";
+import { applyStoredChanges } from "../desired/stored-steering.ts";
 import { type Aliases, createAliases } from "../jobs/aliases.ts";
 import { freeMaps, publishEffect } from "../jobs/publish.ts";
-import { fileFaults } from "../reload/certificates.ts";
+import { listCredentialFaults } from "../reload/certificates.ts";
 import { expiryFaults } from "../reload/expiries.ts";
 import { findPresentFileFaults, withoutAbsentFiles } from "./checkout-check.ts";
 
@@ -100,12 +100,19 @@ export function compileAll(
 
   const bounds = checkoutBounds ?? findRevisionBounds(loadResult.value);
   const { stateFolder = loadResult.value.node.stateFolder } = options;
-  const stored = anywhere ? null : withStored(config, loadResult.value, stateFolder);
+  const stored = anywhere ? null : applyStoredChanges(config, loadResult.value, stateFolder);
   const mergedState = stored?.state ?? loadResult.value.state;
-  const resolved = withLookups(resolve(config), mergedState, loadResult.value.node, stateFolder);
+  const resolved = addStoredLookups(
+    resolve(config),
+    mergedState,
+    loadResult.value.node,
+    stateFolder,
+  );
   const loaded = { ...loadResult.value, state: resolved.state };
 
-  const faultsOfFiles = isCheckout ? findPresentFileFaults(loaded, bounds) : fileFaults(loaded);
+  const faultsOfFiles = isCheckout
+    ? findPresentFileFaults(loaded, bounds)
+    : listCredentialFaults(loaded);
   const maps = anywhere ? loaded.state.maps.map((map) => withoutAbsentFiles(map, bounds)) : null;
   const compilable = maps === null ? loaded : { ...loaded, state: { ...loaded.state, maps } };
   const { compiled, faults } = compileLoaded(compilable, { ...options, bounds });
@@ -115,7 +122,7 @@ export function compileAll(
   const { variantsMax } = signingOf(loaded.node);
   const faultsOfBudget = loaded.lacksNode
     ? []
-    : budgetFaults(loaded.state, variantsMax, loaded.placeOf);
+    : checkSignatureBudget(loaded.state, variantsMax, loaded.placeOf);
 
   return {
     compiled: anywhere ? { ...compiled, loaded } : compiled,
@@ -143,7 +150,7 @@ export function compileLoaded(
   const memory = createMemory(loaded.node.limits.tableMiB);
   const publisher = createPublisher(memory);
   const core = createCore();
-  const updatesOf = updatesFinder(loaded.node.stateFolder);
+  const updatesOf = createUpdatesFinder(loaded.node.stateFolder);
   const sources = {
     store: zoneText ? undefined : findStore(options.stateFolder ?? loaded.node.stateFolder),
     updatesOf,
@@ -166,7 +173,7 @@ export function compileLoaded(
   };
 
   const { state } = applyPeriods(loaded.state, atMs);
-  const ends = plannedEnds(state, atMs, 0);
+  const ends = listPlannedEnds(state, atMs, 0);
   feed({ kind: "configured", now: 0, state, ends, tableInForce: false });
 
   // ALIAS records are known only from the compiled zones. Their hidden policies are added to the
@@ -178,9 +185,9 @@ export function compileLoaded(
     else faults.push(refusal);
   }
 
-  const findStoredLookup = storedLookups(options.stateFolder ?? loaded.node.stateFolder);
+  const findStoredLookup = createStoredLookupFinder(options.stateFolder ?? loaded.node.stateFolder);
   const lookupContext = {
-    find: onlyAllowed(findStoredLookup, state.allowAddresses),
+    find: withAddressFilter(findStoredLookup, state.allowAddresses),
     failureOf: () => null,
     nowMs: atMs,
   };
@@ -250,7 +257,7 @@ function runEffect(
         updates: updatesOf(zone),
         tableOctets: publisher.memory.shared.table.byteLength,
       });
-      if (!isAwaited(core, result)) append(faults, result.faults);
+      if (!isAwaitingFirstTransfer(core, result)) append(faults, result.faults);
       return { kind: "zone-compiled", now: 0, ...result };
     });
   }

@@ -12,12 +12,12 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { threadEntries } from "../../runtime/threads/entries.ts";
 import {
+  listStrategyFiles,
   STRATEGY_ANSWER_MS,
   type StrategyReport,
   startStrategyThread,
-  strategyFiles,
 } from "../../runtime/threads/strategy-thread.ts";
-import { scoreTable, strategyQuestions } from "../../steering/planning/strategies.ts";
+import { buildScoreTable, listStrategyQuestions } from "../../steering/planning/strategies.ts";
 import type { StrategyAnswer, StrategyInput } from "../../steering/plugins/strategy.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
 import type { Compiled } from "./compiled.ts";
@@ -54,7 +54,7 @@ export function createScorer(
   let opened: ReturnType<typeof openStrategies> | null = null;
   return {
     async score() {
-      const questions = strategyQuestions(core);
+      const questions = listStrategyQuestions(core);
       // Without a folder of strategies, a server ranks by distance too.
       if (questions.length === 0 || folder === null) return null;
 
@@ -65,7 +65,7 @@ export function createScorer(
 
       const scores = await strategies.score(questions);
       if ("error" in scores) return refuse(scores.error);
-      compiled.feed({ kind: "scored", now: now(), scores: scoreTable(questions, scores) });
+      compiled.feed({ kind: "scored", now: now(), scores: buildScoreTable(questions, scores) });
       return null;
     },
     async close() {
@@ -76,7 +76,7 @@ export function createScorer(
 }
 
 /** For `azimuth check`: returns the faults that would keep a server from running the strategies. */
-export async function strategyFaults({ core, loaded }: Compiled): Promise<readonly Fault[]> {
+export async function checkStrategies({ core, loaded }: Compiled): Promise<readonly Fault[]> {
   const { node, state, placeOf } = loaded;
   const folder = node.strategiesFolder;
   const policiesWithStrategy = state.policies.filter(({ strategy }) => strategy !== undefined);
@@ -87,7 +87,7 @@ export async function strategyFaults({ core, loaded }: Compiled): Promise<readon
     });
 
   if (folder === null) return createReferenceFaults(() => "node.strategies is not set");
-  if (strategyFiles(folder).files.length === 0) {
+  if (listStrategyFiles(folder).files.length === 0) {
     return createReferenceFaults(() => `there are no strategies in ${folder}`);
   }
 
@@ -105,7 +105,7 @@ export async function strategyFaults({ core, loaded }: Compiled): Promise<readon
     const missing = unknown.filter((_, i) => !names.includes(policiesWithStrategy[i]!.strategy!));
     if (missing.length > 0) return missing;
 
-    const scores = await strategies.score(strategyQuestions(core));
+    const scores = await strategies.score(listStrategyQuestions(core));
     return "error" in scores ? createFailureFaults(scores.error) : [];
   } finally {
     await strategies.close();
@@ -119,7 +119,7 @@ async function openStrategies(
   folder: string,
   answerMs: number,
 ): Promise<StrategyRunner | { readonly error: string }> {
-  const { files } = strategyFiles(folder);
+  const { files } = listStrategyFiles(folder);
   const worker = startStrategyThread(threadEntries().strategy, files);
   const close = async (): Promise<void> => void (await worker.terminate());
 

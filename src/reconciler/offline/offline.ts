@@ -10,15 +10,15 @@ import { isHidden } from "../../base/common/alias-id.ts";
 import { type Fault, hasError } from "../../base/common/faults.ts";
 import { makeFolder } from "../../base/system/folder.ts";
 import { createMemory } from "../../runtime/dataplane/memory.ts";
-import { earlierTables, tableAt } from "../../runtime/dataplane/saved/history.ts";
+import { findTableAtTime, listEarlierTables } from "../../runtime/dataplane/saved/history.ts";
 import { readTableFile } from "../../runtime/dataplane/saved/read-table.ts";
 import { saveTable } from "../../runtime/dataplane/saved/save-table.ts";
 import { publishTable } from "../../runtime/dataplane/saved/saved.ts";
 import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
 import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
-import { serverIn } from "../../runtime/threads/claim.ts";
-import { budgetOf } from "../../serving/sign/budget.ts";
+import { findServerPid } from "../../runtime/threads/claim.ts";
+import { computeSignatureBudget } from "../../serving/sign/budget.ts";
 import { digestText } from "../../serving/table/digest.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
 import { byPlace, type Loaded, loadConfig } from "../../state/config/load.ts";
@@ -26,14 +26,14 @@ import { signingOf } from "../../state/config/node/section.ts";
 import { salvageNode } from "../../state/config/salvage.ts";
 import type { ExplainDocument, ExplainQuery } from "../../state/documents/documents.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
-import { lookupWarnings } from "../desired/stored-lookups.ts";
-import { adviceOn } from "../jobs/advice.ts";
+import { pickLookupWarnings } from "../desired/stored-lookups.ts";
+import { listAdvice } from "../jobs/advice.ts";
 import { createExplainer } from "../service-host/explainer.ts";
 import { hasStrategies, lacksMapFiles, listLeftToServers } from "./checkout-check.ts";
 import { compileAll } from "./compiled.ts";
-import { createScorer, strategyFaults } from "./offline-strategies.ts";
+import { checkStrategies, createScorer } from "./offline-strategies.ts";
 import type { SigningReport } from "./signing-check.ts";
-import { namesToBeSigned } from "./to-be-signed.ts";
+import { createToBeSignedPredicate } from "./to-be-signed.ts";
 
 /** The result of checking a configuration and all files that it names. */
 export interface CheckReport {
@@ -89,7 +89,8 @@ export async function checkConfig(
   // Without a `node` section the default limit applies, and only the servers know whether theirs is
   // higher. Signing is not tried then.
   const isOverBudget =
-    loaded.lacksNode && budgetOf(state).signatures > signingOf(loaded.node).variantsMax;
+    loaded.lacksNode &&
+    computeSignatureBudget(state).signatures > signingOf(loaded.node).variantsMax;
   const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
   const signing =
     toSign.length === 0
@@ -99,7 +100,7 @@ export async function checkConfig(
   const { strategiesFolder } = loaded.node;
   // Loading a strategy runs it, with all the rights of this command.
   const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
-  const faultsOfStrategies = skipsStrategies ? [] : await strategyFaults(compiled);
+  const faultsOfStrategies = skipsStrategies ? [] : await checkStrategies(compiled);
   const allFaults = [...faults, ...(signing?.faults ?? []), ...faultsOfStrategies];
 
   const coarseMaps = state.maps
@@ -113,7 +114,10 @@ export async function checkConfig(
     ...(anywhere && { leftToServers: listLeftToServers(loaded, bounds) }),
     ...(!anywhere && skipsStrategies && strategiesFolder && { leftToServers: [strategiesFolder] }),
     ...(signing && { signing: signing.report }),
-    faults: [...allFaults.map(promoteToError), ...adviceOn(state, maps, placeOf).toSorted(byPlace)],
+    faults: [
+      ...allFaults.map(promoteToError),
+      ...listAdvice(state, maps, placeOf).toSorted(byPlace),
+    ],
     summary: {
       zones: state.zones.length,
       pools: state.pools.length,
@@ -186,7 +190,7 @@ function chownToFolderOwner(file: string): void {
  * the folder.
  */
 function prepareSavedTablePath(folder: string): string {
-  const pid = serverIn(folder);
+  const pid = findServerPid(folder);
   if (pid !== null) {
     const text = `process ${pid} is a server that uses ${folder} and saves its own table there; stop it, or give another file with --output`;
     // The code marks the error as a refusal and not as a bug. It differs from all codes of the
@@ -226,11 +230,11 @@ export async function explainConfig(
 
   compiled.feed({ kind: "tick", now: SCORED_AFTER_MS });
   const { memory, core, loaded } = compiled;
-  const signed = namesToBeSigned(loaded.state.zones);
+  const signed = createToBeSignedPredicate(loaded.state.zones);
   const explanation = createExplainer(memory, core, loaded.node.udpPayloadSizeMax, signed).explain(
     query,
   );
-  return "error" in explanation ? explanation : { ...explanation, ...lookupWarnings(faults) };
+  return "error" in explanation ? explanation : { ...explanation, ...pickLookupWarnings(faults) };
 }
 
 /**
@@ -249,9 +253,9 @@ export async function explainPast(
   if (node === null) return { error: `${config} has errors`, faults };
 
   const atSecs = Math.floor(atMs / 1000);
-  const savedTable = tableAt(node.stateFolder, atSecs);
+  const savedTable = findTableAtTime(node.stateFolder, atSecs);
   if (savedTable === null) {
-    const oldest = earlierTables(node.stateFolder).at(-1);
+    const oldest = listEarlierTables(node.stateFolder).at(-1);
     const since = oldest && new Date(oldest.savedAtSecs * 1000).toISOString();
     const available = since === undefined ? "there are none" : `the oldest is from ${since}`;
     return { error: `no saved table from that time exists in ${node.stateFolder}: ${available}` };

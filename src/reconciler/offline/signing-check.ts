@@ -12,10 +12,14 @@ import { sha256 } from "../../base/system/digest.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { generateKey } from "../../runtime/keys/key-pair.ts";
 import { createSigner } from "../../runtime/keys/signer.ts";
-import { type BudgetTerm, isBundledPolicy, termsOf } from "../../serving/sign/budget.ts";
-import { signingCost } from "../../serving/sign/effort.ts";
+import { type BudgetTerm, isBundledPolicy, listBudgetTerms } from "../../serving/sign/budget.ts";
+import { estimateSigningCost } from "../../serving/sign/effort.ts";
 import { FLAGS_KSK } from "../../serving/sign/key-records.ts";
-import { DEFAULT_ALGORITHM, firstState, specOf } from "../../serving/sign/key-state.ts";
+import {
+  createFirstKeyState,
+  DEFAULT_ALGORITHM,
+  signingSpecFromState,
+} from "../../serving/sign/key-state.ts";
 import { signPart } from "../../serving/sign/parts.ts";
 import type { PublicKey, Signer } from "../../serving/sign/types.ts";
 import { prepareSigning } from "../../serving/sign/zone.ts";
@@ -25,7 +29,7 @@ import { signingOf } from "../../state/config/node/section.ts";
 import type { SigningPolicy, Zone } from "../../steering/resource/types.ts";
 import { sendsFlattened } from "../../steering/rules/flatten.ts";
 import { isSigned, withChildren } from "../review/signed-zones.ts";
-import { servedSource, signingFindings } from "../review/signing.ts";
+import { findSigningFaults, openServedSource } from "../review/signing.ts";
 import { createZoneTree } from "../review/zone-tree.ts";
 import type { Compiled } from "./compiled.ts";
 
@@ -78,7 +82,7 @@ export function checkSigning(
     const { key, signer } = blankSigners.get(algorithm) ?? createBlankSigner(algorithm);
     blankSigners.set(algorithm, { key, signer });
 
-    const spec = specOf(firstState(policy, [key], 0));
+    const spec = signingSpecFromState(createFirstKeyState(policy, [key], 0));
     const tools = { signer, digest: sha256, createHash };
     const input = { inForce, source: null, spec, states: [state], nowSecs: 0, variantsMax };
     const finish = prepareSigning(
@@ -96,11 +100,11 @@ export function checkSigning(
       (sum, segment) => sum + segment.octets.length,
       shards.at.at(-1)!,
     );
-    return { signatures, bytes, seconds: (signatures * signingCost([key])) / 1e6 };
+    return { signatures, bytes, seconds: (signatures * estimateSigningCost([key])) / 1e6 };
   };
 
   const budgets = zones.map((zone): ZoneBudget => {
-    const terms = termsOf(state, zone);
+    const terms = listBudgetTerms(state, zone);
     const policies = [...new Set(terms.map(({ policy }) => policy))].sort();
     return {
       zone: zone.apex,
@@ -113,9 +117,10 @@ export function checkSigning(
 
   const childZones = createZoneTree();
   for (const zone of state.zones.filter(isSigned)) {
-    const source = servedSource(image.views, image.directory?.ref ?? 0, zone.apex);
+    const source = openServedSource(image.views, image.directory?.ref ?? 0, zone.apex);
     const signed = withChildren(state, zone, childZones);
-    for (const finding of signingFindings(signed, source, placeOfZone(zone))) faults.push(finding);
+    for (const finding of findSigningFaults(signed, source, placeOfZone(zone)))
+      faults.push(finding);
   }
 
   faults.push(...checkTableRoom(compiled, budgets));

@@ -15,7 +15,7 @@ export type SigningZone = Pick<Zone, "apex" | "dnssec">;
 /**
  * Returns a predicate for a name: whether the closest enclosing zone in `zones` is to be signed.
  */
-export function namesToBeSigned(zones: Iterable<SigningZone>): Kernel["isToBeSigned"] {
+export function createToBeSignedPredicate(zones: Iterable<SigningZone>): Kernel["isToBeSigned"] {
   let byApex: ReadonlyMap<string, boolean> | null = null;
   return (name) => {
     byApex ??= new Map(Array.from(zones, (zone) => [zone.apex, isToBeSigned(zone)]));

@@ -9,7 +9,7 @@ import { accessSync, constants } from "node:fs";
 import { join } from "node:path";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
-import { icmpObstacle } from "../../runtime/dataplane/icmp.ts";
+import { findIcmpObstacle } from "../../runtime/dataplane/icmp.ts";
 import { loadAuthorities, loadIdentity } from "../../runtime/net/authorities.ts";
 import {
   isCertificateFor,
@@ -27,7 +27,7 @@ import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { secretFaults, sharedSecretFaults } from "./keyring.ts";
 
 /** Lists all faults of the certificates, secrets and commands that the configuration names. */
-export function fileFaults(
+export function listCredentialFaults(
   loaded: {
     readonly node: Pick<
       NodeConfig,
@@ -79,7 +79,7 @@ function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
   return [fault("TLS_CLIENT_CA_MISSING", { file: "node.tls", line: 0, column: 0 }, detail)];
 }
 
-/** Like `fileFaults`, but only for the sections that the servers of a cluster share. */
+/** Like `listCredentialFaults`, but only for the sections that the servers of a cluster share. */
 export function sharedFileFaults(
   state: Pick<DesiredState, "probes" | "loads" | "keys" | "remotes">,
 ): readonly Fault[] {
@@ -135,7 +135,7 @@ export function authorityFaults({
 function probeFaults({ probes }: Pick<DesiredState, "probes">): readonly Fault[] {
   return probes.flatMap(({ id, kind, secrets = [] }) => {
     const placeOfFile = (file: string) => ({ file, line: 0, column: 0 });
-    const obstacle = kind === "icmp" ? icmpObstacle() : null;
+    const obstacle = kind === "icmp" ? findIcmpObstacle() : null;
     if (obstacle !== null) return [fault("PROBE_ICMP", placeOfFile(`probes.${id}`), obstacle)];
 
     return secrets.flatMap((secret) => {

@@ -16,18 +16,18 @@ import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { readRegular } from "../../base/system/file.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
-import { credentialFiles } from "../../state/config/credential-files.ts";
-import { mapFiles } from "../../state/config/load.ts";
+import { listCredentialFiles } from "../../state/config/credential-files.ts";
+import { listMapFiles } from "../../state/config/load.ts";
 import { SHARED_FOLDER, SHARED_INCOMPLETE, SHARED_LOADED } from "../../state/revision/revision.ts";
-import { zoneChanges } from "../../steering/resource/changes.ts";
+import { diffZones } from "../../steering/resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { type FileStamp, hasGrown, stampOf } from "../compile/zone.ts";
+import { type FileStamp, hasGrown, readFileStamp } from "../compile/zone.ts";
 import type { Loop } from "../jobs/loop.ts";
 import type { Configuration } from "./configuration.ts";
 import { reloadAfterShortage } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";
-import { changedMembers, hasLargeFolders } from "./large-folders.ts";
+import { findChangedMembers, hasLargeFolders } from "./large-folders.ts";
 import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
 
 /** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */
@@ -145,7 +145,7 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
 
       // The files of a removed zone are reported when it leaves the table.
       const { zones } = options.loop().filesRead;
-      const { put } = zoneChanges(before.state, loaded.state);
+      const { put } = diffZones(before.state, loaded.state);
       watcher.addFiles(
         listAwaitedFiles(put.filter(({ apex, file }) => zones.get(apex)?.[0]?.file !== file)),
       );
@@ -220,7 +220,7 @@ function createListedReload({ configuration }: ChangedFilesOptions) {
       isRunning = true;
       while (isWanted && !isClosed) {
         isWanted = false;
-        const members = await changedMembers(configuration().state.loaded);
+        const members = await findChangedMembers(configuration().state.loaded);
         if (!isClosed) configuration().reload(false, members);
       }
       isRunning = false;
@@ -259,7 +259,7 @@ function handleChangedFiles(
     void reloadAfterShortage({ state, reload }, false);
 
   // Even if the new configuration is refused, the one in force needs its renewed certificates.
-  if (!isReloaded && credentialFiles(state.loaded).some(hasChanged)) refresh();
+  if (!isReloaded && listCredentialFiles(state.loaded).some(hasChanged)) refresh();
 
   // `filesRead` lacks the files of a first compilation that still runs, and this change may be their repair.
   const compilingZones = loop.core.zones.compiling
@@ -267,7 +267,7 @@ function handleChangedFiles(
     .filter(({ zone }) => changed.has(zone.file))
     .map(({ zone }) => zone.apex);
   const namingMaps = loop.core.desired.maps
-    .filter((map) => mapFiles(map).some(hasChanged))
+    .filter((map) => listMapFiles(map).some(hasChanged))
     .map(({ id }) => id);
 
   const readers = new Set([...compilingZones, ...loop.filesRead.zones.readersOf(changed)]);
@@ -286,7 +286,7 @@ function isAnnounced({ core, filesRead }: Loop, apex: string): boolean {
   const zone = core.zones.get(apex)?.zone;
   const [read] = filesRead.zones.get(apex) ?? [];
   if (zone === undefined || read === undefined || !isSecondary(zone)) return false;
-  const stamp = stampOf(read.file);
+  const stamp = readFileStamp(read.file);
   return stamp === read.stamp || hasGrown(read.stamp, stamp);
 }
 

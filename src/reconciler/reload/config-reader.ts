@@ -20,17 +20,17 @@ import { defaultCountryFile } from "../../base/system/default-country.ts";
 import type { ConfigurationRead, LastGood } from "../../runtime/threads/messages.ts";
 import { type LoadedText, loadEdit } from "../../state/config/edit.ts";
 import {
+  computeConfigDigest,
   type Loaded,
   type LoadOptions,
   loadConfig,
   loadConfigText,
   readConfigFile,
-  textDigest,
 } from "../../state/config/load.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
-import { sharedPlaces } from "../../state/config/shared.ts";
+import { createSharedPlaceFinder } from "../../state/config/shared.ts";
 import { parseConfig } from "../../state/config/steer-cut.ts";
-import { type PlaceOf, placeNowhere, placesWhenAsked } from "../../steering/resource/place.ts";
+import { createLazyPlaceOf, type PlaceOf, placeNowhere } from "../../steering/resource/place.ts";
 import { joinMembers, type Members } from "./folder-events.ts";
 
 /**
@@ -54,7 +54,7 @@ export const AS_SERVED: LoadOptions = {
  * Reads the configuration at the start. `known` is for this thread, and is null after an error.
  * `answer` is for the main thread.
  */
-export function readFirst(configFile: string): {
+export function readFirstConfiguration(configFile: string): {
   readonly known: LastGood | null;
   readonly answer: ConfigurationRead;
 } {
@@ -68,7 +68,7 @@ export function readFirst(configFile: string): {
 
 /**
  * `known` is the configuration that was read before. It has line numbers only if it comes from
- * `readFirst` in this thread.
+ * `readFirstConfiguration` in this thread.
  */
 export function createConfigReader(
   file: string,
@@ -82,7 +82,7 @@ export function createConfigReader(
   if (known !== null) {
     const { faults = [], readAt = 0, ...rest } = known;
     if (known.folders.every((folder) => isUnchangedSince(folder, readAt))) unread = new Set();
-    const placeOf = known.placeOf ?? placesWhenAsked(() => placesOfKnown(file, known));
+    const placeOf = known.placeOf ?? createLazyPlaceOf(() => placesOfKnown(file, known));
     last = { value: { ...rest, placeOf }, faults };
   }
 
@@ -133,7 +133,7 @@ function isUnchangedSince(folder: string, unixMs: number): boolean {
  */
 function isTextOf(octets: Uint8Array, { digest, node }: LastGood, seen?: Uint8Array): boolean {
   if (seen !== undefined && !node.cluster) return Buffer.compare(octets, seen) === 0;
-  return textDigest(octets, node) === digest;
+  return computeConfigDigest(octets, node) === digest;
 }
 
 /**
@@ -148,5 +148,5 @@ function placesOfKnown(file: string, known: LastGood): PlaceOf {
 
 function placesIn(file: string, octets: Uint8Array, { cluster, stateFolder }: NodeConfig): PlaceOf {
   const { placeOf } = parseConfig(file, octets);
-  return cluster ? sharedPlaces(stateFolder, placeOf) : placeOf;
+  return cluster ? createSharedPlaceFinder(stateFolder, placeOf) : placeOf;
 }

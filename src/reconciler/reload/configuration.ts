@@ -18,7 +18,7 @@ import { explainShortage, lacksMemory } from "../../base/system/budget/room.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import type { ControlData, LastGood, Packed } from "../../runtime/threads/messages.ts";
-import { budgetFaults, budgetOf } from "../../serving/sign/budget.ts";
+import { checkSignatureBudget, computeSignatureBudget } from "../../serving/sign/budget.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import { signingOf } from "../../state/config/node/section.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
@@ -31,7 +31,7 @@ import type { Composer } from "../desired/compose.ts";
 import type { Joining } from "../desired/joining.ts";
 import { estimateSteering, explainSteeringShortage } from "../desired/steering-budget.ts";
 import { faultLine, faultText } from "../desired/unserved-text.ts";
-import { fileFaults } from "./certificates.ts";
+import { listCredentialFaults } from "./certificates.ts";
 import { AS_SERVED, createConfigReader } from "./config-reader.ts";
 import type { Members } from "./folder-events.ts";
 import { createLastGoodWriter, createPacker, openLastGood, readLastGood } from "./last-good.ts";
@@ -146,7 +146,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       readFirst();
       // A zone of the API may need a key that the files do not, and the store is open only now.
       const lacksKey = state.credentialFaults.some(({ key }) => key === "SECRET_FILE_ABSENT");
-      if (lacksKey) state.credentialFaults = fileFaults(state.loaded, wanted);
+      if (lacksKey) state.credentialFaults = listCredentialFaults(state.loaded, wanted);
       for (const fault of state.credentialFaults) logFault(log, fault);
       // With large folders no other thread has read all of it, and printed its warnings.
       const isUnreported = state.isRefused || before === null;
@@ -170,7 +170,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
         return false;
       }
 
-      state.unapplied = changesOfNode(next.value.node, data.node);
+      state.unapplied = listChangesNeedingRestart(next.value.node, data.node);
       if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
       // The revision was removed from the disk while the server runs. It stays in force until the next one comes.
       if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
@@ -205,11 +205,13 @@ function refuseExtended(
   if (refusal !== null || after === next.state) return refusal;
 
   const placeOf = findPlaces(next, data.configFile);
-  const [excess = null] = budgetFaults(after, signingOf(next.node).variantsMax, placeOf);
+  const [excess = null] = checkSignatureBudget(after, signingOf(next.node).variantsMax, placeOf);
   if (excess === null) return null;
 
   // A server that is over the budget already must accept a change that makes it no worse.
-  return budgetOf(after).signatures > budgetOf(before).signatures ? excess : null;
+  return computeSignatureBudget(after).signatures > computeSignatureBudget(before).signatures
+    ? excess
+    : null;
 }
 
 /** A reload cannot wait for memory. If it was refused for that, this repeats it once after a collection. */
@@ -280,7 +282,7 @@ function createFirstState(
     loaded,
     isConfigured: good !== null && !isHeld && !keepsSavedTable,
     faults: unasked ? [...first.faults, unasked] : first.faults,
-    credentialFaults: fileFaults(loaded),
+    credentialFaults: listCredentialFaults(loaded),
     isRefused: first.value === null || unasked !== null,
     isHeld,
     unapplied: [],
@@ -319,7 +321,7 @@ function readCredentials(
   log: Log,
 ): readonly Fault[] {
   const known = new Set(credentialFaults.map(faultLine));
-  const faults = fileFaults(loaded, wanted);
+  const faults = listCredentialFaults(loaded, wanted);
   for (const fault of faults) if (!known.has(faultLine(fault))) logFault(log, fault);
   return faults;
 }
@@ -442,7 +444,10 @@ const AT_ONCE: ReadonlySet<keyof NodeConfig> = new Set([
  * Lists the changed options of section node that need a restart, such as `node.listen`. An API port of 0 means
  * any free port, so it does not differ from the port that `running` has got.
  */
-export function changesOfNode(next: NodeConfig, running: NodeConfig): readonly string[] {
+export function listChangesNeedingRestart(
+  next: NodeConfig,
+  running: NodeConfig,
+): readonly string[] {
   const port = next.api?.port === 0 ? running.api?.port : next.api?.port;
   const wanted: NodeConfig = { ...next, api: next.api && { ...next.api, port: port ?? 0 } };
   // An optional key may be in the running configuration only.

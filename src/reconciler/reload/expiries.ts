@@ -109,7 +109,8 @@ export function watchCertificates(
   const getExpiries = (): readonly Expiry[] => {
     if (faultsAtLastRead === state.credentialFaults) return expiries;
     faultsAtLastRead = state.credentialFaults;
-    if (!faultsAtLastRead.some(isKept)) expiries = use.filesOf(nodeInForce()).flatMap(expiriesOf);
+    if (!faultsAtLastRead.some(isKept))
+      expiries = use.filesOf(nodeInForce()).flatMap(readCertificateExpiries);
     return expiries;
   };
 
@@ -141,7 +142,7 @@ export function expiryFaults(node: CertificateConfig, others: readonly Fault[]):
   return Object.values(USES).flatMap((use: Use) =>
     use
       .filesOf(node)
-      .flatMap(expiriesOf)
+      .flatMap(readCertificateExpiries)
       .filter(
         ({ file, warnAtMs }) =>
           warnAtMs <= now && !others.some((other) => other.place.file === file),
@@ -185,7 +186,7 @@ function expirySymptoms(
  * certificates in `ca` are ignored: other servers warn of their own, and replaced ones may stay in
  * the file.
  */
-export function expiriesOf({ certificate, ca }: CertificateFiles): readonly Expiry[] {
+export function readCertificateExpiries({ certificate, ca }: CertificateFiles): readonly Expiry[] {
   const chain = readCertificates(certificate).map((x509) => ({
     x509,
     expiry: expiryOf(certificate, x509),

@@ -6,7 +6,7 @@
 import { resolve } from "node:path";
 import { writeStderr } from "../../runtime/telemetry/stderr.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
-import { stateFolderOf } from "../../state/config/node/written.ts";
+import { readStateFolder } from "../../state/config/node/written.ts";
 import { readLastGood } from "./last-good.ts";
 
 /**
@@ -15,7 +15,7 @@ import { readLastGood } from "./last-good.ts";
  * on stderr.
  */
 export function findLastGood(configFile: string): LastGood | null {
-  const folder = stateFolderOf(configFile);
+  const folder = readStateFolder(configFile);
   if (folder === null) return null;
 
   return readLastGood(folder, resolve(configFile), (problem) =>

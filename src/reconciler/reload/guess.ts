@@ -10,7 +10,7 @@ import { dirname, resolve } from "node:path";
 import { textOf } from "../../base/common/text.ts";
 import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
 import { CONFIG_PLACES } from "../../runtime/terminal/verb-rows.ts";
-import { nodeSection, STATE_DEFAULT, TABLE_MIB } from "../../state/config/node/section.ts";
+import { extractNodeSection, STATE_DEFAULT, TABLE_MIB } from "../../state/config/node/section.ts";
 import { readConfig } from "../../state/config/read-text.ts";
 
 export interface NodeGuess {
@@ -30,7 +30,7 @@ export function guessNode(args: readonly string[]): NodeGuess | null {
   const fileArgument = args.find((arg, i) => !arg.startsWith("-") || args[i - 1] === "--config");
   try {
     const file = fileArgument === undefined ? findDefaultConfig() : resolve(fileArgument);
-    const text = nodeSection(textOf(readConfig(file))).replace(/(^|\s)#.*/g, "$1");
+    const text = extractNodeSection(textOf(readConfig(file))).replace(/(^|\s)#.*/g, "$1");
     const folder = resolve(dirname(file), findYamlValue(text, "state") ?? STATE_DEFAULT);
 
     const written = Number(findYamlValue(text, "tableMiB"));

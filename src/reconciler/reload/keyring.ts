@@ -23,12 +23,12 @@ import { readClientSecret, readToken } from "../../runtime/net/token-file.ts";
 import type { WebhookConfig } from "../../state/config/node/telemetry.ts";
 import type { EdnsConfig, NodeConfig } from "../../state/config/node.ts";
 import {
-  bareSecretOf,
-  cookieSecretsOf,
+  parseBareSecret,
+  parseCookieSecrets,
+  parseTsigKeyName,
+  parseTsigSecret,
+  parseWebhookSecret,
   type SecretError,
-  tsigNameOf,
-  tsigSecretOf,
-  webhookSecretOf,
 } from "../../state/config/secret-text.ts";
 import { findFollowerKeys, type KeyUsers } from "../../steering/resource/key-uses.ts";
 import type { DesiredState, TsigKey } from "../../steering/resource/types.ts";
@@ -86,7 +86,7 @@ export function createKeyring(warn: (text: string) => void): Keyring {
  * A fingerprint of the secret, by which servers compare their keys. It is "" without a secret, and
  * too short to confirm a guess.
  */
-export function fingerprintOf(key: TsigKey): string {
+export function fingerprintTsigSecret(key: TsigKey): string {
   const secret = readTsigSecret(key);
   return typeof secret === "string"
     ? hash("sha256", Buffer.from(secret, "base64")).slice(0, 3)
@@ -192,7 +192,7 @@ function webhookFaults({ id, secretFile }: WebhookConfig): Fault[] {
 
 export function readWebhookSecret(file: string): Uint8Array | SecretError {
   const text = readText(file);
-  return typeof text === "string" ? webhookSecretOf(text) : text;
+  return typeof text === "string" ? parseWebhookSecret(text) : text;
 }
 
 /**
@@ -204,15 +204,15 @@ function keyFaults({ id, name, algorithm, secretFile }: TsigKey): Fault[] {
   const text = readText(secretFile);
   if (typeof text !== "string") return [secretFault(secretFile, `key ${id}`, text)];
 
-  const secret = tsigSecretOf(text, algorithm);
+  const secret = parseTsigSecret(text, algorithm);
   if (typeof secret !== "string") {
     const unusable = secretFault(secretFile, `key ${id}`, secret);
     return [
-      bareSecretOf(text) === null ? unusable : { ...unusable, key: "SECRET_FILE_INCOMPLETE" },
+      parseBareSecret(text) === null ? unusable : { ...unusable, key: "SECRET_FILE_INCOMPLETE" },
     ];
   }
 
-  const nameInFile = tsigNameOf(text);
+  const nameInFile = parseTsigKeyName(text);
   if (nameInFile === null || nameInFile === name) return [];
   const detail = `key ${id}: the file names the key ${nameInFile}, but the configuration has ${name}`;
   return [fault("SECRET_FILE_NAME", { file: secretFile, line: 0, column: 0 }, detail)];
@@ -236,7 +236,7 @@ export function cookieSecrets({ secretFile }: EdnsConfig["cookies"]): readonly s
 
 function readCookieSecrets(file: string): readonly string[] | SecretError {
   const text = readText(file);
-  const secrets = typeof text === "string" ? cookieSecretsOf(text) : text;
+  const secrets = typeof text === "string" ? parseCookieSecrets(text) : text;
   if ("error" in secrets || secrets.length <= COOKIE_SECRETS_MAX) return secrets;
   return { line: 0, error: `the file has more than ${COOKIE_SECRETS_MAX} secrets` };
 }
@@ -249,8 +249,8 @@ function readTsigSecret({ secret, secretFile, algorithm }: TsigKey): string | Se
   if (secretFile === "") return secret;
   const text = readText(secretFile);
   if (typeof text !== "string") return text;
-  const parsed = tsigSecretOf(text, algorithm);
-  return typeof parsed === "string" ? parsed : (bareSecretOf(text) ?? parsed);
+  const parsed = parseTsigSecret(text, algorithm);
+  return typeof parsed === "string" ? parsed : (parseBareSecret(text) ?? parsed);
 }
 
 function readText(file: string): string | SecretError {

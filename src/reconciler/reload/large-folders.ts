@@ -5,7 +5,7 @@
  */
 import { opendir } from "node:fs/promises";
 import { join, sep } from "node:path";
-import { placeOf } from "../../base/common/sorted-list.ts";
+import { findLowerBound } from "../../base/common/sorted-list.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import type { Members } from "./folder-events.ts";
 
@@ -23,7 +23,7 @@ export const hasLargeFolders = ({ zoneFiles = [] }: Pick<Listed, "zoneFiles">): 
  * Returns the paths that are in the folders but not in `zoneFiles`, or the reverse. Null if a
  * folder cannot be read.
  */
-export async function changedMembers({ folders, zoneFiles = [] }: Listed): Promise<Members> {
+export async function findChangedMembers({ folders, zoneFiles = [] }: Listed): Promise<Members> {
   const members = new Set<string>();
   const isThere = new Uint8Array(zoneFiles.length);
   const identity = (file: string): string => file;
@@ -34,7 +34,7 @@ export async function changedMembers({ folders, zoneFiles = [] }: Listed): Promi
       for await (const entry of await opendir(folder, { bufferSize: READ_ENTRIES })) {
         if (entry.isDirectory()) continue;
         const path = start + entry.name;
-        const index = placeOf(zoneFiles, path, identity);
+        const index = findLowerBound(zoneFiles, path, identity);
         if (zoneFiles[index] === path) isThere[index] = 1;
         else members.add(path);
       }

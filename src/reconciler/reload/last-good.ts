@@ -36,11 +36,11 @@ import {
   type ReportUnreadable,
 } from "../../state/files/value-file.ts";
 import { writePieces } from "../../state/files/write-file.ts";
-import { changeState, type StateChanges, stateChanges } from "../../steering/resource/changes.ts";
-import { packedZones, unpackedZones } from "../../steering/resource/steered-names.ts";
+import { changeState, diffStates, type StateChanges } from "../../steering/resource/changes.ts";
+import { packZoneNames, unpackZoneNames } from "../../steering/resource/steered-names.ts";
 import { hasLargeFolders } from "./large-folders.ts";
 import { withAllNames, withEqualParts, withoutEqualNames } from "./saved-names.ts";
-import { fromRuns, toRuns } from "./zone-runs.ts";
+import { zonesFromRuns, zonesToRuns } from "./zone-runs.ts";
 
 export const LAST_GOOD_NAME = "configuration.last";
 /** The file of the base configuration, while LAST_GOOD_NAME holds only an edit of it. */
@@ -91,7 +91,7 @@ interface Saved {
   /** Written with NO_VERDICT, because release 0.2.0 would trust it, and fail on unknown faults. */
   readonly lastGood: LastGood;
   /** With FORMAT_WITH_RUNS: the zones, of which `lastGood` has none. */
-  readonly runs?: ReturnType<typeof toRuns>;
+  readonly runs?: ReturnType<typeof zonesToRuns>;
   /** Missing in files of release 0.2.0. */
   readonly verdict?: Verdict | undefined;
   /** Identifies the program and the machine that read the text. Missing in older files. */
@@ -171,7 +171,7 @@ export function packLastGood(
     revision,
     awaitsRevision,
   } = lastGood;
-  const zones = unpackedZones(state.zones);
+  const zones = unpackZoneNames(state.zones);
   const essentials = {
     node,
     state: zones === null ? state : { ...state, zones },
@@ -201,7 +201,7 @@ export function packLastGood(
     ...saved,
     version: FORMAT_WITH_RUNS,
     lastGood: withoutZones,
-    runs: toRuns(state.zones),
+    runs: zonesToRuns(state.zones),
   });
 }
 
@@ -235,7 +235,7 @@ function findSmallChanges(before: LastGood, after: LastGood): StateChanges | nul
   const isAlike = (["node", "files", "folders"] as const).every(
     (key) => before[key] === after[key],
   );
-  const changes = isAlike ? stateChanges(before.state, after.state) : null;
+  const changes = isAlike ? diffStates(before.state, after.state) : null;
   const lists = changes === null ? [] : [changes.zones, changes.policies];
   const count = lists.reduce((sum, { removed, put }) => sum + removed.length + put.length, 0);
   return changes === null || count > CHANGES_MAX ? null : withoutEqualNames(before.state, changes);
@@ -262,7 +262,7 @@ function unpack(octets: Uint8Array): SavedParts {
 
 function expandRuns({ runs, ...saved }: Saved): Saved {
   if (saved.version !== FORMAT_WITH_RUNS) return saved;
-  const state = { ...saved.lastGood.state, zones: fromRuns(runs!) };
+  const state = { ...saved.lastGood.state, zones: zonesFromRuns(runs!) };
   return { ...saved, version: FORMAT, lastGood: { ...saved.lastGood, state } };
 }
 
@@ -272,7 +272,7 @@ function restoreConfiguration([whole, edit]: SavedParts, configFile: string): La
   if (!isKnown || saved.configFile !== configFile) return null;
 
   const { state } = saved.lastGood;
-  const lastGood = { ...saved.lastGood, state: { ...state, zones: packedZones(state.zones) } };
+  const lastGood = { ...saved.lastGood, state: { ...state, zones: packZoneNames(state.zones) } };
   const isOwn = saved.reader === getReaderId();
   return isOwn ? { ...lastGood, ...saved.verdict } : adopt(lastGood);
 }
@@ -378,7 +378,7 @@ const findRelease = (text: string): string | undefined => /<azimuth (\S+?)>/.exe
  * that file must be parsed. It is also null with zone folders and in a cluster, because the result
  * then depends on more than the text.
  */
-export function readUnchanged(folder: string, configFile: string): LastGood | null {
+export function readUnchangedConfiguration(folder: string, configFile: string): LastGood | null {
   try {
     const lastGood = hadLargeFolders(folder) ? null : readLastGood(folder, configFile);
     if (lastGood === null) return null;

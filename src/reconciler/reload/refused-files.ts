@@ -10,19 +10,19 @@
 
 import { severityOf } from "../../base/common/faults.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
-import { credentialFiles } from "../../state/config/credential-files.ts";
-import { mapFiles } from "../../state/config/load.ts";
+import { listCredentialFiles } from "../../state/config/credential-files.ts";
+import { listMapFiles } from "../../state/config/load.ts";
 import type { CoreView } from "../core/state.ts";
 import type { ConfigurationState } from "./configuration.ts";
 
 /** The errors of each file, by path. The list is empty for a valid file. */
 export type RefusedFiles = ReadonlyMap<string, readonly string[]>;
 
-export function refusedFiles(
+export function listRefusedFiles(
   { loaded, credentialFaults }: Pick<ConfigurationState, "loaded" | "credentialFaults">,
   { maps }: Pick<CoreView, "maps">,
 ): RefusedFiles {
-  const paths = [...credentialFiles(loaded), ...loaded.state.maps.flatMap(mapFiles)];
+  const paths = [...listCredentialFiles(loaded), ...loaded.state.maps.flatMap(listMapFiles)];
   const files = new Map<string, readonly string[]>(paths.map((file) => [file, []]));
 
   const ofMaps = [...maps.values()].flatMap(({ faults }) => faults);

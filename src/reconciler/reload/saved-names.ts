@@ -10,11 +10,15 @@
 import { type Page, sizeOf } from "../../base/common/packed-map.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
-import { resourceOf, type StateChanges, zoneAt } from "../../steering/resource/changes.ts";
+import {
+  findResource,
+  findZoneByApex,
+  type StateChanges,
+} from "../../steering/resource/changes.ts";
 import {
   isPacked,
   RELEASED_NAMES_MAX,
-  unpackedZones,
+  unpackZoneNames,
 } from "../../steering/resource/steered-names.ts";
 import type { PlainState, Steering, Zone } from "../../steering/resource/types.ts";
 
@@ -34,8 +38,8 @@ export function withEqualParts(before: LastGood, after: LastGood): LastGood {
   ]);
   const state: PlainState = {
     ...Object.fromEntries(lists),
-    zones: zones.map((zone) => reuse(zoneAt(old, zone.apex), zone)),
-    policies: policies.map((policy) => reuse(resourceOf(old.policies, policy.id), policy)),
+    zones: zones.map((zone) => reuse(findZoneByApex(old, zone.apex), zone)),
+    policies: policies.map((policy) => reuse(findResource(old.policies, policy.id), policy)),
   };
 
   const [node, files] = [reuse(before.node, after.node), reuse(before.files, after.files)];
@@ -54,7 +58,7 @@ const PAGES_MAX = 256;
  */
 export function withoutEqualNames(before: PlainState, changes: StateChanges): StateChanges | null {
   const shortenZone = (zone: Zone): SavedZone => {
-    const old = zoneAt(before, zone.apex)?.steered ?? [];
+    const old = findZoneByApex(before, zone.apex)?.steered ?? [];
     // Earlier releases ignore a configuration with so many names, and so they ignore its edits too.
     if (!isPacked(old) || !isPacked(zone.steered) || sizeOf(old) <= RELEASED_NAMES_MAX) return zone;
 
@@ -67,7 +71,7 @@ export function withoutEqualNames(before: PlainState, changes: StateChanges): St
     return changed.length > PAGES_MAX ? zone : { ...zone, steered: [], pages };
   };
 
-  const put = unpackedZones(changes.zones.put.map(shortenZone));
+  const put = unpackZoneNames(changes.zones.put.map(shortenZone));
   return put && { ...changes, zones: { ...changes.zones, put } };
 }
 
@@ -75,7 +79,7 @@ export function withoutEqualNames(before: PlainState, changes: StateChanges): St
 export function withAllNames(before: PlainState, changes: StateChanges): StateChanges {
   const put = changes.zones.put.map(({ pages, ...zone }: SavedZone) => {
     if (pages === undefined) return zone;
-    const old = zoneAt(before, zone.apex)!.steered as readonly Page<Steering>[];
+    const old = findZoneByApex(before, zone.apex)!.steered as readonly Page<Steering>[];
     return {
       ...zone,
       steered: pages.map((page) => (typeof page === "number" ? old[page]! : page)),

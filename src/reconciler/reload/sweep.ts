@@ -4,7 +4,7 @@
  * Comparing a million at once would block the control thread for seconds.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { stampsOf } from "../compile/stamps.ts";
+import { readFileStamps } from "../compile/stamps.ts";
 
 /** Files that are examined in one turn. */
 export const SLICE_FILES = 4096;
@@ -17,7 +17,7 @@ export interface Swept {
 }
 
 /** `files` may change meanwhile. Files with the stamp `skipped` are not examined. */
-export async function sweep(
+export async function sweepFileStamps(
   files: ReadonlyMap<string, { readonly stamp: string }>,
   skipped: string,
 ): Promise<Swept> {
@@ -38,7 +38,7 @@ export async function sweep(
       }
     }
 
-    for (const [i, stamp] of stampsOf(names).entries())
+    for (const [i, stamp] of readFileStamps(names).entries())
       if (stamp !== known[i]) suspects.push(names[i]!);
     tookMs += performance.now() - startedAt;
     await nextTurn();

@@ -37,10 +37,10 @@
 import { closeSync, fstatSync, lstatSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { openRegular } from "../../base/system/file.ts";
-import { type FileStamp, stampOf } from "../compile/zone.ts";
+import { type FileStamp, readFileStamp } from "../compile/zone.ts";
 import { createFolderEvents, type FolderEvents, type Members } from "./folder-events.ts";
-import { SLICE_FILES, sweep } from "./sweep.ts";
-import { createPlaces, placesOf } from "./watched-places.ts";
+import { SLICE_FILES, sweepFileStamps } from "./sweep.ts";
+import { createWatchedPlaces, listParentFolders } from "./watched-places.ts";
 
 export type OnChange = (files: readonly string[], members: Members) => void;
 
@@ -181,14 +181,14 @@ export function createWatcher(
     isClosed: false,
   };
 
-  const places = createPlaces(
+  const places = createWatchedPlaces(
     active,
     (place, event, name) => onEvent(state, place, event, name),
     (place) => state.folderNames.has(place) && state.events.note(null),
   );
   const addFiles = (list: readonly FileStamp[]): void => {
     for (const stamp of list) addFile(state, stamp);
-    places.add(placesOf(list));
+    places.add(listParentFolders(list));
     checkLateStamps(state, list);
   };
 
@@ -199,10 +199,11 @@ export function createWatcher(
       state.unrelated.clear();
       state.folderNames = new Set(folders);
       for (const file of folders) {
-        if (!state.files.has(file)) state.files.set(file, readKnown(file, stampOf(file), true));
+        if (!state.files.has(file))
+          state.files.set(file, readKnown(file, readFileStamp(file), true));
       }
       addFiles(list);
-      places.retain(new Set([...placesOf(list), ...folders]));
+      places.retain(new Set([...listParentFolders(list), ...folders]));
       places.add(folders);
     },
     addFiles,
@@ -282,7 +283,7 @@ function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
   state.touched ??= new Set();
   state.sweeping = state.sweeping.then(async () => {
     state.nextSweep = null;
-    const { suspects, tookMs } = await sweep(state.files, AWAITED);
+    const { suspects, tookMs } = await sweepFileStamps(state.files, AWAITED);
     state.wholeMs = tookMs;
     if (state.isClosed) return;
 
@@ -363,7 +364,7 @@ function checkFile(state: WatchState, check: FileCheck, file: string): void {
     return;
   }
 
-  const stamp = stampOf(file);
+  const stamp = readFileStamp(file);
   const isFolder = state.folderNames.has(file);
   if (stamp === known.stamp && !(isFolder && isFolderDue(state, file, now))) {
     pending.delete(file);
@@ -448,7 +449,7 @@ function waitForMember({ files, written }: WatchState, folder: string, now: numb
     const wasThere = (files.get(path)?.stamp ?? "") !== "";
     if (dirname(path) !== folder || wasThere || now - writtenAt >= QUIET_MS) continue;
     // A temporary file that was renamed since then is gone, and needs no wait.
-    if (stampOf(path) !== "") wait = Math.max(wait, QUIET_MS - (now - writtenAt));
+    if (readFileStamp(path) !== "") wait = Math.max(wait, QUIET_MS - (now - writtenAt));
   }
   return wait;
 }
@@ -496,7 +497,7 @@ function reportLoneRename(state: WatchState, file: string): void {
   if (known === undefined || !isRead(state, file, known) || now - state.aloneAt < QUIET_RENAME_MS)
     return;
 
-  const stamp = stampOf(file);
+  const stamp = readFileStamp(file);
   if (stamp === "" || inodeOf(stamp) === inodeOf(known.stamp) || state.written.has(file)) return;
 
   state.aloneAt = now;
@@ -524,7 +525,7 @@ function addFile(state: WatchState, reported: FileStamp): void {
   if (stamp === AWAITED) {
     if (before !== undefined) return;
     // Without events, only a real stamp can reveal a repair while the job is running.
-    files.set(file, state.active ? UNREAD : readKnown(file, stampOf(file), false));
+    files.set(file, state.active ? UNREAD : readKnown(file, readFileStamp(file), false));
     return;
   }
 
@@ -536,7 +537,7 @@ function addFile(state: WatchState, reported: FileStamp): void {
   }
 
   if (before !== undefined && before.stamp !== AWAITED) return;
-  const known = readKnown(file, stampOf(file), false);
+  const known = readKnown(file, readFileStamp(file), false);
   // From a job, "" means that there was no file. One that has appeared since is a change.
   const isOther = stamp !== known.stamp && (stamp !== "" || before !== undefined);
   files.set(file, isOther ? { ...known, stamp } : known);

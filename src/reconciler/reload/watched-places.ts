@@ -14,7 +14,7 @@ interface WatchedPlaces {
   close(): void;
 }
 
-export function createPlaces(
+export function createWatchedPlaces(
   active: boolean,
   onEvent: (place: string, event: "rename" | "change", name: string | null) => void,
   /**
@@ -69,7 +69,7 @@ export function createPlaces(
  * The folders of these files. Consecutive files are mostly in the same folder, which is then not
  * computed again.
  */
-export function placesOf(list: readonly FileStamp[]): ReadonlySet<string> {
+export function listParentFolders(list: readonly FileStamp[]): ReadonlySet<string> {
   const places = new Set<string>();
   let last = "";
   for (const { file } of list) {

@@ -4,7 +4,7 @@
  * zones with the same settings is stored as two strings, of apexes and of paths. As objects, a
  * million zones would take the control thread seconds to write.
  */
-import { dnssecOf } from "../../steering/resource/signing.ts";
+import { pickDnssec } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 
 export interface ZoneRun extends Pick<Zone, "steered" | "transfer" | "dnssec"> {
@@ -16,7 +16,7 @@ export interface ZoneRun extends Pick<Zone, "steered" | "transfer" | "dnssec"> {
 /** This character occurs in no path and no apex. */
 const SEPARATOR = "\0";
 
-export function toRuns(zones: readonly Zone[]): readonly (Zone | ZoneRun)[] {
+export function zonesToRuns(zones: readonly Zone[]): readonly (Zone | ZoneRun)[] {
   const runs: (Zone | ZoneRun)[] = [];
   for (let from = 0, to = 1; from < zones.length; from = to, to += 1) {
     const first = zones[from]!;
@@ -39,13 +39,13 @@ function runOf(zones: readonly Zone[]): ZoneRun {
     steered,
     transfer,
     strict,
-    ...dnssecOf(zones[0]!),
+    ...pickDnssec(zones[0]!),
     apexes,
     files: zones.map(({ file }) => file).join(SEPARATOR),
   };
 }
 
-export function fromRuns(runs: readonly (Zone | ZoneRun)[]): readonly Zone[] {
+export function zonesFromRuns(runs: readonly (Zone | ZoneRun)[]): readonly Zone[] {
   return runs.flatMap((run): Zone | Zone[] => {
     if ("apex" in run) return run;
     const { steered, transfer, strict, dnssec } = run;

@@ -17,24 +17,24 @@ import { type FormerResource, pendingEntry, withHistory } from "../../state/stor
 import type { Unserved } from "../../state/store/progress.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Row } from "../../state/store/transaction.ts";
-import { resourceOf, zoneAt } from "../../steering/resource/changes.ts";
-import { valueIn } from "../../steering/resource/overlay/view.ts";
+import { findResource, findZoneByApex } from "../../steering/resource/changes.ts";
+import { findValueInView } from "../../steering/resource/overlay/view.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
-import { namesAt } from "../../steering/resource/steered-names.ts";
+import { findSteeredRows } from "../../steering/resource/steered-names.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
-import { reflattenedZones } from "../desired/wanted-transfers.ts";
+import { listReflattenedZones } from "../desired/wanted-transfers.ts";
 import { impactService } from "../impact/service.ts";
 import { reviewAliasesOfZones, reviewCnames } from "../live-review/aliases.ts";
 import type { ChangedType } from "../live-review/rollout.ts";
-import { steeredTypes } from "../review/addresses.ts";
+import { listSteeredTypesAt } from "../review/addresses.ts";
 import type { Host } from "../service-host/service.ts";
-import { runTrial, trialJob } from "./dry-run.ts";
-import { setsInTheWay } from "./fit.ts";
+import { createTrialJob, runTrial } from "./dry-run.ts";
+import { listReplacedRRsets } from "./fit.ts";
 import { listFailures, NOT_COMBINED, readMapFailure } from "./lags.ts";
 import { type Checked, type Present, prepareChange } from "./prepare.ts";
 import { tryProbes } from "./probe-trial.ts";
 import { listOrphans } from "./prune.ts";
-import { resourceIn } from "./read.ts";
+import { readResource } from "./read.ts";
 import {
   type Changed,
   type ChangeOptions,
@@ -223,7 +223,11 @@ async function addRolloutWarnings<T extends Pick<Changed, "resources" | "warning
   const warnings = [...result.warnings];
   for (const [apex, zoneNames] of Map.groupBy(names, ({ parent }) => parent)) {
     const listSteeredTypes = (owner: string): ChangedType[] =>
-      steeredTypes(zoneAt(after, apex), owner).map((type) => ({ owner, type, change: "steer" }));
+      listSteeredTypesAt(findZoneByApex(after, apex), owner).map((type) => ({
+        owner,
+        type,
+        change: "steer",
+      }));
     warnings.push(
       ...(await rollout.losses(
         apex,
@@ -245,7 +249,7 @@ function warnOfFailedMaps({ loop }: Host, { resources, states: [, after] }: Chec
   const [policies, maps] = [listChangedIds("policies"), listChangedIds("maps")];
 
   return [...policies].sort().flatMap((id) => {
-    const map = resourceOf(after.policies, id)?.map;
+    const map = findResource(after.policies, id)?.map;
     // The same change may repair the map.
     if (map === undefined || maps.has(map)) return [];
     const reason = readMapFailure(loop.serving.ofMap(map));
@@ -260,7 +264,7 @@ function warnOfLostTargets(
   { states: [before], steered: changed, resources }: Checked,
 ): string[] {
   const put = [...changed].flatMap(([apex, steered]) => {
-    const zone = zoneAt(before, apex);
+    const zone = findZoneByApex(before, apex);
     return zone ? { ...zone, steered } : [];
   });
   const owners = resources.filter(({ kind }) => kind === "names").map(({ id }) => id);
@@ -273,8 +277,8 @@ function warnOfLostTargets(
 /** Returns the values before the change, which the history keeps for an undo. */
 function listFormerResources({ merged }: Present, { resources }: Checked): FormerResource[] {
   return resources.map((after) => {
-    const { kind, parent, id, value, note } = resourceIn(merged, after);
-    const inFiles = valueIn(merged.files, after);
+    const { kind, parent, id, value, note } = readResource(merged, after);
+    const inFiles = findValueInView(merged.files, after);
     const etag = after.value === null ? null : after.etag;
     return { kind, parent, id, value, note, etag, ...(!isSame(inFiles, value) && { inFiles }) };
   });
@@ -289,7 +293,7 @@ async function tryChange(
   stop: AbortSignal,
   shownPolicy: string | undefined,
 ): Promise<DryRun | Refused> {
-  const job = trialJob(configuration.state.loaded.node, states);
+  const job = createTrialJob(configuration.state.loaded.node, states);
   const predicting = services.get(impactService).predict({ states });
   // Each comparison has a thread with its own copy of the maps. If memory is tight, they run one
   // after the other.
@@ -400,7 +404,7 @@ async function raiseSerials(
       `the serial of ${apex} could not be raised, so secondaries get this change only with its next serial: ${reason}`,
     ];
   };
-  const warnings = await Promise.all(reflattenedZones(...states).map(raise));
+  const warnings = await Promise.all(listReflattenedZones(...states).map(raise));
   return { ...result, warnings: [...result.warnings, ...warnings.flat()] };
 }
 
@@ -471,9 +475,9 @@ function listReplacedRecords(
 ) {
   const owners = new Set(changes.flatMap(({ kind, id }) => (kind === "names" ? id : [])));
   return [...prepared.steered].flatMap(([apex, steered]) => {
-    const steeredNames = [...owners].flatMap((owner) => namesAt(steered, owner));
-    const sets = setsInTheWay(memory, apex, steeredNames);
-    const zone = zoneAt(loop.core.desired, apex);
+    const steeredNames = [...owners].flatMap((owner) => findSteeredRows(steered, owner));
+    const sets = listReplacedRRsets(memory, apex, steeredNames);
+    const zone = findZoneByApex(loop.core.desired, apex);
     const isCovered = zone !== undefined && isSecondary(zone);
     // Only a primary resolves an ALIAS, so on a secondary it does not conflict with steering.
     const replaced = isCovered ? sets.filter(({ type }) => type !== Type.ALIAS) : sets;

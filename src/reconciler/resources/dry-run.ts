@@ -11,9 +11,9 @@ import { sameLargeValues } from "../../base/common/same-value.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { runOnce } from "../../runtime/threads/run-once.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
-import { findChangedPolicies, reachOf } from "../../steering/resource/chain.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
-import { dnssecOf } from "../../steering/resource/signing.ts";
+import { collectPolicyReach, findChangedPolicies } from "../../steering/resource/chain.ts";
+import { findResource } from "../../steering/resource/changes.ts";
+import { pickDnssec } from "../../steering/resource/signing.ts";
 import { sampleNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
 import type { SigningZone } from "../offline/to-be-signed.ts";
@@ -49,7 +49,7 @@ const DEADLINE_MS = 300_000;
  * Returns null if no steered name is affected. `leftOut` is the number of affected names that are
  * not compared.
  */
-export function trialJob(
+export function createTrialJob(
   node: NodeConfig,
   states: States,
 ): (TrialJob & { leftOut: number }) | null {
@@ -83,7 +83,10 @@ export function trialJob(
   const compared = affectedCases.slice(0, CASES_MAX).flat();
   const versions = byOwner.map((namesByOwner, i) => {
     const names = compared.flatMap((owner) => namesByOwner.get(owner) ?? []);
-    const homes = Array.from(states[i]!.zones, (zone) => ({ apex: zone.apex, ...dnssecOf(zone) }));
+    const homes = Array.from(states[i]!.zones, (zone) => ({
+      apex: zone.apex,
+      ...pickDnssec(zone),
+    }));
     return { names, state: extractors[i]!(names), homes };
   });
 
@@ -101,11 +104,11 @@ function createStateExtractor(
 ): (names: readonly SteeredName[]) => DesiredState {
   const byId = indexById(state.policies);
   const pick = <T extends { readonly id: string }>(list: readonly T[], ids: readonly string[]) =>
-    [...new Set(ids)].sort().map((id) => resourceOf(list, id)!);
+    [...new Set(ids)].sort().map((id) => findResource(list, id)!);
 
   return (names) => {
     const reaches = [...new Set(names.map(({ policy }) => policy))].map((id) =>
-      reachOf(byId.get(id)!, byId),
+      collectPolicyReach(byId.get(id)!, byId),
     );
     const reached = reaches.flatMap(({ policies }) => [...policies]);
     const ids = {

@@ -7,32 +7,32 @@
  * The changes are first applied to a draft of the served values, and the rows are derived from that. prepare.ts
  * checks whether the result is valid.
  */
-import { tagsIn } from "../../runtime/http/condition.ts";
+import { parseEntityTags } from "../../runtime/http/condition.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
 import { settleRow } from "../../state/merge/steering/settle-row.ts";
 import { isSame, mergeValues, rowValueIn } from "../../state/merge/steering/three-way.ts";
 import { ID_PATTERN } from "../../steering/resource/decode/decode.ts";
 import {
   isChange,
-  keyOf,
   keyText,
   type Override,
   type Overrides,
   pathOfKey,
   type ResourceKey,
+  resourceKeyFromText,
   resourceText,
-  wholeOf,
+  toWholeResourceKey,
 } from "../../steering/resource/overlay/keys.ts";
 import { lacksLoad } from "../../steering/resource/overlay/lists.ts";
 import {
-  baseOf,
-  endpointsOf,
+  computeOverrideBase,
+  findValueInView,
+  omitPoolEndpoints,
   putValue,
+  readWrittenEndpoints,
   type Sections,
-  settingsOf,
   type Values,
   type View,
-  valueIn,
   withValues,
   writtenName,
 } from "../../steering/resource/overlay/view.ts";
@@ -40,7 +40,7 @@ import { decodeName } from "../../steering/resource/overlay/zone-names.ts";
 import { pathText, valueAt } from "../../steering/resource/place.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
 import { canonicalText, isMapping, mergePatch } from "../../steering/resource/written.ts";
-import { keysIn, type Readable, tagOf } from "./read.ts";
+import { computeResourceEtag, listResourceKeys, type Readable } from "./read.ts";
 import { type Refused, type ResourceChange, refused } from "./types.ts";
 
 export interface EditInput extends Readable, Pick<Merged, "resting"> {
@@ -89,7 +89,8 @@ export function editResources(
   const isEndpoint = ({ kind }: ResourceKey): number => Number(kind === "endpoints");
   // Endpoints come last, because one may belong to a pool that the same request creates.
   for (const change of changes.toSorted((a, b) => isEndpoint(a) - isEndpoint(b))) {
-    const refusal = refuseKey(change, requested) ?? refuseCondition(change, valueIn(view, change));
+    const refusal =
+      refuseKey(change, requested) ?? refuseCondition(change, findValueInView(view, change));
     const next = refusal ?? computeNextValue(input, draft, change);
     if ("refusal" in next) return next;
     putIntoDraft(draft, change, next.value);
@@ -108,8 +109,8 @@ function deriveRows(
 ): Edit {
   const rows = new Map<string, Override | null>();
   const held = new Map(input.held);
-  for (const text of new Set(changes.map((change) => keyText(wholeOf(change))))) {
-    const key = keyOf(text);
+  for (const text of new Set(changes.map((change) => keyText(toWholeResourceKey(change))))) {
+    const key = resourceKeyFromText(text);
     const poolValues = key.kind === "pools" ? listPoolValues(input, draft, key, requested) : null;
     const values = poolValues ?? [[key, normalizeValue(input, draft, key)] as const];
 
@@ -154,7 +155,7 @@ function forgetDeletion(
     return true;
   };
 
-  if (forget(pool)) for (const key of keysIn(input, "endpoints", pool.id)) forget(key);
+  if (forget(pool)) for (const key of listResourceKeys(input, "endpoints", pool.id)) forget(key);
 }
 
 function fieldRefusal(status: 400 | 404, key: ResourceKey, detail: string, ...below: string[]) {
@@ -179,7 +180,10 @@ function refuseKey(
 function refuseCondition(change: ResourceChange, value: unknown): Refused | null {
   const { ifMatch, ifNoneMatch } = change;
   const subject = `The ${resourceText(change)}`;
-  const tags = ifMatch === undefined || ifMatch.trim() === "*" ? [tagOf(value)] : tagsIn(ifMatch);
+  const tags =
+    ifMatch === undefined || ifMatch.trim() === "*"
+      ? [computeResourceEtag(value)]
+      : parseEntityTags(ifMatch);
   if (tags === null) {
     const detail = 'If-Match must be an ETag, such as "7", or *.';
     return refused(400, detail, [{ field: "If-Match", detail }]);
@@ -189,15 +193,20 @@ function refuseCondition(change: ResourceChange, value: unknown): Refused | null
     return refused(412, `${subject} exists already.`);
   if (ifMatch === undefined) return null;
   if (value === null) return refused(412, `${subject} does not exist.`);
-  if (tags.includes(tagOf(value))) return null;
-  return refused(412, `${subject} has changed since you read it: its ETag is ${tagOf(value)} now.`);
+  if (tags.includes(computeResourceEtag(value))) return null;
+  return refused(
+    412,
+    `${subject} has changed since you read it: its ETag is ${computeResourceEtag(value)} now.`,
+  );
 }
 
 /** The most ids that are searched for a suggestion, if an id is mistyped. */
 const SUGGESTED_MAX = 5000;
 
-export function missing(merged: Readable, key: ResourceKey): Refused {
-  const known = keysIn(merged, key.kind, key.parent).filter((other) => other.id !== key.id);
+export function refuseMissingResource(merged: Readable, key: ResourceKey): Refused {
+  const known = listResourceKeys(merged, key.kind, key.parent).filter(
+    (other) => other.id !== key.id,
+  );
   const suggestion = suggestionText(key.id, new Set(known.take(SUGGESTED_MAX).map(({ id }) => id)));
   return fieldRefusal(
     404,
@@ -213,19 +222,19 @@ function computeNextValue(
   change: ResourceChange,
 ): { readonly value: unknown } | Refused {
   const { kind, set, reset, ifExists = false } = change;
-  const current = valueIn(draft, change);
+  const current = findValueInView(draft, change);
   const value = set === undefined ? (change.value ?? null) : mergePatch(current, set);
 
   // A patch needs an existing value. A deletion or reset may also concern a row that is not served.
   const isStored = [input.rows, input.suspended].some((rows) => rows.has(keyText(change)));
   const isKnown = current !== null || input.suspended.has(keyText(change)) || (reset && isStored);
   const isMissing = set !== undefined ? current === null : value === null && !isKnown && !ifExists;
-  if (isMissing) return missing(input, change);
+  if (isMissing) return refuseMissingResource(input, change);
 
-  if (reset) return { value: valueIn(input.files, change) };
+  if (reset) return { value: findValueInView(input.files, change) };
   if (value === null) return { value };
-  if (valueIn(draft, wholeOf(change)) === null && kind === "endpoints") {
-    return missing(input, wholeOf(change));
+  if (findValueInView(draft, toWholeResourceKey(change)) === null && kind === "endpoints") {
+    return refuseMissingResource(input, toWholeResourceKey(change));
   }
 
   if (kind === "names") {
@@ -271,9 +280,12 @@ function putIntoDraft(draft: Draft, key: ResourceKey, value: unknown): void {
   else {
     const pool = draft.sections.pools.get(parent);
     if (!isMapping(pool)) return;
-    const endpoints = endpointsOf(pool);
+    const endpoints = readWrittenEndpoints(pool);
     putValue(endpoints, id, value);
-    putIntoDraft(draft, wholeOf(key), { ...pool, endpoints: Object.fromEntries(endpoints) });
+    putIntoDraft(draft, toWholeResourceKey(key), {
+      ...pool,
+      endpoints: Object.fromEntries(endpoints),
+    });
   }
 }
 
@@ -282,11 +294,11 @@ function putIntoDraft(draft: Draft, key: ResourceKey, value: unknown): void {
  * map filled in.
  */
 function normalizeValue({ files }: EditInput, draft: Draft, key: ResourceKey): unknown {
-  const value = valueIn(draft, key);
+  const value = findValueInView(draft, key);
   if (key.kind === "names" && value !== null) return writtenName(decodeName(key, value)) ?? value;
   if (key.kind !== "policies" || !isMapping(value) || "map" in value) return value;
 
-  const written = valueIn(files, key);
+  const written = findValueInView(files, key);
   if (written !== null && valueAt(written, ["map"]) === undefined) return value;
   // If there is only one map, it is written into the policy, which must stay valid when more maps
   // are added.
@@ -306,12 +318,12 @@ function listPoolValues(
   key: ResourceKey,
   requested: ReadonlyMap<string, ResourceChange>,
 ): (readonly [ResourceKey, unknown])[] {
-  const [before, pool] = [valueIn(input.view, key), valueIn(draft, key)];
-  const staged = pool === null && input.staged ? valueIn(input.staged.files, key) : null;
+  const [before, pool] = [findValueInView(input.view, key), findValueInView(draft, key)];
+  const staged = pool === null && input.staged ? findValueInView(input.staged.files, key) : null;
   const ids = new Set([
-    ...keysIn(input, "endpoints", key.id).map(({ id }) => id),
-    ...[pool, valueIn(input.files, key), staged].flatMap((version) => [
-      ...endpointsOf(version).keys(),
+    ...listResourceKeys(input, "endpoints", key.id).map(({ id }) => id),
+    ...[pool, findValueInView(input.files, key), staged].flatMap((version) => [
+      ...readWrittenEndpoints(version).keys(),
     ]),
   ]);
   const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
@@ -320,8 +332,8 @@ function listPoolValues(
     // Endpoints that any files have had get a deletion row. Otherwise older files would bring them
     // back, if an export takes up the deletion and the pool is then added again.
     const isWritten = (endpoint: ResourceKey): boolean =>
-      valueIn(input.files, endpoint) !== null ||
-      endpointsOf(staged).has(endpoint.id) ||
+      findValueInView(input.files, endpoint) !== null ||
+      readWrittenEndpoints(staged).has(endpoint.id) ||
       findStoredRow(input, endpoint)?.taken !== undefined;
     const rows = endpoints.map(
       (endpoint) => [endpoint, isWritten(endpoint) ? null : undefined] as const,
@@ -332,9 +344,13 @@ function listPoolValues(
   const rewritesAllRows =
     before === null || input.held.has(keyText(key)) || requested.get(keyText(key))?.reset;
   const rows = [
-    { key, old: settingsOf(before), value: settingsOf(pool) },
+    { key, old: omitPoolEndpoints(before), value: omitPoolEndpoints(pool) },
     ...endpoints.map((endpoint) => {
-      return { key: endpoint, old: valueIn(input.view, endpoint), value: valueIn(draft, endpoint) };
+      return {
+        key: endpoint,
+        old: findValueInView(input.view, endpoint),
+        value: findValueInView(draft, endpoint),
+      };
     }),
   ];
   return rows
@@ -362,7 +378,7 @@ function createOverride(
 
   const row: Override = {
     value,
-    base: baseOf(files, key, value),
+    base: computeOverrideBase(files, key, value),
     ...(note !== undefined && { note }),
     ...(revision && { revision }),
     ...(old?.taken && { taken: old.taken }),
@@ -388,13 +404,13 @@ function applyToStagedRevision(
 ): Override["other"] {
   if (staged === null) return undefined;
 
-  const base = baseOf(staged.files, key, value);
+  const base = computeOverrideBase(staged.files, key, value);
   // An export that equals the files in force may have been edited to undo a change.
   const mayUndo =
     old !== undefined &&
     value !== null &&
     staged.files.state.exportNumber !== files.state.exportNumber;
-  if (base === baseOf(files, key, value) && !mayUndo) return undefined;
+  if (base === computeOverrideBase(files, key, value) && !mayUndo) return undefined;
 
   const stored = staged.overrides.rows.get(keyText(key));
   const row = stored && settleRow({ ...staged, key, fits: true }, stored).row;
@@ -407,12 +423,12 @@ function applyToStagedRevision(
 
   // An undo takes the change back in both versions.
   if (set === undefined && isSame(value, began[0]) && !isSame(value, valueInForce))
-    return { ...span, base: baseOf(staged.files, key, began[1]), value: began[1] };
+    return { ...span, base: computeOverrideBase(staged.files, key, began[1]), value: began[1] };
 
   const merged = mergeValues(valueInForce, value, stagedValue).value;
   // A field that the patch names is set in the staged value too, even if the revision in force
   // already has that value.
-  const patch = key.kind === "pools" ? settingsOf(set) : set;
+  const patch = key.kind === "pools" ? omitPoolEndpoints(set) : set;
   const isPatched = set !== undefined && key.kind !== "names" && merged !== null;
   if (value === null) return { ...span, base, value: null };
   return { ...span, base, value: isPatched ? mergePatch(merged, patch) : (merged ?? value) };

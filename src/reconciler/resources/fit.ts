@@ -9,19 +9,19 @@ import { type Fault, severityOf } from "../../base/common/faults.ts";
 import { Type, typeNumber } from "../../dns/protocol/iana.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
-import { masterFile } from "../../dns/zone/master.ts";
+import { generateMasterFile } from "../../dns/zone/master.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import type { FieldError } from "../../runtime/http/problem.ts";
-import { budgetExcess, budgetOf } from "../../serving/sign/budget.ts";
+import { computeSignatureBudget, describeBudgetExcess } from "../../serving/sign/budget.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone, zoneNode, zoneSoa } from "../../serving/table/zone-records.ts";
 import { PROVIDERS_MAX } from "../../steering/geo/providers.ts";
-import { resourceOf, zoneAt } from "../../steering/resource/changes.ts";
+import { findResource, findZoneByApex } from "../../steering/resource/changes.ts";
 import { checkPlanRows } from "../../steering/resource/check/check.ts";
 import { pathOfKey, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import { pathText, placeNowhere } from "../../steering/resource/place.ts";
-import { namesAt } from "../../steering/resource/steered-names.ts";
+import { findSteeredRows } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, GeoMap, SteeredName } from "../../steering/resource/types.ts";
 import { compileMap } from "../compile/map.ts";
 import { readZone } from "../compile/zone.ts";
@@ -40,7 +40,7 @@ const REPLACEABLE_FAULTS: readonly Fault["key"][] = ["ZONE_STEERED_STATIC", "ZON
  * small zone, made of the nodes from the apex down to the name, so the size of the real zone does
  * not matter.
  */
-export function nameErrors(
+export function findSteeredNameErrors(
   { table, control }: Pick<Memory, "table" | "control">,
   key: ResourceKey,
   states: readonly [before: DesiredState, after: DesiredState],
@@ -52,7 +52,8 @@ export function nameErrors(
   const rrsets: RRset[] = [];
   const owner = nameFromText(key.id)!;
   const dropsAlias =
-    replacesRecords && replacesAlias(namesAt(zoneAt(states[1], key.parent)?.steered ?? [], key.id));
+    replacesRecords &&
+    replacesAlias(findSteeredRows(findZoneByApex(states[1], key.parent)?.steered ?? [], key.id));
   for (let name = owner; name.length >= header.apex.length; name = name.subarray(1 + name[0]!)) {
     const node = zoneNode(table, header, name);
     const isKept = ({ type }: RRset): boolean =>
@@ -69,9 +70,9 @@ export function nameErrors(
     type === Type.RRSIG;
   if (!rrsets.some(mayConflict)) return [];
 
-  const octets = Buffer.from([...masterFile(zoneSoa(table, header), rrsets)].join(""));
+  const octets = Buffer.from([...generateMasterFile(zoneSoa(table, header), rrsets)].join(""));
   const [before, after] = states.map((state) => {
-    const steered = namesAt(zoneAt(state, key.parent)?.steered ?? [], key.id);
+    const steered = findSteeredRows(findZoneByApex(state, key.parent)?.steered ?? [], key.id);
     const { faults } = readZone({ apex: key.parent, file: "zone", octets, steered });
     return faults
       .filter(
@@ -86,7 +87,7 @@ export function nameErrors(
 }
 
 /** Returns the RRsets that these steered names would replace, with empty RDATA. */
-export function setsInTheWay(
+export function listReplacedRRsets(
   { table, control }: Pick<Memory, "table" | "control">,
   apex: string,
   names: readonly SteeredName[],
@@ -115,7 +116,7 @@ const COUNTRIES_MAX = 300;
  * Checks that changed maps compile, and that the number of plans stays within its limit. A map is
  * compiled without its databases, because these are already in use.
  */
-export function steeringErrors(
+export function findMapAndPlanErrors(
   core: Pick<CoreView, "maps">,
   before: DesiredState,
   { maps, pops, policies }: DesiredState,
@@ -131,7 +132,7 @@ export function steeringErrors(
   for (const map of maps) {
     const compiled = core.maps.get(map.id)?.regions.length ?? 0;
     regionCounts.set(map.id, compiled);
-    if (map === resourceOf(before.maps, map.id)) continue;
+    if (map === findResource(before.maps, map.id)) continue;
 
     const { id, granularity, networks, defaultLocation } = map;
     const files = { cityFile: "", countryFile: "", asnFile: "" };
@@ -153,13 +154,13 @@ export function steeringErrors(
  * Checks the budget of signatures. A change that needs no more than before passes, because it may
  * be a step back towards the limit.
  */
-export function budgetErrors(
+export function findSignatureBudgetErrors(
   [before, after]: readonly [DesiredState, DesiredState],
   variantsMax: number,
 ): FieldError[] {
-  const budget = budgetOf(after);
-  const detail = budgetExcess(budget, variantsMax);
-  if (detail === null || budget.signatures <= budgetOf(before).signatures) return [];
+  const budget = computeSignatureBudget(after);
+  const detail = describeBudgetExcess(budget, variantsMax);
+  if (detail === null || budget.signatures <= computeSignatureBudget(before).signatures) return [];
   return [{ field: pathText(["policies", budget.largest!.policy]), detail }];
 }
 

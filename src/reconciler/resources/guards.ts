@@ -3,16 +3,16 @@
  * Refuses steering changes through which an API caller could reach more than steering: files of the
  * server, code, its credentials, or the content of services in its network.
  */
-import { probeChoiceOf } from "../../base/common/probe.ts";
+import { resolveProbeChoice } from "../../base/common/probe.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { includesRole, type Role } from "../../state/documents/roles.ts";
-import { probeFor } from "../../steering/health/endpoint-probe.ts";
+import { adaptProbeToEndpoint } from "../../steering/health/endpoint-probe.ts";
 import { planLoads } from "../../steering/health/load-targets.ts";
 import {
-  keyOf,
   type Override,
   pathOfKey,
   type ResourceKind,
+  resourceKeyFromText,
 } from "../../steering/resource/overlay/keys.ts";
 import type { View } from "../../steering/resource/overlay/view.ts";
 import { type Path, pathText, valueAt } from "../../steering/resource/place.ts";
@@ -43,7 +43,7 @@ export function refuseFiles(
   rows: ReadonlyMap<string, Override | null>,
 ): Refused | null {
   for (const [text, row] of rows) {
-    const key = keyOf(text);
+    const key = resourceKeyFromText(text);
     if (key.kind === "probes" && isCommand(row?.value)) {
       const detail = `The probe ${key.id} runs a command, so it can be defined and changed only in the files of the configuration.`;
       return refused(403, detail, [{ field: pathText([...pathOfKey(key), "command"]), detail }]);
@@ -142,9 +142,10 @@ function addEndpointUses(
   endpoint: Pool["endpoints"][number],
   byId: ProbesById,
 ): void {
-  for (const id of probeChoiceOf(pool, endpoint).probes) {
+  for (const id of resolveProbeChoice(pool, endpoint).probes) {
     const probe = byId.get(id);
-    const hasSecrets = probe?.secrets !== undefined && probeFor(probe, endpoint).secrets;
+    const hasSecrets =
+      probe?.secrets !== undefined && adaptProbeToEndpoint(probe, endpoint).secrets;
     if (!hasSecrets && endpoint.probe === undefined) continue;
 
     const { v4, v6, host, target, probeAddress, probePort } = endpoint;

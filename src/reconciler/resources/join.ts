@@ -5,19 +5,19 @@
  * nothing that the cluster serves, and makes no name lose its addresses.
  */
 
-import { type Merged, merge, wantedCopies } from "../../state/merge/steering/merge.ts";
-import { type Put, steeringWrites } from "../../state/store/steering-rows.ts";
+import { listWantedCopies, type Merged, mergeSteering } from "../../state/merge/steering/merge.ts";
+import { type Put, planSteeringWrites } from "../../state/store/steering-rows.ts";
 import {
   isChange,
-  keyOf,
   type Override,
   type Overrides,
+  resourceKeyFromText,
 } from "../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../steering/resource/overlay/row-map.ts";
-import { valueIn } from "../../steering/resource/overlay/view.ts";
+import { findValueInView } from "../../steering/resource/overlay/view.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
 import { refuseFiles } from "./guards.ts";
-import { lossesOf, type Present, steeredPart } from "./prepare.ts";
+import { extractSteeredState, listAddressLosses, type Present } from "./prepare.ts";
 
 type Cluster = Pick<Present, "merged" | "overrides" | "revision" | "context" | "core">;
 type Rows = readonly (readonly [string, Override])[];
@@ -33,7 +33,8 @@ export function joinRows(
 ): { readonly writes: readonly Put[]; readonly lost: readonly string[] } {
   const { merged, overrides, revision } = cluster;
   const differs = ([text, { value, base }]: Rows[number]): boolean => {
-    const served = overrides.rows.get(text)?.value ?? valueIn(merged.view, keyOf(text));
+    const served =
+      overrides.rows.get(text)?.value ?? findValueInView(merged.view, resourceKeyFromText(text));
     return (
       base !== null && isChange({ value, base }) && canonicalText(served) !== canonicalText(value)
     );
@@ -53,7 +54,7 @@ export function joinRows(
   const next = tryMergingRows(cluster, candidates) ?? tryMergingRows(cluster, additions) ?? merged;
   const taken = new Map(candidates.filter(([text]) => next.rows.has(text)));
   return {
-    writes: taken.size === 0 ? [] : steeringWrites(overrides, taken, wantedCopies(next)),
+    writes: taken.size === 0 ? [] : planSteeringWrites(overrides, taken, listWantedCopies(next)),
     lost: wanted.flatMap(([text]) => (taken.has(text) ? [] : text)),
   };
 }
@@ -65,12 +66,14 @@ export function joinRows(
 function tryMergingRows(cluster: Cluster, rows: Rows): Merged | null {
   const { merged, overrides, revision, context, core } = cluster;
   const combinedOverrides = { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };
-  const next = merge(merged.files, combinedOverrides, revision, context);
+  const next = mergeSteering(merged.files, combinedOverrides, revision, context);
   const applicable = rows.filter(([text]) => next.rows.has(text) && !next.conflicting.has(text));
   if (applicable.length < rows.length) return tryMergingRows(cluster, applicable);
 
   const breaksNothing =
     next.suspended.size <= merged.suspended.size && next.held.size <= merged.held.size;
-  const losses = breaksNothing && lossesOf(core, [steeredPart(merged), steeredPart(next)]);
+  const losses =
+    breaksNothing &&
+    listAddressLosses(core, [extractSteeredState(merged), extractSteeredState(next)]);
   return losses && losses.length === 0 ? next : null;
 }

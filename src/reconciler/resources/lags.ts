@@ -18,7 +18,7 @@ import type { Merged } from "../../state/merge/steering/merge.ts";
 import { failureOfOneChange, type Lag, STEERING_WAIT_MS } from "../../state/store/progress.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Row } from "../../state/store/transaction.ts";
-import { keyOf } from "../../steering/resource/overlay/keys.ts";
+import { resourceKeyFromText } from "../../steering/resource/overlay/keys.ts";
 import type { Serving, ServingView } from "../core/serving.ts";
 import { faultText } from "../desired/unserved-text.ts";
 
@@ -220,7 +220,7 @@ function judgeRows(
   let isLate = steering.kind === "pending" || merged.early.some((key) => rows.has(key));
 
   for (const key of rows.keys()) {
-    const { kind, parent, id } = keyOf(key);
+    const { kind, parent, id } = resourceKeyFromText(key);
     let rowServing: Serving | null = null;
     if (kind === "maps") rowServing = serving.ofMap(id);
     if (kind === "names") rowServing = serving.ofSteeredName(parent, id, steering);

@@ -7,7 +7,7 @@
 
 import type { PackedMap } from "../../base/common/packed-map.ts";
 import { SortedMap } from "../../base/common/sorted-map.ts";
-import { stateFile } from "../../state/files/state-file.ts";
+import { defineStateFile } from "../../state/files/state-file.ts";
 import {
   NO_OVERRIDES,
   type Override,
@@ -16,7 +16,7 @@ import {
 import { RowMap } from "../../steering/resource/overlay/row-map.ts";
 import { RELEASED_NAMES_MAX } from "../../steering/resource/steered-names.ts";
 
-const rowsFile = stateFile<Overrides>("resources.json", {
+const rowsFile = defineStateFile<Overrides>("resources.json", {
   sizeMax: 256 * 1024 * 1024,
   parse(document) {
     const { rows, copies } = document as Record<keyof Overrides, [string, never][]>;

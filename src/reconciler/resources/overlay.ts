@@ -7,9 +7,9 @@
 
 import { remembered } from "../../base/common/remembered.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
-import { type Merged, merge } from "../../state/merge/steering/merge.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
-import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import { type Merged, mergeSteering } from "../../state/merge/steering/merge.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
+import { compareByCodeUnits } from "../../steering/resource/decode/decode-rows.ts";
 import {
   type CombineContext,
   type Earlier,
@@ -33,7 +33,7 @@ export interface Overlay {
 export function createOverlay(context: CombineContext): Overlay {
   const filterSteeredZones = createFilter<Zone>(apexOf, ({ steered }) => steered.length > 0);
   const listSteeredZones = remembered((zones: DesiredState["zones"]) =>
-    [...filterSteeredZones(zones).values()].sort((a, b) => byCode(a.apex, b.apex)),
+    [...filterSteeredZones(zones).values()].sort((a, b) => compareByCodeUnits(a.apex, b.apex)),
   );
 
   let last: {
@@ -58,7 +58,7 @@ export function createOverlay(context: CombineContext): Overlay {
 
     const zones = listSteeredZones(state.zones);
     const apexes = RowMap.from(overrides.rows).names;
-    const result = merge(viewOfFiles(state, zones), overrides, revision, context);
+    const result = mergeSteering(viewOfFiles(state, zones), overrides, revision, context);
     last = { overrides, revision, apexes, merged: result };
     return result;
   };
@@ -97,8 +97,9 @@ function hasSameSteeringInput(
   ] as const;
   if (parts.some((part) => before[part] !== state[part])) return false;
 
-  const { removed, put } = zoneChanges(before, state);
+  const { removed, put } = diffZones(before, state);
   const isSteered = (apex: string): boolean =>
-    apexes.has(apex) || [before, state].some((version) => zoneAt(version, apex)?.steered.length);
+    apexes.has(apex) ||
+    [before, state].some((version) => findZoneByApex(version, apex)?.steered.length);
   return ![...removed, ...put.map(apexOf)].some(isSteered);
 }

@@ -10,44 +10,48 @@ import { Type } from "../../dns/protocol/iana.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import type { TableImage } from "../../serving/table/table-image.ts";
 import { adjustWrittenRows } from "../../state/merge/steering/after-export.ts";
-import { type Merged, merge, wantedCopies } from "../../state/merge/steering/merge.ts";
-import { STEERING_SCOPE, steeringWrites, withRows } from "../../state/store/steering-rows.ts";
+import { listWantedCopies, type Merged, mergeSteering } from "../../state/merge/steering/merge.ts";
+import {
+  applySteeringRows,
+  planSteeringWrites,
+  STEERING_SCOPE,
+} from "../../state/store/steering-rows.ts";
 import type { Range } from "../../state/store/transaction.ts";
 import {
-  lostAddresses,
-  presentHealth,
+  findLostAddresses,
+  readPresentHealth,
   type Version,
 } from "../../steering/planning/lost-addresses.ts";
-import { withZones, zoneAbove, zoneAt } from "../../steering/resource/changes.ts";
+import { findEnclosingZone, findZoneByApex, withZones } from "../../steering/resource/changes.ts";
 import {
   CombineCache,
   type CombineContext,
-  combine,
+  combineView,
 } from "../../steering/resource/overlay/combine.ts";
 import {
-  keyAt,
-  keyOf,
   keyText,
   type Override,
   type Overrides,
   pathOfKey,
+  resourceKeyFromPath,
+  resourceKeyFromText,
   resourceText,
 } from "../../steering/resource/overlay/keys.ts";
-import { type View, valueIn, withOverrides } from "../../steering/resource/overlay/view.ts";
+import { findValueInView, type View, withOverrides } from "../../steering/resource/overlay/view.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";
 import { type Path, pathText } from "../../steering/resource/place.ts";
 import { lostToRolloutText } from "../../steering/resource/staged.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { CoreView } from "../core/state.ts";
-import { reviewAddresses, steeredTypes } from "../review/addresses.ts";
+import { listSteeredTypesAt, reviewAddresses } from "../review/addresses.ts";
 import { warnOfForcedStates } from "../review/changed-endpoints.ts";
 import { givesAddress, NEEDS_FORCE } from "../review/records.ts";
-import { type ServedNames, servedNames } from "../review/served-names.ts";
+import { readServedNames, type ServedNames } from "../review/served-names.ts";
 import { reviewZones } from "../review/zones.ts";
 import { type Edit, type EditInput, editResources } from "./edit.ts";
-import { budgetErrors, nameErrors, steeringErrors } from "./fit.ts";
+import { findMapAndPlanErrors, findSignatureBudgetErrors, findSteeredNameErrors } from "./fit.ts";
 import { refuseFiles, refuseRequests } from "./guards.ts";
-import { resourceIn } from "./read.ts";
+import { readResource } from "./read.ts";
 import { findRoomErrors } from "./table-room.ts";
 import {
   type ChangeOptions,
@@ -97,7 +101,7 @@ export function prepareChange(
     refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit, changes);
   if ("refusal" in next) return next;
 
-  const written = [steeredPart(merged), steeredPart(next)] as const;
+  const written = [extractSteeredState(merged), extractSteeredState(next)] as const;
   const forbidden = refuseRequests(options.role ?? "operate", ...written);
   if (forbidden !== null) return forbidden;
 
@@ -107,11 +111,11 @@ export function prepareChange(
   const unfit = refuseUncompilable(present, states, names, options);
   if (unfit !== null) return unfit;
 
-  const served = servedNames(present.memory);
+  const served = readServedNames(present.memory);
   const apexes = [...new Set(names.map(({ parent }) => parent))];
   const existingApexes = apexes.filter((apex) => !options.newZones?.includes(apex));
   const harms = listZoneHarms(files, states, existingApexes, served, core.desired);
-  const lost = lossesOf(core, states, served.hasAddress);
+  const lost = listAddressLosses(core, states, served.hasAddress);
   if (names.length > 0 && !options.setsRecords) {
     const indirect = listIndirectLosses(core, states, served, !!options.replacesRecords);
     harms.push(...indirect.filter((loss) => !lost.includes(loss)));
@@ -122,15 +126,15 @@ export function prepareChange(
   const rows = new Map([...merged.updates, ...edit.rows]);
   // A zone that is deleted at the same time must not keep its names.
   const zones = apexes.map((key): Range => ({ scope: "zones", key }));
-  const writes = steeringWrites(overrides, rows, wantedCopies(next));
+  const writes = planSteeringWrites(overrides, rows, listWantedCopies(next));
   const oldWarnings = new Set(merged.warnings.map(({ detail }) => detail));
   return {
     states,
     reads: [{ scope: STEERING_SCOPE, prefix: "" }, ...zones],
     writes,
-    steered: new Map(apexes.map((apex) => [apex, zoneAt(states[1], apex)?.steered ?? []])),
+    steered: new Map(apexes.map((apex) => [apex, findZoneByApex(states[1], apex)?.steered ?? []])),
     keys: [...edit.rows.keys()],
-    resources: changes.map((key) => resourceIn(next, key)),
+    resources: changes.map((key) => readResource(next, key)),
     warnings: [
       ...lost,
       ...harms,
@@ -149,9 +153,11 @@ function refuseUncompilable(
   options: ChangeOptions,
 ): Refused | null {
   const errors = [
-    ...names.flatMap((key) => nameErrors(present.memory, key, states, !!options.replacesRecords)),
-    ...steeringErrors(present.core, ...states),
-    ...budgetErrors(states, present.variantsMax),
+    ...names.flatMap((key) =>
+      findSteeredNameErrors(present.memory, key, states, !!options.replacesRecords),
+    ),
+    ...findMapAndPlanErrors(present.core, ...states),
+    ...findSignatureBudgetErrors(states, present.variantsMax),
   ];
   if (errors.length > 0) return refused(422, NOT_VALID, errors);
 
@@ -194,21 +200,26 @@ function warnOfRolloutLosses(
   // The staged files lack the zones of the API. src/reconciler/live-review/rollout.ts checks the
   // names in those.
   const isKnown = ({ kind, parent }: ResourceChange): boolean =>
-    kind !== "names" || zoneAt(staged.files.state, parent) !== undefined;
+    kind !== "names" || findZoneByApex(staged.files.state, parent) !== undefined;
   const keys = changes.filter((key) => isKnown(key) && !key.reset);
   if (keys.length === 0) return [];
 
   const stagedRows = adjustWrittenRows(rows, overrides, next.files.state, staged);
-  const writes = steeringWrites(overrides, stagedRows, wantedCopies(next));
-  const after = merge(staged.files, withRows(staged.overrides, writes), staged.revision, {
-    ...context,
-    cache: new CombineCache(),
-  });
+  const writes = planSteeringWrites(overrides, stagedRows, listWantedCopies(next));
+  const after = mergeSteering(
+    staged.files,
+    applySteeringRows(staged.overrides, writes),
+    staged.revision,
+    {
+      ...context,
+      cache: new CombineCache(),
+    },
+  );
 
   return keys.flatMap((key) => {
     const subject = `the ${resourceText(key)}`;
-    const willExist = valueIn(after.view, key) !== null;
-    if (valueIn(next.view, key) === null)
+    const willExist = findValueInView(after.view, key) !== null;
+    if (findValueInView(next.view, key) === null)
       return willExist ? lostToRolloutText(`restores ${subject}`) : [];
     if (!willExist) return lostToRolloutText(`removes ${subject}`);
 
@@ -230,11 +241,11 @@ function listIndirectLosses(
   const isReplaced = (owner: string): boolean => {
     const records = (replacesRecords && served.recordTypes(owner)) || [];
     if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
-    return steeredTypes(zoneAbove(newState, owner), owner).some(givesAddress);
+    return listSteeredTypesAt(findEnclosingZone(newState, owner), owner).some(givesAddress);
   };
   // A zone that has lost its last steered name is in the first state only.
   const findNewSteering = (apex: string) =>
-    zoneAt(newState, apex) ?? (zoneAt(oldState, apex) && { steered: [] });
+    findZoneByApex(newState, apex) ?? (findZoneByApex(oldState, apex) && { steered: [] });
 
   const before = {
     state: oldState,
@@ -248,7 +259,7 @@ function listIndirectLosses(
     endOf: (owner: string) =>
       isReplaced(owner) ? { types: [] } : served.endOf(owner, findNewSteering),
   };
-  return reviewAddresses(before, after, presentHealth(core), Date.now());
+  return reviewAddresses(before, after, readPresentHealth(core), Date.now());
 }
 
 /**
@@ -263,7 +274,9 @@ function listZoneHarms(
   desired: DesiredState,
 ): string[] {
   const [zones, put] = states.map((state) =>
-    apexes.toSorted().flatMap((apex) => zoneAt(state, apex) ?? zoneAt(files.state, apex) ?? []),
+    apexes
+      .toSorted()
+      .flatMap((apex) => findZoneByApex(state, apex) ?? findZoneByApex(files.state, apex) ?? []),
   );
   return reviewZones({ zones: zones! }, { removed: [], put: put! }, served, desired);
 }
@@ -273,7 +286,7 @@ function listZoneHarms(
  */
 function withNewZones(files: View, apexes: readonly string[]): View {
   const put = apexes
-    .filter((apex) => zoneAt(files.state, apex) === undefined)
+    .filter((apex) => findZoneByApex(files.state, apex) === undefined)
     .map((apex) => ({ apex, steered: [] }) as unknown as Zone);
   return { ...files, state: withZones(files.state, put) };
 }
@@ -293,7 +306,9 @@ function mergeEdit(
   const suspended = new Map(merged.suspended);
   for (const text of edited.keys()) suspended.delete(text);
 
-  const combined = combine(files, withOverrides(files, rows, held), context, [...edited.keys()]);
+  const combined = combineView(files, withOverrides(files, rows, held), context, [
+    ...edited.keys(),
+  ]);
   if (combined.errors.length > 0) {
     const status = combined.errors.some(({ isShape }) => isShape) ? 400 : 422;
     const errors = combined.errors.map(({ path, detail }) => ({ field: pathText(path), detail }));
@@ -306,15 +321,18 @@ function mergeEdit(
   if (held.size + suspended.size === 0) return next;
 
   // The change may end a conflict with the files.
-  const writes = steeringWrites(
+  const writes = planSteeringWrites(
     overrides,
     new Map([...merged.updates, ...edited]),
-    wantedCopies(next),
+    listWantedCopies(next),
   );
-  const remerged = merge(files, withRows(overrides, writes), revision, context);
+  const remerged = mergeSteering(files, applySteeringRows(overrides, writes), revision, context);
   const errors = [...remerged.suspended]
     .filter(([text]) => !suspended.has(text))
-    .map(([text, { reason }]) => ({ field: pathText(pathOfKey(keyOf(text))), detail: reason }));
+    .map(([text, { reason }]) => ({
+      field: pathText(pathOfKey(resourceKeyFromText(text))),
+      detail: reason,
+    }));
   return errors.length === 0 ? remerged : refused(422, NOT_VALID, errors);
 }
 
@@ -332,13 +350,14 @@ function refuseDeletionInUse(
   errorPaths: readonly Path[],
 ): Refused | null {
   const [deleted, other] = changes;
-  if (deleted === undefined || other !== undefined || valueIn(after, deleted) !== null) return null;
+  if (deleted === undefined || other !== undefined || findValueInView(after, deleted) !== null)
+    return null;
   // Nothing refers to these kinds, so their errors have other causes.
   if (deleted.kind === "endpoints" || deleted.kind === "names") return null;
 
   const title = resourceText(deleted);
   const users = errorPaths.map((path) => {
-    const user = keyAt(path);
+    const user = resourceKeyFromPath(path);
     return user === null ? pathText(path) : resourceText(user);
   });
   const errors = errorPaths.map(pathText).map((field) => ({
@@ -354,7 +373,7 @@ function refuseDeletionInUse(
  * Returns the merged state with only the zones that have steered names. A server may have a hundred
  * thousand others.
  */
-export function steeredPart({ files, parts, steeredZones }: Merged): DesiredState {
+export function extractSteeredState({ files, parts, steeredZones }: Merged): DesiredState {
   return { ...files.state, ...parts, zones: steeredZones };
 }
 
@@ -362,16 +381,16 @@ export function steeredPart({ files, parts, steeredZones }: Merged): DesiredStat
  * Lists the steered names that lose addresses. A name or type that the request itself removes is
  * not listed, because that is intended.
  */
-export function lossesOf(
+export function listAddressLosses(
   core: CoreView,
   states: Checked["states"],
   hadRecords: Version["answerOf"] = () => false,
 ): readonly string[] {
   const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
-  const losses = lostAddresses(
+  const losses = findLostAddresses(
     { state: before!, answerOf: hadRecords },
     { state: after!, answerOf: () => true },
-    presentHealth(core),
+    readPresentHealth(core),
   );
   return losses.map(({ text }) => text);
 }

@@ -5,21 +5,25 @@
  */
 
 import { listText } from "../../base/common/list-text.ts";
-import { conflictLines, type Merged, merge } from "../../state/merge/steering/merge.ts";
+import {
+  describeSteeringConflicts,
+  type Merged,
+  mergeSteering,
+} from "../../state/merge/steering/merge.ts";
 import { isRolledPast } from "../../state/merge/steering/seen.ts";
-import { isRollback, withZones, zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex, isRollback, withZones } from "../../steering/resource/changes.ts";
 import { CombineCache } from "../../steering/resource/overlay/combine.ts";
 import {
   isChange,
-  keyOf,
   type Overrides,
+  resourceKeyFromText,
   resourceText,
 } from "../../steering/resource/overlay/keys.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import { writtenRows } from "../../steering/resource/written.ts";
+import { extractWrittenRows } from "../../steering/resource/written.ts";
 import type { NextRevision, RevisionEffects } from "../service-host/service.ts";
-import { type Present, steeredPart } from "./prepare.ts";
+import { extractSteeredState, type Present } from "./prepare.ts";
 
 /**
  * Stands for the new revision. The next free number would not do: a withdrawn rollout may have had
@@ -35,22 +39,24 @@ export function previewRevision(
   next: NextRevision,
 ): RevisionEffects {
   const zonesOutsideFiles = [...merged.names.keys()]
-    .filter((apex) => [loaded, next.state].every((state) => zoneAt(state, apex) === undefined))
-    .flatMap((apex) => zoneAt(merged.files.state, apex) ?? []);
-  const files = { ...next.state, written: writtenRows(next.raw) };
+    .filter((apex) =>
+      [loaded, next.state].every((state) => findZoneByApex(state, apex) === undefined),
+    )
+    .flatMap((apex) => findZoneByApex(merged.files.state, apex) ?? []);
+  const files = { ...next.state, written: extractWrittenRows(next.raw) };
   const state = withZones(files, zonesOutsideFiles);
 
-  const after = merge(viewOfFiles(state), overrides, state.revision ?? NEW_REVISION, {
+  const after = mergeSteering(viewOfFiles(state), overrides, state.revision ?? NEW_REVISION, {
     ...context,
     cache: new CombineCache(),
   });
 
-  const oldConflicts = new Set(conflictLines(merged));
+  const oldConflicts = new Set(describeSteeringConflicts(merged));
   return {
     overridden: after.overridden,
-    broken: conflictLines(after).filter((line) => !oldConflicts.has(line)),
+    broken: describeSteeringConflicts(after).filter((line) => !oldConflicts.has(line)),
     warnings: isRollback(state) ? warnOfKeptChanges(overrides, after) : [],
-    steering: [steeredPart(merged), steeredPart(after)],
+    steering: [extractSteeredState(merged), extractSteeredState(after)],
   };
 }
 
@@ -64,7 +70,7 @@ function warnOfKeptChanges({ rows }: Overrides, { files, updates }: Merged): str
       .get(text)
       ?.taken?.some((taken) => !taken.isAhead && isRolledPast(taken, files.state));
     return isBackInForce && row !== null && row.base !== null && isChange(row)
-      ? resourceText(keyOf(text))
+      ? resourceText(resourceKeyFromText(text))
       : [];
   });
   const reason =

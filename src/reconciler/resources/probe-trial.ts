@@ -10,8 +10,8 @@
  */
 import { hasTls, isOutside } from "../../base/common/probe.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { createAuthorities } from "../../runtime/net/authorities.ts";
-import { createSecrets, createTokens } from "../../runtime/net/token-file.ts";
+import { createTlsContextCache } from "../../runtime/net/authorities.ts";
+import { createSecretHeaderCache, createTokenCache } from "../../runtime/net/token-file.ts";
 import { includesRole, type Role } from "../../state/documents/roles.ts";
 import type { TriedProbe } from "../../state/documents/schema-resources.ts";
 import {
@@ -127,12 +127,12 @@ function listKeys(targets: EndpointTargets | undefined): string[] {
 
 async function sendProbes(targets: ReadonlySet<ProbeTarget>) {
   const { startProbes } = await import("../../steering/plugins/registry.ts");
-  const secureContext = createAuthorities();
+  const secureContext = createTlsContextCache();
   const runner = startProbes({
     secureContext,
-    tokenOf: createTokens(),
-    secretOf: createSecrets(),
-    loadIcmp: async () => (await import("../../runtime/dataplane/icmp.ts")).createIcmp(),
+    tokenOf: createTokenCache(),
+    secretOf: createSecretHeaderCache(),
+    loadIcmp: async () => (await import("../../runtime/dataplane/icmp.ts")).createIcmpOpener(),
   });
   // No connection is kept.
   runner.retain(new Set());

@@ -10,9 +10,13 @@
  */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { includesRole, type Role } from "../../state/documents/roles.ts";
-import { namedPolicy } from "../../steering/resource/chain.ts";
-import { keyText, type ResourceKey, wholeOf } from "../../steering/resource/overlay/keys.ts";
-import { policiesIn } from "../../steering/resource/steered-names.ts";
+import { policyIdFromEntry } from "../../steering/resource/chain.ts";
+import {
+  keyText,
+  type ResourceKey,
+  toWholeResourceKey,
+} from "../../steering/resource/overlay/keys.ts";
+import { listSteeredPolicyIds } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy, Pool } from "../../steering/resource/types.ts";
 import type { States } from "../review/changed-endpoints.ts";
 import type { ResourceChange } from "./types.ts";
@@ -27,7 +31,7 @@ export function listOrphans(
   changes: readonly ResourceChange[],
   role: Role,
 ): ResourceChange[] {
-  const named = new Set(changes.map((change) => keyText(wholeOf(change))));
+  const named = new Set(changes.map((change) => keyText(toWholeResourceKey(change))));
   const kinds: Kind[] = ["policies", "pools"];
   // Only an admin could bring a probe back by an undo.
   if (includesRole(role, "admin")) kinds.push("probes");
@@ -64,11 +68,11 @@ function listUsed(state: DesiredState, deleted: ReadonlySet<string>): ReadonlySe
     !isHidden(resource.id) && !deleted.has(keyText(toKey(kind, resource.id)));
 
   for (const { steered } of state.zones)
-    for (const id of policiesIn(steered)) markUsed("policies", id);
+    for (const id of listSteeredPolicyIds(steered)) markUsed("policies", id);
 
   for (const { match } of state.policies.filter(stays("policies"))) {
     for (const entry of match.flatMap((row) => row.pools)) {
-      const policy = namedPolicy(entry);
+      const policy = policyIdFromEntry(entry);
       markUsed(policy === null ? "pools" : "policies", policy ?? entry);
     }
   }

@@ -8,37 +8,37 @@ import { entriesOf, type PackedMap } from "../../base/common/packed-map.ts";
 import { digestTag } from "../../runtime/http/condition.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
 import { isSame } from "../../state/merge/steering/three-way.ts";
-import { zoneAt } from "../../steering/resource/changes.ts";
-import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
+import { compareByCodeUnits } from "../../steering/resource/decode/decode-rows.ts";
 import {
   isChange,
-  keyOf,
   keyText,
   type ResourceKey,
   type ResourceKind,
-  wholeOf,
+  resourceKeyFromText,
+  toWholeResourceKey,
 } from "../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../steering/resource/overlay/row-map.ts";
-import { endpointsOf, valueIn } from "../../steering/resource/overlay/view.ts";
-import { packedNames } from "../../steering/resource/steered-names.ts";
+import { findValueInView, readWrittenEndpoints } from "../../steering/resource/overlay/view.ts";
+import { toPackedNames } from "../../steering/resource/steered-names.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
 import type { Resource } from "./types.ts";
 
 export type Readable = Pick<Merged, "files" | "view" | "rows" | "held" | "suspended">;
 
-export const tagOf = (value: unknown): string => digestTag(canonicalText(value));
+export const computeResourceEtag = (value: unknown): string => digestTag(canonicalText(value));
 
 /** Returns a resource as the API shows it. Its value is null if it does not exist. */
-export function resourceIn(merged: Readable, { kind, parent, id }: ResourceKey): Resource {
+export function readResource(merged: Readable, { kind, parent, id }: ResourceKey): Resource {
   const key = { kind, parent, id };
-  const value = valueIn(merged.view, key);
+  const value = findValueInView(merged.view, key);
   const { note } = merged.rows.get(keyText(key)) ?? {};
   const { reason: problem } = merged.suspended.get(keyText(key)) ?? {};
   const resource: Resource = {
     ...key,
     value,
     source: determineSource(merged, key),
-    etag: tagOf(value),
+    etag: computeResourceEtag(value),
   };
   return { ...resource, ...(note !== undefined && { note }), ...(problem && { problem }) };
 }
@@ -51,8 +51,9 @@ function determineSource(
   { files, view, rows, held }: Readable,
   key: ResourceKey,
 ): Resource["source"] {
-  if (held.has(keyText(wholeOf(key)))) return "held";
-  const isChangedPool = key.kind === "pools" && !isSame(valueIn(view, key), valueIn(files, key));
+  if (held.has(keyText(toWholeResourceKey(key)))) return "held";
+  const isChangedPool =
+    key.kind === "pools" && !isSame(findValueInView(view, key), findValueInView(files, key));
   const row = rows.get(keyText(key));
   return (row !== undefined && isChange(row)) || isChangedPool ? "api" : "file";
 }
@@ -61,13 +62,14 @@ function determineSource(
  * Yields the keys of one kind in sorted order. They include resources that were deleted through the
  * API, and those whose change is not served.
  */
-export function* keysIn(
+export function* listResourceKeys(
   merged: Readable,
   kind: ResourceKind,
   parent?: string,
 ): Generator<ResourceKey> {
   if (kind === "names") {
-    for (const listZoneKeys of namesByZone(merged, false, parent)) yield* listZoneKeys("");
+    for (const listZoneKeys of listSteeredNamesByZone(merged, false, parent))
+      yield* listZoneKeys("");
     return;
   }
 
@@ -75,17 +77,21 @@ export function* keysIn(
     text.startsWith(parent === undefined ? `${kind} ` : `${kind} ${parent} `),
   );
   const keyTexts = new Set([...listServedKeys(merged, kind, parent).map(keyText), ...stored]);
-  yield* [...keyTexts].sort(byCode).map(keyOf);
+  yield* [...keyTexts].sort(compareByCodeUnits).map(resourceKeyFromText);
 }
 
 /** Lists the steered names of one zone in order, starting at the owner `from`. */
 export type ZoneKeys = (from: string) => Iterable<ResourceKey>;
 
 /**
- * Like `keysIn` for steered names, with one function for each zone. `isStored` limits them to those
+ * Like `listResourceKeys` for steered names, with one function for each zone. `isStored` limits them to those
  * changed through the API.
  */
-export function namesByZone(merged: Readable, isStored: boolean, onlyApex?: string): ZoneKeys[] {
+export function listSteeredNamesByZone(
+  merged: Readable,
+  isStored: boolean,
+  onlyApex?: string,
+): ZoneKeys[] {
   const { view, rows } = merged;
   const suspended = RowMap.from(merged.suspended).names;
   const steeredApexes = isStored ? [] : view.steeredZones.map(({ apex }) => apex);
@@ -94,8 +100,8 @@ export function namesByZone(merged: Readable, isStored: boolean, onlyApex?: stri
       ? [...steeredApexes, ...rows.names.keys(), ...suspended.keys()]
       : [onlyApex];
 
-  return [...new Set(apexes)].sort(byCode).map((parent) => (from) => {
-    const files = isStored ? [] : packedNames(zoneAt(view.state, parent)?.steered ?? []);
+  return [...new Set(apexes)].sort(compareByCodeUnits).map((parent) => (from) => {
+    const files = isStored ? [] : toPackedNames(findZoneByApex(view.state, parent)?.steered ?? []);
     const maps = [files, rows.names.get(parent) ?? [], suspended.get(parent) ?? []];
     return mergeSortedKeys(maps, from).map((id) => ({ kind: "names", parent, id }) as const);
   });
@@ -125,6 +131,6 @@ function listServedKeys(
   }
   const { pools } = view.sections;
   return (onlyPool === undefined ? [...pools.keys()] : [onlyPool]).flatMap((parent) =>
-    [...endpointsOf(pools.get(parent)).keys()].map((id) => ({ kind, parent, id })),
+    [...readWrittenEndpoints(pools.get(parent)).keys()].map((id) => ({ kind, parent, id })),
   );
 }

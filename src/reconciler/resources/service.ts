@@ -6,19 +6,19 @@
  */
 
 import type { ServiceKey } from "../../runtime/http/view.ts";
-import { warned } from "../../state/documents/symptom.ts";
+import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
 import { findEndpointsAt } from "../../steering/planning/machines.ts";
 import type { ResourceKey, ResourceKind } from "../../steering/resource/overlay/keys.ts";
 import type { Staged } from "../../steering/resource/staged.ts";
-import { writtenRows } from "../../steering/resource/written.ts";
+import { extractWrittenRows } from "../../steering/resource/written.ts";
 import type { StoreChanges } from "../desired/store.ts";
 import type { Host, Service } from "../service-host/service.ts";
 import type { Changes } from "./changes.ts";
 import { createLastRows } from "./last-rows.ts";
 import { previewRevision } from "./preview.ts";
-import { keysIn, type Readable, resourceIn } from "./read.ts";
-import { createStored } from "./stored.ts";
+import { listResourceKeys, type Readable, readResource } from "./read.ts";
+import { createStoredSteering } from "./stored.ts";
 import type { Resource } from "./types.ts";
 import { createUpkeep } from "./upkeep.ts";
 
@@ -49,7 +49,7 @@ export const resourceService: ServiceKey<Resources> = { name: "resources" };
 
 export function createResourceService(host: Host): Resources {
   const { configuration, loop } = host;
-  const stored = createStored(host);
+  const stored = createStoredSteering(host);
   const upkeep = createUpkeep(host, stored);
   const lastRows = createLastRows(host.stateFolder, stored.rows);
   const stop = new AbortController();
@@ -68,7 +68,7 @@ export function createResourceService(host: Host): Resources {
 
   const served = (): Readable | null => stored.present()?.merged ?? null;
   const readExisting = (merged: Readable, keys: readonly ResourceKey[]): Resource[] =>
-    keys.map((key) => resourceIn(merged, key)).filter(({ value }) => value !== null);
+    keys.map((key) => readResource(merged, key)).filter(({ value }) => value !== null);
 
   let hasNewRows = false;
   const takeRows = (rows: StoreChanges): boolean => (hasNewRows = stored.take(rows));
@@ -96,7 +96,7 @@ export function createResourceService(host: Host): Resources {
     warnings: () =>
       [(host.store.trouble() ? null : stored.trouble()) ?? [], upkeep.warnings()].flat(),
     symptoms() {
-      return warned("stored-changes", this.warnings!());
+      return symptomsFromWarnings("stored-changes", this.warnings!());
     },
     onStore,
     storeLags: stored.lags,
@@ -109,7 +109,7 @@ export function createResourceService(host: Host): Resources {
       const state = host.storedZones.preview(next.state).state;
       const overrides = adjustOverrides(present.overrides, {
         ...state,
-        written: writtenRows(next.raw),
+        written: extractWrittenRows(next.raw),
       });
       const loaded = configuration.state.loaded.state;
       return previewRevision({ ...present, overrides }, loaded, { ...next, state });
@@ -121,7 +121,9 @@ export function createResourceService(host: Host): Resources {
     findEndpointsAt: (address) => findEndpointsAt(loop.core.desired, address),
     async list(kind, parent) {
       const merged = served();
-      return merged === null ? [] : readExisting(merged, [...keysIn(merged, kind, parent)]);
+      return merged === null
+        ? []
+        : readExisting(merged, [...listResourceKeys(merged, kind, parent)]);
     },
     async read(key) {
       const merged = served();

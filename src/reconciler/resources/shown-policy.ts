@@ -7,9 +7,9 @@
 import { continents } from "../../base/common/countries.ts";
 import type { ContinentRow } from "../../state/documents/schema-steered-name.ts";
 import {
-  groupRegions,
+  addDestinationTraffic,
+  groupRegionsByDestination,
   type RegionGroups,
-  withTraffic,
 } from "../../steering/planning/destinations.ts";
 import type { Destination } from "../../steering/planning/report-shapes.ts";
 import type { SteeringCore } from "../../steering/planning/state.ts";
@@ -20,7 +20,7 @@ export interface ShownPolicy {
 }
 
 export function showPolicy(core: SteeringCore, policy: string): ShownPolicy | null {
-  const regionGroups = groupRegions(core, policy);
+  const regionGroups = groupRegionsByDestination(core, policy);
   if (regionGroups === null) return null;
 
   const rows = [...continents]
@@ -30,7 +30,7 @@ export function showPolicy(core: SteeringCore, policy: string): ShownPolicy | nu
       pops: computeContinentShares(regionGroups, code),
     }));
   return {
-    destinations: withTraffic(regionGroups, null),
+    destinations: addDestinationTraffic(regionGroups, null),
     continents: rows.filter(({ pops }) => pops.length > 0),
   };
 }

@@ -14,7 +14,11 @@ import { signingOf } from "../../state/config/node/section.ts";
 import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
 import type { Lag } from "../../state/store/progress.ts";
-import { STEERING_SCOPE, steeringRows, withRows } from "../../state/store/steering-rows.ts";
+import {
+  applySteeringRows,
+  readSteeringRows,
+  STEERING_SCOPE,
+} from "../../state/store/steering-rows.ts";
 import type { Row } from "../../state/store/transaction.ts";
 import { NO_OVERRIDES, type Overrides } from "../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../steering/resource/overlay/row-map.ts";
@@ -22,7 +26,7 @@ import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { Staged } from "../../steering/resource/staged.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { StoreChanges } from "../desired/store.ts";
-import { combineContext } from "../desired/stored-steering.ts";
+import { createCombineContext } from "../desired/stored-steering.ts";
 import type { Host } from "../service-host/service.ts";
 import { SteeringLags } from "./lags.ts";
 import { readLastRows } from "./last-rows.ts";
@@ -69,16 +73,23 @@ function applyNewRows(
     lags.note([row]);
     return row;
   });
-  const next = withRows(isWhole ? NO_OVERRIDES : before, noted);
+  const next = applySteeringRows(isWhole ? NO_OVERRIDES : before, noted);
 
   const replacedCount = isWhole ? before.rows.size : 0;
   if (replacedCount > 0) lags.note(before.rows.keys().map((key) => ({ key, version: 1 })));
   return count + replacedCount === 0 ? before : next;
 }
 
-export function createStored({ configuration, data, store, loop, memory, now }: Host): Stored {
+export function createStoredSteering({
+  configuration,
+  data,
+  store,
+  loop,
+  memory,
+  now,
+}: Host): Stored {
   const createContext = () =>
-    combineContext(data.configFile, () => configuration.state.loaded.node);
+    createCombineContext(data.configFile, () => configuration.state.loaded.node);
   const context = createContext();
   const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(createContext())];
   const createAdjuster = () => createOverridesAfterExport(() => store.reader);
@@ -100,7 +111,7 @@ export function createStored({ configuration, data, store, loop, memory, now }: 
 
         const next = applyNewRows(
           overrides,
-          isWhole ? steeringRows(store.reader) : steeringChanges,
+          isWhole ? readSteeringRows(store.reader) : steeringChanges,
           isWhole,
           lags,
         );

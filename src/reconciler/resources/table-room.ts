@@ -10,7 +10,7 @@ import { ENDPOINT_SIZE, POLICY_SIZE } from "../../base/layout/gen/table.ts";
 import type { FieldError } from "../../runtime/http/problem.ts";
 import { BARE_MAP_SIZE, describeShortage, measureRoom } from "../../serving/table/room.ts";
 import type { TableImage } from "../../serving/table/table-image.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import type { DesiredState, Endpoint, GeoMap } from "../../steering/resource/types.ts";
 import type { CoreView } from "../core/state.ts";
 
@@ -30,8 +30,8 @@ export function findRoomErrors(
   if (parts.every((part) => before[part] === after[part])) return [];
 
   const sizes = new Map(image.maps.map(({ id, size }) => [id, size]));
-  const changed = after.maps.filter((map) => !sameValue(map, resourceOf(before.maps, map.id)));
-  const replaced = before.maps.filter((map) => !sameValue(map, resourceOf(after.maps, map.id)));
+  const changed = after.maps.filter((map) => !sameValue(map, findResource(before.maps, map.id)));
+  const replaced = before.maps.filter((map) => !sameValue(map, findResource(after.maps, map.id)));
   const written = sum(changed, (map) => estimateMap(core, sizes, map)) + estimateSteering(after);
   const freed = sum(replaced, ({ id }) => sizes.get(id) ?? 0) + estimateSteering(before);
 

@@ -6,8 +6,12 @@
  * this.
  */
 
-import { conflictLines, type Merged, wantedCopies } from "../../state/merge/steering/merge.ts";
-import { STEERING_SCOPE, steeringWrites } from "../../state/store/steering-rows.ts";
+import {
+  describeSteeringConflicts,
+  listWantedCopies,
+  type Merged,
+} from "../../state/merge/steering/merge.ts";
+import { planSteeringWrites, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Host } from "../service-host/service.ts";
 import type { Stored } from "./stored.ts";
 
@@ -34,7 +38,11 @@ export function createUpkeep(
   const computeWrites = () => {
     const current = present();
     if (current === null || current.merged.early.length > 0) return [];
-    return steeringWrites(current.overrides, current.merged.updates, wantedCopies(current.merged));
+    return planSteeringWrites(
+      current.overrides,
+      current.merged.updates,
+      listWantedCopies(current.merged),
+    );
   };
 
   const commitUpkeep = async (): Promise<void> => {
@@ -67,7 +75,7 @@ export function createUpkeep(
       if (merged?.rows === lastRows) return;
       lastRows = merged?.rows;
 
-      conflicts = merged === undefined ? [] : conflictLines(merged);
+      conflicts = merged === undefined ? [] : describeSteeringConflicts(merged);
       const lines = [...(merged?.overridden ?? []), ...conflicts];
       for (const line of lines.filter((candidate) => !logged.has(candidate))) {
         // A deleted zone disappears a moment before its steered names, so a conflict is logged only

@@ -12,18 +12,23 @@ import { Type, typeNumber } from "../../dns/protocol/iana.ts";
 import {
   type AddressType,
   type Answer,
-  lostAddresses,
-  lostAnswers,
+  findLostAddresses,
+  findLostAnswers,
+  listUnevenlySteered,
   type PresentHealth,
-  unevenlySteered,
   type Version,
 } from "../../steering/planning/lost-addresses.ts";
-import { parentOf, zoneAbove, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import {
+  diffZones,
+  findEnclosingZone,
+  findZoneByApex,
+  parentOf,
+} from "../../steering/resource/changes.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
-import { changedNames, namesAt } from "../../steering/resource/steered-names.ts";
+import { diffSteeredNames, findSteeredRows } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { noEffects } from "./aliases.ts";
+import { createAliasEffects } from "./aliases.ts";
 import { givesAddress, isPointer } from "./records.ts";
 
 /** The types of the records of a name; null if they are not known. */
@@ -44,8 +49,8 @@ export interface Answering {
  * Lists the names whose records `reviewAddresses` may look up, so that a caller can fetch them in
  * advance.
  */
-export function ownersToKnow(before: DesiredState, after: DesiredState): string[] {
-  const owners = [...unevenlySteered(before, after), ...listNamesLosingWildcard(before, after)];
+export function listOwnersToLookUp(before: DesiredState, after: DesiredState): string[] {
+  const owners = [...listUnevenlySteered(before, after), ...listNamesLosingWildcard(before, after)];
   return [...new Set(owners.flatMap((owner) => [owner, wildcardOf(owner)]))];
 }
 
@@ -56,13 +61,16 @@ export function ownersToKnow(before: DesiredState, after: DesiredState): string[
  */
 function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set<string> {
   const names = new Set<string>();
-  for (const zone of zoneChanges(before, after).put) {
-    const old = zoneAt(before, zone.apex);
-    for (const [owner] of changedNames(old?.steered ?? [], zone.steered)) {
+  for (const zone of diffZones(before, after).put) {
+    const old = findZoneByApex(before, zone.apex);
+    for (const [owner] of diffSteeredNames(old?.steered ?? [], zone.steered)) {
       const isNew = (name: string): boolean =>
-        name.length > zone.apex.length && !names.has(name) && steeredTypes(old, name).length === 0;
+        name.length > zone.apex.length &&
+        !names.has(name) &&
+        listSteeredTypesAt(old, name).length === 0;
       for (let name = owner; isNew(name); name = parentOf(name))
-        if (!name.startsWith("_") && !steeredTypes(zone, name).some(givesAddress)) names.add(name);
+        if (!name.startsWith("_") && !listSteeredTypesAt(zone, name).some(givesAddress))
+          names.add(name);
     }
   }
   return names;
@@ -88,7 +96,9 @@ export function reviewAddresses(
     answerOf(owner, family) {
       if (recordTypes(owner) === null) return answerIfUnknown;
 
-      const types = listAnsweringTypes(owner, recordTypes, (name) => zoneAbove(state, name));
+      const types = listAnsweringTypes(owner, recordTypes, (name) =>
+        findEnclosingZone(state, name),
+      );
       const seemsAnswered = types.some((type) => type === Type[family] || isPointer(type));
       if (isPlainOnly && seemsAnswered === answerIfUnknown) return answerIfUnknown;
       return findAnswerAtEnd(state, endOf?.(owner), family) ?? seemsAnswered;
@@ -107,7 +117,7 @@ export function reviewAddresses(
   const answerOf: Version["answerOf"] = (owner, family) =>
     mayUncoverRecords(before.state, after.state, owner) ||
     (!emptied.has(owner) && next.answerOf(owner, family));
-  return lostAddresses(old, { ...next, answerOf }, health, emptied).map(({ text }) => text);
+  return findLostAddresses(old, { ...next, answerOf }, health, emptied).map(({ text }) => text);
 }
 
 /**
@@ -115,11 +125,11 @@ export function reviewAddresses(
  * that steering covers, so it is unknown which of them return.
  */
 function mayUncoverRecords(before: DesiredState, after: DesiredState, owner: string): boolean {
-  const zone = zoneAbove(before, owner);
+  const zone = findEnclosingZone(before, owner);
   if (zone === undefined || !isSecondary(zone)) return false;
 
-  const isSteered = (version?: Zone): boolean => steeredTypes(version, owner).length > 0;
-  return isSteered(zone) && !isSteered(zoneAt(after, zone.apex));
+  const isSteered = (version?: Zone): boolean => listSteeredTypesAt(version, owner).length > 0;
+  return isSteered(zone) && !isSteered(findZoneByApex(after, zone.apex));
 }
 
 /** Like `reviewAddresses`, for names whose CNAME or ALIAS target has changed. */
@@ -132,7 +142,7 @@ export function reviewRepointed(
   if (repointed.length === 0) return [];
   const states = [applyPeriods(before, nowMs).state, applyPeriods(after, nowMs).state] as const;
   const sorted = repointed.toSorted((a, b) => (a.owners[0]! < b.owners[0]! ? -1 : 1));
-  return lostAnswers(states, health(), sorted, ({ ends }, family) => [
+  return findLostAnswers(states, health(), sorted, ({ ends }, family) => [
     findAnswerAtEnd(before, ends[0], family) ?? false,
     findAnswerAtEnd(after, ends[1], family) ?? true,
   ]).map(({ text }) => text);
@@ -151,7 +161,7 @@ function findAnswerAtEnd(
   const { types, steered } = end;
   if (steered === undefined) return types.includes(Type[family]);
 
-  const rows = namesAt(zoneAt(state, steered.apex)?.steered ?? [], steered.owner);
+  const rows = findSteeredRows(findZoneByApex(state, steered.apex)?.steered ?? [], steered.owner);
   // The table and the state may be one change apart.
   if (rows.length === 0) return null;
   return rows.find((row) => row.types.includes(family))?.policy ?? types.includes(Type[family]);
@@ -167,7 +177,7 @@ export interface LostTargets {
  * Finds those of the ALIAS `targets` that lose their zone, or lose their steering without getting
  * records.
  */
-export function lostTargets(
+export function findLostAliasTargets(
   before: Pick<DesiredState, "zones">,
   { removed, put }: ListChanges<Zone>,
   targets: () => Iterable<string>,
@@ -175,23 +185,23 @@ export function lostTargets(
   const removedApexes = new Set(removed);
   const resteered = new Map<string, Zone>();
   for (const zone of put) {
-    const { steered = [] } = zoneAt(before, zone.apex) ?? {};
+    const { steered = [] } = findZoneByApex(before, zone.apex) ?? {};
     if (steered.length > 0 && steered !== zone.steered) resteered.set(zone.apex, zone);
   }
 
   const [unserved, unsteered] = [new Set<string>(), new Map<string, Zone>()];
   for (const target of removedApexes.size + resteered.size === 0 ? [] : targets()) {
-    const old = zoneAbove(before, target);
+    const old = findEnclosingZone(before, target);
     if (old !== undefined && removedApexes.has(old.apex)) unserved.add(target);
     const next = old && resteered.get(old.apex);
-    const isSteered = (zone?: Zone): boolean => steeredTypes(zone, target).some(givesAddress);
+    const isSteered = (zone?: Zone): boolean => listSteeredTypesAt(zone, target).some(givesAddress);
     if (next && isSteered(old) && !isSteered(next)) unsteered.set(target, next);
   }
 
   return {
     owners: [...unsteered.keys()].flatMap((target) => [target, wildcardOf(target)]),
     effects(recordTypes) {
-      const effects = { ...noEffects(), unserved };
+      const effects = { ...createAliasEffects(), unserved };
       for (const [target, zone] of unsteered) {
         if (!listAnsweringTypes(target, recordTypes, () => zone).some(givesAddress))
           effects.ended.add(target);
@@ -211,14 +221,17 @@ function listAnsweringTypes(
 ): readonly number[] {
   const typesOf = (owner: string) => [
     ...(recordTypes(owner) ?? []),
-    ...steeredTypes(zoneOf(owner), owner),
+    ...listSteeredTypesAt(zoneOf(owner), owner),
   ];
   const ownTypes = typesOf(name);
   return ownTypes.length > 0 ? ownTypes : typesOf(wildcardOf(name));
 }
 
-export function steeredTypes(zone: Pick<Zone, "steered"> | undefined, owner: string): number[] {
-  return namesAt(zone?.steered ?? [], owner).flatMap(({ types }) => types.map(typeNumber));
+export function listSteeredTypesAt(
+  zone: Pick<Zone, "steered"> | undefined,
+  owner: string,
+): number[] {
+  return findSteeredRows(zone?.steered ?? [], owner).flatMap(({ types }) => types.map(typeNumber));
 }
 
 const wildcardOf = (name: string): string => `*.${parentOf(name)}`.replace(/^\*\.\.$/, "*.");

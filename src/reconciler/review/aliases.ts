@@ -12,7 +12,7 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { isAliasTarget } from "../../dns/zone/exclusion.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { aliasOwners } from "../../serving/table/alias-nodes.ts";
+import { listAliasOwners } from "../../serving/table/alias-nodes.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
@@ -26,11 +26,14 @@ interface Table {
   readonly root: number;
 }
 
-export const noEffects = (): AliasEffects => {
+export const createAliasEffects = (): AliasEffects => {
   return { ended: new Set(), unserved: new Set(), targets: new Map() };
 };
 
-export function addEffects(total: AliasEffects, { ended, unserved, targets }: AliasEffects): void {
+export function mergeAliasEffects(
+  total: AliasEffects,
+  { ended, unserved, targets }: AliasEffects,
+): void {
   for (const name of unserved) total.unserved.add(name);
   for (const name of ended) total.ended.add(name);
   for (const [owner, target] of targets) total.targets.set(owner, target);
@@ -41,7 +44,7 @@ export function addEffects(total: AliasEffects, { ended, unserved, targets }: Al
  * only the zones that `zonesOf` returns for these targets. The table may be that from before or
  * after the change.
  */
-export function strandedAliases(
+export function warnOfStrandedAliases(
   { views, root }: Table,
   zonesOf: (targets: ReadonlySet<string>) => Iterable<string>,
   { ended, unserved, targets }: AliasEffects,
@@ -53,7 +56,7 @@ export function strandedAliases(
     for (const apex of zonesOf(lost)) {
       const zone = sourceZone(views, root, nameFromText(apex)!);
       if (!zone?.aliases?.some((id) => lost.has(aliasOf(id)?.target ?? ""))) continue;
-      for (const { owner, policy } of aliasOwners(views, zone, zone.aliases)) {
+      for (const { owner, policy } of listAliasOwners(views, zone, zone.aliases)) {
         const { target } = aliasOf(policy)!;
         if (!lost.has(target) || targets.has(owner)) continue;
         ownersByTarget.set(target, (ownersByTarget.get(target) ?? new Set<string>()).add(owner));
@@ -76,7 +79,10 @@ export function strandedAliases(
  * Yields the ALIAS targets of these zones. It is for callers without a running server, which would
  * have an index of them.
  */
-export function* targetsIn({ views, root }: Table, apexes: Iterable<string>): Generator<string> {
+export function* listAliasTargetsInZones(
+  { views, root }: Table,
+  apexes: Iterable<string>,
+): Generator<string> {
   for (const apex of apexes)
     for (const id of sourceZone(views, root, nameFromText(apex)!)?.aliases ?? []) {
       const alias = aliasOf(id);
@@ -114,7 +120,7 @@ export function findBrokenAliases(
  * Warns of ALIAS records whose new target gives no address. `statuses` are those of their zone,
  * which is served only after the first lookups have ended.
  */
-export function failingAliases(
+export function warnOfFailingAliases(
   targets: Iterable<readonly [owner: string, target: string | null]>,
   statuses: ZoneStatus["aliases"] = [],
 ): string[] {

@@ -32,7 +32,7 @@ export interface Children {
 }
 
 /** `root` returns the root of the table in force, or 0 if there is none. */
-export function childrenOf(
+export function createChildZoneView(
   views: TableViews,
   root: () => number,
   apex: Uint8Array,

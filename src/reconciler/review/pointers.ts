@@ -58,7 +58,7 @@ export const filterZones =
  * Follows a name to the end of its chain. A chain longer than CHAIN_MAX, such as a loop, gives no
  * address.
  */
-export function chainEnd(owner: Uint8Array, zones: Zones): ChainEnd {
+export function findChainEnd(owner: Uint8Array, zones: Zones): ChainEnd {
   let name = owner;
   for (let i = 0; i <= CHAIN_MAX; i += 1) {
     const step = resolveStep(name, zones) ?? { unknown: nameToText(name) };

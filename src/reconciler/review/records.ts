@@ -19,9 +19,9 @@ import {
 import type { ZoneDiff } from "../../dns/zone/diff.ts";
 import { isAliasTarget } from "../../dns/zone/exclusion.ts";
 import { rrsetKey } from "../../dns/zone/records.ts";
-import { noEffects } from "./aliases.ts";
+import { createAliasEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
-import { chainEnd, type NameRecords, wildcardBelow, type Zones } from "./pointers.ts";
+import { findChainEnd, type NameRecords, wildcardBelow, type Zones } from "./pointers.ts";
 
 /** The most names that one line lists. */
 const NAMED_MAX = 3;
@@ -74,7 +74,7 @@ export class RecordReview {
 
   /** By the text of the harm. */
   readonly #harms = new Map<string, NameTally>();
-  readonly #aliases = noEffects();
+  readonly #aliases = createAliasEffects();
   /** By the two ends of their chains. */
   readonly #repointed = new Map<string, Repointed>();
   readonly #reviewedParents = new Set<string>();
@@ -183,10 +183,10 @@ export class RecordReview {
    * effect on ALIAS records.
    */
   #compareEnds(owner: Uint8Array, isSilent: boolean): void {
-    const before = chainEnd(owner, this.#before);
+    const before = findChainEnd(owner, this.#before);
     if ("unknown" in before || isDeadEnd(before)) return;
 
-    const after = chainEnd(owner, this.#after);
+    const after = findChainEnd(owner, this.#after);
     if (isDeadEnd(after)) this.#aliases.ended.add(nameToText(owner));
     if (isSilent) return;
 

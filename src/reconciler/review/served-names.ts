@@ -18,9 +18,9 @@ import {
 } from "../../serving/table/zone-records.ts";
 import type { Target } from "../../steering/resource/rights.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { type RecordTypes, steeredTypes } from "./addresses.ts";
-import { chainEnd, type RecordsAt, type Zones } from "./pointers.ts";
-import { typesInTable } from "./versions.ts";
+import { listSteeredTypesAt, type RecordTypes } from "./addresses.ts";
+import { findChainEnd, type RecordsAt, type Zones } from "./pointers.ts";
+import { readTypesInTable } from "./versions.ts";
 
 export interface ServedNames {
   /**
@@ -48,7 +48,7 @@ interface Table {
 }
 
 /** Reads the table in force. The result is valid only in this turn of the event loop. */
-export function servedNames({ table, control }: Table): ServedNames {
+export function readServedNames({ table, control }: Table): ServedNames {
   return namesAtRoot(table, currentRoot(control));
 }
 
@@ -61,7 +61,7 @@ export function zonesInTable(table: TableViews, root: number): Zones {
     const ref = root === 0 ? 0 : findZoneHeader(table, root, apex);
     if (ref !== 0 && !opened.has(ref)) {
       const zone = sourceZone(table, root, apex);
-      opened.set(ref, zone && ((owner) => typesInTable(table, zone, owner)));
+      opened.set(ref, zone && ((owner) => readTypesInTable(table, zone, owner)));
     }
     return opened.get(ref);
   };
@@ -71,12 +71,15 @@ export function zonesInTable(table: TableViews, root: number): Zones {
 export type SteeringOf = (apex: string) => Pick<Zone, "steered"> | undefined;
 
 /** Returns `zones` with the steered names that `steeringOf` gives. */
-export function resteered(zones: Zones, steeringOf: SteeringOf): Zones {
+export function withReplacedSteering(zones: Zones, steeringOf: SteeringOf): Zones {
   return (apex) => {
     const recordsAt = zones(apex);
     const zone = recordsAt && steeringOf(nameToText(apex));
     if (!zone) return recordsAt;
-    return (owner) => ({ ...recordsAt(owner), steered: steeredTypes(zone, nameToText(owner)) });
+    return (owner) => ({
+      ...recordsAt(owner),
+      steered: listSteeredTypesAt(zone, nameToText(owner)),
+    });
   };
 }
 
@@ -112,15 +115,18 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
       const owner = nameFromText(text);
       const zone = findEnclosingZone(owner);
       if (owner === null || zone === null) return null;
-      return typesInTable(table, zone, owner).records;
+      return readTypesInTable(table, zone, owner).records;
     },
     endOf: (text, steeringOf) =>
-      chainEnd(nameFromText(text)!, steeringOf ? resteered(zones, steeringOf) : zones),
+      findChainEnd(
+        nameFromText(text)!,
+        steeringOf ? withReplacedSteering(zones, steeringOf) : zones,
+      ),
     inSignedParent(apex) {
       const apexName = nameFromText(apex)!;
       const parent = findEnclosingZone(parentName(apexName));
       if (parent === null || !servedZone(table, root, parent.apex)?.signed) return null;
-      const { records, isDelegated } = typesInTable(table, parent, apexName);
+      const { records, isDelegated } = readTypesInTable(table, parent, apexName);
       return isDelegated && !records.includes(Type.NS) ? null : records;
     },
     isSigned(apex) {

@@ -6,7 +6,7 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import { Type } from "../../dns/protocol/iana.ts";
-import { parentOf, zoneAbove, zoneAt } from "../../steering/resource/changes.ts";
+import { findEnclosingZone, findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
 import { sameNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { ChildZones } from "./zone-tree.ts";
@@ -47,18 +47,18 @@ export function withChildren(state: Zones, zone: Zone, childZones: ChildZones): 
 }
 
 /** The apexes of the zones that are or were signed, and whose findings may differ after these changes. */
-export function concernedZones(
+export function listSignedZonesToCheck(
   before: Zones,
   after: Zones,
   { removed, put }: ListChanges<Zone>,
 ): string[] {
   const findSignedParent = (apex: string): string[] => {
-    const parent = zoneAbove(after, parentOf(apex));
+    const parent = findEnclosingZone(after, parentOf(apex));
     return isSigned(parent) ? [parent.apex] : [];
   };
 
   const listAffected = (apex: string, zone?: Zone): string[] => {
-    const old = zoneAt(before, apex);
+    const old = findZoneByApex(before, apex);
     const isItselfAffected =
       (isSigned(old) || isSigned(zone)) && !(old && zone && hasSameCheckInput(old, zone));
     // A zone that is added or removed also affects its signed parent, which needs a delegation for

@@ -8,16 +8,16 @@ import { type Fault, type FaultKey, fault } from "../../base/common/faults.ts";
 import { Type, typeText } from "../../dns/protocol/iana.ts";
 import { equalName, nameFromText, nameToText, parentName } from "../../dns/protocol/names.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
-import { steeredHints } from "../../serving/sign/hint-variants.ts";
+import { listSteeredHints } from "../../serving/sign/hint-variants.ts";
 import {
+  findSourceNode,
+  listTailoredNodes,
   openSource,
   type Source,
   shardCount,
-  sourceNode,
-  tailoredNodes,
 } from "../../serving/sign/source.ts";
-import { hasHints, hintSourceOf } from "../../serving/sign/steered.ts";
-import { policyIds } from "../../serving/table/alias-nodes.ts";
+import { createHintSource, hasHints } from "../../serving/sign/steered.ts";
+import { readPolicyIds } from "../../serving/table/alias-nodes.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { servedZone } from "../../serving/table/zone-records.ts";
 import type { SigningPolicy, Zone } from "../../steering/resource/types.ts";
@@ -29,7 +29,7 @@ type Finding = readonly [key: FaultKey, detail: string];
  * `source` has the records of the zone, and is null if there are none yet. `place` is that of the
  * zone's file.
  */
-export function signingFindings(
+export function findSigningFaults(
   { zone, children }: SignedZone,
   source: Source | null,
   place: Fault["place"],
@@ -44,19 +44,19 @@ export function signingFindings(
 }
 
 /** Opens the records of a zone in the table of `root`. */
-export function servedSource(views: TableViews, root: number, apex: string): Source | null {
+export function openServedSource(views: TableViews, root: number, apex: string): Source | null {
   const header = servedZone(views, root, nameFromText(apex)!);
   if (header === null) return null;
-  return openSource(null, { views, header, policies: policyIds(views, root, header.policies) });
+  return openSource(null, { views, header, policies: readPolicyIds(views, root, header.policies) });
 }
 
 function checkAddressHints(source: Source): Finding[] {
   if (!source.built.hinted || source.built.policies.length === 0) return [];
 
-  const shards = Array.from({ length: shardCount(source) }, (_, i) => tailoredNodes(source, i));
+  const shards = Array.from({ length: shardCount(source) }, (_, i) => listTailoredNodes(source, i));
   const rrsets = shards.flat().flatMap(({ rrsets }) => [...rrsets.values()].filter(hasHints));
   return rrsets.flatMap((rrset): Finding[] => {
-    const [first, ...others] = steeredHints(rrset, hintSourceOf(source)).map(
+    const [first, ...others] = listSteeredHints(rrset, createHintSource(source)).map(
       ({ target }) => target,
     );
     const other = others.find((target) => !equalName(target, first!));
@@ -76,7 +76,7 @@ function checkSoaExpire(zone: Zone, source: Source): Finding[] {
   if (zone.transfer.allowTransfer.length === 0) return [];
 
   const { validitySecs, renewSecs } = zone.dnssec as SigningPolicy;
-  const rdata = sourceNode(source, source.built.apex)!.rrsets.get(Type.SOA)!.rdatas[0]!;
+  const rdata = findSourceNode(source, source.built.apex)!.rrsets.get(Type.SOA)!.rdatas[0]!;
   const [expireSecs, leftSecs] = [get32(rdata, rdata.length - 8), validitySecs - renewSecs];
   if (expireSecs <= leftSecs) return [];
 
@@ -91,7 +91,7 @@ function checkSoaExpire(zone: Zone, source: Source): Finding[] {
 function checkDelegation(parent: Zone, source: Source, child: string): Finding[] {
   const { apex } = source.built;
   for (let name = nameFromText(child)!; name.length > apex.length; name = parentName(name)!)
-    if (sourceNode(source, name)?.rrsets.has(Type.NS)) return [];
+    if (findSourceNode(source, name)?.rrsets.has(Type.NS)) return [];
 
   const detail = `${parent.apex} is signed and has no NS records for ${child}, so validating resolvers reject that zone`;
   return [["DNSSEC_NO_DELEGATION", detail]];

@@ -194,7 +194,7 @@ export function reviewBuilt(
 }
 
 /** Finds the names of new zones that a child zone hides. The table may change after each shard, so `find` is called each time. */
-export function* reviewAdded(
+export function* reviewAddedZones(
   views: TableViews,
   apexes: readonly string[],
   find: (apex: Uint8Array) => ZonePlace | null,
@@ -209,7 +209,7 @@ export function* reviewAdded(
       const ref = zone?.shardRefs[i];
       if (ref === undefined) break;
 
-      const recordsAt = (name: Uint8Array) => typesInTable(views, zone, name).records;
+      const recordsAt = (name: Uint8Array) => readTypesInTable(views, zone, name).records;
       for (const owner of listOwners({ views, ref }, apex))
         hidden.addRecords(owner, () => [], recordsAt);
       yield;
@@ -274,7 +274,7 @@ const NO_NAME: NameTypes = {
 };
 
 /** Reads a name of a zone in the table. `zone` is null if the table lacks it. */
-export function typesInTable(
+export function readTypesInTable(
   views: TableViews,
   zone: ZonePlace | null,
   owner: Uint8Array,

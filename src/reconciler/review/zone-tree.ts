@@ -4,7 +4,7 @@
  * would have to read all of it. This tree of names is updated with the changes of the list instead,
  * and only its first use reads all zones.
  */
-import { parentOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { diffZones, findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
 type Zones = Pick<DesiredState, "zones">;
@@ -25,7 +25,7 @@ export function createZoneTree(): ChildZones {
   };
 
   const prune = (name: string): void => {
-    if (name === "." || below.has(name) || zoneAt(known, name)) return;
+    if (name === "." || below.has(name) || findZoneByApex(known, name)) return;
     const parent = parentOf(name);
     below.get(parent)?.delete(name);
     if (below.get(parent)?.size === 0 && below.delete(parent)) prune(parent);
@@ -34,10 +34,10 @@ export function createZoneTree(): ChildZones {
   const listChildZones = (name: string): Zone[] =>
     [...(below.get(name) ?? [])]
       .sort()
-      .flatMap((child) => zoneAt(known, child) ?? listChildZones(child));
+      .flatMap((child) => findZoneByApex(known, child) ?? listChildZones(child));
 
   return ({ zones }, apex) => {
-    const { removed, put } = zoneChanges(known, { zones });
+    const { removed, put } = diffZones(known, { zones });
     known = { zones };
     for (const zone of put) add(zone.apex);
     for (const name of removed) prune(name);

@@ -10,11 +10,11 @@ import { sameValue } from "../../base/common/same-value.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { listUncovered } from "../../steering/resource/access-rules.ts";
-import { apexOf, zoneAt } from "../../steering/resource/changes.ts";
+import { listUncoveredRules } from "../../steering/resource/access-rules.ts";
+import { apexOf, findZoneByApex } from "../../steering/resource/changes.ts";
 import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
 import { isToBeSigned, replacesSignatures } from "../../steering/resource/signing.ts";
-import { changedNames } from "../../steering/resource/steered-names.ts";
+import { diffSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { AccessRule, DesiredState, Zone } from "../../steering/resource/types.ts";
 import { createHiddenNames, type IsZone } from "./hidden-names.ts";
 import type { ServedNames } from "./served-names.ts";
@@ -44,12 +44,12 @@ export function reviewZones(
   const removedApexes = new Set(removed);
   const putApexes = new Set(put.map(apexOf));
   const isZoneAfter: IsZone = (name) =>
-    putApexes.has(name) || (!removedApexes.has(name) && zoneAt(all, name) !== undefined);
+    putApexes.has(name) || (!removedApexes.has(name) && findZoneByApex(all, name) !== undefined);
 
   const hiding: string[] = [];
   for (const zone of put) {
     if (hiding.length >= HIDING_MAX) break;
-    const old = zoneAt(before, zone.apex);
+    const old = findZoneByApex(before, zone.apex);
     if (!old) hiding.push(...findNamesHiddenBy(zone, served));
     if (zone.steered.length > 0)
       hiding.push(...findHiddenSteering(old, zone, isZoneAfter).slice(0, HIDING_MAX));
@@ -60,14 +60,14 @@ export function reviewZones(
     ...findTransferHarms(old, zone),
     ...findSigningHarms(old, zone, served),
   ]);
-  return [...endedZones(removed), ...hiding, ...settingHarms];
+  return [...warnOfRemovedZones(removed), ...hiding, ...settingHarms];
 }
 
 /**
  * Warns of new settings that will not have the effect that the operator expects. They take nothing
  * away, so they are not harms.
  */
-export function idleSettings(
+export function warnOfIneffectiveSettings(
   before: Pick<DesiredState, "zones">,
   put: readonly Zone[],
   served: ServedNames,
@@ -97,7 +97,7 @@ function groupFindings(
 ): string[] {
   const apexesByText = new Map<string, string[]>();
   for (const zone of zones) {
-    for (const text of find(zoneAt(before, zone.apex), zone)) {
+    for (const text of find(findZoneByApex(before, zone.apex), zone)) {
       if (!apexesByText.has(text)) apexesByText.set(text, []);
       apexesByText.get(text)!.push(zone.apex);
     }
@@ -109,7 +109,7 @@ function groupFindings(
  * Warns if validators would reject a new zone whose signed parent is on this server. These are not
  * harms, because the parent may be changed next.
  */
-export function trustWarnings(
+export function warnOfBrokenTrust(
   { apex, dnssec }: Zone,
   hasKeys: boolean,
   served: ServedNames,
@@ -131,26 +131,26 @@ export function trustWarnings(
  * Words the warning for zones whose flattened records have changed without a new serial. An edit of
  * steering in the files raises the serial only of a signed zone.
  */
-export function staleSecondaries(apexes: readonly string[]): string[] {
+export function warnOfStaleSecondaries(apexes: readonly string[]): string[] {
   const harm = "secondaries keep the old records of steered names until the serial rises";
   return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${harm}`];
 }
 
-export function endedZones(apexes: readonly string[]): string[] {
+export function warnOfRemovedZones(apexes: readonly string[]): string[] {
   if (apexes.length === 0) return [];
   const subject = apexes.length === 1 ? "the zone is" : "these zones are";
   return [`${listText(apexes, NAMED_MAX)}: ${subject} no longer served`];
 }
 
 /** For catalogs that are removed, or become ordinary zones. `countMembers` returns undefined if the number is not known. */
-export function endedCatalogs(
+export function warnOfRemovedCatalogs(
   before: Pick<DesiredState, "zones">,
   { removed, put }: ListChanges<Zone>,
   countMembers: (apex: string) => number | undefined,
 ): string[] {
   const ordinary = put.filter(({ transfer }) => !transfer.catalog).map(apexOf);
   return [...removed, ...ordinary].flatMap((apex) => {
-    const members = zoneAt(before, apex)?.transfer.catalog ? countMembers(apex) : 0;
+    const members = findZoneByApex(before, apex)?.transfer.catalog ? countMembers(apex) : 0;
     const harm = `${apex}: the zones of this catalog are no longer served`;
     return members === 0 ? [] : `${harm}${members ? `: ${members}` : ""}`;
   });
@@ -159,7 +159,7 @@ export function endedCatalogs(
 /** The names of its parent that a new zone hides. */
 function findNamesHiddenBy({ apex }: Zone, served: ServedNames): string[] {
   const hidden = served.hiddenBy(apex);
-  return hidden === null ? [] : [hiddenText(apex, hidden)];
+  return hidden === null ? [] : [describeHiddenNames(apex, hidden)];
 }
 
 /** The newly steered names of a zone that one of its child zones hides. */
@@ -169,12 +169,12 @@ function findHiddenSteering(
   isZone: IsZone,
 ): string[] {
   const hidden = createHiddenNames(apex, isZone);
-  for (const [owner, oldSteering] of changedNames(old?.steered ?? [], steered))
+  for (const [owner, oldSteering] of diffSteeredNames(old?.steered ?? [], steered))
     if (oldSteering === undefined) hidden.addSteered(owner);
   return hidden.harms();
 }
 
-export function hiddenText(
+export function describeHiddenNames(
   apex: string,
   hidden: NonNullable<ReturnType<ServedNames["hiddenBy"]>>,
 ): string {
@@ -193,7 +193,7 @@ function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   if (after === undefined) return before === undefined ? [] : [BECOMES_PUBLIC];
   if (before === undefined) return [BECOMES_PRIVATE];
 
-  const lost = listUncovered(before, after);
+  const lost = listUncoveredRules(before, after);
   if (lost.length === 0) return [];
   return [`queries are no longer allowed from ${listText(lost.map(ruleText), NAMED_MAX)}`];
 }
@@ -209,7 +209,7 @@ function findUnservedSecondaries(old: Zone | undefined, { transfer }: Zone): str
     sameValue(old?.transfer.allowTransfer, allowTransfer);
   if (allowQuery === undefined || isUnchanged) return [];
 
-  const refused = listUncovered(allowTransfer, allowQuery).map(ruleText);
+  const refused = listUncoveredRules(allowTransfer, allowQuery).map(ruleText);
   if (refused.length === 0) return [];
   return [
     `allowTransfer admits ${listText(refused, NAMED_MAX)}, but allowQuery refuses their queries for the SOA`,
@@ -223,7 +223,7 @@ function findTransferHarms(old: Zone | undefined, zone: Zone): string[] {
   const rules = zone.transfer.allowTransfer;
   if (refusesTransfers(zone) && rules.length > 0) return [SECONDARIES_REFUSED];
 
-  const lost = listUncovered(old.transfer.allowTransfer, rules);
+  const lost = listUncoveredRules(old.transfer.allowTransfer, rules);
   if (lost.length === 0) return [];
   return [`transfers are no longer allowed to ${listText(lost.map(ruleText), NAMED_MAX)}`];
 }
@@ -249,12 +249,12 @@ function findSigningHarms(old: Zone | undefined, zone: Zone, served: ServedNames
 }
 
 /** The zones whose records after a change are neither in the table nor in a file. */
-export function unknownZones(
+export function listZonesWithUnknownRecords(
   before: DesiredState,
   { removed, put }: ListChanges<Zone>,
 ): Set<string> {
   const isKnown = (zone: Zone): boolean => {
-    const old = zoneAt(before, zone.apex);
+    const old = findZoneByApex(before, zone.apex);
     return isPrimary(zone) || (old !== undefined && isSecondary(old) && isSecondary(zone));
   };
   return new Set([...removed, ...put.filter((zone) => !isKnown(zone)).map(({ apex }) => apex)]);

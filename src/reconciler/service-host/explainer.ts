@@ -19,7 +19,7 @@ import { Rcode, typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { isMessage, readMessage } from "../../dns/protocol/message.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { messageToText } from "../../dns/protocol/text.ts";
-import { type Memory, planRowsOf } from "../../runtime/dataplane/memory.ts";
+import { countPlanMemoryRows, type Memory } from "../../runtime/dataplane/memory.ts";
 import { explain } from "../../serving/answer/explain.ts";
 import { createKernel, type Kernel } from "../../serving/answer/scratch.ts";
 import { createSelector } from "../../serving/answer/select.ts";
@@ -33,22 +33,26 @@ import type {
 } from "../../state/documents/documents.ts";
 import type { EndpointTargets } from "../../steering/health/targets.ts";
 import { browsersPlace } from "../../steering/health/verdict.ts";
-import { comparedLatencies, createFullness } from "../../steering/planning/balance.ts";
-import { BRANCH_WORDS, destinationAt, sharedBy } from "../../steering/planning/destinations.ts";
+import { createFullnessReader, listComparedLatencies } from "../../steering/planning/balance.ts";
+import {
+  BRANCH_WORDS,
+  describeRegionDestination,
+  describeSharingMethod,
+} from "../../steering/planning/destinations.ts";
 import { forcedText } from "../../steering/planning/forced.ts";
 import { describePassedPool, listPassedPools } from "../../steering/planning/in-service.ts";
-import { served } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import { printServer } from "../../steering/resource/server-address.ts";
 import { policyOfBranch, wayOfBranch } from "../../steering/resource/shares.ts";
 import type { Forwarding } from "../../steering/resource/types.ts";
-import { absentAt, seenStrengths } from "../../steering/rules/absent.ts";
+import { applyAbsences, findAbsentGroups } from "../../steering/rules/absent.ts";
 import type { EndpointIndex } from "../../steering/rules/endpoints.ts";
 import { type ExplainedSite, explainSites } from "../../steering/rules/explain.ts";
-import { partsOfBranches } from "../../steering/rules/forks.ts";
+import { computeBranchParts } from "../../steering/rules/forks.ts";
 import { isScored } from "../../steering/rules/preferences.ts";
 import type { RegionBranch } from "../../steering/rules/region-plan.ts";
 import type { CoreView } from "../core/state.ts";
-import { clientIn } from "./region-client.ts";
+import { findClientInRegion } from "./region-client.ts";
 
 export interface Explainer {
   /** `allowQuery` is enforced if the query names a client, unless `ignoresAccess` is set. */
@@ -71,14 +75,14 @@ const admitEverybody = (): boolean => true;
  * metric. It also answers for private zones, because trials of steering query as clients from all
  * over the map.
  */
-export function kernelOver(memory: Memory, udpSizeMax: number): Kernel {
+export function createIsolatedKernel(memory: Memory, udpSizeMax: number): Kernel {
   return createKernel(
     {
       table: memory.table,
       plans: memory.plans,
       settings: memory.settings,
       counters: new Float64Array(COUNTER_BLOCK_WORDS),
-      planRows: planRowsOf(memory.plans.buffer),
+      planRows: countPlanMemoryRows(memory.plans.buffer),
     },
     { udpSizeMax, admitsToZone: admitEverybody },
   );
@@ -91,7 +95,7 @@ export function createExplainer(
   udpSizeMax: number,
   isToBeSigned: Kernel["isToBeSigned"] = null,
 ): Explainer {
-  const kernel = kernelOver(memory, udpSizeMax);
+  const kernel = createIsolatedKernel(memory, udpSizeMax);
   kernel.isToBeSigned = isToBeSigned;
   const explainQuery = (query: ExplainQuery) => explainAnswer(kernel, memory, core, query);
   return {
@@ -108,7 +112,7 @@ export function createExplainer(
       const { map = "" } = first.steering ?? first.hints[0]?.steering ?? {};
       if (map === "") return first;
 
-      const regionClient = clientIn(
+      const regionClient = findClientInRegion(
         kernel.table,
         kernel.root,
         map,
@@ -287,7 +291,7 @@ function explainPlanning(core: CoreView | null, steering: Steering) {
   const shared = explainSharing(core, plannedId, region);
   const candidateIds = new Set(steering.candidates.map(({ endpoint }) => endpoint));
   const dropped = [...siteByEndpoint].filter(([id]) => !candidateIds.has(id));
-  const latencies = comparedLatencies(core, plannedId, region);
+  const latencies = listComparedLatencies(core, plannedId, region);
   return {
     candidates,
     ...(steering.layer === "resolvers" && resolverFile !== undefined ? { list: resolverFile } : {}),
@@ -295,7 +299,8 @@ function explainPlanning(core: CoreView | null, steering: Steering) {
     ...(steering.branch !== undefined && { shares: explainBranches(core, steering, region) }),
     sites: annotateSites(core, ranking, { regionName: steering.region, candidateIds, latencies }),
     dropped: explainDropped(core, dropped, findPassedPool),
-    ...(plan && !isHidden(plannedId) && { destination: destinationAt(core, record!, region) }),
+    ...(plan &&
+      !isHidden(plannedId) && { destination: describeRegionDestination(core, record!, region) }),
   };
 }
 
@@ -310,11 +315,11 @@ function rankSites(core: CoreView, plannedId: string, regionName: Steering["regi
   const plan = record?.plans[region];
 
   const place = structure?.regions[region];
-  const absent = place && absentAt(place, strengths);
+  const absent = place && findAbsentGroups(place, strengths);
   const sites =
     structure === undefined || region < 0
       ? []
-      : explainSites(structure, region, seenStrengths(strengths, absent));
+      : explainSites(structure, region, applyAbsences(strengths, absent));
 
   // With scores, the order of the sites is a different one, and `plan.left` does not apply.
   const leftOutGroups =
@@ -363,7 +368,7 @@ function explainCandidates(
 interface SiteContext {
   readonly regionName: Steering["region"];
   readonly candidateIds: ReadonlySet<string>;
-  readonly latencies: ReturnType<typeof comparedLatencies>;
+  readonly latencies: ReturnType<typeof listComparedLatencies>;
 }
 
 /** Adds to each site its latency, whether it serves the client, and the reasons why it may not. */
@@ -416,7 +421,7 @@ function explainDropped(
 
 function describeHealth(core: CoreView, id: string): string {
   const { endpoints, verdicts } = core.planned;
-  const { byProbes, endpoints: probed, targets: probeTargets } = served(core);
+  const { byProbes, endpoints: probed, targets: probeTargets } = servingConfiguration(core);
   const verdict = verdicts[endpoints.at.get(id) ?? -1];
   if (verdict === undefined) return "unknown";
 
@@ -444,7 +449,8 @@ function findHealthFacts(core: CoreView, id: string): HealthFacts {
 
   const { status, reason, forced } = verdict;
   if (forced?.state === status) return { status, reason: forcedText(forced), decidedBy: "order" };
-  const isByProbes = forced === null && isProbed(served(core).targets.endpoints.get(id));
+  const isByProbes =
+    forced === null && isProbed(servingConfiguration(core).targets.endpoints.get(id));
   return { status, reason, ...(isByProbes && { decidedBy: "probes" }) };
 }
 
@@ -465,7 +471,7 @@ function explainBranches({ policies }: CoreView, { policy, branch }: Steering, r
   const isPicked = (id: string): boolean => `${branch}/`.startsWith(`${id}/`);
   const listBranches = (branches: readonly RegionBranch[] = []): ExplainedBranch[] =>
     branches.flatMap(({ id, share, state, plan }, i) => {
-      const partOf = (flag: number): number => partsOfBranches(branches, flag)[i]!;
+      const partOf = (flag: number): number => computeBranchParts(branches, flag)[i]!;
       const { V4, V6, OTHER } = endpointFlags;
       const parts = { partV4: partOf(V4), partV6: partOf(V6), partOther: partOf(OTHER) };
       const why = `${wayOfBranch(id)} ${BRANCH_WORDS[state]}${share === 0 ? ", as a standby" : ""}`;
@@ -485,13 +491,13 @@ function explainSharing(core: CoreView, id: string, region: number) {
   const sharing = record?.moved?.[record.structure.lineOf[region]!]?.get(region);
   if (record === undefined || sharing === undefined) return undefined;
 
-  const fullnessOf = createFullness(core);
+  const fullnessOf = createFullnessReader(core);
   const pops = sharing.shares.map(({ group, part }) => ({
     pop: planned.groups[group]!.pop!.id,
     part,
     ...fullnessOf(group),
   }));
-  return { by: sharedBy(record.plans[region]!.by ?? record.structure.policy), pops };
+  return { by: describeSharingMethod(record.plans[region]!.by ?? record.structure.policy), pops };
 }
 
 function describeSiteRank({ rank, distanceKm, standby, otherRow }: ExplainedSite): string {

@@ -6,12 +6,12 @@
 import { plainId } from "../../base/common/staged-id.ts";
 import type { ForcedStatus } from "../../state/documents/documents.ts";
 import type { ForcedState } from "../../steering/health/verdict.ts";
-import { forcedFor, forcedTable, subjectText } from "../../steering/planning/forced.ts";
-import { configuredSubjects } from "../../steering/planning/forced-order.ts";
-import { served } from "../../steering/planning/state.ts";
-import { periodsAt } from "../../steering/resource/periods.ts";
+import { buildForcedTable, findForcedState, subjectText } from "../../steering/planning/forced.ts";
+import { listConfiguredSubjects } from "../../steering/planning/forced-order.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
+import { createPeriodEvaluator } from "../../steering/resource/periods.ts";
 import type { DesiredState, Pool } from "../../steering/resource/types.ts";
-import { shownEndpoints } from "../../steering/rules/endpoints.ts";
+import { listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
 import type { CoreView } from "../core/state.ts";
 
 const NOT_ACTIVE = "not `active` now";
@@ -20,22 +20,22 @@ const NOT_ACTIVE = "not `active` now";
  * Lists the forced states of commands and of the configuration, sorted by subject. `states`
  * replaces those of commands.
  */
-export function forcedStatuses(
+export function listForcedStatuses(
   core: CoreView,
   states: readonly ForcedState[] = core.forced,
 ): readonly ForcedStatus[] {
-  const { desired, endpoints, drains } = served(core);
-  const table = forcedTable(desired, states, drains);
+  const { desired, endpoints, drains } = servingConfiguration(core);
+  const table = buildForcedTable(desired, states, drains);
   if (table.size === 0) return [];
 
-  const configured = new Set(configuredSubjects(desired).map(subjectText));
+  const configured = new Set(listConfiguredSubjects(desired).map(subjectText));
   const endpointCounts = new Map<ForcedState | null, number>();
-  for (const endpoint of shownEndpoints(endpoints)) {
-    const forced = forcedFor(table, endpoint);
+  for (const endpoint of listVisibleEndpoints(endpoints)) {
+    const forced = findForcedState(table, endpoint);
     // An address of a host name is not counted again if it has the state of its host endpoint.
     if (
       endpoint.parent !== undefined &&
-      forced === forcedFor(table, endpoints.endpoints[endpoint.parent]!)
+      forced === findForcedState(table, endpoints.endpoints[endpoint.parent]!)
     )
       continue;
     endpointCounts.set(forced, (endpointCounts.get(forced) ?? 0) + 1);
@@ -73,7 +73,7 @@ function findScheduledDrains(
   unixMs: number,
 ): ReadonlyMap<string, number | null> {
   const activeAgainAt = new Map<string, number | null>();
-  const periodOf = periodsAt(unixMs);
+  const periodOf = createPeriodEvaluator(unixMs);
   const check = (subject: string, { active, drain }: Pick<Pool, "active" | "drain">): void => {
     if (active === undefined || drain !== true) return;
     const { isActive, nextAt } = periodOf(active);

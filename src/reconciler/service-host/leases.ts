@@ -78,7 +78,7 @@ interface LeaseState<T> extends LeaseOptions<T> {
 export const SWEEP_MS = 60_000;
 const SWEPT_MAX = 20_000;
 
-export function leaseHost(host: Host): LeaseHost {
+export function createLeaseHost(host: Host): LeaseHost {
   const { cluster = null } = host.data.node;
   const { store, log, now } = host;
   return { store, log, now, isFollower: cluster !== null && "follow" in cluster };

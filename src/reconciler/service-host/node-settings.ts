@@ -64,7 +64,7 @@ export function createZoneKinds(): (zones: SortedList<Zone>) => ZoneKinds {
 }
 
 /** Creates a random cookie secret, for a process whose configuration names none. */
-export function chanceSecret(): Uint8Array {
+export function createRandomCookieSecret(): Uint8Array {
   return new Uint8Array(randomBytes(COOKIE_SECRET_SIZE));
 }
 
@@ -177,7 +177,7 @@ function encodeIdentity(text: string): Uint8Array {
   return new TextEncoder().encode(marked).slice(0, IDENTITY_SIZE_MAX);
 }
 
-export function otlpOf({
+export function buildOtlpSettings({
   otlp = null,
   name,
   logLevel,

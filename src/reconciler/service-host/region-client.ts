@@ -6,7 +6,7 @@
  */
 import { addressText } from "../../base/common/address.ts";
 import { continents, countries } from "../../base/common/countries.ts";
-import { largestNetwork, mapNamed, regionNames } from "../../serving/table/map-search.ts";
+import { findLargestNetwork, findMapById, regionNames } from "../../serving/table/map-search.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { SITE_REGION } from "../../steering/geo/location.ts";
 import { printPrefix } from "../../steering/geo/prefix.ts";
@@ -19,7 +19,7 @@ const SUBNET_BITS = { 4: 24, 6: 56 } as const;
  * Returns a resolver address and a subnet that are both in the region, because a policy may use
  * either. Returns null if the map has no network there. `known` gives the names of subdivisions.
  */
-export function clientIn(
+export function findClientInRegion(
   table: TableViews,
   root: number,
   mapId: string,
@@ -29,9 +29,13 @@ export function clientIn(
   // A resolver that no map locates is in the region of the server.
   if (text === SITE_REGION) return { client: "127.0.0.1", subnet: "" };
 
-  const map = mapNamed(table, root, mapId);
+  const map = findMapById(table, root, mapId);
   if (map === null) return null;
-  const network = largestNetwork(table, map, regionsMeant(regionNames(table, map), text, known));
+  const network = findLargestNetwork(
+    table,
+    map,
+    matchRegions(regionNames(table, map), text, known),
+  );
   if (network === null) return null;
 
   const length = Math.max(network.length, SUBNET_BITS[network.family]);
@@ -49,7 +53,7 @@ const normalizeName = (text: string): string =>
  * Returns the indexes in `names` of the regions that a text means: the place itself, or else its
  * parts.
  */
-export function regionsMeant(
+export function matchRegions(
   names: readonly string[],
   text: string,
   known: readonly Region[] = [],

@@ -16,7 +16,7 @@ import { version } from "../../base/system/version.ts";
 import { adoptPlans, type Publisher } from "../../runtime/dataplane/publisher.ts";
 import { type BuiltSteering, buildSteering } from "../../serving/table/build/build-steering.ts";
 import { equalDigests } from "../../serving/table/digest.ts";
-import { regionsOf } from "../../serving/table/map-regions.ts";
+import { readMapRegions } from "../../serving/table/map-regions.ts";
 import type { TableImage } from "../../serving/table/table-image.ts";
 import {
   decodeValueFile,
@@ -28,13 +28,13 @@ import type { Region } from "../../steering/geo/types.ts";
 import { VERDICT_UNPROBED } from "../../steering/health/verdict.ts";
 import { createSteeringCore } from "../../steering/planning/core.ts";
 import { planAll } from "../../steering/planning/plan.ts";
-import { plansOf } from "../../steering/planning/plan-contents.ts";
+import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
 import {
+  extractSteeringRules,
   RULE_PARTS,
   type SavedSteering,
   type SteeringCore,
-  served,
-  steeringRules,
+  servingConfiguration,
 } from "../../steering/planning/state.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { indexEndpoints } from "../../steering/rules/endpoints.ts";
@@ -50,7 +50,10 @@ interface SavedRules extends DesiredState {
 }
 
 /** Returns the rules that were saved with the table, as a list of one, or an empty list. */
-export function savedRules(stateFolder: string, report?: ReportUnreadable): readonly SavedRules[] {
+export function readSavedSteeringRules(
+  stateFolder: string,
+  report?: ReportUnreadable,
+): readonly SavedRules[] {
   return readRules(stateFolder, report).filter(({ isOfLastTable }) => isOfLastTable);
 }
 
@@ -71,7 +74,7 @@ function readRules(stateFolder: string, report?: ReportUnreadable): readonly Sav
  * Yields the configurations from which the table may have been made. Call it before `wanted` is
  * applied, because that replaces the last good configuration.
  */
-export function* statesOf(
+export function* listCandidateStates(
   wanted: DesiredState,
   stateFolder: string,
   configFile: string,
@@ -97,13 +100,13 @@ export function createRulesKeeper(core: () => SteeringCore, stateFolder: string)
   const differs = (state: DesiredState): boolean =>
     state.policies.length > 0 && RULE_PARTS.some((part) => state[part] !== savedState?.[part]);
   return {
-    isOutdated: () => savedState !== null && differs(served(core()).desired),
+    isOutdated: () => savedState !== null && differs(servingConfiguration(core()).desired),
     take() {
-      const state = served(core()).desired;
+      const state = servingConfiguration(core()).desired;
       return async () => {
         if (!differs(state)) return;
         const rules: SavedRules = {
-          ...steeringRules(state),
+          ...extractSteeringRules(state),
           isOfLastTable: true,
           release: version,
         };
@@ -137,7 +140,7 @@ export function adoptSteering(
     { ...core, desired: state, endpoints, verdicts },
     (map) => regions.get(map)!,
   );
-  return adoptPlans(publisher, plansOf(shape), built) ? { state, regions } : null;
+  return adoptPlans(publisher, buildPlansChange(shape), built) ? { state, regions } : null;
 }
 
 /** Finds the first of `states` that compiles to the steering of the table, or null if none does. */
@@ -152,7 +155,7 @@ export function findSteering(
 
     const regions = new Map<string, readonly Region[]>();
     for (const { id, ref } of maps) {
-      const list = regionsOf(views, ref);
+      const list = readMapRegions(views, ref);
       if (list === null) return null;
       // The table does not record how distances are measured.
       const isRouted = state.maps.find((map) => map.id === id)?.isRouted;

@@ -30,7 +30,7 @@ import type {
   ZoneStatus,
 } from "../../state/documents/documents.ts";
 import type { SurveyPart, SurveyQuestion } from "../../state/documents/survey.ts";
-import { type Symptoms, warned } from "../../state/documents/symptom.ts";
+import { type Symptoms, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import type { ServerReport } from "../../state/revision/served.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
 import type { ProberReport } from "../../steering/health/types.ts";
@@ -267,7 +267,8 @@ export function createServices(): Services {
     symptoms: () =>
       Promise.all(
         services.map(
-          async (service) => service.symptoms?.() ?? warned("other", service.warnings?.() ?? []),
+          async (service) =>
+            service.symptoms?.() ?? symptomsFromWarnings("other", service.warnings?.() ?? []),
         ),
       ),
     statusPart: () => Object.assign({}, ...services.map((service) => service.statusPart?.())),

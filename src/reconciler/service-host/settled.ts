@@ -13,12 +13,12 @@ import { listText } from "../../base/common/list-text.ts";
 import type { ReloadResult } from "../../state/documents/documents.ts";
 import { replacesSignatures } from "../../steering/resource/signing.ts";
 import { isCompiling } from "../core/publication.ts";
-import { errorsOfAll, isConfigurationInForce } from "../core/serving.ts";
-import { type CoreView, isAwaited, type ZoneRecord } from "../core/state.ts";
+import { isConfigurationInForce, listAllKnownErrors } from "../core/serving.ts";
+import { type CoreView, isAwaitingFirstTransfer, type ZoneRecord } from "../core/state.ts";
 import {
+  explainMissingKeys,
   faultLine,
   JOINING,
-  keylessLines,
   ONLY_SAVED,
   STILL_COMPILING,
 } from "../desired/unserved-text.ts";
@@ -27,7 +27,7 @@ import { listUnraisedSerials } from "../jobs/unraised-serials.ts";
 import type { EditReview } from "../live-review/edits.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
 import { type Configuration, NEEDS_RESTART, reloadAfterShortage } from "../reload/configuration.ts";
-import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
+import { findChangedMembers, hasLargeFolders } from "../reload/large-folders.ts";
 
 /** How long a command may take before the reply reports that it is still running. */
 export const ORDER_WAIT_MS = 30_000;
@@ -70,7 +70,7 @@ export async function reloadAll({
   const { core } = loop;
   const finishReport = review.beginReport();
 
-  const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
+  const members = hasLargeFolders(state.loaded) ? await findChangedMembers(state.loaded) : null;
   const isLoaded =
     configuration.reload(true, members) || (await reloadAfterShortage(configuration, true));
   // A running job may have read a file before or after its edit, so the files are checked again
@@ -106,7 +106,7 @@ export async function reloadAll({
     await waitUntil(() => isMerged() && isSettled(), { ms: MERGE_WAIT_MS });
 
   const errors = errorsOf([...faults, ...credentialFaults, ...listErrorsOfFiles(core)]);
-  const keyless = hasCluster ? [] : keylessLines(loop.signing.keys);
+  const keyless = hasCluster ? [] : explainMissingKeys(loop.signing.keys);
   const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
 
   const warnings = [
@@ -131,7 +131,7 @@ export async function reloadAll({
 
 /** Leaves out what no edit of the files can repair: zones of the API, and secondaries that wait for a transfer. */
 function listErrorsOfFiles(core: CoreView): Fault[] {
-  return errorsOfAll(
+  return listAllKnownErrors(
     core,
     (record) =>
       !record.zone.isFromApi && !awaitsFirstTransfer(core, record) && !hasOldSignatures(record),
@@ -139,7 +139,11 @@ function listErrorsOfFiles(core: CoreView): Fault[] {
 }
 
 function awaitsFirstTransfer(core: CoreView, { zone, faults, phase }: ZoneRecord): boolean {
-  return phase !== "expired" && faults.length > 0 && isAwaited(core, { apex: zone.apex, faults });
+  return (
+    phase !== "expired" &&
+    faults.length > 0 &&
+    isAwaitingFirstTransfer(core, { apex: zone.apex, faults })
+  );
 }
 
 function warnOfEmptySecondaries(core: CoreView): string[] {

@@ -7,7 +7,7 @@
 import { sameOctets } from "../../base/common/octets.ts";
 import type { ReceivedEdit } from "../../runtime/dataplane/transfer-link.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
-import { stampOf } from "../compile/zone.ts";
+import { readFileStamp } from "../compile/zone.ts";
 import type { TransferHandlers, TransferNotice } from "../desired/transfer.ts";
 import type { Loop } from "../jobs/loop.ts";
 import type { Host } from "./service.ts";
@@ -81,7 +81,7 @@ function isLoaded({ core, filesRead }: Loop, apex: string): boolean {
   const [read] = filesRead.zones.get(apex) ?? [];
   if (read === undefined || read.stamp === "") return false;
   const record = core.zones.get(apex);
-  return record?.phase === "loaded" && !record.compiling && read.stamp === stampOf(read.file);
+  return record?.phase === "loaded" && !record.compiling && read.stamp === readFileStamp(read.file);
 }
 
 /**

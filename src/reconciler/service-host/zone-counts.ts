@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Counts the zones by state, for the status, the metrics and the list of zones. */
 
-import { phaseOf } from "../core/serving.ts";
+import { getShownPhase } from "../core/serving.ts";
 import type { Loop } from "../jobs/loop.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { Loop } from "../jobs/loop.ts";
  * those that are still served from the saved table, because their files have not been published
  * since the start.
  */
-export function zoneCounts(loop: Loop) {
+export function countZonesByState(loop: Loop) {
   const { size, unsettled } = loop.core.zones;
   let served = size - unsettled.size;
   let stale = 0;
@@ -19,7 +19,7 @@ export function zoneCounts(loop: Loop) {
 
   const isHeld = !loop.core.hasStarted && loop.core.zones.compiling.size > 0;
   for (const zone of unsettled.values()) {
-    const phase = phaseOf(loop.core, zone);
+    const phase = getShownPhase(loop.core, zone);
     if (zone.inForce) served += 1;
     if (phase === "failed" || phase === "expired") failed += 1;
     if (phase === "stale") stale += 1;

@@ -5,7 +5,7 @@
  * each client queries one of the names, and under a wildcard an invented name.
  */
 import { hashLabel, mixHash } from "../../base/common/hash.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import type { Policy, SteeredName } from "../../steering/resource/types.ts";
 
 /** The number of names that are invented under a wildcard. */
@@ -20,11 +20,12 @@ export interface AskedName extends SteeredName {
 export function createIsByName(policies: readonly Policy[]): (policy: string) => boolean {
   if (!policies.some(({ picker }) => picker === "name")) return () => false;
   const byId = new Map(policies.map((policy) => [policy.id, policy]));
-  return (id) => [...reachOf(byId.get(id)!, byId).policies].some(({ picker }) => picker === "name");
+  return (id) =>
+    [...collectPolicyReach(byId.get(id)!, byId).policies].some(({ picker }) => picker === "name");
 }
 
 /** Returns the name that this client queries. It is the same in every trial. */
-export function ownerFor({ owner, among }: AskedName, client: Uint8Array | null): string {
+export function chooseQueriedName({ owner, among }: AskedName, client: Uint8Array | null): string {
   if (among === undefined || client === null) return owner;
   const hash = mixHash(hashLabel(0, client, 0, client.length));
   return among[hash % among.length]!.replace(/^\*\./, `name-${mixHash(hash) % WILDCARD_NAMES}.`);

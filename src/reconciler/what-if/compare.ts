@@ -11,8 +11,13 @@ import { SITE_REGION } from "../../steering/geo/location.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
 import type { SampleClient } from "./samples.ts";
 import { createSampleAsker } from "./shared-samples.ts";
-import { asksSite, type Trial } from "./trial.ts";
-import { answersOf, changedPart, moveTexts, placesOf } from "./trial-answers.ts";
+import { type Trial, usesServerLocation } from "./trial.ts";
+import {
+  createTrialAnswerer,
+  describeAnswerMove,
+  listAnswerPlaces,
+  measureAnswerChange,
+} from "./trial-answers.ts";
 
 /** The most moves that are listed. The rest are only counted. */
 const MOVES_MAX = 20;
@@ -148,7 +153,9 @@ function compareType(
   { names, owners, types, maps, clients }: Case,
   type: string,
 ) {
-  const answerers = trials.map((trial, i) => answersOf(trial, owners[0]!, names[i] ?? null, type));
+  const answerers = trials.map((trial, i) =>
+    createTrialAnswerer(trial, owners[0]!, names[i] ?? null, type),
+  );
   const shares = [new Map<string, number>(), new Map<string, number>()] as const;
   const scopes = [0, 0];
   const changes = new Map<number, WhatIfMove & { part: number; region: string }>();
@@ -166,10 +173,10 @@ function compareType(
 
     const [old, next] = [answers[0]!.parts, answers[1]!.parts];
     // Getting an answer of a further type, such as AAAA, is not a move.
-    const changed = old.length === 0 && !isMain ? 0 : changedPart(old, next);
+    const changed = old.length === 0 && !isMain ? 0 : measureAnswerChange(old, next);
     if (changed === 0) continue;
 
-    const [from, to] = moveTexts(old, next);
+    const [from, to] = describeAnswerMove(old, next);
     const { region } = answers[names[1] === null ? 0 : 1]!;
     const name = maps.at(-1)!.regions[region] ?? SITE_REGION;
     changes.set(client, { from: label(from), to, part: changed, region: name });
@@ -182,9 +189,9 @@ function compareType(
  * Returns null if the policy has no such resolvers.
  */
 function describeSitePops(trial: Trial, name: SteeredName | null): string | null {
-  if (name === null || !asksSite(trial, name)) return null;
-  const { parts } = answersOf(trial, name.owner, name, name.types[0]!)(null);
-  return placesOf(parts).join(", ") || "nobody";
+  if (name === null || !usesServerLocation(trial, name)) return null;
+  const { parts } = createTrialAnswerer(trial, name.owner, name, name.types[0]!)(null);
+  return listAnswerPlaces(parts).join(", ") || "nobody";
 }
 
 /** Shares by POP, and how full each is afterwards. */

@@ -5,7 +5,7 @@
  */
 
 import type { SteeredName } from "../../steering/resource/types.ts";
-import { capacityOf } from "../../steering/rules/sites.ts";
+import { findConfiguredCapacity } from "../../steering/rules/sites.ts";
 import type { SampleClient } from "./samples.ts";
 import { createSampleAsker } from "./shared-samples.ts";
 import type { Trial } from "./trial.ts";
@@ -14,7 +14,7 @@ import type { Trial } from "./trial.ts";
  * Returns the load of each endpoint. `load` is the total, which is divided equally among the names.
  * `isShared` reuses results between names (shared-samples.ts).
  */
-export function loadsOf(
+export function computeEndpointLoads(
   trial: Trial,
   queried: readonly { readonly name: SteeredName; readonly clients: readonly SampleClient[] }[],
   load: number,
@@ -42,7 +42,7 @@ export function loadsOf(
 export type Mix = Readonly<Record<string, number>>;
 
 /** `resources` is how much of each resource all clients together use at this load. */
-export function mixOf(load: number | null, resources: Mix = {}): Mix {
+export function computeResourceMix(load: number | null, resources: Mix = {}): Mix {
   return Object.fromEntries(
     Object.entries(resources).map(([name, total]) => [name, total / (load ?? 1)]),
   );
@@ -53,7 +53,7 @@ export function mixOf(load: number | null, resources: Mix = {}): Mix {
  * highest ratio over all resources, taking both the summed capacities of the endpoints and that of
  * the POP itself.
  */
-export function fullness(
+export function computePopFullness(
   { compiled }: Trial,
   loads: ReadonlyMap<string, number>,
   mix: Mix = {},
@@ -66,12 +66,14 @@ export function fullness(
     const sumLoads = (list: typeof popEndpoints): number =>
       list.reduce((total, { id }) => total + (loads.get(id) ?? 0), 0);
     const ratios = [[null, 1] as const, ...Object.entries(mix)].flatMap(([resource, perUnit]) => {
-      const limited = popEndpoints.filter(({ endpoint }) => capacityOf(endpoint, resource) > 0);
+      const limited = popEndpoints.filter(
+        ({ endpoint }) => findConfiguredCapacity(endpoint, resource) > 0,
+      );
       const capacity = limited.reduce(
-        (total, entry) => total + capacityOf(entry.endpoint, resource),
+        (total, entry) => total + findConfiguredCapacity(entry.endpoint, resource),
         0,
       );
-      const popCapacity = capacityOf(pop, resource);
+      const popCapacity = findConfiguredCapacity(pop, resource);
       return [
         ...(capacity === 0 ? [] : [(perUnit * sumLoads(limited)) / capacity]),
         ...(popCapacity === 0 ? [] : [(perUnit * sumLoads(popEndpoints)) / popCapacity]),

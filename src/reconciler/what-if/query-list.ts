@@ -7,8 +7,8 @@
  */
 import { textOf } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { capturedClients, isCapture } from "../../dns/formats/capture.ts";
-import { type Address, parseLogged, parsePrefix } from "../../steering/geo/prefix.ts";
+import { isCapture, readCapturedClients } from "../../dns/formats/capture.ts";
+import { type Address, parseLoggedAddress, parsePrefix } from "../../steering/geo/prefix.ts";
 import type { SampleClient } from "./samples.ts";
 
 /** Enough for ten million lines with counts. */
@@ -26,7 +26,7 @@ export function readQueryList(file: string): QueryList | { readonly error: strin
 
   if (isCapture(octets)) {
     const counter = createCounter();
-    for (const client of capturedClients(octets)) counter.add(client, 1);
+    for (const client of readCapturedClients(octets)) counter.add(client, 1);
     const clients = counter.clients();
     return clients.length === 0
       ? { error: `${file} is a packet capture without DNS queries over UDP` }
@@ -87,7 +87,7 @@ function parseCount(word: string | undefined): number | null {
 }
 
 function parseAddressOrPrefix(word: string): Address | null {
-  const address = parseLogged(word);
+  const address = parseLoggedAddress(word);
   if (address !== null || !word.includes("/")) return address;
   const prefix = parsePrefix(word);
   return typeof prefix === "string" ? null : prefix;

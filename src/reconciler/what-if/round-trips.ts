@@ -7,7 +7,7 @@ import { textOf } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import type { RoundTrips } from "../../state/documents/databases.ts";
-import { percentileOf, readMeasurements } from "../../steering/geo/latency.ts";
+import { computePercentile, readMeasurements } from "../../steering/geo/latency.ts";
 import { networkAround } from "../../steering/geo/resolvers.ts";
 import { LATENCY_SIZE_MAX } from "../compile/map.ts";
 import type { TrialAnswer } from "./trial-answers.ts";
@@ -44,7 +44,10 @@ export function readRoundTrips(file: string, pops: ReadonlySet<string>) {
     };
 
   const networks = Array.from(byNetwork.values(), ({ address, byPop }): MeasuredNetwork => {
-    return { address, ms: new Map([...byPop].map(([pop, ms]) => [pop, percentileOf(ms, 0.5)])) };
+    return {
+      address,
+      ms: new Map([...byPop].map(([pop, ms]) => [pop, computePercentile(ms, 0.5)])),
+    };
   });
   return {
     networks,

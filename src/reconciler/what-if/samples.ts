@@ -11,7 +11,7 @@
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { MapNetworks } from "../../serving/table/map-networks.ts";
 import { v4Octets } from "../../steering/geo/prefix.ts";
-import { usedLeaves } from "../../steering/geo/sizes.ts";
+import { createUsedLeafTest } from "../../steering/geo/sizes.ts";
 
 export interface SampleClient {
   /** 4 or 16 octets. */
@@ -54,7 +54,7 @@ export function sampleClients(
   maps: readonly MapNetworks[],
   count: number,
 ): readonly SampleClient[] {
-  const isUsed = usedLeaves(maps.map(({ leaves }) => leaves));
+  const isUsed = createUsedLeafTest(maps.map(({ leaves }) => leaves));
   const cells = new Map<number, Cell>();
   let usedCount = 0;
   walkRanges(maps, (_, size, key, leaves) => {

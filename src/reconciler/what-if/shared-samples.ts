@@ -8,8 +8,8 @@
  * So the clients of a region are evaluated only once for each distinct plan.
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
-import { rowsInForce, textOf } from "../../steering/planning/destinations.ts";
-import { namedBy } from "../../steering/resource/chain.ts";
+import { listRowsInForce, planToKey } from "../../steering/planning/destinations.ts";
+import { listReferencedPolicyIds } from "../../steering/resource/chain.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import type { SampleClient } from "./samples.ts";
@@ -51,7 +51,7 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
       return { cells: divideClients<T>(trials, question), byPlans: new Map() };
     });
     const rows = trials.map(({ compiled: { core } }, i) =>
-      rowsInForce(core.policies, core.policies.get(question.names[i]!.policy)!),
+      listRowsInForce(core.policies, core.policies.get(question.names[i]!.policy)!),
     );
     const numbers = rows.map(numberRows);
 
@@ -77,7 +77,12 @@ function describeQuestion(trials: readonly Trial[], { names, types }: Question):
   const sides = names.map((name, i) => {
     const trial = trials[i]!;
     const policy = name && trial.compiled.core.policies.get(name.policy)?.structure.policy;
-    if (!policy || policy.staged || namedBy(policy).length > 0 || trial.isByName(policy.id))
+    if (
+      !policy ||
+      policy.staged ||
+      listReferencedPolicyIds(policy).length > 0 ||
+      trial.isByName(policy.id)
+    )
       return null;
     // A zone with errors answers nothing.
     if (trial.select(name, null, types[0]) === null) return null;
@@ -113,7 +118,7 @@ function createRowNumbers() {
   const byRows = new WeakMap<object, { all: number; byRegion: readonly number[] }>();
   const lists = new Map<string, { all: number; byRegion: readonly number[] }>();
   const numberPlan = (plan: RegionPlan): number =>
-    getOrCompute(byText, `${plan.failed} ${textOf(plan)}`, () => byText.size);
+    getOrCompute(byText, `${plan.failed} ${planToKey(plan)}`, () => byText.size);
 
   return (rows: readonly RegionPlan[]) =>
     getOrCompute(byRows, rows, () => {

@@ -13,7 +13,7 @@ import type { WhatIfCase, WhatIfReport } from "../../state/documents/databases.t
 const NAMES_MAX = 3;
 const REGIONS_MAX = 4;
 
-export function whatIfText(report: WhatIfReport, colour: boolean): string {
+export function formatWhatIfReport(report: WhatIfReport, colour: boolean): string {
   const notes = [
     ...(report.warnings ?? []).map((line) => `warning: ${line}`),
     ...(report.skippedLines === 0

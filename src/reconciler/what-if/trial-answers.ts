@@ -27,13 +27,13 @@ export interface TrialAnswer {
  * Returns a function that gives a client's answer. `name` is the steering of the owner for this
  * type, or null if it has none.
  */
-export function answersOf(
+export function createTrialAnswerer(
   trial: Trial,
   owner: string,
   name: SteeredName | null,
   type: string,
 ): (client: Uint8Array | null) => TrialAnswer {
-  const source = name ?? plainAnswer(trial, owner, type);
+  const source = name ?? resolveUnsteeredName(trial, owner, type);
   if ("data" in source) {
     const parts = source.data.map((data) => ({ endpoint: null, pop: null, data }));
     const answer = { parts, scope: 0, region: 0 };
@@ -62,7 +62,7 @@ export function answersOf(
  * For a name without steering, returns its data, or the steered name that a CNAME or a wildcard
  * leads to.
  */
-export function plainAnswer(
+export function resolveUnsteeredName(
   trial: Trial,
   owner: string,
   type: string,
@@ -79,7 +79,10 @@ function formatEndpointData({ v4, v6, target, records = [] }: Endpoint, type: st
 }
 
 /** Returns the fraction of an answer that has changed, from 0 to 1. */
-export function changedPart(old: readonly AnswerPart[], next: readonly AnswerPart[]): number {
+export function measureAnswerChange(
+  old: readonly AnswerPart[],
+  next: readonly AnswerPart[],
+): number {
   const unchanged = old.filter((part) => next.some((other) => isSame(part, other))).length;
   const longerLength = Math.max(old.length, next.length);
   return longerLength === 0 ? 0 : 1 - unchanged / longerLength;
@@ -95,13 +98,13 @@ function isSame(a: AnswerPart, b: AnswerPart): boolean {
  * Describes both answers by their POPs. If these are equal it uses their endpoints, and failing
  * that their data.
  */
-export function moveTexts(
+export function describeAnswerMove(
   old: readonly AnswerPart[],
   next: readonly AnswerPart[],
 ): readonly [string, string] {
   const ids = (parts: readonly AnswerPart[]) => parts.map((part) => part.endpoint ?? part.data);
   const data = (parts: readonly AnswerPart[]) => parts.map((part) => part.data);
-  const texts = [placesOf, ids, data].map(
+  const texts = [listAnswerPlaces, ids, data].map(
     (describe) =>
       [describe(old).join(", ") || "nobody", describe(next).join(", ") || "nobody"] as const,
   );
@@ -109,6 +112,6 @@ export function moveTexts(
 }
 
 /** Lists the POPs of an answer, sorted. A record has no POP, so its data is listed instead. */
-export function placesOf(parts: readonly AnswerPart[]): readonly string[] {
+export function listAnswerPlaces(parts: readonly AnswerPart[]): readonly string[] {
   return [...new Set(parts.map(({ pop, data }) => pop ?? data))].sort();
 }

@@ -15,19 +15,19 @@ import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
 import { explain } from "../../serving/answer/explain.ts";
 import { createSelector, type Selection } from "../../serving/answer/select.ts";
-import { aliasOwners } from "../../serving/table/alias-nodes.ts";
-import { type MapNetworks, networksOf } from "../../serving/table/map-networks.ts";
+import { listAliasOwners } from "../../serving/table/alias-nodes.ts";
+import { type MapNetworks, readMapNetworks } from "../../serving/table/map-networks.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
-import { atSite, serverPlace } from "../../state/config/site.ts";
-import { byResource, type LoadFact } from "../../steering/health/load.ts";
+import { resolveServerPlace, withServerSite } from "../../state/config/site.ts";
+import { type LoadFact, mapResources } from "../../steering/health/load.ts";
 import type { ForcedState } from "../../steering/health/verdict.ts";
-import { configuredSubjects, findSubject } from "../../steering/planning/forced-order.ts";
+import { findSubject, listConfiguredSubjects } from "../../steering/planning/forced-order.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
-import { namesIn } from "../../steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
 import {
   type Compiled,
@@ -36,9 +36,9 @@ import {
   compileLoaded,
 } from "../offline/compiled.ts";
 import { createScorer } from "../offline/offline-strategies.ts";
-import { namesToBeSigned, type SigningZone } from "../offline/to-be-signed.ts";
-import { kernelOver } from "../service-host/explainer.ts";
-import { type AskedName, createIsByName, ownerFor } from "./asked-names.ts";
+import { createToBeSignedPredicate, type SigningZone } from "../offline/to-be-signed.ts";
+import { createIsolatedKernel } from "../service-host/explainer.ts";
+import { type AskedName, chooseQueriedName, createIsByName } from "./asked-names.ts";
 import type { SampleClient } from "./samples.ts";
 
 /**
@@ -163,7 +163,7 @@ function createTrial(compiled: Compiled, isStrict: boolean, homes?: readonly Sig
   };
 
   const select = createSelect(compiled, homes ?? loaded.state.zones);
-  const isToBeSigned = namesToBeSigned(homes ?? loaded.state.zones)!;
+  const isToBeSigned = createToBeSignedPredicate(homes ?? loaded.state.zones)!;
   return {
     compiled,
     select,
@@ -171,7 +171,10 @@ function createTrial(compiled: Compiled, isStrict: boolean, homes?: readonly Sig
     isByName: createIsByName(core.desired.policies),
     records: createRecords(compiled),
     names: loaded.state.zones
-      .flatMap(({ apex, steered }) => [...namesIn(steered), ...listAliasNames(compiled, apex)])
+      .flatMap(({ apex, steered }) => [
+        ...iterateSteeredNames(steered),
+        ...listAliasNames(compiled, apex),
+      ])
       .sort((a, b) => (a.owner < b.owner ? -1 : 1)),
     networks: createNetworks(compiled),
     async setScene(down, loads = new Map(), mix = {}) {
@@ -196,10 +199,10 @@ function createTrial(compiled: Compiled, isStrict: boolean, homes?: readonly Sig
       return loadRefusal ?? score();
     },
     setMoment(atMs, location) {
-      const place = location === undefined ? null : serverPlace(location, loaded.state.pops);
+      const place = location === undefined ? null : resolveServerPlace(location, loaded.state.pops);
       if (typeof place === "string") return place;
 
-      const placed = place === null ? loaded.state : atSite(loaded.state, place);
+      const placed = place === null ? loaded.state : withServerSite(loaded.state, place);
       const state = compiled.withAliases(applyPeriods(placed, atMs).state);
       compiled.feed({ kind: "configured", now, state, tableInForce: false });
       return null;
@@ -228,7 +231,7 @@ function createNetworks({ core, memory, publisher }: Compiled): Trial["networks"
     const entry = publisher.image.maps.find(({ id }) => id === map);
     if (entry === undefined) return null;
 
-    return getOrCompute(lists, entry, ({ ref }) => networksOf(memory.table, ref));
+    return getOrCompute(lists, entry, ({ ref }) => readMapNetworks(memory.table, ref));
   };
 }
 
@@ -237,7 +240,7 @@ function listAliasNames({ memory, core }: Compiled, apex: string): SteeredName[]
   // Hidden policies sort last, so the last id shows whether there are any.
   if (!isHidden(core.desired.policies.at(-1)?.id ?? "")) return [];
   const zone = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
-  const owners = zone?.aliases ? [...aliasOwners(memory.table, zone, zone.aliases)] : [];
+  const owners = zone?.aliases ? [...listAliasOwners(memory.table, zone, zone.aliases)] : [];
   return owners.map(({ owner, type, policy }) => ({ owner, types: [typeText(type)], policy }));
 }
 
@@ -256,7 +259,7 @@ function createLoadReports(
   return new Map(
     [...loads].flatMap(([id, load]) => {
       const source = byPool.get(id.split("/")[0]!);
-      const further = byResource(source?.resources, (_, name) =>
+      const further = mapResources(source?.resources, (_, name) =>
         mix[name] === undefined ? null : { load: load * mix[name], capacity: 0 },
       );
       return source === undefined ? [] : [[id, { load, capacity: 0, ...further }] as const];
@@ -272,17 +275,17 @@ function createSelect(
   { memory, loaded }: Compiled,
   zones: readonly SigningZone[],
 ): Trial["select"] {
-  const kernel = kernelOver(memory, loaded.node.udpPayloadSizeMax);
-  kernel.isToBeSigned = namesToBeSigned(zones);
+  const kernel = createIsolatedKernel(memory, loaded.node.udpPayloadSizeMax);
+  kernel.isToBeSigned = createToBeSignedPredicate(zones);
   const selector = createSelector(kernel);
   return (name, client, type = name.types[0]!) => {
     kernel.root = currentRoot(memory.control);
-    return selector(ownerFor(name, client), type, client);
+    return selector(chooseQueriedName(name, client), type, client);
   };
 }
 
 function createRecords({ memory, loaded }: Compiled): Trial["records"] {
-  const kernel = kernelOver(memory, loaded.node.udpPayloadSizeMax);
+  const kernel = createIsolatedKernel(memory, loaded.node.udpPayloadSizeMax);
   return (name, type) => {
     kernel.root = currentRoot(memory.control);
     const { reply } = explain(kernel, composeQuery({ name, type }), LOOPBACK, "tcp");
@@ -301,7 +304,7 @@ function createRecords({ memory, loaded }: Compiled): Trial["records"] {
 }
 
 function createDownStates({ loaded }: Compiled, down: readonly string[]): ForcedState[] | Refused {
-  const configured = configuredSubjects(loaded.state);
+  const configured = listConfiguredSubjects(loaded.state);
   const states: ForcedState[] = [];
   for (const text of down) {
     const subject = findSubject(text, configured);
@@ -316,6 +319,6 @@ function createDownStates({ loaded }: Compiled, down: readonly string[]): Forced
  * Whether the location of the server decides the answer for some clients of a name (`client:
  * site`).
  */
-export function asksSite({ compiled }: Trial, { policy }: SteeredName): boolean {
+export function usesServerLocation({ compiled }: Trial, { policy }: SteeredName): boolean {
   return indexById(compiled.core.desired.policies).get(policy)?.client === "site";
 }

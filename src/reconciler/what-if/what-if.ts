@@ -17,16 +17,21 @@ import { indexById } from "../../base/common/remembered.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { type Distrust } from "../../state/config/bounds.ts";
 import type { WhatIfReport } from "../../state/documents/databases.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
-import { lookupWarnings } from "../desired/stored-lookups.ts";
+import { pickLookupWarnings } from "../desired/stored-lookups.ts";
 import { type Case, createComparer, type Names, type Pair } from "./compare.ts";
-import { fullness, loadsOf, type Mix, mixOf } from "./fullness.ts";
+import {
+  computeEndpointLoads,
+  computePopFullness,
+  computeResourceMix,
+  type Mix,
+} from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";
 import { compareRoundTrips, type MeasuredNetwork, readRoundTrips } from "./round-trips.ts";
 import { createSampler } from "./samples.ts";
 import { type Refused, type Trial, type Tried, tryConfig } from "./trial.ts";
-import { answersOf, plainAnswer } from "./trial-answers.ts";
+import { createTrialAnswerer, resolveUnsteeredName } from "./trial-answers.ts";
 
 /** Two configurations that are to be compared. */
 export interface WhatIfRequest {
@@ -121,7 +126,7 @@ async function compareTried(
     const down = request.down.filter((subject) => trial.refuse(subject) === null);
     const result = await simulateOutage(
       trial,
-      (load) => loadsOf(trial, queried, load, isShared),
+      (load) => computeEndpointLoads(trial, queried, load, isShared),
       request,
       down,
     );
@@ -131,7 +136,7 @@ async function compareTried(
     popFullness = result.full;
   }
 
-  const { warnings: lookupLines = [] } = lookupWarnings([...before.faults, ...after.faults]);
+  const { warnings: lookupLines = [] } = pickLookupWarnings([...before.faults, ...after.faults]);
   const warnings = [...lookupLines, ...(trips?.warnings ?? [])];
   const compare = createComparer(trials, popFullness, isShared);
   return {
@@ -212,9 +217,9 @@ function compareCaseRoundTrips(
   const sides = trials.map((trial, i) => {
     const { policies, pools } = trial.compiled.core.desired;
     const byId = indexById(policies);
-    const used = reachOf(byId.get(names[i]!.policy)!, byId).pools;
+    const used = collectPolicyReach(byId.get(names[i]!.policy)!, byId).pools;
     const endpoints = pools.flatMap(({ id, endpoints }) => (used.has(id) ? endpoints : []));
-    const ask = answersOf(trial, owners[0]!, names[i]!, types[0]!);
+    const ask = createTrialAnswerer(trial, owners[0]!, names[i]!, types[0]!);
     return { ask, pops: new Set(endpoints.map(({ pop }) => pop)) };
   });
   return { roundTrips: compareRoundTrips(networks, sides) };
@@ -240,7 +245,9 @@ function findCases(trials: Pair<Trial>): readonly Names[] {
     };
     const describeSource = (type: string): string =>
       JSON.stringify(
-        findSteering(type).map((name, i) => name?.policy ?? plainAnswer(trials[i]!, owner, type)),
+        findSteering(type).map(
+          (name, i) => name?.policy ?? resolveUnsteeredName(trials[i]!, owner, type),
+        ),
       );
     // A type without any former answer is left out, because no client can lose it.
     const isNew = (type: string): boolean =>
@@ -272,12 +279,12 @@ async function simulateOutage(
   { load, resources }: WhatIfRequest,
   down: readonly string[],
 ): Promise<{ readonly full: ReadonlyMap<string, number> } | Refused> {
-  const mix = mixOf(load, resources);
+  const mix = computeResourceMix(load, resources);
   const refused = await trial.setScene([]);
   if (refused !== null) return refused;
 
   const loadsBeforeOutage = load === null ? undefined : divideLoad(load);
   const refusedInOutage = await trial.setScene(down, loadsBeforeOutage, mix);
   if (refusedInOutage !== null) return refusedInOutage;
-  return { full: load === null ? new Map() : fullness(trial, divideLoad(load), mix) };
+  return { full: load === null ? new Map() : computePopFullness(trial, divideLoad(load), mix) };
 }

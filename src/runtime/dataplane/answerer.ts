@@ -65,7 +65,7 @@ export function createAnswerer(
 ): TimedAnswerer {
   if (kind === "native") return createNativeAnswerer(memory, options);
 
-  inlineMore();
+  raiseInliningLimit();
   const kernel = createKernel(memory, options);
 
   const answerer: TimedAnswerer = {
@@ -100,7 +100,7 @@ export function createAnswerer(
  * small functions, and needs more than the default limit of 920 bytes of inlined bytecode per
  * function. Only that kernel sets the flag, because it slows the compilation of all other code.
  */
-export function inlineMore(): void {
+export function raiseInliningLimit(): void {
   setFlagsFromString("--max-inlined-bytecode-size-cumulative=4000");
 }
 

@@ -22,7 +22,7 @@ const NO_RIGHTS =
  * Returns a function that opens an ICMP socket. It returns a string if the addon or the permission
  * is missing, and an Error for other failures.
  */
-export function createIcmp(native: LoadedNative = loadNative()): OpenIcmp {
+export function createIcmpOpener(native: LoadedNative = loadNative()): OpenIcmp {
   return (family) => {
     if (native.addon === null) return `ICMP probes need the native addon, but ${native.reason}`;
 
@@ -38,7 +38,7 @@ export function createIcmp(native: LoadedNative = loadNative()): OpenIcmp {
 }
 
 /** Returns the reason why this process cannot send ICMP probes, or null if it can. */
-export function icmpObstacle(open = createIcmp()): string | null {
+export function findIcmpObstacle(open = createIcmpOpener()): string | null {
   const socket = open(4);
   if (typeof socket === "string") return socket;
   if (!(socket instanceof Error)) socket.close();

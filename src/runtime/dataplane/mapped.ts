@@ -56,7 +56,7 @@ type BpfMemory = Pick<SharedMemory, keyof MemoryMaps | "maps">;
  * Creates the memories that the BPF program shares, to be passed to `createMemory`. Returns a
  * message on failure.
  */
-export function createSeenMemory(addon: NativeAddon, tableMiB: number): BpfMemory | string {
+export function createBpfMemory(addon: NativeAddon, tableMiB: number): BpfMemory | string {
   const sizes = {
     table: tableMiB * MIB,
     plans: PLANS_MIB * MIB,

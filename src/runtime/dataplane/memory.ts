@@ -99,7 +99,7 @@ export function mapMemory(shared: SharedMemory): Memory {
   return {
     shared,
     table: tableViews(shared.table),
-    plans: new Int32Array(plans, 0, planRowsOf(plans) * PLAN_ROW_WORDS),
+    plans: new Int32Array(plans, 0, countPlanMemoryRows(plans) * PLAN_ROW_WORDS),
     control: new Int32Array(shared.control, 0, CONTROL_MEMORY_SIZE >> 2),
     settings: new Int32Array(shared.settings, 0, SETTINGS_SIZE >> 2),
     limits: new Int32Array(shared.limits, 0, LIMIT_MEMORY_WORDS),
@@ -109,7 +109,7 @@ export function mapMemory(shared: SharedMemory): Memory {
 }
 
 /** Returns the number of rows that fit in plan memory. */
-export function planRowsOf(plans: ArrayBufferLike): number {
+export function countPlanMemoryRows(plans: ArrayBufferLike): number {
   return Math.floor(plans.byteLength / PLAN_ROW_SIZE);
 }
 

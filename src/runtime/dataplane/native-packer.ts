@@ -12,7 +12,7 @@ import { LIMIT, MESSAGE_SLACK, type PackShard, SHARD } from "../../serving/trans
 import { loadCurrentNative } from "./native-sources.ts";
 
 /** Returns the addon's function that packs a shard into a message, or null without an addon. */
-export function nativePacker(): PackShard | null {
+export function loadNativePacker(): PackShard | null {
   const { addon } = loadCurrentNative();
   if (addon === null) return null;
 

@@ -10,13 +10,13 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { type LoadedNative, loadNative, type NativeAddon, refuse } from "./native.ts";
+import { type LoadedNative, loadNative, type NativeAddon, refuseAddon } from "./native.ts";
 
 /** A file next to the addon that records the inputs of the last build. */
 export const STAMP_NAME = ".inputs.json";
 
 /** Returns a digest of the addon's sources. Throws if `root` is not a checkout. */
-export function sourcesDigest(root: string): string {
+export function hashNativeSources(root: string): string {
   const hash = createHash("sha256");
   const hashFile = (path: string): void => {
     const content = readFileSync(join(root, path));
@@ -41,7 +41,7 @@ export function loadCurrentNative(): LoadedNative {
   const loaded = loadNative();
   const isChosen = (process.env["AZIMUTH_NATIVE"] ?? "") !== "";
   if (loaded.addon === null || isChosen || !isOutdated(loaded.file)) return loaded;
-  return refuse(`${loaded.file} was built from other sources: run npm run build:native`);
+  return refuseAddon(`${loaded.file} was built from other sources: run npm run build:native`);
 }
 
 let cachedNative: LoadedNative | undefined;
@@ -58,7 +58,7 @@ export function isOutdated(file: string): boolean {
   try {
     const stamp: unknown = JSON.parse(readFileSync(join(build, STAMP_NAME), "utf8"));
     const { sources } = stamp as { readonly sources?: string };
-    return sources !== undefined && sources !== sourcesDigest(join(build, "../.."));
+    return sources !== undefined && sources !== hashNativeSources(join(build, "../.."));
   } catch {
     return false;
   }

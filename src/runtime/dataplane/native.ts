@@ -263,12 +263,12 @@ export function loadNative(choice = process.env["AZIMUTH_NATIVE"] ?? ""): Loaded
   } catch (error) {
     // For example, it was built for another C library or processor, or the file is missing.
     const firstLine = (error as Error).message.split("\n")[0];
-    return refuse(`${file} cannot be loaded: ${firstLine}`);
+    return refuseAddon(`${file} cannot be loaded: ${firstLine}`);
   }
 }
 
 /** Builds the result for an addon that exists but cannot be used. */
-export function refuse(reason: string): LoadedNative {
+export function refuseAddon(reason: string): LoadedNative {
   return { addon: null, reason, isRefused: true };
 }
 
@@ -348,14 +348,14 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     typeof waitForRuns !== "function" ||
     typeof Xdp !== "function"
   ) {
-    return refuse(
+    return refuseAddon(
       `${file} is not the addon of this program, or it is too old: ${describeRemedy()}`,
     );
   }
 
   const fingerprint = layoutFingerprint();
   if (fingerprint !== FINGERPRINT) {
-    return refuse(`${file} was built for another version of the program: ${describeRemedy()}`);
+    return refuseAddon(`${file} was built for another version of the program: ${describeRemedy()}`);
   }
 
   return {

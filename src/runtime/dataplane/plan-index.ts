@@ -107,22 +107,22 @@ export function findTwinRegions({ tallies }: PolicyWithRule, contents: readonly 
  * Returns a function that maps a policy to the first one it was given with the same plans and rule.
  * Equal policies share both objects, so they are compared by identity.
  */
-export function createFirstEqual<Policy extends PolicyWithRule>() {
+export function createEqualPolicyFinder<Policy extends PolicyWithRule>() {
   const findRules = remembered((_: readonly RowContent[]) => new Map<PlanRule, Policy>());
   return (policy: Policy, contents: readonly RowContent[]): Policy =>
     getOrCompute(findRules(contents), policy.rule, () => policy);
 }
 
 /** A policy that uses shared rows, with its plan for each region. */
-export interface Sharer {
+export interface SharingPolicy {
   readonly run: PolicyWithRule;
   readonly rows: readonly RowContent[];
 }
 
 /** Returns the number of distinct rows that the policies need. */
-export function countSharedRows(policies: readonly Sharer[]): number {
+export function countSharedRows(policies: readonly SharingPolicy[]): number {
   const known: KnownRows = new Map();
-  const findFirstEqual = createFirstEqual();
+  const findFirstEqual = createEqualPolicyFinder();
   let count = 0;
   for (const { run: policy, rows: contents } of policies) {
     if (findFirstEqual(policy, contents) !== policy) continue;

@@ -22,25 +22,25 @@ import {
 import {
   createSharedRows,
   findSharedRows,
-  isIndex,
+  isRowIndex,
   type SharedRows,
 } from "../../serving/table/shared-rows.ts";
 import type { GroupContent, PlansChange, PolicyPlans } from "../../steering/planning/effect.ts";
-import { countPlanRows, isLarge } from "../../steering/resource/equal-policies.ts";
+import { countPlanRows, isLargeConfiguration } from "../../steering/resource/equal-policies.ts";
 import { isBranch, policyOfBranch } from "../../steering/resource/shares.ts";
 import { isFixed } from "../../steering/rules/bundles.ts";
 import { type PlanRule } from "../../steering/rules/row-values.ts";
-import { countSharedRows, type Sharer } from "./plan-index.ts";
+import { countSharedRows, type SharingPolicy } from "./plan-index.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
 import {
+  allocateTallyRun,
+  findPolicyTally,
   findTallyShape,
   releaseTallies,
   type TalliedPolicy,
   type Tallies,
   type TallyRun,
   type TallyShape,
-  tallyOf,
-  tallyRunFor,
 } from "./tallies.ts";
 
 /** Holds only plain values, so that it can be sent to the thread that writes the plans. */
@@ -111,8 +111,8 @@ export function allocatePlans(
 
   const numbers = steering?.policyIndex ?? numberPolicies(policies);
   const isShared =
-    adopted?.values().some(isIndex) ??
-    isLarge(
+    adopted?.values().some(isRowIndex) ??
+    isLargeConfiguration(
       policies.filter(({ hasTurns }) => !hasTurns),
       ({ rows }) => rows.length,
     );
@@ -129,7 +129,7 @@ export function allocatePlans(
     if (!isFixed(tallied)) talliedPolicies.push(tallied);
     if (isBranch(id)) policiesWithBranches.add(policyOfBranch(id));
   }
-  const tally = tallyRunFor(allocator.tallies, talliedPolicies, [
+  const tally = allocateTallyRun(allocator.tallies, talliedPolicies, [
     ...(steering?.popIndex.keys() ?? []),
   ]);
 
@@ -138,7 +138,7 @@ export function allocatePlans(
   const requestRows = ({ policy, rows, hasTurns, rule }: PolicyPlans): PolicyRows => ({
     row: adopted?.get(policy) ?? (isShared && !hasTurns ? PLAN_INDEX_BASE : 0),
     count: rows.length,
-    rule: findRule(rule, tallyOf(tally, policy)),
+    rule: findRule(rule, findPolicyTally(tally, policy)),
     tallies,
     numbers:
       policiesWithBranches.size > 0 && policiesWithBranches.has(policyOfBranch(policy))
@@ -192,11 +192,11 @@ export function placePolicies(
   // Rows can be kept only with the same groups: readers of the old table still use the old groups,
   // whose endpoints have other numbers.
   const mayKeep = wanted.groups === allocator.layout.groups && !allocator.layout.isAdopted;
-  const sharing: (Sharer & { readonly policy: string; readonly run: PolicyRows })[] = [];
+  const sharing: (SharingPolicy & { readonly policy: string; readonly run: PolicyRows })[] = [];
   for (const policyPlans of plans) {
     const { policy, rows } = policyPlans;
     const run = requestRows(policyPlans);
-    if (isIndex(run.row)) {
+    if (isRowIndex(run.row)) {
       sharing.push({ policy, run, rows });
       continue;
     }
@@ -234,7 +234,7 @@ function canKeepRows(
   runInForce: PolicyRows,
   { count, tallies, numbers, rule }: PolicyRows,
 ): boolean {
-  if (isIndex(runInForce.row) || runInForce.count !== count) return false;
+  if (isRowIndex(runInForce.row) || runInForce.count !== count) return false;
   // Rows with shares refer to other rows, and may not become plain ones in place (layout/plan.ts O4).
   if (runInForce.numbers !== null || numbers !== null) return false;
   return (runInForce.tallies === tallies || rule.tally === 0) && sameValue(runInForce.rule, rule);
@@ -251,13 +251,18 @@ export function omitTally(layout: PlanLayout): PlanLayout {
 /** Frees what was allocated for a layout that did not come into force. */
 export function releasePlans(allocator: Allocator, layout: PlanLayout): void {
   releaseTallies(allocator.tallies, layout.tally);
-  const inForce = new Set(runsOf(allocator.layout));
-  for (const run of runsOf(layout))
+  const inForce = new Set(listAllocatedRuns(allocator.layout));
+  for (const run of listAllocatedRuns(layout))
     if (!inForce.has(run)) releaseRows(allocator.plans, run.row, run.count);
 }
 
 /** Lists the runs of rows that were allocated for a layout. */
-export function runsOf({ groups, policies, shared, isAdopted }: PlanLayout): readonly RowRun[] {
+export function listAllocatedRuns({
+  groups,
+  policies,
+  shared,
+  isAdopted,
+}: PlanLayout): readonly RowRun[] {
   const taken = isAdopted ? [] : [...listOwnRuns(policies), ...(shared ? [shared] : [])];
   return [groups, ...taken].filter(({ count }) => count > 0);
 }
@@ -267,15 +272,15 @@ export function runsOf({ groups, policies, shared, isAdopted }: PlanLayout): rea
  * have their own rows.
  */
 const listOwnRuns = remembered((policies: PlanLayout["policies"]) =>
-  [...policies.values()].filter(({ row }) => !isIndex(row)),
+  [...policies.values()].filter(({ row }) => !isRowIndex(row)),
 );
 
 /** The first row of each policy, in the order of the table. */
-export function firstRows({ policies }: PlanLayout): number[] {
+export function listFirstRows({ policies }: PlanLayout): number[] {
   return [...policies.keys()].sort().map((id) => policies.get(id)!.row);
 }
 
-export function rowsOfGroup(form: GroupForm): number {
+export function countGroupRows(form: GroupForm): number {
   return Math.ceil(groupWords(form) / PLAN_ROW_WORDS);
 }
 
@@ -295,7 +300,7 @@ function allocateGroups(
   if (key === allocator.layout.groups.key) return allocator.layout.groups;
 
   const forms = members.map((groupMembers, i) => formGroup(groupMembers, groups[i]!.seed));
-  const sizes = forms.map(rowsOfGroup);
+  const sizes = forms.map(countGroupRows);
   const count = sizes.reduce((sum, size) => sum + size, 0);
 
   const row = count === 0 ? 0 : takeRows(allocator, count);

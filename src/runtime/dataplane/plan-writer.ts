@@ -17,7 +17,7 @@ import {
   type Plans,
   storePlan,
 } from "../../serving/table/plans.ts";
-import { appendRow, isIndex, type SharedRows } from "../../serving/table/shared-rows.ts";
+import { appendRow, isRowIndex, type SharedRows } from "../../serving/table/shared-rows.ts";
 import type {
   GroupChange,
   PlansChange,
@@ -25,14 +25,14 @@ import type {
   RowChange,
   RowContent,
 } from "../../steering/planning/effect.ts";
-import { answerRule } from "../../steering/planning/plan-contents.ts";
+import { buildAnswerRule } from "../../steering/planning/plan-contents.ts";
 import {
-  createFirstEqual,
+  createEqualPolicyFinder,
   createRowFinder,
   findTwinRegions,
   type KnownRows,
 } from "./plan-index.ts";
-import { type PlanLayout, type PolicyRows, rowsOfGroup } from "./plan-layout.ts";
+import { countGroupRows, type PlanLayout, type PolicyRows } from "./plan-layout.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
 import { regionTally } from "./tallies.ts";
 
@@ -76,7 +76,7 @@ export function putPlans(
     const run = layout.policies.get(policy)!;
     if (writer.written.get(policy) !== rows) writeRows(run, rows);
     // An index moves with each layout, so it is always rewritten.
-    if (!isIndex(run.row)) writer.written.set(policy, rows);
+    if (!isRowIndex(run.row)) writer.written.set(policy, rows);
   }
 }
 
@@ -108,7 +108,7 @@ function writeGroup(
 
   const row = layout.groups.rows[group]!;
   const changedWords = setGroup(plans.words, row * PLAN_ROW_WORDS, form, shares);
-  if (changedWords > 0) noteRows(unsaved, row, rowsOfGroup(form));
+  if (changedWords > 0) noteRows(unsaved, row, countGroupRows(form));
   return changedWords;
 }
 
@@ -128,7 +128,7 @@ function createRowWriter(writer: PlanWriter, isUnread = false): RowWriter {
   const { plans, layout, unsaved } = writer;
 
   return (run, rows, regions) => {
-    if (isIndex(run.row)) return writeIndex(run, rows, regions);
+    if (isRowIndex(run.row)) return writeIndex(run, rows, regions);
 
     // Many regions have the same plan (src/steering/rules/planner.ts).
     const encode = remembered((content: RowContent) => encodeRow(layout, run, content));
@@ -155,7 +155,7 @@ function createIndexWriter(
   { plans: { words }, layout, unsaved }: PlanWriter,
   isUnread: boolean,
 ): RowWriter {
-  const findFirstEqual = createFirstEqual<PolicyRows>();
+  const findFirstEqual = createEqualPolicyFinder<PolicyRows>();
   const octets = Buffer.from(words.buffer, words.byteOffset, words.byteLength);
 
   /**
@@ -218,7 +218,7 @@ function copyIndex(octets: Buffer, from: number, to: number, count: number): num
 }
 
 function encodeRow(layout: PlanLayout, run: PolicyRows, content: RowContent): EncodedPlan {
-  const ruleOverride = content.by && answerRule(content.by, content.branches !== undefined);
+  const ruleOverride = content.by && buildAnswerRule(content.by, content.branches !== undefined);
   return encodePlan(
     { ...run.rule, ...ruleOverride },
     resolveReferences(layout, run.numbers, content),

@@ -22,7 +22,7 @@ import type { Fault } from "../../base/common/faults.ts";
 import type { Epoch, Ref } from "../../base/common/units.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../base/layout/gen/control.ts";
 import { sha256 } from "../../base/system/digest.ts";
-import { type ArenaUse, arenaUse, createArena, reclaim } from "../../serving/table/arena.ts";
+import { type ArenaUse, arenaUse, createArena, reclaimExtents } from "../../serving/table/arena.ts";
 import type { BuiltSteering } from "../../serving/table/build/build-steering.ts";
 import { sharesRows } from "../../serving/table/image.ts";
 import { applyChange, retireAll, type TableChange } from "../../serving/table/patch.ts";
@@ -41,7 +41,7 @@ import {
   minObserved,
   publishRoot,
 } from "../../serving/table/publish.ts";
-import { isIndex, needsRenewal } from "../../serving/table/shared-rows.ts";
+import { isRowIndex, needsRenewal } from "../../serving/table/shared-rows.ts";
 import {
   createImage,
   liveRows,
@@ -52,19 +52,19 @@ import type { PlansChange, PolicyPlans } from "../../steering/planning/effect.ts
 import type { Memory } from "./memory.ts";
 import {
   allocatePlans,
-  firstRows,
+  listAllocatedRuns,
+  listFirstRows,
   NO_LAYOUT,
   type PlanLayout,
   placePolicies,
   releasePlans,
-  runsOf,
 } from "./plan-layout.ts";
 import { type PlanWriter, putPlans } from "./plan-writer.ts";
 import { createUnsaved, noteSegments } from "./saved/unsaved.ts";
 import { writeStale } from "./settings.ts";
 import { createTallies, reclaimTallies, replaceTallies, type Tallies } from "./tallies.ts";
 import {
-  changeTallies,
+  beginZoneTallyChange,
   createZoneTallies,
   reclaimZoneTallies,
   type ZoneTallies,
@@ -117,8 +117,8 @@ export function createPublisher(memory: Memory): Publisher {
 }
 
 /** Lists the plan rows and groups that the current table uses, or may use after the next change of plans. */
-export function planRuns({ layout, orphans }: Hold["rows"]): readonly RowRun[] {
-  return [...runsOf(layout), ...orphans];
+export function listRunsInUse({ layout, orphans }: Hold["rows"]): readonly RowRun[] {
+  return [...listAllocatedRuns(layout), ...orphans];
 }
 
 /** Pins the current table, for a reader that needs several turns of the event loop (U4). */
@@ -208,7 +208,7 @@ function publishLayout(
   const { control } = publisher.memory;
   const { plans, fill = (layout) => putPlans(publisher, layout, plans!), ...table } = change;
   const oldLayout = publisher.layout;
-  const planRows = newLayout === null ? {} : { planRows: firstRows(newLayout) };
+  const planRows = newLayout === null ? {} : { planRows: listFirstRows(newLayout) };
 
   // The header of the saved table records whether rows are shared. Only a full save can change that.
   if (planRows.planRows && sharesRows(planRows) !== sharesRows(publisher.image))
@@ -216,7 +216,7 @@ function publishLayout(
 
   // Write the new segments. Readers cannot reach them yet, so a refusal only has to free them (U3).
   const oldRoot = publisher.image.directory?.ref ?? 0;
-  const tallies = changeTallies(publisher.zoneTallies);
+  const tallies = beginZoneTallyChange(publisher.zoneTallies);
   const applied = applyChange(publisher.image, { ...table, ...planRows, tallies, digest: sha256 });
   if (applied.value === null) {
     tallies.undo();
@@ -237,8 +237,11 @@ function publishLayout(
   tallies.keep(epoch);
   publisher.steering = change.steering ?? publisher.steering;
   if (newLayout !== null) {
-    const kept = new Set(runsOf(newLayout));
-    const replaced = [...runsOf(oldLayout).filter((run) => !kept.has(run)), ...publisher.orphans];
+    const kept = new Set(listAllocatedRuns(newLayout));
+    const replaced = [
+      ...listAllocatedRuns(oldLayout).filter((run) => !kept.has(run)),
+      ...publisher.orphans,
+    ];
     publisher.heldRows = [...publisher.heldRows, ...replaced.map((run) => ({ run, epoch }))];
     retireUnheldRows(publisher);
     publisher.orphans = [];
@@ -257,7 +260,7 @@ function publishLayout(
 function retireUnheldRows(publisher: Publisher): void {
   if (publisher.heldRows.length === 0) return;
 
-  const held = new Set(publisher.holds.values().flatMap(({ rows }) => planRuns(rows)));
+  const held = new Set(publisher.holds.values().flatMap(({ rows }) => listRunsInUse(rows)));
   for (const { run, epoch } of publisher.heldRows)
     if (!held.has(run)) retireRows(publisher.plans, run.row, run.count, epoch);
   publisher.heldRows = publisher.heldRows.filter(({ run }) => held.has(run));
@@ -272,7 +275,7 @@ export function reclaimAll(publisher: Publisher): void {
 
   // A hold pins plan rows one by one (`heldRows`), but pins segments by its epoch, like a slow reader.
   for (const { epoch } of publisher.holds) if (epoch < oldestEpoch) oldestEpoch = epoch;
-  reclaim(publisher.image.arena, oldestEpoch);
+  reclaimExtents(publisher.image.arena, oldestEpoch);
   reclaimZoneTallies(publisher.zoneTallies, oldestEpoch);
 }
 
@@ -297,7 +300,7 @@ export function adoptPlans(
   // A row must never switch between groups and branches: a reader could take one for the other
   // (layout/plan.ts O4).
   const isSameKind = ({ policy, rows: contents }: PolicyPlans): boolean =>
-    isIndex(firstRowByPolicy.get(policy)!) ||
+    isRowIndex(firstRowByPolicy.get(policy)!) ||
     contents.every(({ branches }, region) => {
       const base = (firstRowByPolicy.get(policy)! + region) * PLAN_ROW_WORDS;
       return hasBranches(publisher.plans.words, base) === (branches !== undefined);

@@ -12,7 +12,7 @@ import { createLog } from "../telemetry/log.ts";
 import type { Labels } from "../telemetry/metrics.ts";
 import type { OtlpSettings, Span } from "../telemetry/otlp.ts";
 import { createOtlpSender } from "../telemetry/otlp-exporter.ts";
-import { contextIn } from "../telemetry/tracer.ts";
+import { createSpanContext } from "../telemetry/tracer.ts";
 import type { TimedSample } from "./timed-tap.ts";
 
 const TRANSPORTS: ReadonlyMap<number, string> = new Map(
@@ -20,11 +20,11 @@ const TRANSPORTS: ReadonlyMap<number, string> = new Map(
 );
 
 /** Returns a function that exports the spans of a sample over OTLP. */
-export function sendQuerySpans(settings: OtlpSettings): (sample: TimedSample) => void {
+export function createQuerySpanSender(settings: OtlpSettings): (sample: TimedSample) => void {
   const log = createLog({ thread: "spans", level: settings.logLevel ?? "info" });
   const { span } = createOtlpSender(settings, log);
   return (sample) => {
-    for (const querySpan of querySpans(sample)) span(querySpan);
+    for (const querySpan of buildQuerySpans(sample)) span(querySpan);
   };
 }
 
@@ -32,7 +32,7 @@ export function sendQuerySpans(settings: OtlpSettings): (sample: TimedSample) =>
  * Returns the span of the whole query, then those of its stages. Each stage begins where the
  * previous one ended.
  */
-export function querySpans(sample: TimedSample): readonly Span[] {
+export function buildQuerySpans(sample: TimedSample): readonly Span[] {
   const root = buildRootSpan(sample);
   const { beganAt, foundAt, pickedAt, sentAt, answer } = sample;
   const ends: readonly (readonly [string, number | null])[] = [
@@ -45,7 +45,7 @@ export function querySpans(sample: TimedSample): readonly Span[] {
   let startMs = sample.receivedAt;
   const stages = ends.flatMap(([name, endMs]): Span[] => {
     if (endMs === null) return [];
-    const context = { ...contextIn(root), parentSpanId: root.spanId, isServer: false };
+    const context = { ...createSpanContext(root), parentSpanId: root.spanId, isServer: false };
     const span = { ...context, name, startMs, endMs, attributes: {}, error: "" };
     startMs = endMs;
     return [span];
@@ -57,7 +57,7 @@ function buildRootSpan(sample: TimedSample): Span {
   const { answer, family, client, receivedAt, sentAt, transport } = sample;
   const rcode = answer === null ? "" : rcodeText(answer[3]! & 0xf);
   return {
-    ...contextIn(null),
+    ...createSpanContext(null),
     parentSpanId: "",
     name: "query",
     isServer: true,

@@ -7,7 +7,7 @@
  * the previous counts are reused. Rates are computed only on request, as the difference between the
  * counters and the oldest snapshot.
  */
-import { answersByRun, steeredAnswers, type Tallies, type TallyRun } from "./tallies.ts";
+import { answersByRun, countSteeredAnswers, type Tallies, type TallyRun } from "./tallies.ts";
 
 export interface PolicyRates {
   /** Number of the policy's regions. */
@@ -52,7 +52,7 @@ export function createRates(tallies: Tallies, readers: number): Rates {
   let previousRates: ReadonlyMap<string, PolicyRates> = new Map();
 
   const takeSnapshot = (at: number): Snapshot => {
-    const [steered, last] = [steeredAnswers(tallies, readers), snapshots.at(-1)];
+    const [steered, last] = [countSteeredAnswers(tallies, readers), snapshots.at(-1)];
     const counts = last?.steered === steered ? last.counts : answersByRun(tallies, readers);
     return { at, steered, counts };
   };
@@ -67,7 +67,7 @@ export function createRates(tallies: Tallies, readers: number): Rates {
     const last = snapshots.at(-1);
     if (last === undefined || now >= last.at + SNAPSHOT_INTERVAL_MS) {
       snapshots = [...snapshots, takeSnapshot(now)].slice(-SNAPSHOTS_MAX);
-    } else if (last.steered === 0 && steeredAnswers(tallies, readers) === 0) {
+    } else if (last.steered === 0 && countSteeredAnswers(tallies, readers) === 0) {
       // The time before the first query does not count.
       snapshots = [{ ...last, at: now }];
     }
@@ -80,7 +80,7 @@ export function createRates(tallies: Tallies, readers: number): Rates {
       const first = snapshots[0]!;
       if (now - first.at >= PREVIOUS_RATES_MS) previousRates = new Map();
 
-      const isKnown = now - first.at >= SPAN_MIN_MS || steeredAnswers(tallies, readers) === 0;
+      const isKnown = now - first.at >= SPAN_MIN_MS || countSteeredAnswers(tallies, readers) === 0;
       const rates = isKnown ? computeRates(run, first, takeSnapshot(now)) : new Map();
       for (const [id, policyRates] of previousRates) {
         if (run?.policies.get(id)?.regions === policyRates.regions) rates.set(id, policyRates);

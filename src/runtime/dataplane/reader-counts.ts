@@ -23,7 +23,7 @@ export interface Readers {
 }
 
 /** Lists all readers that have data-plane counters. */
-export function countingReaders(input: Readers): readonly ReaderInfo[] {
+export function listCountingReaders(input: Readers): readonly ReaderInfo[] {
   const { readers, transferReader, xdpReader } = input;
   return [
     ...readers,
@@ -34,11 +34,11 @@ export function countingReaders(input: Readers): readonly ReaderInfo[] {
 
 /** One more than the highest number of a reader with counters. */
 export function readersEnd(input: Readers): number {
-  return countingReaders(input).reduce((end, { reader }) => Math.max(end, reader + 1), 0);
+  return listCountingReaders(input).reduce((end, { reader }) => Math.max(end, reader + 1), 0);
 }
 
 /** Returns the queries that a reader has received over all transports. */
-export function queriesOf(memory: Memory, reader: number): number {
+export function countReaderQueries(memory: Memory, reader: number): number {
   const words = counterBlock(memory.shared, reader);
   const encrypted = words[COUNTER_QUERIES_TLS]! + words[COUNTER_QUERIES_HTTPS]!;
   return words[COUNTER_QUERIES_UDP]! + words[COUNTER_QUERIES_TCP]! + encrypted;
@@ -48,7 +48,7 @@ export function queriesOf(memory: Memory, reader: number): number {
  * For a metric with one label: returns a function that sums its counters over `readers`, for each
  * value of the label.
  */
-export function followMetric(
+export function createMetricReader(
   memory: Memory,
   readers: readonly number[],
   metric: string,
@@ -65,7 +65,7 @@ export function followMetric(
  * Sums the histograms of answer times over all threads: a count for each bound, and one for longer
  * times.
  */
-export function allAnswerTimes(memory: Memory, readers: readonly ReaderInfo[]): Float64Array {
+export function sumAnswerTimes(memory: Memory, readers: readonly ReaderInfo[]): Float64Array {
   const sums = new Float64Array(HISTOGRAM_WORDS - 1);
   for (const { reader } of readers) {
     const words = counterBlock(memory.shared, reader);

@@ -190,7 +190,7 @@ function createHeldRequests(onTimeout: (id: number) => void, onAdd: () => void):
 }
 
 /** Copies the request out of the slot at `slotOffset`. */
-export function questionOf(slab: TableViews, slotOffset: number): SlowQuestion {
+export function readSlowQuestion(slab: TableViews, slotOffset: number): SlowQuestion {
   const start = slotOffset + PACKET_SLOT_SIZE;
   const clientAt = slotOffset + PACKET_SLOT_CLIENT;
   return {
@@ -207,7 +207,7 @@ const WEYL_STEP = 0x9e3779b9 | 0;
 
 /**
  * Writes a request into the slot at offset 0, with `room` octets for the answer: the inverse of
- * `questionOf`. Returns the `randomState` for the next call.
+ * `readSlowQuestion`. Returns the `randomState` for the next call.
  */
 export function putQuestion(
   slab: TableViews,
@@ -231,7 +231,7 @@ export function putQuestion(
 }
 
 /** Creates an asker that sends each reply at once, as for UDP. */
-export function replyWith(send: (octets: Uint8Array) => void): SlowAsker {
+export function createDatagramAsker(send: (octets: Uint8Array) => void): SlowAsker {
   return {
     reply: (octets, _last, written) => {
       if (octets.length > 0) send(octets);

@@ -22,7 +22,7 @@ import { sameValue } from "../../base/common/same-value.ts";
 import type { Epoch } from "../../base/common/units.ts";
 import { COUNTER_STEERED, POLICY_TALLIES_AT } from "../../base/layout/gen/counters.ts";
 import { TALLIES_MAX, TALLY_WORD_BITS } from "../../base/layout/limits.ts";
-import { createSpace, giveRun, type Space, takeRun } from "../../serving/table/space.ts";
+import { createSpace, freeRun, type Space, takeRun } from "../../serving/table/space.ts";
 import type { AnswerCells } from "../../steering/planning/shares.ts";
 import { counterBlock, countReaders, type SharedMemory } from "./memory.ts";
 
@@ -105,7 +105,7 @@ export function createTallies(shared: SharedMemory): Tallies {
  * Returns the run in force if policies and POPs are unchanged, or else allocates a zeroed one.
  * Returns null if there is no room.
  */
-export function tallyRunFor(
+export function allocateTallyRun(
   tallies: Tallies,
   policies: readonly TalliedPolicy[],
   pops: readonly string[],
@@ -194,7 +194,7 @@ function chooseParts(policies: readonly TalliedPolicy[], runs: number): number {
  * Returns the tally that plans store for a policy: its first word, or with shared rows the run's
  * first word and the stride in the high bits. Returns 0 if the policy is not counted.
  */
-export function tallyOf(run: TallyRun | null, policy: string): number {
+export function findPolicyTally(run: TallyRun | null, policy: string): number {
   const place = run?.policies.get(run.others.has(policy) ? OTHER_POLICIES : policy);
   if (run === null || place === undefined) return 0;
   return run.first + (run.stride > 0 ? run.stride * 2 ** TALLY_WORD_BITS : place.at);
@@ -216,7 +216,7 @@ export function regionTally(
 /** Frees a run that never came into force, after a refused change. */
 export function releaseTallies(tallies: Tallies, run: TallyRun | null): void {
   if (run !== null && run !== tallies.present) {
-    giveRun(tallies.space, run.first, run.size);
+    freeRun(tallies.space, run.first, run.size);
   }
 }
 
@@ -242,7 +242,7 @@ export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
       );
       addAnswers(pastByPop, pop, answers);
     });
-    giveRun(tallies.space, run.first, run.size);
+    freeRun(tallies.space, run.first, run.size);
     return false;
   });
 
@@ -250,7 +250,7 @@ export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
 }
 
 function forgetDeleted({ past, pastByPop, present }: Tallies): void {
-  for (const policy of past.keys()) if (tallyOf(present, policy) === 0) past.delete(policy);
+  for (const policy of past.keys()) if (findPolicyTally(present, policy) === 0) past.delete(policy);
 
   const pops = new Set(present?.pops);
   for (const pop of pastByPop.keys()) {
@@ -266,7 +266,7 @@ function addAnswers(byPop: Map<string, number>, pop: string, answers: number): v
 /**
  * Returns the steered answers since the start. It reads one counter per reader, not the tallies.
  */
-export function steeredAnswers({ shared }: Tallies, readers: number): number {
+export function countSteeredAnswers({ shared }: Tallies, readers: number): number {
   let steered = 0;
   for (let reader = 0; reader < readers; reader += 1) {
     steered += counterBlock(shared, reader)[COUNTER_STEERED]!;
@@ -282,7 +282,7 @@ export function watchTallies(tallies: Tallies, readers: number): () => boolean {
   let last: { readonly steered: number; readonly run: TallyRun | null } | null = null;
   let hadChanged = false;
   return () => {
-    const steered = steeredAnswers(tallies, readers);
+    const steered = countSteeredAnswers(tallies, readers);
     const hasChanged = steered !== last?.steered || tallies.present !== last.run;
     const isDue = hasChanged || hadChanged;
     last = { steered, run: tallies.present };
@@ -295,7 +295,7 @@ export function watchTallies(tallies: Tallies, readers: number): () => boolean {
  * Sums the answers since the start by policy and POP, without pairs that have none. `readers` is
  * the number of readers.
  */
-export function answersByPop(tallies: Tallies, readers: number): readonly PopAnswers[] {
+export function sumAnswersByPolicyAndPop(tallies: Tallies, readers: number): readonly PopAnswers[] {
   const totals: Totals = new Map(tallies.past.entries().map(([id, byPop]) => [id, new Map(byPop)]));
   for (const run of listRuns(tallies)) {
     visitCounts(tallies, run, readers, (policy, pop, answers) =>

@@ -52,7 +52,7 @@ export function tapAnswerer(
     answer(slab, slotOffset) {
       if (!isDue()) return inner.answer(slab, slotOffset);
 
-      const request = keepRequest(slab, slotOffset);
+      const request = copySampledRequest(slab, slotOffset);
       const size = inner.answer(slab, slotOffset);
       onSample(withAnswer(request, slab, slotOffset));
       return size;
@@ -67,7 +67,7 @@ export function tapAnswerer(
 
       const requests = new Map<number, Request>();
       for (let slotOffset = first; slotOffset < first + count * stride; slotOffset += stride) {
-        if (isDue()) requests.set(slotOffset, keepRequest(slab, slotOffset));
+        if (isDue()) requests.set(slotOffset, copySampledRequest(slab, slotOffset));
       }
       inner.answerBatch(slab, first, stride, count);
       for (const [slotOffset, request] of requests) onSample(withAnswer(request, slab, slotOffset));
@@ -81,7 +81,7 @@ export function tapAnswerer(
 /**
  * Returns a function that sends a sample to the dnstap receiver, and counts it as sent or dropped.
  */
-export function sendDnstap(
+export function createDnstapSender(
   settings: DnstapSettings,
   counters: Float64Array,
 ): (sample: QuerySample) => void {
@@ -98,7 +98,7 @@ export function sendDnstap(
 export type Request = Omit<QuerySample, "answeredAt" | "answer">;
 
 /** Copies the request out of its slot, before the answer overwrites it. */
-export function keepRequest({ u8, u16, u32 }: TableViews, slotOffset: number): Request {
+export function copySampledRequest({ u8, u16, u32 }: TableViews, slotOffset: number): Request {
   const clientAt = slotOffset + slot.PACKET_SLOT_CLIENT;
   const start = slotOffset + slot.PACKET_SLOT_SIZE;
   return {

@@ -9,7 +9,7 @@
 import { STAGE_FOUND, STAGE_PICKED, STAGES } from "../../serving/answer/scratch.ts";
 import type { QuerySample } from "../telemetry/dnstap.ts";
 import type { Answerer, TimedAnswerer } from "./answerer.ts";
-import { keepRequest, unixMs, withAnswer } from "./tap.ts";
+import { copySampledRequest, unixMs, withAnswer } from "./tap.ts";
 
 /** All times are UNIX time in milliseconds, with fractions. */
 export interface TimedSample extends QuerySample {
@@ -46,7 +46,7 @@ export function timeAnswerer(
 
   const measure: Answerer["answer"] = (slab, slotOffset) => {
     untilSample = every;
-    const request = keepRequest(slab, slotOffset);
+    const request = copySampledRequest(slab, slotOffset);
     times.fill(0);
     const beganAt = unixMs();
     const size = answerTimed(slab, slotOffset, times);

@@ -32,7 +32,7 @@ import type { ChangeResult } from "../../state/documents/documents.ts";
 import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import type { Author } from "../../state/store/history-rows.ts";
 import type { FoundJournal } from "../../state/store/journal-rows.ts";
-import type { Made, Progress, Unserved } from "../../state/store/progress.ts";
+import type { Progress, StoredChange, Unserved } from "../../state/store/progress.ts";
 import type { Result, Transaction } from "../../state/store/transaction.ts";
 import type {
   Forwarding,
@@ -122,7 +122,7 @@ export type NotifiedZones = readonly (readonly [apex: string, serial: number | n
 export type StoreCall =
   | { readonly method: "confirm" }
   | { readonly method: "submit"; readonly transaction: Transaction }
-  | { readonly method: "served"; readonly change: Made };
+  | { readonly method: "served"; readonly change: StoredChange };
 
 export interface StoreReturns {
   readonly confirm: undefined;

@@ -53,7 +53,7 @@ export interface TallyChange extends TallySource {
   undo(): void;
 }
 
-export function changeTallies(tallies: ZoneTallies): TallyChange {
+export function beginZoneTallyChange(tallies: ZoneTallies): TallyChange {
   const taken = new Map<number, Uint8Array>();
   const released: number[] = [];
   return {

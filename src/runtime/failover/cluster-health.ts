@@ -7,14 +7,19 @@
 
 import { sameValue } from "../../base/common/same-value.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
-import { reportOf, targetList } from "../../steering/health/agree.ts";
-import { packLatencies, packLoads, regionsOf, statusesOf } from "../../steering/health/beliefs.ts";
+import { buildVantageReport, findTargetList } from "../../steering/health/agree.ts";
+import {
+  encodeRegionBeliefs,
+  encodeStatuses,
+  packLatencies,
+  packLoads,
+} from "../../steering/health/beliefs.ts";
 import type { Track } from "../../steering/health/track.ts";
 import { TrackChanges } from "../../steering/health/track-changes.ts";
 import type { TargetList, VantageReport } from "../../steering/health/types.ts";
 import type { SteeringEvent } from "../../steering/planning/event.ts";
 import { believedTracks } from "../../steering/planning/plan.ts";
-import { allProbeLatencies } from "../../steering/planning/probe-latencies.ts";
+import { listProbeLatencies } from "../../steering/planning/probe-latencies.ts";
 import type { SteeringCore } from "../../steering/planning/state.ts";
 import type { BeliefsReport, ClusterHealth, ClusterReport } from "../threads/messages.ts";
 
@@ -42,7 +47,11 @@ const pickSpeaksFor = ({ cluster }: Membership) =>
  * Converts health from the cluster to a steering event; null if it does not concern this server's
  * role.
  */
-export function eventOf(node: Membership, news: ClusterHealth, now: number): SteeringEvent | null {
+export function eventFromClusterHealth(
+  node: Membership,
+  news: ClusterHealth,
+  now: number,
+): SteeringEvent | null {
   const role = healthRole(node);
   if (news.kind === "vantages") {
     const vantages = news.vantages && { ...news.vantages, name: node.name, ...pickSpeaksFor(node) };
@@ -65,7 +74,7 @@ export function createHealthReporter(
   if (!node.cluster) return () => {};
 
   const reportBeliefs = createBeliefReporter(core, post);
-  const describeVantage = describeWhenChanged(reportOf);
+  const describeVantage = describeWhenChanged(buildVantageReport);
   let lastReport: VantageReport | null = null;
 
   return () => {
@@ -73,7 +82,7 @@ export function createHealthReporter(
     if (healthRole(node) !== "votes") return;
 
     const { probes: latencies } = core.measured;
-    const vantage = describeVantage(targetList(core.probed), core.tracks);
+    const vantage = describeVantage(findTargetList(core.probed), core.tracks);
     const report = { ...vantage, ...(latencies ? { latencies } : {}), ...pickSpeaksFor(node) };
     if (!sameValue(report, lastReport)) post({ kind: "vantage", report });
     lastReport = report;
@@ -103,17 +112,17 @@ export function createBeliefReporter(
 ): () => void {
   let lastReport: BeliefsReport | null = null;
   let ticks = 0;
-  const describeBelieved = describeWhenChanged(statusesOf);
+  const describeBelieved = describeWhenChanged(encodeStatuses);
 
   return () => {
     const { probed, loadTable, vantages, agreed, following } = core;
-    const list = targetList(probed);
+    const list = findTargetList(probed);
     const statuses = describeBelieved(list, believedTracks(core));
     const revision = following?.taken?.revision ?? 0;
     const doubted = following?.doubted.size ?? 0;
-    const regions = vantages === null ? undefined : regionsOf(list, core.places, agreed);
+    const regions = vantages === null ? undefined : encodeRegionBeliefs(list, core.places, agreed);
     // A follower gets latencies from the other servers, and reports none.
-    const latencies = following === null ? packLatencies(allProbeLatencies(core)) : undefined;
+    const latencies = following === null ? packLatencies(listProbeLatencies(core)) : undefined;
     const { digest } = list;
 
     ticks += 1;

@@ -16,15 +16,15 @@ import type { ProberReport } from "../../steering/health/types.ts";
 import { createSteeringCore, stepSteering } from "../../steering/planning/core.ts";
 import type { NoteEffect } from "../../steering/planning/effect.ts";
 import type { SteeringEvent } from "../../steering/planning/event.ts";
-import { probedHere } from "../../steering/planning/following.ts";
-import { plansOf } from "../../steering/planning/plan-contents.ts";
-import { type SteeringCore, steeringRules } from "../../steering/planning/state.ts";
+import { listLocalProbeTargets } from "../../steering/planning/following.ts";
+import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
+import { extractSteeringRules, type SteeringCore } from "../../steering/planning/state.ts";
 import { omitTally, type PlanLayout } from "../dataplane/plan-layout.ts";
 import { putPlans } from "../dataplane/plan-writer.ts";
 import { noteRows } from "../dataplane/saved/unsaved.ts";
 import type { ClusterHealth, ControlReport, FailoverChannel } from "../threads/messages.ts";
 import { awaitNews, type News, type Request } from "./channel.ts";
-import { eventOf, healthRole } from "./cluster-health.ts";
+import { eventFromClusterHealth, healthRole } from "./cluster-health.ts";
 import {
   createRunner,
   eventOfReport,
@@ -131,7 +131,7 @@ function acceptClusterHealth(link: Link, news: ClusterHealth): void {
     link.clusterNews.set(news.kind, news);
     return;
   }
-  const event = eventOf(node, news, now());
+  const event = eventFromClusterHealth(node, news, now());
   if (event !== null) onNotes(steer(link, event));
 }
 
@@ -263,13 +263,13 @@ function takeBack(link: Link): void {
   writer.unsaved.isAll = true;
 
   const healthEvents = [...link.clusterNews.values()].flatMap(
-    (health) => eventOf(node, health, now()) ?? [],
+    (health) => eventFromClusterHealth(node, health, now()) ?? [],
   );
   link.clusterNews.clear();
   for (const event of [...healthEvents, { kind: "tick", now: now() } as const]) replay(link, event);
-  if (probedHere(core).length > 0) post({ kind: "probes" });
+  if (listLocalProbeTargets(core).length > 0) post({ kind: "probes" });
   if (core.policies.size === 0) return;
-  putPlans(writer, writer.layout, plansOf(core));
+  putPlans(writer, writer.layout, buildPlansChange(core));
   onWritten(0);
 }
 
@@ -281,9 +281,9 @@ function withoutZones(core: SteeringCore): SteeringCore {
     createSteeringCore(),
     Object.fromEntries(names.map((name) => [name, core[name]])),
     {
-      desired: steeringRules(desired),
-      serving: serving && { ...serving, desired: steeringRules(serving.desired) },
-      saved: saved && { ...saved, state: steeringRules(saved.state) },
+      desired: extractSteeringRules(desired),
+      serving: serving && { ...serving, desired: extractSteeringRules(serving.desired) },
+      saved: saved && { ...saved, state: extractSteeringRules(saved.state) },
     },
   );
 }

@@ -10,8 +10,8 @@ import type { ProberReport, ProbeTarget } from "../../steering/health/types.ts";
 import { stepSteering } from "../../steering/planning/core.ts";
 import type { NoteEffect } from "../../steering/planning/effect.ts";
 import type { SteeringEvent } from "../../steering/planning/event.ts";
-import { probedHere } from "../../steering/planning/following.ts";
-import { plansOf } from "../../steering/planning/plan-contents.ts";
+import { listLocalProbeTargets } from "../../steering/planning/following.ts";
+import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
 import type { SteeringCore } from "../../steering/planning/state.ts";
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
 import { type PlanWriter, putPlans, writePlans } from "../dataplane/plan-writer.ts";
@@ -61,7 +61,7 @@ export function createRunner(options: RunnerOptions): Runner {
     step(event, layout) {
       const effects = stepSteering(core, event);
       // Writes the present plans, not the prepared ones: rows in use must not revert, even briefly.
-      if (layout !== undefined) putPlans(writer, layout, plansOf(core));
+      if (layout !== undefined) putPlans(writer, layout, buildPlansChange(core));
       for (const effect of effects) {
         if (effect.kind === "probe") sendTargets(effect.targets);
         else if (effect.kind === "write-plans")
@@ -74,7 +74,7 @@ export function createRunner(options: RunnerOptions): Runner {
     setProber(port) {
       releaseProber();
       prober = port.on("message", onProbes);
-      const targets = probedHere(core);
+      const targets = listLocalProbeTargets(core);
       if (targets.length > 0) sendTargets(targets);
     },
     releaseProber,

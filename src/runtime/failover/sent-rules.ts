@@ -6,8 +6,8 @@
  */
 
 import { alignRows } from "../../base/common/sorted-list.ts";
-import { RULE_PARTS, steeringRules } from "../../steering/planning/state.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { extractSteeringRules, RULE_PARTS } from "../../steering/planning/state.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import { reusePool } from "../../steering/resource/reuse-pool.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
@@ -16,7 +16,7 @@ type Part = (typeof RULE_PARTS)[number];
 export type SentRules = Omit<DesiredState, Part> & Record<Part, readonly (object | number)[]>;
 
 export function packRules(state: DesiredState, previous: DesiredState): SentRules {
-  const sent: SentRules = { loads: [], ...steeringRules(state) };
+  const sent: SentRules = { loads: [], ...extractSteeringRules(state) };
   for (const part of RULE_PARTS) {
     const list: readonly { readonly id: string }[] = state[part] ?? [];
     const oldIndexes = alignRows(previous[part] ?? [], list, ({ id }) => id);
@@ -38,6 +38,6 @@ export function unpackRules(sent: SentRules, previous: DesiredState): DesiredSta
   const { pools, ...others } = state as DesiredState;
   return {
     ...others,
-    pools: pools.map((pool) => reusePool(pool, resourceOf(previous.pools, pool.id))),
+    pools: pools.map((pool) => reusePool(pool, findResource(previous.pools, pool.id))),
   };
 }

@@ -7,10 +7,10 @@
 
 import type { MessagePort } from "node:worker_threads";
 import { nowMs } from "../../base/system/clock.ts";
-import { targetsToRemember } from "../../steering/planning/earlier.ts";
+import { listTargetsToRemember } from "../../steering/planning/earlier.ts";
 import type { SteeringEvent } from "../../steering/planning/event.ts";
-import { learnedBy } from "../../steering/planning/learned.ts";
-import { served } from "../../steering/planning/state.ts";
+import { snapshotLearned } from "../../steering/planning/learned.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { PlanWriter } from "../dataplane/plan-writer.ts";
 import { createUnsaved } from "../dataplane/saved/unsaved.ts";
 import type {
@@ -20,7 +20,7 @@ import type {
   KnownHealth,
 } from "../threads/messages.ts";
 import { type Handover, type Request, sendNews } from "./channel.ts";
-import { eventOf } from "./cluster-health.ts";
+import { eventFromClusterHealth } from "./cluster-health.ts";
 import { createRunner, eventOfReport, notBefore, TICK_MS } from "./runner.ts";
 import { unpackRules } from "./sent-rules.ts";
 
@@ -144,14 +144,18 @@ function startSteering(
       if (request.layout !== undefined) sendWritten(0);
       sendNews(channel, { kind: "done" });
     },
-    take: (news) => stepAndReport(eventOf(node, news, nowMs())),
+    take: (news) => stepAndReport(eventFromClusterHealth(node, news, nowMs())),
     stop() {
       clearInterval(timer);
       runner.releaseProber()?.close();
 
       const now = nowMs();
-      const recalled = { learned: learnedBy(core, now), ageMs: 0 };
-      return { earlier: targetsToRemember(core, now), recalled, delays: served(core).delays };
+      const recalled = { learned: snapshotLearned(core, now), ageMs: 0 };
+      return {
+        earlier: listTargetsToRemember(core, now),
+        recalled,
+        delays: servingConfiguration(core).delays,
+      };
     },
   };
 }

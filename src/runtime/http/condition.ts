@@ -24,7 +24,7 @@ export function digestTag(document: unknown): string {
 }
 
 /** Runs the handler of a route, after checking If-Match and If-None-Match. */
-export function handleIf(
+export function handleConditionalRequest(
   row: RouteRow,
   view: ControlView,
   request: RouteRequest,
@@ -60,7 +60,7 @@ async function handleTagged(
   };
 
   if (method === "GET" || ifMatch === undefined || ifMatch.trim() === "*") return handle();
-  const expectedTags = tagsIn(ifMatch);
+  const expectedTags = parseEntityTags(ifMatch);
   if (expectedTags === null) {
     return fieldReply("If-Match", 'If-Match must be an ETag, such as "7", or *.');
   }
@@ -81,7 +81,7 @@ async function handleTagged(
  * Returns null unless the header is a list of ETags. Weak ETags are returned too, but match
  * nothing.
  */
-export function tagsIn(ifMatch: string): readonly string[] | null {
+export function parseEntityTags(ifMatch: string): readonly string[] | null {
   const tags = ifMatch.match(/(?:W\/)?"[^"]*"/g) ?? [];
   return tags.length > 0 && /^[\s,]*$/.test(ifMatch.replaceAll(/(?:W\/)?"[^"]*"/g, ""))
     ? tags

@@ -11,7 +11,11 @@
 
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { includesRole } from "../../state/documents/roles.ts";
-import { rightsIn, type Target, type ZoneRights } from "../../steering/resource/rights.ts";
+import {
+  evaluateZoneRights,
+  type Target,
+  type ZoneRights,
+} from "../../steering/resource/rights.ts";
 import { problemReply, type Reply } from "./problem.ts";
 import type { RouteRequest } from "./route.ts";
 
@@ -23,7 +27,7 @@ const NONE: ZoneRights = { mayRead: false, mayManage: false, firstDenied: () => 
 function findZoneRights({ rights }: Pick<Holder, "rights">, zone: string): ZoneRights {
   if (rights === undefined) return ALL;
   const apex = nameFromText(zone);
-  return apex === null ? NONE : rightsIn(rights, apex);
+  return apex === null ? NONE : evaluateZoneRights(rights, apex);
 }
 
 export function mayRead(request: Pick<Holder, "rights">, zone: string): boolean {

@@ -28,20 +28,20 @@ function checksumLine(id: string, pkcs8: Uint8Array): string {
 }
 
 /** Returns the private key with this id, or an error message. A message never quotes the text. */
-export function privateKeyIn(text: string, id: string): Uint8Array | string {
+export function parsePrivateKeyFile(text: string, id: string): Uint8Array | string {
   const body = text.slice(text.indexOf(BEGIN) + BEGIN.length, text.indexOf(END));
   const pkcs8 = new Uint8Array(Buffer.from(body, "base64"));
   if (text.includes(checksumLine(id, pkcs8))) return pkcs8;
 
-  const pair = keyPairIn(text, id);
+  const pair = parseKeyPairFile(text, id);
   return typeof pair === "string" ? pair : pair.pkcs8;
 }
 
 /**
- * Like `privateKeyIn`, and also derives the public key. Without a `DNSKEY` line it gets the flags
+ * Like `parsePrivateKeyFile`, and also derives the public key. Without a `DNSKEY` line it gets the flags
  * of a KSK.
  */
-export function keyPairIn(text: string, id: string): KeyPair | string {
+export function parseKeyPairFile(text: string, id: string): KeyPair | string {
   let pkcs8: Uint8Array;
   try {
     pkcs8 = new Uint8Array(createPrivateKey(text).export({ type: "pkcs8", format: "der" }));

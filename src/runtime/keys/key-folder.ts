@@ -21,7 +21,7 @@ import { textOf } from "../../base/common/text.ts";
 import { readRegular, tryReadRegular } from "../../base/system/file.ts";
 import { makeFolder } from "../../base/system/folder.ts";
 import { syncFolderAsync, writeSynced } from "../../state/files/write-file.ts";
-import { keyFileText, keyPairIn, privateKeyIn } from "./key-file.ts";
+import { keyFileText, parseKeyPairFile, parsePrivateKeyFile } from "./key-file.ts";
 import type { KeyPair } from "./key-pair.ts";
 
 /** Below the state folder. */
@@ -78,12 +78,12 @@ export function zoneFolder(stateFolder: string, apex: string): string {
  * may name one.
  */
 export function readKey(stateFolder: string, apex: string, id: string): Uint8Array | Fault {
-  return readKeyFile(zoneFolder(stateFolder, apex), apex, id, privateKeyIn);
+  return readKeyFile(zoneFolder(stateFolder, apex), apex, id, parsePrivateKeyFile);
 }
 
 /** Like `readKey`, and also derives the public key, which takes longer. */
 export function readKeyPair(stateFolder: string, apex: string, id: string): KeyPair | Fault {
-  return readKeyFile(zoneFolder(stateFolder, apex), apex, id, keyPairIn);
+  return readKeyFile(zoneFolder(stateFolder, apex), apex, id, parseKeyPairFile);
 }
 
 function readKeyFile<T>(
@@ -115,7 +115,11 @@ function readKeyFile<T>(
 export async function writeKey(stateFolder: string, apex: string, pair: KeyPair): Promise<void> {
   await placeKey(stateFolder, apex, pair);
   await syncKeysFolder(stateFolder).catch((error) => {
-    throw unsaved(apex, join(zoneFolder(stateFolder, apex), `${pair.key.id}.pem`), error);
+    throw createUnsavedKeyError(
+      apex,
+      join(zoneFolder(stateFolder, apex), `${pair.key.id}.pem`),
+      error,
+    );
   });
 }
 
@@ -138,7 +142,7 @@ export async function placeKey(stateFolder: string, apex: string, pair: KeyPair)
     // Sync even if the file existed, because an earlier attempt may have failed at this step.
     await syncFolderAsync(folder);
   } catch (error) {
-    throw unsaved(apex, file, error);
+    throw createUnsavedKeyError(apex, file, error);
   }
 }
 
@@ -147,7 +151,7 @@ export async function syncKeysFolder(stateFolder: string): Promise<void> {
   for (const folder of [join(stateFolder, KEYS_FOLDER), stateFolder]) await syncFolderAsync(folder);
 }
 
-export function unsaved(apex: string, file: string, error: unknown): KeyError {
+export function createUnsavedKeyError(apex: string, file: string, error: unknown): KeyError {
   const detail = `a key of ${apex} cannot be saved: ${reasonOf(error)}. Make ${dirname(file)} writable, with free space`;
   return new KeyError(keyFault("DNSSEC_KEY_UNSAVED", file, detail));
 }
@@ -159,7 +163,8 @@ export async function retireKey(stateFolder: string, apex: string, id: string): 
   // A damaged file stays at the path that its fault reports, and never replaces an intact retired
   // copy.
   const octets = readRegular(file, FILE_SIZE_MAX);
-  if (typeof octets === "string" || typeof privateKeyIn(textOf(octets), id) === "string") return;
+  if (typeof octets === "string" || typeof parsePrivateKeyFile(textOf(octets), id) === "string")
+    return;
 
   makeFolder(join(folder, RETIRED), 0o700);
   await rename(file, join(folder, RETIRED, `${id}.pem`));

@@ -29,10 +29,10 @@ const REPLACES = /^replaces\s+([0-9a-f]{16})$/;
 /** Returns the secret, or an error message. A message never quotes the file. */
 export function readSecret(file: string): Secret | string {
   const octets = readRegular(file, FILE_SIZE_MAX);
-  return typeof octets === "string" ? octets : secretOf(textOf(octets));
+  return typeof octets === "string" ? octets : parseSigningSecret(textOf(octets));
 }
 
-export function secretOf(text: string): Secret | string {
+export function parseSigningSecret(text: string): Secret | string {
   const lines = text.split("\n").map((line) => line.trim());
   const [secret = "", ...otherLines] = lines.filter((line) => line !== "" && !line.startsWith("#"));
   if (secret.length < SECRET_LENGTH_MIN || REPLACES.test(secret)) {

@@ -16,7 +16,7 @@ import { PEM_SIZE_MAX, tls } from "./tls-files.ts";
  * Returns a caching function from file paths to a context, or to an error message. A `ca` of ""
  * means the system's authorities.
  */
-export function createAuthorities(): (
+export function createTlsContextCache(): (
   ca: string,
   certificate?: string,
   key?: string,
@@ -65,7 +65,7 @@ let cachedSystemAuthorities: { readonly ca?: string[] } | null = null;
  * ms.
  */
 export function systemAuthorities(): { readonly ca?: string[] } {
-  cachedSystemAuthorities ??= readSystem(tls());
+  cachedSystemAuthorities ??= readSystemAuthorities(tls());
   return cachedSystemAuthorities;
 }
 
@@ -73,7 +73,7 @@ export function systemAuthorities(): { readonly ca?: string[] } {
  * Node before 22.15, and 23 before 23.10, cannot list certificates. There only the bundled ones are
  * trusted.
  */
-export function readSystem({
+export function readSystemAuthorities({
   getCACertificates: list,
 }: Partial<Pick<ReturnType<typeof tls>, "getCACertificates">>): { readonly ca?: string[] } {
   // Many are in both, and a system may list each of its own twice.

@@ -76,7 +76,10 @@ const singleUse = new Set<string>();
  * Builds the route to one address of a remote. Returns a message if one of its TLS files cannot be
  * read.
  */
-export function routeTo({ source, tls }: Remote, address: ServerAddress): Route | string {
+export function buildConnectionRoute(
+  { source, tls }: Remote,
+  address: ServerAddress,
+): Route | string {
   const tlsFiles = tls && readTls(tls);
   if (typeof tlsFiles === "string") return tlsFiles;
 
@@ -101,7 +104,7 @@ function readTls({ hostname, ca, own }: NonNullable<Remote["tls"]>): RouteTls | 
  * Takes a connection from the pool: the most recently used one, so that spare ones expire. Its last
  * query had a different id from `id`, so a late message cannot be mistaken for the new answer.
  */
-export function takeKept({ key }: Route, id: number): Connection | null {
+export function takePooledConnection({ key }: Route, id: number): Connection | null {
   const entry = idleConnections.findLast(
     (candidate) =>
       candidate.connection.route.key === key &&
@@ -119,10 +122,10 @@ export function takeKept({ key }: Route, id: number): Connection | null {
  * Puts a connection into the pool after the query with this id has been answered completely. It
  * does not keep the thread alive.
  */
-export function keep(connection: Connection, id: number): void {
+export function poolConnection(connection: Connection, id: number): void {
   const { route, stream } = connection;
   if (singleUse.has(route.key) || stream.destroyed) {
-    reset(connection);
+    resetConnection(connection);
     return;
   }
 
@@ -133,7 +136,7 @@ export function keep(connection: Connection, id: number): void {
   };
   const discard = (): void => {
     remove();
-    reset(connection);
+    resetConnection(connection);
   };
   const timer = setTimeout(() => {
     remove();
@@ -146,10 +149,10 @@ export function keep(connection: Connection, id: number): void {
   if (idleConnections.push(entry) <= IDLE_MAX) return;
   const oldest = idleConnections[0]!;
   oldest.remove();
-  reset(oldest.connection);
+  resetConnection(oldest.connection);
 }
 
-export function reset({ stream, tcp }: Connection): void {
+export function resetConnection({ stream, tcp }: Connection): void {
   if (!tcp.destroyed) resetSocket(tcp, stream);
   stream.destroy();
 }
@@ -158,19 +161,19 @@ export function reset({ stream, tcp }: Connection): void {
  * Stops reusing connections to a server that answers only the first query on each, but leaves it
  * open.
  */
-export function useOnce({ key }: Route): void {
+export function disableConnectionReuse({ key }: Route): void {
   if (singleUse.has(key)) return;
   singleUse.add(key);
   setTimeout(() => singleUse.delete(key), SINGLE_USE_MS).unref();
 
   for (const entry of idleConnections.filter(({ connection }) => connection.route.key === key)) {
     entry.remove();
-    reset(entry.connection);
+    resetConnection(entry.connection);
   }
 }
 
 /** Opens a connection. Resolves when it can be written to, or to an error message. */
-export function open(
+export function openServerConnection(
   route: Route,
   connectMs: number,
   signal: AbortSignal | undefined,
@@ -196,7 +199,7 @@ export function open(
       clearTimeout(timer);
       signal?.removeEventListener("abort", onAbort);
       stream.off("error", onError).on("error", () => {});
-      if (reason !== null) reset(connection);
+      if (reason !== null) resetConnection(connection);
       resolve(reason ?? connection);
     };
     const onAbort = (): void => finish("the request was cancelled");

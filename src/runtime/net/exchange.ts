@@ -17,7 +17,15 @@ import { get16 } from "../../dns/protocol/sink.ts";
 import { createVerifier, signRequest, type TsigKey } from "../../dns/protocol/tsig.ts";
 import { createFramer, pushChunk } from "../../serving/answer/stream.ts";
 import type { Remote } from "../../steering/resource/types.ts";
-import { type Connection, keep, open, reset, routeTo, takeKept, useOnce } from "./connections.ts";
+import {
+  buildConnectionRoute,
+  type Connection,
+  disableConnectionReuse,
+  openServerConnection,
+  poolConnection,
+  resetConnection,
+  takePooledConnection,
+} from "./connections.ts";
 import { tsigCrypto } from "./tsig.ts";
 
 /** A server, with the TSIG key for queries to it. */
@@ -96,18 +104,18 @@ export async function exchange(
 
   for (const address of remote.addresses) {
     if (signal?.aborted) return CANCELLED;
-    const route = routeTo(remote, address);
+    const route = buildConnectionRoute(remote, address);
     if (typeof route === "string") return failed(`${address.host}: ${route}`);
 
     // Try a pooled connection first. If it delivers any of the answer, its outcome is final.
-    const kept = server.needsNewConnection ? null : takeKept(route, get16(query, 0));
+    const kept = server.needsNewConnection ? null : takePooledConnection(route, get16(query, 0));
     const pooledOutcome = kept && (await queryOnConnection(kept, request, true));
     if (pooledOutcome !== null && pooledOutcome.waitedMs !== null) {
       return pooledOutcome.failure?.kind === "closed" ? CUT_SHORT : pooledOutcome.failure;
     }
 
     if (signal?.aborted) return CANCELLED;
-    const opened = await open(route, deadlines.connectMs, signal);
+    const opened = await openServerConnection(route, deadlines.connectMs, signal);
     if (typeof opened === "string") {
       reasons.push(`${address.host}: ${opened}`);
       continue;
@@ -117,7 +125,7 @@ export async function exchange(
     // A server that is silent on a reused connection, but quick on a new one, takes one query per
     // connection.
     const isPrompt = waitedMs !== null && waitedMs < deadlines.connectMs;
-    if (pooledOutcome?.failure?.kind === "silent" && isPrompt) useOnce(route);
+    if (pooledOutcome?.failure?.kind === "silent" && isPrompt) disableConnectionReuse(route);
     return failure;
   }
   return failed(reasons.join("; "));
@@ -146,8 +154,8 @@ function queryOnConnection(
       clearTimeout(totalTimer);
       stream.off("data", onData).off("close", onClose);
       signal?.removeEventListener("abort", onAbort);
-      if (isClean) keep(connection, id);
-      else reset(connection);
+      if (isClean) poolConnection(connection, id);
+      else resetConnection(connection);
       resolve({ failure, waitedMs });
     };
 

@@ -17,7 +17,7 @@ const SECRET_SIZE_MAX = 8192;
  * Returns a caching reader of token files. While the new content of a file is not a token, the last
  * good one stays in use.
  */
-export function createTokens(readFile = readToken): (file: string) => string | Error {
+export function createTokenCache(readFile = readToken): (file: string) => string | Error {
   const cache = new Map<string, { readonly stamp: string; readonly token: string | Error }>();
   return (file) => {
     const stamp = readFileStamp(file);
@@ -36,7 +36,7 @@ export function createTokens(readFile = readToken): (file: string) => string | E
  * Returns a caching reader of the secret headers of probes. It never falls back to an old value,
  * because endpoints that refuse that would all be taken out of service.
  */
-export function createSecrets(): (secret: SecretHeader) => string | Error {
+export function createSecretHeaderCache(): (secret: SecretHeader) => string | Error {
   const cache = new Map<string, { readonly stamp: string; readonly value: string }>();
   return (secret) => {
     const key = `${secret.isToken} ${secret.file}`;

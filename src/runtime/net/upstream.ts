@@ -30,12 +30,12 @@ import {
 } from "../../dns/protocol/message.ts";
 import {
   type Breaker,
-  choose,
+  chooseUpstreams,
   createBreaker,
   noteAnswer,
   noteFailure,
 } from "../../serving/forward/breaker.ts";
-import { mismatch, truncatedHead } from "../../serving/forward/reply.ts";
+import { findReplyMismatch, readTruncatedHead } from "../../serving/forward/reply.ts";
 import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import { askUdp } from "./ask-udp.ts";
@@ -197,7 +197,7 @@ async function askOnce(
   const accepts = (reply: Uint8Array): boolean => {
     const message = readMessage(reply);
     const rejection = isMessage(message)
-      ? (mismatch(message, id, query) ??
+      ? (findReplyMismatch(message, id, query) ??
         findSubnetMismatch(message, subnet) ??
         acceptCookie(message, ednsState))
       : `malformed: ${message.error}`;
@@ -208,10 +208,10 @@ async function askOnce(
 
   let isTruncated = false;
   const acceptsDatagram = (reply: Uint8Array): boolean => {
-    const head = truncatedHead(reply);
+    const head = readTruncatedHead(reply);
     // A truncated reply only triggers TCP, so it needs neither a cookie nor a question.
     const isBare = head?.qr === true && head.id === id && head.questions.length === 0;
-    isTruncated = isBare || (head !== null && mismatch(head, id, query) === null);
+    isTruncated = isBare || (head !== null && findReplyMismatch(head, id, query) === null);
     return isTruncated || accepts(reply);
   };
 
@@ -277,7 +277,7 @@ export function firstAnswer(
   upstreams: readonly Upstream[],
   query: UpstreamQuery,
 ): Promise<Message | null> {
-  const { order, trial } = choose(upstreams, monotonicMs());
+  const { order, trial } = chooseUpstreams(upstreams, monotonicMs());
   const untried = [...order];
   let running = 0;
   let isDone = false;

@@ -92,7 +92,7 @@ export const quoted = (text: string): string =>
  * Converts the name of a zone or key to its id in paths, which escapes special characters: `=2F`
  * for a slash.
  */
-export function idOf(name: string): string {
+export function nameToPowerDnsId(name: string): string {
   if (name === ".") return "=2E";
   const hex = (character: string): string => character.charCodeAt(0).toString(16).toUpperCase();
   return name.replaceAll(/[^A-Za-z0-9.-]/g, (character) => `=${hex(character)}`);

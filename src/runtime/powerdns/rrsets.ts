@@ -7,7 +7,10 @@ import { isMetaType, Type, typeNumber } from "../../dns/protocol/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/protocol/names.ts";
 import { canonicalRdata } from "../../dns/protocol/rdata.ts";
 import { TTL_MAX } from "../../dns/zone/records.ts";
-import { type DynamicRecord, readDynamic } from "../../steering/translate/octodns/dynamic.ts";
+import {
+  type DynamicRecord,
+  parseDynamicRecord,
+} from "../../steering/translate/octodns/dynamic.ts";
 import { readContent } from "./content.ts";
 import {
   countAt,
@@ -213,7 +216,7 @@ function readDynamicRecord(
   isDisabled: boolean,
   path: string,
 ): Records {
-  const dynamic = readDynamic(content);
+  const dynamic = parseDynamicRecord(content);
   if (typeof dynamic === "string") throw new Refusal(`${path}.content: ${dynamic}`);
   if (isDisabled) return { ttl, contents: [], disabled: [content], rdatas: [] };
   return { ttl, contents: [content], disabled: [], rdatas: [], dynamic };

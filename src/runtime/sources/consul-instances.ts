@@ -7,8 +7,14 @@ import * as z from "zod";
 import type { Target } from "../../steering/discovery/types.ts";
 import type { ConsulLookup } from "../../steering/resource/listings.ts";
 import { quoted } from "./http.ts";
-import { listOf, type Mapping, mapping, shaped } from "./shapes.ts";
-import { checkCount, joinLocations, locationOf, pickLabels, prefixedLabels } from "./targets.ts";
+import { listOf, type Mapping, mapping, requireShape } from "./shapes.ts";
+import {
+  checkTargetCount,
+  joinLocations,
+  parseTargetLocation,
+  pickLabels,
+  prefixedLabels,
+} from "./targets.ts";
 
 const instance = z.object({
   Node: z.object({
@@ -44,9 +50,9 @@ export interface Instances {
 /** Anybody may register an instance, so one without an address is only left out with a warning. */
 export function readInstances(value: unknown, lookup: ConsulLookup): Instances {
   if (!Array.isArray(value)) throw new Error("the reply is not a list of instances");
-  checkCount(value.length);
+  checkTargetCount(value.length);
 
-  const allInstances = shaped(instances, value);
+  const allInstances = requireShape(instances, value);
   const scale = chooseWeightScale(allInstances);
   const targets: Target[] = [];
   const skippedIds: string[] = [];
@@ -106,7 +112,9 @@ function locateInstance({ Node, Service }: Instance, tag: string) {
     }
   }
 
-  const location = joinLocations(addresses.flatMap((address) => locationOf(address.Address) ?? []));
+  const location = joinLocations(
+    addresses.flatMap((address) => parseTargetLocation(address.Address) ?? []),
+  );
   const port = addresses[0]?.Port || Service.Port || 0;
   return location && { ...location, ...(port > 0 && port <= 65_535 && { port }) };
 }

@@ -14,9 +14,9 @@ import * as z from "zod";
 import type { Source } from "../../steering/discovery/types.ts";
 import type { ConsulLookup } from "../../steering/resource/listings.ts";
 import { type Instances, readInstances } from "./consul-instances.ts";
-import { credentialsOf, exchange, quoted, readJson, readRefusal } from "./http.ts";
+import { exchange, loadSourceCredentials, quoted, readJson, readRefusal } from "./http.ts";
 import { RefusalError, repeat } from "./repeat.ts";
-import { listOf, shaped } from "./shapes.ts";
+import { listOf, requireShape } from "./shapes.ts";
 
 /**
  * The pause between two requests. Every change sends the whole list, so a longer list gets a longer
@@ -71,7 +71,7 @@ function buildRequest(
     if (value !== "") url.searchParams.append(name, value);
   }
 
-  const { secureContext, token } = credentialsOf(lookup);
+  const { secureContext, token } = loadSourceCredentials(lookup);
   const headers = { ...(token !== "" && { "x-consul-token": token }) };
   return { url, headers, secureContext, signal, timeoutMs: lookup.timeoutMs };
 }
@@ -145,7 +145,7 @@ async function checkRights(lookup: ConsulLookup, isFiltered: boolean, signal: Ab
   const request = buildRequest(lookup, "internal/acl/authorize", [], signal);
   await exchange({ ...request, method: "POST", body }, async (response) => {
     if (response.statusCode !== 200) return;
-    if (shaped(decisions, await readJson(response)).some((decision) => !decision.Allow))
+    if (requireShape(decisions, await readJson(response)).some((decision) => !decision.Allow))
       throw denied;
   });
 }

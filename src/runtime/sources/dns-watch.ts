@@ -67,7 +67,7 @@ const RECENT_NXDOMAIN =
  * Updates `records` with an answer. Returns the answer, or an error message if the query failed or
  * NXDOMAIN is too recent.
  */
-export function believe(
+export function acceptDnsAnswer(
   records: Records,
   answer: Answered | string,
   now: number,

@@ -24,7 +24,7 @@ import { parseYaml } from "../../state/config/yaml.ts";
 import type { Sink, Source, Target } from "../../steering/discovery/types.ts";
 import type { FileLookup } from "../../steering/resource/listings.ts";
 import { DOCUMENT_SIZE_MAX, parseJson, ShapeError } from "./shapes.ts";
-import { targetsOfGroups } from "./target-groups.ts";
+import { parseTargetGroups } from "./target-groups.ts";
 
 /** Events within this time cause a single scan. */
 const GATHER_MS = 50;
@@ -192,7 +192,7 @@ function readTargets(name: string, labels: readonly string[]): Omit<Reading, "st
   let value: unknown;
   try {
     value = parseJson(text);
-    return { targets: targetsOfGroups(value, labels), isComplete: true };
+    return { targets: parseTargetGroups(value, labels), isComplete: true };
   } catch (error) {
     if (value === undefined && !/\.json$/i.test(name)) return readYaml(name, octets, labels);
     return { error: `${name}: ${reasonOf(error)}` };
@@ -213,7 +213,7 @@ function readYaml(name: string, octets: Uint8Array, labels: readonly string[]) {
   }
 
   try {
-    return { targets: targetsOfGroups(value, labels) };
+    return { targets: parseTargetGroups(value, labels) };
   } catch (error) {
     const line = error instanceof ShapeError ? `:${placeOf(error.path).line}` : "";
     return { error: `${name}${line}: ${reasonOf(error)}` };

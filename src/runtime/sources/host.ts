@@ -14,7 +14,7 @@ import type { ClientSubnet } from "../../dns/protocol/message.ts";
 import type { HostLookup, LookupFacts, Source, Target } from "../../steering/discovery/types.ts";
 import type { Answered, Resolve } from "../net/resolver.ts";
 import {
-  believe,
+  acceptDnsAnswer,
   type DnsWorld,
   type Records,
   type Round,
@@ -74,7 +74,7 @@ export function createHostSource(world: DnsWorld): Source<HostLookup> {
 export const watchHost = createHostSource(realWorld);
 
 function applyAnswer(family: Family, received: Answered | string, now: number): void {
-  const answer = believe(family.records, received, now);
+  const answer = acceptDnsAnswer(family.records, received, now);
   family.failure = typeof answer === "string" ? answer : null;
   family.isDoubted = family.failure !== null && typeof received !== "string";
   if (typeof answer === "string") return;

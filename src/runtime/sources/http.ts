@@ -6,9 +6,9 @@
 import type { IncomingMessage } from "node:http";
 import { textOf } from "../../base/common/text.ts";
 import type { HttpSettings } from "../../steering/resource/listings.ts";
-import { createAuthorities } from "../net/authorities.ts";
+import { createTlsContextCache } from "../net/authorities.ts";
 import { type HttpRequest, readBody, sendRequest } from "../net/http-client.ts";
-import { createTokens } from "../net/token-file.ts";
+import { createTokenCache } from "../net/token-file.ts";
 import { DOCUMENT_SIZE_MAX, parseJson } from "./shapes.ts";
 
 const ERROR_SIZE_MAX = 16_384;
@@ -96,21 +96,21 @@ export function quoted(text: string): string {
     .trim();
 }
 
-const loadTlsContext = createAuthorities();
-const loadToken = createTokens();
+const loadTlsContext = createTlsContextCache();
+const loadToken = createTokenCache();
 
 /**
  * Loads the TLS context and token from the files that the settings name. Throws if one is unusable.
  */
-export function credentialsOf({ url, ca, certificate, keyFile, tokenFile }: HttpSettings) {
+export function loadSourceCredentials({ url, ca, certificate, keyFile, tokenFile }: HttpSettings) {
   const secureContext = url.startsWith("https:")
     ? loadTlsContext(ca, certificate, keyFile)
     : undefined;
   if (typeof secureContext === "string") throw new Error(secureContext);
-  return { secureContext, token: tokenFile === "" ? "" : tokenOf(tokenFile) };
+  return { secureContext, token: tokenFile === "" ? "" : requireFileToken(tokenFile) };
 }
 
-export function tokenOf(file: string): string {
+export function requireFileToken(file: string): string {
   const token = loadToken(file);
   if (typeof token !== "string") throw new Error(`${file}: ${token.message}`);
   return token;

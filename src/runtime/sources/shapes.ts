@@ -70,7 +70,7 @@ export class ShapeError extends Error {
 }
 
 /** Returns the value as parsed by `schema`, or throws a ShapeError for the first issue. */
-export function shaped<T>(schema: z.ZodType<T>, value: unknown): T {
+export function requireShape<T>(schema: z.ZodType<T>, value: unknown): T {
   const { data, error } = schema.safeParse(value);
   if (error === undefined) return data;
   const issue = error.issues[0]!;

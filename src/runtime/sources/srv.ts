@@ -12,7 +12,7 @@ import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import { get16 } from "../../dns/protocol/sink.ts";
 import type { Source, Target } from "../../steering/discovery/types.ts";
 import type { SrvLookup } from "../../steering/resource/listings.ts";
-import { believe, type DnsWorld, realWorld, recordsFrom, watchDns } from "./dns-watch.ts";
+import { acceptDnsAnswer, type DnsWorld, realWorld, recordsFrom, watchDns } from "./dns-watch.ts";
 
 interface Service {
   readonly priority: number;
@@ -25,7 +25,11 @@ export function createSrvSource(world: DnsWorld): Source<SrvLookup> {
   return ({ name, pattern }, sink, signal, context) => {
     const records = recordsFrom(context.last);
     watchDns(world, context, sink, signal, async (resolve) => {
-      const answer = believe(records, await resolve({ name, type: Type.SRV, signal }), world.now());
+      const answer = acceptDnsAnswer(
+        records,
+        await resolve({ name, type: Type.SRV, signal }),
+        world.now(),
+      );
       if (typeof answer === "string")
         return { targets: null, facts: {}, failure: answer, timing: [] };
 

@@ -6,8 +6,8 @@
  */
 import * as z from "zod";
 import type { Target } from "../../steering/discovery/types.ts";
-import { listOf, mapping, ShapeError, shaped } from "./shapes.ts";
-import { checkCount, locationOf, locationText, pickLabels } from "./targets.ts";
+import { listOf, mapping, requireShape, ShapeError } from "./shapes.ts";
+import { checkTargetCount, locationText, parseTargetLocation, pickLabels } from "./targets.ts";
 
 const KEYS = ["targets", "labels"];
 
@@ -23,11 +23,14 @@ const groups = listOf(
 );
 
 /** Throws for an invalid list. A target that is listed twice gets the labels of its first group. */
-export function targetsOfGroups(value: unknown, labelNames: readonly string[]): readonly Target[] {
+export function parseTargetGroups(
+  value: unknown,
+  labelNames: readonly string[],
+): readonly Target[] {
   if (!Array.isArray(value)) throw new Error("expected a list of groups with targets and labels");
 
   const targetsById = new Map<string, Target>();
-  for (const [i, group] of shaped(groups, value).entries()) {
+  for (const [i, group] of requireShape(groups, value).entries()) {
     const labels = pickLabels(labelNames, group.labels);
     for (const [targetIndex, text] of group.targets.entries()) {
       const target = parseTarget(text.trim());
@@ -38,7 +41,7 @@ export function targetsOfGroups(value: unknown, labelNames: readonly string[]): 
         );
       }
       if (!targetsById.has(target.id)) targetsById.set(target.id, { ...target, ...labels });
-      checkCount(targetsById.size);
+      checkTargetCount(targetsById.size);
     }
   }
   return [...targetsById.values()];
@@ -48,7 +51,7 @@ function parseTarget(text: string): Target | null {
   // An IPv6 address without brackets does not match, and has no port.
   const [, inBrackets, plain, digits] =
     /^(?:\[([\da-f.]*:[\da-f.:]+)\]|([^:]+))(?::(\d+))?$/i.exec(text) ?? [];
-  const location = locationOf(inBrackets ?? plain ?? text);
+  const location = parseTargetLocation(inBrackets ?? plain ?? text);
   if (location === null) return null;
 
   const name = locationText(location);

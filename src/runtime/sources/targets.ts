@@ -16,7 +16,7 @@ const LABEL_SIZE_MAX = 255;
 export type Location = Pick<Target, "v4" | "v6" | "host">;
 
 /** Parses an address or a host name into its canonical form; null if the text is neither. */
-export function locationOf(text: string): Location | null {
+export function parseTargetLocation(text: string): Location | null {
   const octets = addressFromText(text);
   if (octets !== null) return { [octets.length === 4 ? "v4" : "v6"]: addressText(octets) };
   const host = text.length > 255 ? null : asciiHost(text);
@@ -73,6 +73,6 @@ export function prefixedLabels(
   return Object.fromEntries(Object.entries(labels).map(([name, value]) => [prefix + name, value]));
 }
 
-export function checkCount(count: number): void {
+export function checkTargetCount(count: number): void {
   if (count > ENDPOINTS_MAX) throw new Error(`more than ${ENDPOINTS_MAX} targets`);
 }

@@ -6,9 +6,9 @@
 import type { IncomingMessage } from "node:http";
 import type { Source, Target } from "../../steering/discovery/types.ts";
 import type { UrlLookup } from "../../steering/resource/listings.ts";
-import { credentialsOf, exchange, readJson } from "./http.ts";
+import { exchange, loadSourceCredentials, readJson } from "./http.ts";
 import { RefusalError, repeat } from "./repeat.ts";
-import { targetsOfGroups } from "./target-groups.ts";
+import { parseTargetGroups } from "./target-groups.ts";
 
 const REDIRECTS_MAX = 3;
 const REDIRECTS: ReadonlySet<number | undefined> = new Set([301, 302, 303, 307, 308]);
@@ -39,7 +39,7 @@ export const watchUrl: Source<UrlLookup> = (lookup, sink, signal) => {
 
 /** Returns `lastList` itself if the server reports it as unchanged. */
 async function fetchList(lookup: UrlLookup, lastList: List | null, signal: AbortSignal) {
-  const { secureContext, token } = credentialsOf(lookup);
+  const { secureContext, token } = loadSourceCredentials(lookup);
   const headers = {
     "x-prometheus-refresh-interval-seconds": String(lookup.intervalMs / 1000),
     ...(token !== "" && { authorization: `${lookup.tokenScheme} ${token}` }),
@@ -58,7 +58,7 @@ async function fetchList(lookup: UrlLookup, lastList: List | null, signal: Abort
       );
     }
     return {
-      targets: targetsOfGroups(await readJson(response), lookup.labels),
+      targets: parseTargetGroups(await readJson(response), lookup.labels),
       etag: headers.etag,
     };
   };

@@ -12,7 +12,7 @@
 
 export type Group = "pop" | "code" | "type";
 
-export const keyOf = (group: Group, name: string): string => `${group}:${name}`;
+export const breakdownKey = (group: Group, name: string): string => `${group}:${name}`;
 export const OTHER_POPS = "other-pops";
 export const COLUMNS_MAX = 512;
 
@@ -62,7 +62,7 @@ export function addRow(
 }
 
 function findOrAddColumn({ columns, rowsMax, times }: Breakdown, key: string): Float32Array {
-  const isPop = key.startsWith(keyOf("pop", ""));
+  const isPop = key.startsWith(breakdownKey("pop", ""));
   const columnKey = isPop && !columns.has(key) && columns.size >= COLUMNS_MAX ? OTHER_POPS : key;
   let column = columns.get(columnKey);
   if (column === undefined) {
@@ -83,8 +83,8 @@ export function withRow(breakdown: Breakdown, atMs: number, rates: ReadonlyMap<s
 }
 
 /** Lists the columns of a group that have traffic in `rows`, largest first. */
-export function ranked({ columns }: Breakdown, group: Group, rows: readonly number[]) {
-  const prefix = keyOf(group, "");
+export function rankColumns({ columns }: Breakdown, group: Group, rows: readonly number[]) {
+  const prefix = breakdownKey(group, "");
   return [...columns]
     .filter(([key]) => key.startsWith(prefix))
     .map(([key, column]) => {
@@ -106,7 +106,7 @@ export function largestPops(
   wanted = "",
 ) {
   const others = breakdown.columns.get(OTHER_POPS)?.slice() ?? new Float32Array(breakdown.rowsMax);
-  const pops = ranked(breakdown, "pop", rows).filter(({ name, column }, i) => {
+  const pops = rankColumns(breakdown, "pop", rows).filter(({ name, column }, i) => {
     if (i < countMax || name === wanted) return true;
     for (const row of rows) others[row]! += column[row] || 0;
     return false;
@@ -130,10 +130,11 @@ export function savedBreakdown(breakdown: Breakdown, popsMax: number): SavedBrea
     columns[key] = rows.map((row) => (Number.isNaN(column[row]) ? null : rounded(column[row]!)));
   };
 
-  for (const { name, column } of pops) put(keyOf("pop", name), column);
+  for (const { name, column } of pops) put(breakdownKey("pop", name), column);
   if (others !== null) put(OTHER_POPS, others);
   for (const group of ["code", "type"] as const) {
-    for (const { name, column } of ranked(breakdown, group, rows)) put(keyOf(group, name), column);
+    for (const { name, column } of rankColumns(breakdown, group, rows))
+      put(breakdownKey(group, name), column);
   }
   return { times: [...breakdown.times], columns };
 }

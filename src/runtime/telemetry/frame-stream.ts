@@ -49,7 +49,7 @@ export function openFrameStream(target: NetConnectOpts, contentType: string): Fr
     connection.on("data", (chunk) => {
       if (isOpen) return;
       received = Buffer.concat([received, chunk]);
-      const controlType = controlOf(received);
+      const controlType = readControlFrameType(received);
       if (controlType === null) return;
       if (controlType !== ACCEPT) return void connection.destroy();
 
@@ -102,7 +102,7 @@ function encodeControlFrame(type: number, contentType: string): Buffer {
 }
 
 /** Returns the type of a control frame, null while it is incomplete, or 0 if it is invalid. */
-export function controlOf(octets: Buffer): number | null {
+export function readControlFrameType(octets: Buffer): number | null {
   if (octets.length < 12) return null;
   const size = octets.readUInt32BE(4);
   if (octets.readUInt32BE(0) !== 0 || size < 4 || size > CONTROL_SIZE_MAX) return 0;

@@ -21,8 +21,8 @@ import {
 import {
   addRow,
   type Breakdown,
+  breakdownKey,
   createBreakdown,
-  keyOf,
   type SavedBreakdown,
   savedBreakdown,
   withRow,
@@ -127,7 +127,7 @@ export function createHistory(
     },
     answersPerSecond(pop) {
       if (previousSample === null || lastSample === null) return null;
-      const count = ({ parts }: Sample): number => parts.get(keyOf("pop", pop)) ?? 0;
+      const count = ({ parts }: Sample): number => parts.get(breakdownKey("pop", pop)) ?? 0;
       return computeRate(previousSample, lastSample, count);
     },
   };

@@ -21,7 +21,7 @@
 import { assert } from "../../base/common/assert.ts";
 import { counters, DURATION_BOUNDS_MICROS } from "../../base/layout/counters.ts";
 import { COUNTER_BLOCK_WORDS, HISTOGRAM_WORDS } from "../../base/layout/gen/counters.ts";
-import { baseUnitOf, legacyHelp } from "../../base/layout/metric-units.ts";
+import { findBaseUnit, legacyHelp } from "../../base/layout/metric-units.ts";
 import { type LabelsOf, type MetricName, metricRows } from "./metric-rows/index.ts";
 import type { MetricRow } from "./metric-rows/row.ts";
 
@@ -179,7 +179,7 @@ export function withBaseUnits(families: readonly Family[]): readonly Family[] {
 
 /** For a family in octets or microseconds, puts a copy in bytes or seconds in front of it (M4). */
 function withBaseUnit(family: Family): readonly Family[] {
-  const unit = baseUnitOf(family.name);
+  const unit = findBaseUnit(family.name);
   if (unit === null) return [family];
   const samples = family.samples.map((sample) => ({
     ...sample,

@@ -9,14 +9,14 @@
  *   O2  It never keeps a thread alive.
  *   O3  Spans are sent again only if the protocol allows it, so one bad batch never blocks the next.
  */
-import { createAuthorities } from "../net/authorities.ts";
+import { createTlsContextCache } from "../net/authorities.ts";
 import { exchangeJson } from "../net/post.ts";
-import { createTokens } from "../net/token-file.ts";
+import { createTokenCache } from "../net/token-file.ts";
 import type { Log } from "./log.ts";
 import type { Family } from "./metrics.ts";
 import type { OtlpSettings } from "./otlp.ts";
-import { otlpMetrics, otlpSpans, type Span } from "./otlp.ts";
-import { type OtlpRefusal, otlpRefusal } from "./otlp-reply.ts";
+import { encodeOtlpMetrics, encodeOtlpSpans, type Span } from "./otlp.ts";
+import { type OtlpRefusal, readOtlpRefusal } from "./otlp-reply.ts";
 
 export const WAITING_MAX = 4096;
 const FLUSH_MS = 2000;
@@ -52,7 +52,7 @@ export function createOtlpSender(
     nextAtMs = Number.POSITIVE_INFINITY;
     const spans = queuedSpans;
     queuedSpans = [];
-    const refusal = await postSpans(() => otlpSpans(source, spans));
+    const refusal = await postSpans(() => encodeOtlpSpans(source, spans));
 
     // Log once per outage, not for each attempt.
     if (refusal !== null && failures === 0) {
@@ -75,7 +75,9 @@ export function createOtlpSender(
       if (queuedSpans.length < WAITING_MAX) queuedSpans.push(span);
     },
     async metrics(families) {
-      const refusal = await postMetrics(() => otlpMetrics(source, families, sinceMs, Date.now()));
+      const refusal = await postMetrics(() =>
+        encodeOtlpMetrics(source, families, sinceMs, Date.now()),
+      );
       return refusal?.reason ?? null;
     },
     close: () => clearInterval(timer),
@@ -87,8 +89,8 @@ export function createOtlpSender(
  * returns the last refusal without sending.
  */
 function createPoster({ url, tokenFile }: OtlpSettings, path: string) {
-  const loadToken = createTokens();
-  const loadTlsContext = createAuthorities();
+  const loadToken = createTokenCache();
+  const loadTlsContext = createTlsContextCache();
   const createSendFailure = (reason: string): OtlpRefusal => ({
     reason,
     isRetryable: true,
@@ -113,7 +115,7 @@ function createPoster({ url, tokenFile }: OtlpSettings, path: string) {
 
     const reply = await exchangeJson(request, REPLY_LENGTH_MAX);
     lastRefusal =
-      typeof reply === "string" ? createSendFailure(reply) : otlpRefusal(reply, Date.now());
+      typeof reply === "string" ? createSendFailure(reply) : readOtlpRefusal(reply, Date.now());
     lastAtMs = performance.now();
     return lastRefusal;
   };

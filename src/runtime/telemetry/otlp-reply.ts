@@ -18,7 +18,7 @@ const WAIT_MS_MAX = 3_600_000;
 const MESSAGE_LENGTH_MAX = 200;
 
 /** Returns null if the collector has accepted everything. `nowMs` is Unix time. */
-export function otlpRefusal(
+export function readOtlpRefusal(
   reply: { status: number; retryAfter: string | undefined; body: string },
   nowMs: number,
 ): OtlpRefusal | null {

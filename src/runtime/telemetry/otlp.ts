@@ -34,7 +34,7 @@ const CUMULATIVE = 2;
 const KINDS = { internal: 1, server: 2 } as const;
 const STATUS_ERROR = 2;
 
-export function otlpSpans(source: OtlpSource, spans: readonly Span[]): string {
+export function encodeOtlpSpans(source: OtlpSource, spans: readonly Span[]): string {
   const rows = spans.map((span) => ({
     traceId: span.traceId,
     spanId: span.spanId,
@@ -51,7 +51,7 @@ export function otlpSpans(source: OtlpSource, spans: readonly Span[]): string {
 }
 
 /** Counters count from `sinceMs`, and all values were read at `atMs`. */
-export function otlpMetrics(
+export function encodeOtlpMetrics(
   source: OtlpSource,
   families: readonly Family[],
   sinceMs: number,

@@ -46,7 +46,7 @@ export function createTracer(onSpan: (span: Span) => void): Tracer {
   return {
     reload(work) {
       const startMs = unixMs();
-      currentReload = contextIn(null);
+      currentReload = createSpanContext(null);
       const context = currentReload;
       const isGood = work();
       currentReload = null;
@@ -63,7 +63,7 @@ export function createTracer(onSpan: (span: Span) => void): Tracer {
       if (begun === undefined) return;
       compilations.delete(subject);
       const { at: startMs, parent } = begun;
-      lastCompilation = contextIn(parent);
+      lastCompilation = createSpanContext(parent);
       const attributes = { "azimuth.subject": subject };
       endSpan(lastCompilation, parent, { name: "compile", startMs, attributes, error });
     },
@@ -71,7 +71,7 @@ export function createTracer(onSpan: (span: Span) => void): Tracer {
       const startMs = unixMs();
       const result = work();
       const error = errorOf(result);
-      endSpan(contextIn(lastCompilation), lastCompilation, {
+      endSpan(createSpanContext(lastCompilation), lastCompilation, {
         name: "publish",
         startMs,
         attributes: {},
@@ -85,7 +85,7 @@ export function createTracer(onSpan: (span: Span) => void): Tracer {
       const attributes = Object.fromEntries(
         Object.entries(fields).map(([name, value]) => [`azimuth.${name}`, value]),
       );
-      endSpan(contextIn(null), null, {
+      endSpan(createSpanContext(null), null, {
         name: `${kind} change`,
         startMs: atMs,
         attributes,
@@ -96,7 +96,7 @@ export function createTracer(onSpan: (span: Span) => void): Tracer {
 }
 
 /** Creates the ids of a new span, in the trace of its parent if it has one. */
-export function contextIn(parent: Context | null): Context {
+export function createSpanContext(parent: Context | null): Context {
   const traceId = parent?.traceId ?? randomBytes(16).toString("hex");
   return { traceId, spanId: randomBytes(8).toString("hex") };
 }

@@ -72,7 +72,7 @@ export function withActions<Own>(
 }
 
 /** The absolute path of a file that the command line names. */
-export function pathOf({ terminal }: VerbContext, file: string): string {
+export function resolveArgumentPath({ terminal }: VerbContext, file: string): string {
   return resolve(terminal.folder, file);
 }
 
@@ -110,7 +110,7 @@ async function withSocket<Own>(
 ): Promise<Outcome> {
   const { terminal, actions, options } = call;
   if (options.socket !== undefined) {
-    return run({ ...call, socketPath: pathOf(call, options.socket) });
+    return run({ ...call, socketPath: resolveArgumentPath(call, options.socket) });
   }
 
   const chosen = chooseServerConfig(terminal, options.config);

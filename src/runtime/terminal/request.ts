@@ -3,7 +3,7 @@
 
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { serverIn } from "../threads/claim.ts";
+import { findServerPid } from "../threads/claim.ts";
 import type { Reader, Readers } from "./actions.ts";
 import {
   type ApiAddress,
@@ -95,7 +95,7 @@ export async function request(
     if (reply.kind !== "unreachable" || !reply.isMissing) return reply;
 
     refusal ??= reply.refusal;
-    if (serverIn(dirname(socketPath)) === null || performance.now() > deadline)
+    if (findServerPid(dirname(socketPath)) === null || performance.now() > deadline)
       return refusal ?? reply;
     await pause(START_POLL_MS);
   }

@@ -43,7 +43,7 @@ export async function claimAddresses(
  * Resolves to null if the machine has the address, even if it is in use, or else to the system's
  * error.
  */
-export function whyMissing(address: ListenAddress): Promise<Error | null> {
+export function findMissingAddressError(address: ListenAddress): Promise<Error | null> {
   return tryUdp({ ...address, port: 0 }).then(
     () => null,
     (error: NodeJS.ErrnoException) => {
@@ -163,7 +163,7 @@ const INVISIBLE_HOLDER = "a process outside this container or namespace";
  * Returns the process id of the server that has locked a folder, or null if none is visible from
  * here.
  */
-export function serverIn(folder: string): number | null {
+export function findServerPid(folder: string): number | null {
   return findLivingOwner(join(folder, CLAIM_NAME));
 }
 
@@ -171,8 +171,8 @@ export function serverIn(folder: string): number | null {
 export async function untilReleased(folder: string, patienceMs: number): Promise<boolean> {
   const deadline = Date.now() + patienceMs;
   // A server in another container is invisible, so then only the removal of the file counts.
-  const isVisible = serverIn(folder) !== null;
-  while (existsSync(join(folder, CLAIM_NAME)) && !(isVisible && serverIn(folder) === null)) {
+  const isVisible = findServerPid(folder) !== null;
+  while (existsSync(join(folder, CLAIM_NAME)) && !(isVisible && findServerPid(folder) === null)) {
     if (Date.now() > deadline) return false;
     await pause(RELEASE_POLL_MS);
   }

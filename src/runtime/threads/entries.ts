@@ -48,7 +48,7 @@ export function threadEntries(): Entries {
 }
 
 /** Starts a thread that waits for a message with its work. It does not keep the process alive. */
-export function spareThread(entry: URL, name: string): Worker {
+export function startSpareThread(entry: URL, name: string): Worker {
   const worker = new Worker(entry, {
     workerData: null,
     name,
@@ -76,7 +76,7 @@ export function createSpares({ control, udp, stream }: Entries): Spares {
   const spares = new Map<string, Worker>();
   return {
     start(name) {
-      const worker = spares.get(name) ?? spareThread(entries[name], name);
+      const worker = spares.get(name) ?? startSpareThread(entries[name], name);
       spares.set(name, worker);
       return worker;
     },

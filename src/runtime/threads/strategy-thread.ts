@@ -40,7 +40,7 @@ export function startStrategyThread(entry: URL, files: readonly string[]): Worke
 }
 
 /** Lists the strategy files of a folder, with a stamp that changes when any of them does. */
-export function strategyFiles(folder: string): {
+export function listStrategyFiles(folder: string): {
   readonly files: readonly string[];
   readonly stamp: string;
 } {

@@ -12,7 +12,7 @@
 
 import { HIDDEN_ID } from "../../base/common/alias-id.ts";
 import { ANSWERS_MAX, ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../../base/layout/limits.ts";
-import { resourceOf } from "../../steering/resource/changes.ts";
+import { findResource } from "../../steering/resource/changes.ts";
 import { countPlanRows } from "../../steering/resource/equal-policies.ts";
 import { ALIAS_TTL_OPTIONS } from "../../steering/resource/gen/policy-options.ts";
 import { policyOfBranch, withBranches } from "../../steering/resource/shares.ts";
@@ -125,9 +125,9 @@ const hiddenCache = new WeakMap<Resolved, Hidden & { readonly original: Policy |
 /** Returns null if the policy or the map that the target needs is not configured. */
 function buildHiddenPolicy(id: string, resolved: Resolved, state: DesiredState): Hidden | null {
   const { policy, map } = resolved;
-  const original = policy === undefined ? undefined : resourceOf(state.policies, policy);
+  const original = policy === undefined ? undefined : findResource(state.policies, policy);
   if (policy !== undefined && !original) return null;
-  if (map !== undefined && !resourceOf(state.maps, map)) return null;
+  if (map !== undefined && !findResource(state.maps, map)) return null;
 
   const cached = hiddenCache.get(resolved);
   if (cached !== undefined && cached.original === original) return cached;

@@ -16,7 +16,7 @@ export interface Room {
   take(apex: string, ids: readonly string[]): string | null;
 }
 
-export function createRoom(aliasesMax = ALIASES_MAX): Room {
+export function createAliasRoom(aliasesMax = ALIASES_MAX): Room {
   const idsByZone = new Map<string, readonly string[]>();
   const zoneCountById = new Map<string, number>();
   const set: Room["set"] = (apex, ids) => {

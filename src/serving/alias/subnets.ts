@@ -9,8 +9,8 @@ import { leafLayers } from "../../base/layout/table.ts";
 import { matchLocation } from "../../steering/geo/location.ts";
 import { covers, type Prefix, parsePrefix, v4Octets } from "../../steering/geo/prefix.ts";
 import { privatePrefixes } from "../../steering/geo/private.ts";
-import { networksOf } from "../table/map-networks.ts";
-import { regionsOf } from "../table/map-regions.ts";
+import { readMapNetworks } from "../table/map-networks.ts";
+import { readMapRegions } from "../table/map-regions.ts";
 import type { TableViews } from "../table/reader.ts";
 
 /** Gives a subnet for each row of `regions`; null where the map has no public network. */
@@ -19,8 +19,8 @@ export type SubnetsOf = (regions: AliasRegions["regions"]) => readonly (string |
 const SUBNET_BITS = 24;
 
 /** Reads the map at `ref` once. The returned function caches its results. */
-export function subnetsIn(views: TableViews, ref: number): SubnetsOf {
-  const places = regionsOf(views, ref) ?? [];
+export function createSubnetChooser(views: TableViews, ref: number): SubnetsOf {
+  const places = readMapRegions(views, ref) ?? [];
   const largest = findLargestNetworks(views, ref);
   const cache = new Map<string, readonly (string | null)[]>();
 
@@ -47,7 +47,7 @@ export function subnetsIn(views: TableViews, ref: number): SubnetsOf {
  * address.
  */
 function findLargestNetworks(views: TableViews, ref: number): ReadonlyMap<number, Prefix> {
-  const { starts, leaves } = networksOf(views, ref);
+  const { starts, leaves } = readMapNetworks(views, ref);
   const privateNetworks = privatePrefixes.map((text) => parsePrefix(text) as Prefix);
   const largest = new Map<number, Prefix>();
 

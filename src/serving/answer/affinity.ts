@@ -47,7 +47,7 @@ import {
   OWN_SHIFT,
   ROW_MASK,
   SHARE,
-  take,
+  takeMember,
   WEIGHT_MASK,
 } from "./members.ts";
 import type { Kernel } from "./scratch.ts";
@@ -123,7 +123,7 @@ function takePlaces(
       (clientHash & 0xffff) * rampOf(k, endpoints, substitute) <
       rampOf(k, endpoints, home) * 0x10000;
     const member = staysAtHome ? home : substitute;
-    if (member !== 0) take(k, endpoints, member);
+    if (member !== 0) takeMember(k, endpoints, member);
     else if (n === 0) return;
   }
 }

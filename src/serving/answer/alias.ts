@@ -10,9 +10,9 @@ import { COUNTER_ALIAS, COUNTER_SYNTHESIZED } from "../../base/layout/gen/counte
 import type { TableViews } from "../table/reader.ts";
 import { RCODE_YXDOMAIN, TYPE_ANY, TYPE_CNAME } from "./codes.ts";
 import {
+  findEarlierVisit,
   negativeSteered,
   noteExpansion,
-  passedAt,
   signTailored,
   steer,
   truncate,
@@ -98,7 +98,7 @@ function followSteered(k: Kernel, slab: TableViews, slot: number): number {
 /** Writes a DNAME, unless the answer already has it, and the CNAME synthesized from it. */
 function followSubtree(k: Kernel, depth: number): number {
   const { out, question: q } = k;
-  const earlierDepth = passedAt(k, depth);
+  const earlierDepth = findEarlierVisit(k, depth);
   k.visitedAt[depth] = earlierDepth < 0 ? out.at : k.visitedAt[earlierDepth]!;
   const outcome = answerSubtree(k, k.visitedAt[depth]!);
 

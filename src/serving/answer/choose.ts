@@ -37,7 +37,7 @@ import {
 } from "../../base/layout/gen/enums.ts";
 import { ANSWERS_MAX, CHOICES_MANY } from "../../base/layout/limits.ts";
 import { draw, isDrawn, pickGroup } from "./draw.ts";
-import { costAt, GOLDEN, gather, gatherBundle, nextStep, take } from "./members.ts";
+import { costAt, GOLDEN, gather, gatherBundle, nextStep, takeMember } from "./members.ts";
 import type { Client, Kernel } from "./scratch.ts";
 
 /**
@@ -91,7 +91,7 @@ export function choose(
   if (count === 0) count = gather(k, 1);
   if (!isLarge) picked.choices = count;
 
-  if (count === 1) take(k, endpoints, k.members[0]!);
+  if (count === 1) takeMember(k, endpoints, k.members[0]!);
   else if (picker === PICKER_RENDEZVOUS) rendezvous(k, wanted, count, endpoints, key);
   else if (picker === PICKER_WRR) {
     byShare(k, wanted, count, endpoints, Math.imul(nextStep(k), GOLDEN));
@@ -131,7 +131,7 @@ export function chooseBundled(
 }
 
 function takeAll(k: Kernel, count: number, endpoints: number): void {
-  for (let i = 0; i < count; i += 1) take(k, endpoints, k.members[i]!);
+  for (let i = 0; i < count; i += 1) takeMember(k, endpoints, k.members[i]!);
 }
 
 /** Takes the `answers` members with the lowest cost per weight, best first (R1). */
@@ -149,7 +149,7 @@ function rendezvous(
     // cost[i] / weight[i] < cost[best] / weight[best], without a division.
     if (cost[i]! * weight[best]! < cost[best]! * weight[i]!) best = i;
   }
-  take(k, endpoints, members[best]!);
+  takeMember(k, endpoints, members[best]!);
 
   for (let n = 1; n < answers && n < count; n += 1) {
     weight[best] = 0;
@@ -158,7 +158,7 @@ function rendezvous(
       if (weight[i] === 0) continue;
       if (best < 0 || cost[i]! * weight[best]! < cost[best]! * weight[i]!) best = i;
     }
-    take(k, endpoints, members[best]!);
+    takeMember(k, endpoints, members[best]!);
   }
 }
 
@@ -176,7 +176,7 @@ function independent(k: Kernel, count: number, endpoints: number, key: number): 
   for (let n = 0; n < count && picked.count < ANSWERS_MAX; n += 1) {
     const i = first + n < count ? first + n : first + n - count;
     const chance = mixHash(key ^ Math.imul(i + 1, GOLDEN | 0)) >>> 16;
-    if (chance * heaviest < weight[i]! * 0x10000) take(k, endpoints, k.members[i]!);
+    if (chance * heaviest < weight[i]! * 0x10000) takeMember(k, endpoints, k.members[i]!);
   }
 }
 
@@ -204,7 +204,7 @@ function byShare(
       chosen += 1;
     }
 
-    take(k, endpoints, k.members[chosen]!);
+    takeMember(k, endpoints, k.members[chosen]!);
     weight[chosen] = 0;
     next = mixHash(next ^ GOLDEN) | 0;
   }

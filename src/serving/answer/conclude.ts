@@ -129,7 +129,7 @@ function concludeHit(k: Kernel, slab: TableViews, slot: number, depth: number): 
     return;
   } else if (isTailored(k, found.rrset)) {
     if (!concludeHinted(k, slab, slot)) return;
-  } else if (q.type !== TYPE_DNAME || found.synthesized !== 0 || passedAt(k, depth) < 0) {
+  } else if (q.type !== TYPE_DNAME || found.synthesized !== 0 || findEarlierVisit(k, depth) < 0) {
     const from = out.at;
     if (!answerStatic(k)) truncate(k);
     else {
@@ -308,7 +308,7 @@ function proveIfWanted(k: Kernel, result: number): boolean {
 }
 
 /** Returns the depth at which the chain has already followed the DNAME of `found.node`, or −1. */
-export function passedAt(k: Kernel, depth: number): number {
+export function findEarlierVisit(k: Kernel, depth: number): number {
   for (let i = 0; i < depth; i += 1) if (k.visitedNodes[i] === k.found.node) return i;
   return -1;
 }

@@ -39,7 +39,7 @@ const ENTRIES = SEGMENT_SIZE + DENIAL_SIZE;
  * Finds the last entry whose key is at most `key`. If there is none, it takes the last entry of the
  * zone, because the chain is a ring. Fills `proof.segment`, `proof.entry` and `proof.exact`.
  */
-export function search(k: Kernel, key: Uint8Array, size: number): void {
+export function searchDenial(k: Kernel, key: Uint8Array, size: number): void {
   const { proof: p, table } = k;
   const prefix = keyPrefix(key, 0, size);
   const segmentsUpToKey = searchSegments(k, prefix, key, size);

@@ -60,7 +60,7 @@ import { get32 } from "../../dns/protocol/sink.ts";
 import { putNameKey } from "../table/denial-key.ts";
 import { signaturesAt } from "../table/reader.ts";
 import { TYPE_NSEC } from "./codes.ts";
-import { search } from "./denial-search.ts";
+import { searchDenial } from "./denial-search.ts";
 import { findNode, findRRset, NXDOMAIN } from "./lookup.ts";
 import type { Kernel, NameScratch } from "./scratch.ts";
 import {
@@ -202,7 +202,7 @@ function writeCovering(k: Kernel, name: NameScratch, label: number, star: number
   const { proof: p } = k;
   if (p.hashed !== 0) {
     hashSuffix(k, name, label, star);
-    search(k, p.hash, NSEC3_HASH_SIZE);
+    searchDenial(k, p.hash, NSEC3_HASH_SIZE);
     return writeNsec3(k, name);
   }
 
@@ -215,7 +215,7 @@ function writeCovering(k: Kernel, name: NameScratch, label: number, star: number
     size += 2;
   }
 
-  search(k, p.key, size);
+  searchDenial(k, p.key, size);
   const node = findOwnerNode(k, name);
   return node === 0 ? MISSING : writeNsec(k, name, node, p.found.shard, -1);
 }
@@ -223,7 +223,7 @@ function writeCovering(k: Kernel, name: NameScratch, label: number, star: number
 /** Writes the NSEC3 that matches the suffix of `name` at `label`, if there is one. */
 function writeMatching(k: Kernel, name: NameScratch, label: number): number {
   hashSuffix(k, name, label, 0);
-  search(k, k.proof.hash, NSEC3_HASH_SIZE);
+  searchDenial(k, k.proof.hash, NSEC3_HASH_SIZE);
   return k.proof.exact === 0 ? MISSING : writeNsec3(k, name);
 }
 

@@ -38,7 +38,7 @@ import {
   ROW_MASK,
   SEED,
   SHARE,
-  take,
+  takeMember,
   WEIGHT_MASK,
 } from "./members.ts";
 import type { Kernel } from "./scratch.ts";
@@ -135,7 +135,7 @@ export function draw(
       const accepted =
         dead !== 0 || (point << bits) >>> 17 < (plans[member + ACCEPT]! & ACCEPT_MASK);
       if (accepted && (picked.count === 0 || !isTaken(k, endpoints, member))) {
-        take(k, endpoints, member);
+        takeMember(k, endpoints, member);
       }
     }
 
@@ -155,7 +155,7 @@ function isTaken(k: Kernel, endpoints: number, member: number): boolean {
   const { picked } = k;
   // Take the member tentatively, to get its endpoint just after the picked ones.
   const count = picked.count;
-  take(k, endpoints, member);
+  takeMember(k, endpoints, member);
   picked.count = count;
   for (let i = 0; i < count; i += 1) {
     if (picked.endpoints[i] === picked.endpoints[count]) return true;
@@ -191,6 +191,6 @@ function compareAll(
   }
 
   if (best < 0) return false;
-  take(k, endpoints, best);
+  takeMember(k, endpoints, best);
   return true;
 }

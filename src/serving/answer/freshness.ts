@@ -15,7 +15,7 @@ import { skipName } from "./parse.ts";
 const TTL_MAX = 0x7fff_ffff;
 
 /** Seconds for which the message may be kept; 0 if it may not. */
-export function freshness(message: Uint8Array): number {
+export function computeFreshnessSecs(message: Uint8Array): number {
   if (message.length < HEADER_SIZE) return 0;
   const rcode = message[3]! & 15;
   if (rcode !== 0 && rcode !== RCODE_NXDOMAIN) return 0;

@@ -24,12 +24,12 @@ import { LIMIT_MODE_OFF } from "../../base/layout/gen/enums.ts";
 import * as at from "../../base/layout/gen/settings.ts";
 import {
   CLASS_STREAM,
-  fill,
+  countOverLimit,
+  fillBuckets,
+  inspectBucket,
   isAllowed,
   type Limiter,
   loadAddress,
-  look,
-  over,
   PASS,
   seedOf,
   V4_BITS,
@@ -67,7 +67,7 @@ export function limitTime(
   loadAddress(l, client, 0, family);
   if (!isOverTimeLimit(l, s, family, nowMs, 0)) return PASS;
   if (isAllowed(l, s, family)) return PASS;
-  return over(counters, CLASS_STREAM, s.u8[at.SETTINGS_STREAM_MODE]!);
+  return countOverLimit(counters, CLASS_STREAM, s.u8[at.SETTINGS_STREAM_MODE]!);
 }
 
 /**
@@ -87,7 +87,7 @@ export function chargeTime(
   if (isAllowed(l, s, family)) return false;
 
   isOverTimeLimit(l, s, family, nowMs, micros);
-  fill(l, family === 4 ? V4_BITS.length : V6_BITS.length);
+  fillBuckets(l, family === 4 ? V4_BITS.length : V6_BITS.length);
   return true;
 }
 
@@ -113,7 +113,7 @@ function isOverTimeLimit(
   let isOver = false;
   for (let i = 0; i < bits.length; i += 1) {
     const cost = Math.min(Math.floor((micros * 1e6) / (rate * times[i]!)), aheadMax);
-    const ahead = look(l, s, i, seed, bits[i]!, now, cost, aheadMax);
+    const ahead = inspectBucket(l, s, i, seed, bits[i]!, now, cost, aheadMax);
     l.times[i] = wordAfter(now, Math.min(ahead + cost, aheadMax));
     if (ahead > window) isOver = true;
   }

@@ -147,7 +147,7 @@ export function limitRequest(
   const networkInterval = s.i32[at.SETTINGS_NETWORK_INTERVAL_MICROS >> 2]!;
 
   const addressSeed = seedOf(s, CLASS_ADDRESS, family, 0);
-  const addressAhead = look(
+  const addressAhead = inspectBucket(
     l,
     s,
     0,
@@ -158,7 +158,7 @@ export function limitRequest(
     window + addressInterval,
   );
   const networkSeed = seedOf(s, CLASS_NETWORK, family, 0);
-  const networkAhead = look(
+  const networkAhead = inspectBucket(
     l,
     s,
     1,
@@ -170,12 +170,12 @@ export function limitRequest(
   );
 
   if (addressAhead <= window && networkAhead <= window) {
-    fill(l, 2);
+    fillBuckets(l, 2);
     return PASS;
   }
 
   if (isAllowed(l, s, family)) return PASS;
-  return over(counters, addressAhead <= window ? CLASS_NETWORK : CLASS_ADDRESS, mode);
+  return countOverLimit(counters, addressAhead <= window ? CLASS_NETWORK : CLASS_ADDRESS, mode);
 }
 
 /**
@@ -207,19 +207,20 @@ export function limitAnswer(
   let conforms = true;
   for (let i = 0; i < bits.length; i += 1) {
     const share = Math.max(1, (interval / times[i]!) | 0);
-    if (look(l, s, i, seed, bits[i]!, now, share, window + share) > window) conforms = false;
+    if (inspectBucket(l, s, i, seed, bits[i]!, now, share, window + share) > window)
+      conforms = false;
   }
   if (conforms) {
-    fill(l, bits.length);
+    fillBuckets(l, bits.length);
     return PASS;
   }
 
   if (isAllowed(l, s, family)) return PASS;
-  return over(counters, kind, mode);
+  return countOverLimit(counters, kind, mode);
 }
 
 /** Counts an exceeded limit. Returns OVER, or PASS in a dry run. */
-export function over(counters: Float64Array, kind: number, mode: number): number {
+export function countOverLimit(counters: Float64Array, kind: number, mode: number): number {
   const counter = CLASS_COUNTERS[kind]!;
   counters[counter] = counters[counter]! + 1;
   if (mode !== LIMIT_MODE_DRY) return OVER;
@@ -243,7 +244,7 @@ export function seedOf(s: Settings, kind: number, family: number, subject: numbe
  * Finds the bucket of one level, and notes in `l` its value after one more `interval`. Returns how
  * many microseconds it is ahead now. `aheadMax` is the most that it can have been filled.
  */
-export function look(
+export function inspectBucket(
   l: Limiter,
   s: Settings,
   level: number,
@@ -268,8 +269,8 @@ export function look(
   return ahead;
 }
 
-/** Writes the values that `look` has noted into their buckets. */
-export function fill(l: Limiter, levels: number): void {
+/** Writes the values that `inspectBucket` has noted into their buckets. */
+export function fillBuckets(l: Limiter, levels: number): void {
   for (let i = 0; i < levels; i += 1) l.words[l.places[i]!] = l.times[i]!;
 }
 

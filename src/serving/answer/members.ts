@@ -113,7 +113,7 @@ export function gatherBundle(k: Kernel, itself: number): number {
 }
 
 /** Adds the endpoint of the member at word `member` of plan memory to `k.picked`. */
-export function take(k: Kernel, endpoints: number, member: number): void {
+export function takeMember(k: Kernel, endpoints: number, member: number): void {
   k.picked.endpoints[k.picked.count] = endpoints + k.plans[member + ENDPOINT]! * ENDPOINT_SIZE;
   k.picked.count += 1;
   k.picked.member = member;

@@ -28,7 +28,7 @@ import {
 import { RRSIG_FIELDS_SIZE } from "../../base/layout/limits.ts";
 import { get16, get32 } from "../../dns/protocol/sink.ts";
 import { variantsAt } from "../table/reader.ts";
-import { addRecord, findEntry } from "../table/variant-key.ts";
+import { addRecordToHash, findVariantEntry } from "../table/variant-key.ts";
 import { TYPE_RRSIG } from "./codes.ts";
 import { isSignedZone } from "./respond.ts";
 import type { Kernel } from "./scratch.ts";
@@ -69,11 +69,11 @@ export function signVariant(k: Kernel, from: number): number {
   let count = 0;
   for (let recordAt = from; recordAt < out.at; count += 1) {
     const size = get16(out.packet, out.start + recordAt + 10);
-    addRecord(sum, seed, out.packet, out.start + recordAt + RR_HEAD_SIZE, size);
+    addRecordToHash(sum, seed, out.packet, out.start + recordAt + RR_HEAD_SIZE, size);
     recordAt += RR_HEAD_SIZE + size;
   }
 
-  const entry = findEntry(table, block, sum);
+  const entry = findVariantEntry(table, block, sum);
   if (entry === 0) return VARIANT_MISSING;
 
   lowerTtls(

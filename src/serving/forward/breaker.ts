@@ -60,7 +60,7 @@ export interface Choice<T> {
  * `upstreams` are in the operator's order. The caller must report the outcome of the trial with
  * `noteAnswer` or `noteFailure`.
  */
-export function choose<T extends { readonly breaker: Breaker }>(
+export function chooseUpstreams<T extends { readonly breaker: Breaker }>(
   upstreams: readonly T[],
   now: number,
 ): Choice<T> {

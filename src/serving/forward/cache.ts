@@ -29,7 +29,7 @@ import {
   findEntry,
 } from "../table/cache-entries.ts";
 import type { TableViews } from "../table/reader.ts";
-import { type CachedAnswer, cachedAnswer } from "./reply.ts";
+import { type CachedAnswer, cachedAnswerFromOctets } from "./reply.ts";
 import { putEntry, type Ring, removeEntries, removeEntry } from "./ring.ts";
 
 /** RFC 8767 §5 suggests one to three days. */
@@ -106,7 +106,7 @@ export function createAnswerCache(memory: TableViews, seed: number): AnswerCache
 
       const from = dataAt(memory, entry);
       const octets = memory.u8.slice(from, from + dataSizeOf(memory, entry));
-      const answer = cachedAnswer(octets, octets[3]! & 15, ttlOf(entry));
+      const answer = cachedAnswerFromOctets(octets, octets[3]! & 15, ttlOf(entry));
       const ageSecs = Math.floor(ageOf(entry, now) / 1000);
       return { answer, ageSecs, isFresh: ageSecs < answer.ttlSecs };
     },

@@ -54,7 +54,7 @@ export interface CachedAnswer {
 }
 
 /** Why a message is no answer to a query; null if it is one. */
-export function mismatch(message: Message, id: number, asked: Question): string | null {
+export function findReplyMismatch(message: Message, id: number, asked: Question): string | null {
   if (!message.qr || message.id !== id) return "the answer has another id";
   const [question] = message.questions;
   if (question === undefined && BARE_RCODES.has(message.rcode)) return null;
@@ -72,7 +72,7 @@ export function mismatch(message: Message, id: number, asked: Question): string 
  * Header and question of a reply with TC; null for any other. It may be cut anywhere, also within a
  * record or before its OPT, and RFC 2181 §9 has the client ignore the rest.
  */
-export function truncatedHead(reply: Uint8Array): Message | null {
+export function readTruncatedHead(reply: Uint8Array): Message | null {
   if (reply.length < HEADER_SIZE || (reply[2]! & 0x02) === 0) return null;
 
   const questionSize = get16(reply, 4) === 0 ? 0 : nameSize(reply, HEADER_SIZE, reply.length) + 4;
@@ -81,7 +81,7 @@ export function truncatedHead(reply: Uint8Array): Message | null {
   return isMessage(message) ? message : null;
 }
 
-export function keepAnswer(message: Message, question: Question): CachedAnswer {
+export function packAnswerForCache(message: Message, question: Question): CachedAnswer {
   const octets = composeMessage({
     ...message,
     id: 0,
@@ -97,11 +97,15 @@ export function keepAnswer(message: Message, question: Question): CachedAnswer {
     authorities: capTtlsAtSoaMinimum(message.authorities),
     edns: null,
   });
-  return cachedAnswer(octets, message.rcode, computeCacheTtl(message));
+  return cachedAnswerFromOctets(octets, message.rcode, computeCacheTtl(message));
 }
 
-/** `octets` must come from `keepAnswer`. */
-export function cachedAnswer(octets: Uint8Array, rcode: number, ttlSecs: number): CachedAnswer {
+/** `octets` must come from `packAnswerForCache`. */
+export function cachedAnswerFromOctets(
+  octets: Uint8Array,
+  rcode: number,
+  ttlSecs: number,
+): CachedAnswer {
   return { octets, ttlsAt: findTtlOffsets(octets), rcode, ttlSecs };
 }
 

@@ -21,7 +21,7 @@ import {
   entryAt,
   entrySize,
   findEntry,
-  hashOf,
+  hashEntryKey,
   SET_SIZE,
   setAt,
   setOldest,
@@ -60,7 +60,7 @@ export function putEntry(
   makeRoom(ring, entrySize(name.length, data.length));
 
   const entry = entryAt(i32[NEXT]!);
-  const hash = hashOf(memory, key);
+  const hash = hashEntryKey(memory, key);
   i32[(entry + at.FORWARD_ENTRY_HASH) >> 2] = hash;
   i32[(entry + at.FORWARD_ENTRY_QUESTION) >> 2] = key.question;
   i32[(entry + at.FORWARD_ENTRY_VARIANT) >> 2] = key.variant;

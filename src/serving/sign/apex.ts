@@ -17,9 +17,9 @@ import type { RRset } from "../../dns/zone/records.ts";
 import { serialAdd, soaSerial, soaWithSerial } from "../../dns/zone/serial.ts";
 import type { Digest } from "../table/digest.ts";
 import type { ShardNode } from "../table/shard-nodes.ts";
-import { canonicalSet } from "./batch.ts";
+import { canonicalizeRdatas } from "./batch.ts";
 import { DS_SHA256, dnskeyOf, dsRdata, keyTag } from "./key-records.ts";
-import { finding, refuse } from "./refusal.ts";
+import { makeSigningFault, refuseSigning } from "./refusal.ts";
 import type { KeyUse, SigningSpec } from "./types.ts";
 
 /** The types that keys with `signsKeys` sign. */
@@ -32,7 +32,7 @@ const DELETE_CDS = Uint8Array.of(0, 0, 0, 0, 0);
 const DELETE_CDNSKEY = Uint8Array.of(0, 0, 3, 0, 0);
 
 /** The keys that have this role, in the order of their RRSIGs. */
-export function keysThat({ keys }: SigningSpec, use: "signsKeys" | "signsZone"): KeyUse[] {
+export function listKeysWithRole({ keys }: SigningSpec, use: "signsKeys" | "signsZone"): KeyUse[] {
   return keys.filter((key) => key[use]).sort((a, b) => a.algorithm - b.algorithm || a.tag - b.tag);
 }
 
@@ -42,10 +42,10 @@ export function denialTtlOf({ ttl, rdatas: [rdata] }: RRset): number {
 }
 
 /** Refuses a spec with keys by which no validator would accept the zone. */
-export function checkSpec(spec: SigningSpec, apex: Uint8Array): void {
+export function checkSigningSpec(spec: SigningSpec, apex: Uint8Array): void {
   const zone = nameToText(apex);
   const refuseKeys = (problem: string): never =>
-    refuse("DNSSEC_KEYS_UNUSABLE", `${zone}: ${problem}`);
+    refuseSigning("DNSSEC_KEYS_UNUSABLE", `${zone}: ${problem}`);
 
   const tags = new Set<string>();
   for (const key of spec.keys) {
@@ -62,7 +62,7 @@ export function checkSpec(spec: SigningSpec, apex: Uint8Array): void {
   if (!published.some((key) => key.signsKeys)) refuseKeys("no published key signs the DNSKEY set");
   if (!published.some((key) => key.signsZone)) refuseKeys("no published key signs the zone");
 
-  if (keysThat(spec, "signsZone").length > VARIANT_KEYS_MAX) {
+  if (listKeysWithRole(spec, "signsZone").length > VARIANT_KEYS_MAX) {
     refuseKeys(`more than ${VARIANT_KEYS_MAX} keys sign the zone`);
   }
   if (spec.denial === "nsec3" && apex.length + HASH_LABEL_SIZE > NAME_SIZE_MAX) {
@@ -71,7 +71,7 @@ export function checkSpec(spec: SigningSpec, apex: Uint8Array): void {
 }
 
 /** The apex as it is served, without signatures and NSEC. Warnings are added to `warnings`. */
-export function servedApex(
+export function buildServedApex(
   node: ShardNode,
   spec: SigningSpec,
   serialOffset: number,
@@ -82,7 +82,7 @@ export function servedApex(
   const rrsets = new Map(node.rrsets);
   const put = (type: number, ttl: number, rdatas: readonly Uint8Array[]): void => {
     if (rdatas.length === 0) rrsets.delete(type);
-    else rrsets.set(type, { owner, type, ttl, rdatas: canonicalSet(type, rdatas) });
+    else rrsets.set(type, { owner, type, ttl, rdatas: canonicalizeRdatas(type, rdatas) });
   };
   const foreign = (type: number): readonly Uint8Array[] => node.rrsets.get(type)?.rdatas ?? [];
 
@@ -93,7 +93,9 @@ export function servedApex(
   rrsets.set(Type.SOA, { ...soa, rdatas });
 
   if (rrsets.delete(Type.ZONEMD)) {
-    warnings.push(finding("DNSSEC_ZONEMD", `the ZONEMD of ${nameToText(owner)} is not served`));
+    warnings.push(
+      makeSigningFault("DNSSEC_ZONEMD", `the ZONEMD of ${nameToText(owner)} is not served`),
+    );
   }
   if (spec.keys.length === 0) return { ...node, rrsets };
 
@@ -133,10 +135,12 @@ function checkForeignKey(dnskey: Uint8Array, { keys }: SigningSpec, apex: Uint8A
   const keyText = `the DNSKEY with the tag ${tag} in ${nameToText(apex)}`;
   if (!sameAlgorithm.some((key) => key.signsZone)) {
     const detail = `${keyText} has the algorithm ${algorithm}, with which the zone is not signed`;
-    return [finding("DNSSEC_FOREIGN_KEY", `${detail}; remove it, or set the same \`algorithm\``)];
+    return [
+      makeSigningFault("DNSSEC_FOREIGN_KEY", `${detail}; remove it, or set the same \`algorithm\``),
+    ];
   }
 
   if (!sameAlgorithm.some((key) => key.tag === tag)) return [];
   const detail = `${keyText} has the tag of one of the zone's own keys; replace one of the two`;
-  return [finding("DNSSEC_FOREIGN_KEY", detail)];
+  return [makeSigningFault("DNSSEC_FOREIGN_KEY", detail)];
 }

@@ -21,7 +21,7 @@ import { get16 } from "../../dns/protocol/sink.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { createWriter, putOctets, skip, type Writer } from "../table/build/writer.ts";
 import type { Window } from "../table/signed-facts.ts";
-import { refuse } from "./refusal.ts";
+import { refuseSigning } from "./refusal.ts";
 import type { PublicKey, Signer } from "./types.ts";
 
 /** The messages that one key is to sign. */
@@ -53,7 +53,7 @@ export function createBatch(apex: Uint8Array): Batch {
 }
 
 /** The RDATA of an RRSIG in front of the signer's name. */
-export function rrsigFields(
+export function encodeRrsigFields(
   { owner, type, ttl }: Omit<RRset, "rdatas">,
   key: PublicKey,
   { inception, expiration }: Window,
@@ -82,7 +82,10 @@ export function isOfKey(rrsig: Uint8Array, { algorithm, tag }: PublicKey): boole
 }
 
 /** Returns the RDATAs in canonical form and order, without duplicates. */
-export function canonicalSet(type: number, rdatas: readonly Uint8Array[]): readonly Uint8Array[] {
+export function canonicalizeRdatas(
+  type: number,
+  rdatas: readonly Uint8Array[],
+): readonly Uint8Array[] {
   const lowered = lowersNames(type) ? rdatas.map((rdata) => canonicalRdata(type, rdata)) : rdatas;
   if (lowered.length === 1) return lowered;
   return lowered
@@ -154,7 +157,7 @@ export function signRRset(
 
   const rrsigs = new Array<Uint8Array>(keys.length);
   for (let i = 0; i < keys.length; i += 1) {
-    const fields = rrsigFields(rrset, keys[i]!, window);
+    const fields = encodeRrsigFields(rrset, keys[i]!, window);
     const reusable = isSame
       ? before.signatures.find((rrsig) => hasFields(rrsig, fields))
       : undefined;
@@ -163,7 +166,7 @@ export function signRRset(
       continue;
     }
 
-    const records = { owner, rdatas: canonicalSet(type, rdatas) };
+    const records = { owner, rdatas: canonicalizeRdatas(type, rdatas) };
     addToBatch(batch, keys[i]!, fields, records, (signature) => {
       const rrsig = scratchOctets(fields.length + apex.length + signature.length);
       rrsig.set(fields);
@@ -175,7 +178,7 @@ export function signRRset(
   return rrsigs;
 }
 
-/** Whether an RRSIG begins with `fields`, a result of `rrsigFields`. */
+/** Whether an RRSIG begins with `fields`, a result of `encodeRrsigFields`. */
 export function hasFields(rrsig: Uint8Array, fields: Uint8Array): boolean {
   return compareOctets(rrsig, 0, RRSIG_FIELDS_SIZE, fields, 0, RRSIG_FIELDS_SIZE) === 0;
 }
@@ -192,7 +195,10 @@ export function signBatch({ apex, queues, afterwards }: Batch, signer: Signer): 
     for (const i of checked.length > 0 ? checked : [ends.length - 1]) {
       if (signer.verify(key, octets.subarray(ends[i - 1] ?? 0, ends[i]), signatureOf(i))) continue;
       const keyText = `the key with the tag ${key.tag} of ${nameToText(apex)}`;
-      refuse("DNSSEC_NOT_VERIFIED", `${keyText} made a signature that its DNSKEY does not verify`);
+      refuseSigning(
+        "DNSSEC_NOT_VERIFIED",
+        `${keyText} made a signature that its DNSKEY does not verify`,
+      );
     }
 
     for (let i = 0; i < takers.length; i += 1) takers[i]!(signatureOf(i));
@@ -211,7 +217,13 @@ export function verifyAtApex(
   rrsig: Uint8Array,
 ): boolean {
   const w = createWriter();
-  putMessage(w, rrsig.subarray(0, RRSIG_FIELDS_SIZE), owner, owner, canonicalSet(type, rdatas));
+  putMessage(
+    w,
+    rrsig.subarray(0, RRSIG_FIELDS_SIZE),
+    owner,
+    owner,
+    canonicalizeRdatas(type, rdatas),
+  );
   const signature = rrsig.subarray(RRSIG_FIELDS_SIZE + owner.length);
   return signer.verify(key, w.octets.subarray(0, w.at), signature);
 }

@@ -12,9 +12,9 @@ import { createPageSearch } from "../../base/common/sorted-list.ts";
 import { typeNumber } from "../../dns/protocol/iana.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
-import { packedNames } from "../../steering/resource/steered-names.ts";
+import { toPackedNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, SteeredNames, Zone } from "../../steering/resource/types.ts";
-import { offersOf, type PoolsAndPolicies } from "./offers.ts";
+import { listPolicyOffers, type PoolsAndPolicies } from "./offers.ts";
 import { countVariants } from "./variants.ts";
 
 /** The names of a zone that have one type from one policy. */
@@ -34,7 +34,10 @@ export interface BudgetTerm {
 type Use = Pick<BudgetTerm, "policy" | "type" | "names">;
 
 /** The terms of a zone's budget, the largest first. */
-export function termsOf(state: PoolsAndPolicies, { steered }: Pick<Zone, "steered">): BudgetTerm[] {
+export function listBudgetTerms(
+  state: PoolsAndPolicies,
+  { steered }: Pick<Zone, "steered">,
+): BudgetTerm[] {
   const terms = countPolicyUses(steered).map((use) => {
     const variants = countVariants([state], use.policy, typeNumber(use.type));
     return { ...use, variants, signatures: use.names * (variants + 1) };
@@ -50,7 +53,7 @@ function countPolicyUses(steered: SteeredNames): readonly Use[] {
   if (cached !== undefined) return cached;
 
   const uses = new Map<string, Use>();
-  for (const { value: rows, count } of groupKeys(packedNames(steered), 0)) {
+  for (const { value: rows, count } of groupKeys(toPackedNames(steered), 0)) {
     for (const { policy, types } of rows) {
       for (const type of types) {
         const key = `${policy} ${type}`;
@@ -64,7 +67,7 @@ function countPolicyUses(steered: SteeredNames): readonly Use[] {
 }
 
 export function isBundledPolicy(state: PoolsAndPolicies, policyId: string): boolean {
-  return offersOf([state], policyId).some(({ isBundled }) => isBundled);
+  return listPolicyOffers([state], policyId).some(({ isBundled }) => isBundled);
 }
 
 export type Budgeted = Pick<DesiredState, "pools" | "policies" | "zones">;
@@ -79,13 +82,13 @@ const listBudgetedZones = createPageSearch((zones: readonly Zone[]) =>
   zones.filter((zone) => zone.steered.length > 0 && isToBeSigned(zone)),
 );
 
-export function budgetOf(state: Budgeted): Budget {
+export function computeSignatureBudget(state: Budgeted): Budget {
   let signatures = 0;
   let largest: Budget["largest"] = null;
   if (state.policies.length === 0) return { signatures, largest };
 
   for (const zone of listBudgetedZones(state.zones)) {
-    for (const term of termsOf(state, zone)) {
+    for (const term of listBudgetTerms(state, zone)) {
       signatures += term.signatures;
       if (term.signatures > (largest?.signatures ?? 0)) largest = { ...term, apex: zone.apex };
     }
@@ -94,7 +97,10 @@ export function budgetOf(state: Budgeted): Budget {
 }
 
 /** Why a server with this limit refuses the budget; null if it does not. */
-export function budgetExcess({ signatures, largest }: Budget, variantsMax: number): string | null {
+export function describeBudgetExcess(
+  { signatures, largest }: Budget,
+  variantsMax: number,
+): string | null {
   if (largest === null || signatures <= variantsMax) return null;
   const sum = `steered names need ${signatures} signatures, but node.signing.variantsMax is ${variantsMax}`;
   const advice =
@@ -103,9 +109,13 @@ export function budgetExcess({ signatures, largest }: Budget, variantsMax: numbe
 }
 
 /** Reports an exceeded budget as a fault at the policy that needs the most signatures. */
-export function budgetFaults(state: Budgeted, variantsMax: number, placeOf: PlaceOf): Fault[] {
-  const budget = budgetOf(state);
-  const detail = budgetExcess(budget, variantsMax);
+export function checkSignatureBudget(
+  state: Budgeted,
+  variantsMax: number,
+  placeOf: PlaceOf,
+): Fault[] {
+  const budget = computeSignatureBudget(state);
+  const detail = describeBudgetExcess(budget, variantsMax);
   if (detail === null) return [];
   return [fault("DNSSEC_BUDGET", placeOf(["policies", budget.largest!.policy], "key"), detail)];
 }

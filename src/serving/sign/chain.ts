@@ -17,7 +17,7 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { NAME_SIZE_MAX } from "../../dns/protocol/names.ts";
 import { sortKeys } from "../table/build/build-denial.ts";
 import { createWriter, putOctets } from "../table/build/writer.ts";
-import { entryCount, entryKey, placeOfKey } from "../table/denial-entries.ts";
+import { denialEntryCount, denialEntryKey, locateDenialKey } from "../table/denial-entries.ts";
 import { putNameKey } from "../table/denial-key.ts";
 import type { TableViews } from "../table/reader.ts";
 import { apexKey } from "../table/table-image.ts";
@@ -57,7 +57,11 @@ const labelAt = new Uint8Array(128);
 const scratch = new Uint8Array(DENIAL_KEY_SIZE_MAX);
 
 /** The key of the name that has these labels in front of the apex. */
-export function keyOf(denial: Denial, labels: Uint8Array, apex: Uint8Array): Uint8Array {
+export function chainKeyFromLabels(
+  denial: Denial,
+  labels: Uint8Array,
+  apex: Uint8Array,
+): Uint8Array {
   if (denial === "nsec3") {
     const hash = new Uint8Array(SHA1_SIZE);
     scratch.set(labels);
@@ -72,12 +76,12 @@ export function keyOf(denial: Denial, labels: Uint8Array, apex: Uint8Array): Uin
   return scratch.slice(0, putNameKey(scratch, labels, labelAt, 0, count));
 }
 
-export function keyOfName(denial: Denial, name: Uint8Array, apex: Uint8Array): Uint8Array {
-  return keyOf(denial, name.subarray(0, name.length - apex.length), apex);
+export function chainKeyFromName(denial: Denial, name: Uint8Array, apex: Uint8Array): Uint8Array {
+  return chainKeyFromLabels(denial, name.subarray(0, name.length - apex.length), apex);
 }
 
-/** The inverse of `keyOfName`, for NSEC. In a key, 0 ends a label and 1 escapes the next octet. */
-export function nameOfKey(key: Uint8Array, apex: Uint8Array): Uint8Array {
+/** The inverse of `chainKeyFromName`, for NSEC. In a key, 0 ends a label and 1 escapes the next octet. */
+export function nameFromChainKey(key: Uint8Array, apex: Uint8Array): Uint8Array {
   let from = NAME_SIZE_MAX - apex.length;
   scratch.set(apex, from);
   for (let i = 0; i < key.length; i += 1) {
@@ -96,7 +100,7 @@ export function nameOfKey(key: Uint8Array, apex: Uint8Array): Uint8Array {
  * Sorts the keys that `list` passes to `add`. They are copied into their order, so that a search
  * reads less memory.
  */
-export function collectKeys(list: (add: (key: Uint8Array) => void) => void): SortedKeys {
+export function collectSortedKeys(list: (add: (key: Uint8Array) => void) => void): SortedKeys {
   const w = createWriter(64);
   const ends = [0];
   list((key) => ends.push(putOctets(w, key) + key.length));
@@ -112,12 +116,12 @@ export function collectKeys(list: (add: (key: Uint8Array) => void) => void): Sor
   return { octets, at, order };
 }
 
-export function keyNumbered({ octets, at }: SortedKeys, i: number): Uint8Array {
+export function sortedKeyAt({ octets, at }: SortedKeys, i: number): Uint8Array {
   return octets.subarray(at[i]!, at[i + 1]!);
 }
 
 /** The key that follows `key`; after the last one, the first. */
-export function keyAfter(chain: Chain, key: Uint8Array): Uint8Array {
+export function findNextChainKey(chain: Chain, key: Uint8Array): Uint8Array {
   return findLowestKeyAbove(chain, key) ?? findLowestKeyAbove(chain, null)!;
 }
 
@@ -130,11 +134,11 @@ function findLowestKeyAbove({ kept, added }: Chain, key: Uint8Array | null): Uin
   if (kept === null) return nextAdded;
 
   const { views, refs, removed } = kept;
-  const place = key === null ? null : placeOfKey(views, refs, key);
+  const place = key === null ? null : locateDenialKey(views, refs, key);
   let entry = place === null ? 0 : place.entry + (place.isThere ? 1 : 0);
   for (let segment = place?.segment ?? 0; segment < refs.length; segment += 1, entry = 0) {
-    for (; entry < entryCount(views, refs[segment]!); entry += 1) {
-      const keptKey = entryKey(views, refs[segment]!, entry);
+    for (; entry < denialEntryCount(views, refs[segment]!); entry += 1) {
+      const keptKey = denialEntryKey(views, refs[segment]!, entry);
       if (nextAdded !== null && isKeyBelow(nextAdded, keptKey)) return nextAdded;
       if (removed.size === 0 || !removed.has(apexKey(keptKey))) return keptKey;
     }
@@ -153,7 +157,7 @@ function findAddedKeyAbove(added: SortedKeys, key: Uint8Array | null): Uint8Arra
     if (compareOctets(octets, from, size, key!, 0, key!.length) <= 0) low = middle + 1;
     else high = middle;
   }
-  return low < order.length ? keyNumbered(added, low) : null;
+  return low < order.length ? sortedKeyAt(added, low) : null;
 }
 
 function isKeyBelow(key: Uint8Array, other: Uint8Array): boolean {
@@ -164,15 +168,15 @@ function isKeyBelow(key: Uint8Array, other: Uint8Array): boolean {
  * The published key that precedes an added or removed key. Of the remaining links, only these get
  * another successor.
  */
-export function keptKeyBefore({ views, refs }: KeptChain, key: Uint8Array): Uint8Array {
-  const { segment, entry } = placeOfKey(views, refs, key);
-  if (entry > 0) return entryKey(views, refs[segment]!, entry - 1);
+export function findKeptKeyBefore({ views, refs }: KeptChain, key: Uint8Array): Uint8Array {
+  const { segment, entry } = locateDenialKey(views, refs, key);
+  if (entry > 0) return denialEntryKey(views, refs[segment]!, entry - 1);
   const ref = refs.at(segment - 1)!;
-  return entryKey(views, ref, entryCount(views, ref) - 1);
+  return denialEntryKey(views, ref, denialEntryCount(views, ref) - 1);
 }
 
 /** The type bitmap of RFC 4034 §4.1.2. `types` must be in ascending order. */
-export function typeBitmap(types: readonly number[]): number[] {
+export function encodeNsecTypeBitmap(types: readonly number[]): number[] {
   const octets: number[] = [];
   let windowStart = -1;
   for (const type of types) {
@@ -190,13 +194,13 @@ export const NSEC3_BITMAP_AT = NSEC3_PARAMETERS.length + 1 + SHA1_SIZE;
 
 export const denialType = (denial: Denial): number => (denial === "nsec" ? Type.NSEC : Type.NSEC3);
 
-export function denialRdata(
+export function encodeDenialRdata(
   denial: Denial,
   apex: Uint8Array,
   nextKey: Uint8Array,
   bitmap: ArrayLike<number>,
 ): Uint8Array {
-  const next = denial === "nsec" ? nameOfKey(nextKey, apex) : nextKey;
+  const next = denial === "nsec" ? nameFromChainKey(nextKey, apex) : nextKey;
   const bitmapAt = denial === "nsec" ? next.length : NSEC3_BITMAP_AT;
 
   const rdata = new Uint8Array(bitmapAt + bitmap.length);

@@ -8,18 +8,24 @@ import { sameOctets } from "../../base/common/octets.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import type { BuiltSegment } from "../table/build/writer.ts";
-import { entryCount, entryKey } from "../table/denial-entries.ts";
+import { denialEntryCount, denialEntryKey } from "../table/denial-entries.ts";
 import { DIGEST_SIZE, equalDigests } from "../table/digest.ts";
 import { editDenial } from "../table/edit/edit-denial.ts";
 import { viewsOf } from "../table/reader.ts";
 import { apexKey } from "../table/table-image.ts";
 import { createBatch, signBatch } from "./batch.ts";
-import { isLink, keyNumbered, keyOfName, NSEC3_BITMAP_AT, nameOfKey } from "./chain.ts";
+import {
+  chainKeyFromName,
+  isLink,
+  NSEC3_BITMAP_AT,
+  nameFromChainKey,
+  sortedKeyAt,
+} from "./chain.ts";
 import { type Draft, sliceOfHash, type Tools } from "./draft.ts";
-import { linkRecord } from "./node.ts";
-import { hashedInForce, hashedRecord, signHashed } from "./parts.ts";
+import { buildLinkRecord } from "./node.ts";
+import { buildNsec3Record, findPublishedNsec3, signNsec3Record } from "./parts.ts";
 import type { EditPlan } from "./plan.ts";
-import { type Place, sourceNode, type ZoneInTable } from "./source.ts";
+import { findSourceNode, type Place, type ZoneInTable } from "./source.ts";
 
 export interface EditedChain {
   readonly segments: readonly BuiltSegment[];
@@ -50,9 +56,10 @@ export function editChain(draft: Draft, plan: EditPlan, tools: Tools): EditedCha
   const due = new Map<number, Place>();
   if (!isHashed || plan.dueSlices.size === 0) return { segments, due, made };
 
-  for (const [i, place] of placesOf(segments, draft.before!).entries()) {
-    const sliceAt = (entry: number) => sliceOfHash(draft, entryKey(place.views, place.ref, entry));
-    const [first, last] = [sliceAt(0), sliceAt(entryCount(place.views, place.ref) - 1)];
+  for (const [i, place] of locateSegments(segments, draft.before!).entries()) {
+    const sliceAt = (entry: number) =>
+      sliceOfHash(draft, denialEntryKey(place.views, place.ref, entry));
+    const [first, last] = [sliceAt(0), sliceAt(denialEntryCount(place.views, place.ref) - 1)];
     if (plan.dueSlices.values().some((slice) => first <= slice && slice <= last)) due.set(i, place);
   }
   return { segments, due, made };
@@ -61,10 +68,10 @@ export function editChain(draft: Draft, plan: EditPlan, tools: Tools): EditedCha
 /** NSEC segments hold only the owners, so placeholder records are enough. */
 function listChangedNsecOwners({ source, chain }: Draft, { removed }: EditPlan): Changes {
   const toPlaceholder = (key: Uint8Array): RRset => {
-    const owner = nameOfKey(key, source.built.apex);
+    const owner = nameFromChainKey(key, source.built.apex);
     return { owner, type: Type.NSEC, ttl: 0, rdatas: [owner] };
   };
-  const after = Array.from(chain.added.order, (_, i) => toPlaceholder(keyNumbered(chain.added, i)));
+  const after = Array.from(chain.added.order, (_, i) => toPlaceholder(sortedKeyAt(chain.added, i)));
   return { before: removed.map(toPlaceholder), after, made: 0 };
 }
 
@@ -73,32 +80,32 @@ function signChangedNsec3(draft: Draft, plan: EditPlan, { signer }: Tools): Chan
   const { apex } = source.built;
   const links = new Map<string, { hash: Uint8Array; record: RRset }>();
   for (const hash of plan.relinked) {
-    const { ttl, rdatas } = hashedInForce(draft, hash)[0]!;
+    const { ttl, rdatas } = findPublishedNsec3(draft, hash)[0]!;
     const bitmap = rdatas[0]!.subarray(NSEC3_BITMAP_AT);
-    links.set(apexKey(hash), { hash, record: { ...linkRecord(draft, hash, bitmap), ttl } });
+    links.set(apexKey(hash), { hash, record: { ...buildLinkRecord(draft, hash, bitmap), ttl } });
   }
 
   for (const name of plan.names.values().flatMap((names) => names.values())) {
-    const node = sourceNode(source, name);
+    const node = findSourceNode(source, name);
     if (node === null || !isLink("nsec3", node.flags, 0)) continue;
-    const hash = keyOfName("nsec3", name, apex);
-    links.set(apexKey(hash), { hash, record: hashedRecord(draft, hash, node) });
+    const hash = chainKeyFromName("nsec3", name, apex);
+    links.set(apexKey(hash), { hash, record: buildNsec3Record(draft, hash, node) });
   }
 
   const batch = createBatch(apex);
-  const before = plan.removed.flatMap((hash) => hashedInForce(draft, hash));
+  const before = plan.removed.flatMap((hash) => findPublishedNsec3(draft, hash));
   const after: RRset[] = [];
   for (const { hash, record } of links.values()) {
-    const old = hashedInForce(draft, hash);
+    const old = findPublishedNsec3(draft, hash);
     if (old[0]?.ttl === record.ttl && sameOctets(old[0].rdatas[0]!, record.rdatas[0]!)) continue;
     before.push(...old);
-    after.push(record, signHashed(draft, batch, hash, record, old));
+    after.push(record, signNsec3Record(draft, batch, hash, record, old));
   }
   return { before, after, made: signBatch(batch, signer) };
 }
 
 /** Finds the memory of each segment. Those without octets are segments of `zone`, in its order. */
-export function placesOf(segments: readonly BuiltSegment[], zone: ZoneInTable): Place[] {
+export function locateSegments(segments: readonly BuiltSegment[], zone: ZoneInTable): Place[] {
   const { views, header } = zone;
   let kept = 0;
   return segments.map(({ octets, digest }) => {

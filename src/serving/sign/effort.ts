@@ -30,6 +30,6 @@ const QUICK_ALGORITHMS: ReadonlySet<number> = new Set([13, 15]);
  * The cost of signing one RRset or variant with all `keys`, including the work around the
  * signatures.
  */
-export function signingCost(keys: readonly PublicKey[]): number {
+export function estimateSigningCost(keys: readonly PublicKey[]): number {
   return keys.reduce((sum, key) => sum + (QUICK_ALGORITHMS.has(key.algorithm) ? 40 : 1000), 0);
 }

@@ -14,10 +14,14 @@ import { typeText } from "../../dns/protocol/iana.ts";
 import { canonicalRdata } from "../../dns/protocol/rdata.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { type Endpoint } from "../../steering/resource/types.ts";
-import { type Choice, choiceOf, flattenedRdatas } from "../../steering/rules/flatten.ts";
+import {
+  type Choice,
+  createFlattenedChoice,
+  listFlattenedRdatas,
+} from "../../steering/rules/flatten.ts";
 import { NO_ORDERS, type Orders } from "../../steering/rules/orders.ts";
-import { type PoolsAndPolicies, policiesOf, textDigest } from "./offers.ts";
-import { numberSets, unitOf } from "./rdata-sets.ts";
+import { getPolicyIndex, type PoolsAndPolicies, textDigest } from "./offers.ts";
+import { numberSets, unitFromEndpoint } from "./rdata-sets.ts";
 
 export type FlatRecords = Pick<RRset, "ttl" | "rdatas">;
 
@@ -32,7 +36,7 @@ export interface Flattening {
 const flattenings = new WeakMap<object, Flattening>();
 
 /** `states` ends with the desired state. The result is cached. */
-export function flatteningOf(states: readonly PoolsAndPolicies[]): Flattening {
+export function getCachedFlattening(states: readonly PoolsAndPolicies[]): Flattening {
   const flattening = flattenings.get(states) ?? makeFlattening(states);
   flattenings.set(states, flattening);
   return flattening;
@@ -42,7 +46,7 @@ function makeFlattening(states: readonly PoolsAndPolicies[]): Flattening {
   const records = new Map<string, FlatRecords | null>();
   const listByPreference = (policyId: string): readonly FlatPolicy[] =>
     states.toReversed().flatMap((state) => {
-      const twin = policiesOf(state).get(policyId)?.staged?.policy;
+      const twin = getPolicyIndex(state).get(policyId)?.staged?.policy;
       return [policyId, twin].flatMap((id) => (id === undefined ? [] : getFlatPolicy(state, id)));
     });
   return {
@@ -74,19 +78,19 @@ function listEndpointsForType(choice: Choice, type: string): readonly Endpoint[]
 
 function buildFlatRecords(choice: Choice, type: number): FlatRecords {
   const mnemonic = typeText(type);
-  const rdatas = flattenedRdatas(mnemonic, listEndpointsForType(choice, mnemonic));
+  const rdatas = listFlattenedRdatas(mnemonic, listEndpointsForType(choice, mnemonic));
   const canonical = rdatas.map((rdata) => canonicalRdata(type, rdata));
   return { ttl: choice.ttlSecs, rdatas: numberSets(new Map([[type, canonical]])).rdatas };
 }
 
 /** `SignedFacts.flattened` of a zone with these policies. */
-export function flattenedVersions(
+export function listFlattenedVersions(
   isFlattened: boolean,
   states: readonly PoolsAndPolicies[],
   policyIds: readonly string[],
 ): readonly string[] | undefined {
   if (!isFlattened || policyIds.length === 0) return undefined;
-  return policyIds.map(flatteningOf(states).versionOf);
+  return policyIds.map(getCachedFlattening(states).versionOf);
 }
 
 interface FlatPolicy extends Choice {
@@ -104,13 +108,13 @@ const flatPolicyCache = new WeakMap<
 >();
 
 function getFlatPolicy(state: PoolsAndPolicies, policyId: string): FlatPolicy {
-  const byId = policiesOf(state);
+  const byId = getPolicyIndex(state);
   const { orders = NO_ORDERS } = state;
   if (flatPolicyCache.get(byId)?.orders !== orders)
     flatPolicyCache.set(byId, { orders, byPolicy: new Map() });
 
   const cached = flatPolicyCache.get(byId)!.byPolicy;
-  const flat = cached.get(policyId) ?? makeFlatPolicy(choiceOf(state, byId, policyId));
+  const flat = cached.get(policyId) ?? makeFlatPolicy(createFlattenedChoice(state, byId, policyId));
   cached.set(policyId, flat);
   return flat;
 }
@@ -124,7 +128,7 @@ function makeFlatPolicy(choice: Choice): FlatPolicy {
   const digests = new Map<string, string>();
   for (const type of new Set(["A", "AAAA", "CNAME", ...otherTypes])) {
     const recordTexts = listEndpointsForType(choice, type).flatMap(
-      (endpoint) => unitOf(endpoint, type)?.split("\n") ?? [],
+      (endpoint) => unitFromEndpoint(endpoint, type)?.split("\n") ?? [],
     );
     const texts = type === "CNAME" ? recordTexts.slice(0, 1) : [...new Set(recordTexts)].sort();
     if (texts.length > 0) digests.set(type, textDigest([ttlSecs, texts]));

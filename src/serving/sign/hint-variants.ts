@@ -13,7 +13,7 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { equalName } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import type { Endpoint } from "../../steering/resource/types.ts";
-import { offersOf, type PoolsAndPolicies } from "./offers.ts";
+import { listPolicyOffers, type PoolsAndPolicies } from "./offers.ts";
 import { numberSets, rdatasOfUnit } from "./rdata-sets.ts";
 import type { TypeVariants } from "./types.ts";
 import { packVariants } from "./variants.ts";
@@ -30,12 +30,12 @@ export type HintSource = (
 /** The addresses that one answer takes from its endpoint. */
 type AddressPair = Pick<Endpoint, "v4" | "v6">;
 
-export function hintVariantsOf(
+export function listHintVariants(
   states: readonly PoolsAndPolicies[],
   template: RRset,
   sourceOf: HintSource,
 ): TypeVariants {
-  const steered = steeredHints(template, sourceOf);
+  const steered = listSteeredHints(template, sourceOf);
   const filled = listAddressPairs(states, steered).map((pair) =>
     template.rdatas.map((rdata) =>
       fillHints(template.owner, rdata, (target, type) => {
@@ -60,7 +60,7 @@ export interface SteeredHint {
 }
 
 /** The hints of an RRset that a policy fills, in the order of its records. */
-export function steeredHints({ owner, rdatas }: RRset, sourceOf: HintSource): SteeredHint[] {
+export function listSteeredHints({ owner, rdatas }: RRset, sourceOf: HintSource): SteeredHint[] {
   const hints: SteeredHint[] = [];
   for (const rdata of rdatas) {
     fillHints(owner, rdata, (target, type) => {
@@ -84,7 +84,7 @@ function listAddressPairs(
       (candidate) => candidate.type === type && equalName(candidate.target, steered[0]!.target),
     );
     if (hint === undefined) return null;
-    return offersOf(states, hint.policy).flatMap(({ endpoints }) => endpoints);
+    return listPolicyOffers(states, hint.policy).flatMap(({ endpoints }) => endpoints);
   };
 
   const [endpointsForA, endpointsForAaaa] = [endpointsOf(Type.A), endpointsOf(Type.AAAA)];

@@ -115,7 +115,7 @@ const LEAVING: PhaseRow = {
 };
 
 /** The row of the current phase; null if no change is under way. */
-export function phaseRow({ phase, isLeaving, keys }: KeyState): PhaseRow | null {
+export function findPhaseRow({ phase, isLeaving, keys }: KeyState): PhaseRow | null {
   if (isLeaving) return LEAVING;
   if (phase === "steady" || phase === "off") return null;
 
@@ -127,15 +127,15 @@ export function phaseRow({ phase, isLeaving, keys }: KeyState): PhaseRow | null 
 }
 
 export function awaitsParent(state: KeyState): boolean {
-  return phaseRow(state)?.waits.includes("ds") === true;
+  return findPhaseRow(state)?.waits.includes("ds") === true;
 }
 
 /**
  * The earliest end of the phase, in UNIX seconds; null while it depends on something that has not
  * been observed yet.
  */
-export function phaseEnd(state: KeyState): number | null {
-  const row = phaseRow(state);
+export function computePhaseEnd(state: KeyState): number | null {
+  const row = findPhaseRow(state);
   const { servedAt, zoneTtl, dnskeyTtl, ds, policy } = state;
   if (row === null || servedAt === null) return null;
   if (awaitsParent(state) && ds.changedAt === null) return null;

@@ -12,7 +12,7 @@ import type { KeyState, ZoneKey } from "./key-state.ts";
  * Returns the phase and keys with which the abort begins, or a text with the reason why it is
  * impossible.
  */
-export function rolloverReversal({ phase, keys, isLeaving }: KeyState): Position | string {
+export function reverseRollover({ phase, keys, isLeaving }: KeyState): Position | string {
   if (isLeaving) return "signing is being turned off: set `dnssec: on` to keep the zone signed";
   switch (phase) {
     case "zsk-published":

@@ -6,9 +6,9 @@
  */
 import type { SigningPolicy } from "../../steering/resource/types.ts";
 import {
-  activeKey,
   DEFAULT_ALGORITHM,
   type KeyState,
+  makeActiveKey,
   type Role,
   signs,
   type ZoneKey,
@@ -31,7 +31,7 @@ export interface KeyNeed {
 }
 
 /** The keys to generate when a zone is first signed with this policy. */
-export function firstNeeds(policy: SigningPolicy): KeyNeed[] {
+export function listFirstKeyNeeds(policy: SigningPolicy): KeyNeed[] {
   const { algorithm = DEFAULT_ALGORITHM, zskSecs } = policy;
   const roles: Role[] = zskSecs === undefined ? ["csk"] : ["ksk", "zsk"];
   return roles.map((role) => ({ algorithm, role }));
@@ -56,7 +56,7 @@ function usesOnlyAlgorithm(state: KeyState, algorithm: number): boolean {
  * The next rollover that the policy requires, and its time in UNIX seconds, which may be in the
  * past.
  */
-export function plannedRollover(state: KeyState): { kind: Rollover; at: number } | null {
+export function planNextRollover(state: KeyState): { kind: Rollover; at: number } | null {
   const { policy, shape, keys, since } = state;
   if (state.phase !== "steady" || state.isLeaving) return null;
 
@@ -94,7 +94,7 @@ function canPauseKskRollover({ phase, keys }: KeyState): boolean {
  * Resumes a paused KSK rollover once the ZSK rollover has ended. Any other position is returned as
  * it is.
  */
-export function resumed(position: Position): Position {
+export function resumeKskRollover(position: Position): Position {
   const pausedKeys = position.keys.filter(({ restingSide }) => restingSide !== undefined);
   if (position.phase !== "steady" || pausedKeys.length === 0) return position;
 
@@ -109,7 +109,7 @@ export function resumed(position: Position): Position {
 }
 
 /** Why an operator cannot begin this rollover; "" if they can. */
-export function rolloverRefusal(state: KeyState, kind: Rollover): string {
+export function findRolloverRefusal(state: KeyState, kind: Rollover): string {
   const { phase, policy } = state;
   if (phase === "off") return "the zone is not signed";
   if (state.isLeaving) return "signing is being turned off";
@@ -129,8 +129,8 @@ export function rolloverRefusal(state: KeyState, kind: Rollover): string {
   return "";
 }
 
-export function rolloverNeeds(state: KeyState, kind: Rollover): KeyNeed[] {
-  if (kind === "algorithm") return firstNeeds(state.policy);
+export function listRolloverKeyNeeds(state: KeyState, kind: Rollover): KeyNeed[] {
+  if (kind === "algorithm") return listFirstKeyNeeds(state.policy);
   if (kind === "single") return [];
   return listSigningAlgorithms(state).map((algorithm) => {
     if (kind === "zsk") return { algorithm, role: "zsk" };
@@ -139,15 +139,15 @@ export function rolloverNeeds(state: KeyState, kind: Rollover): KeyNeed[] {
 }
 
 /** Tags that a new key may not have. */
-export function takenTags({ keys, removed }: KeyState): number[] {
+export function listTakenKeyTags({ keys, removed }: KeyState): number[] {
   return [...keys, ...removed].map(({ tag }) => tag);
 }
 
 /**
- * The first phase of a rollover. `newKeys` has a key for each result of `rolloverNeeds`, in that
+ * The first phase of a rollover. `newKeys` has a key for each result of `listRolloverKeyNeeds`, in that
  * order.
  */
-export function rolloverStart(
+export function buildRolloverStart(
   state: KeyState,
   kind: Rollover,
   newKeys: readonly PublicKey[],
@@ -155,8 +155,8 @@ export function rolloverStart(
 ): Position {
   const jobs =
     kind === "algorithm" ? { isPublished: false, signsKeys: false } : { signsZone: false };
-  const added = rolloverNeeds(state, kind).map(({ role }, i): ZoneKey => {
-    return { ...activeKey(newKeys[i]!, role, now), ...jobs, isForParent: false, side: "new" };
+  const added = listRolloverKeyNeeds(state, kind).map(({ role }, i): ZoneKey => {
+    return { ...makeActiveKey(newKeys[i]!, role, now), ...jobs, isForParent: false, side: "new" };
   });
 
   const isOld = (key: ZoneKey): boolean => {

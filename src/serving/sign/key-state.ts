@@ -120,7 +120,7 @@ export const NO_OBSTACLES: Obstacles = { servers: [], parent: "", keys: "" };
  */
 export const DS_MISMATCH = "the parent of";
 /** Returns the obstacle if it is a DS mismatch, else "". */
-export const mismatchIn = (obstacle: string): string =>
+export const keepIfDsMismatch = (obstacle: string): string =>
   obstacle.startsWith(DS_MISMATCH) ? obstacle : "";
 
 export const NO_DS: ParentDs = {
@@ -135,7 +135,7 @@ const ALGORITHM_WITHOUT_NSEC3 = 5;
 
 const specs = new WeakMap<KeyState, SigningSpec>();
 
-export function specOf(state: KeyState): SigningSpec {
+export function signingSpecFromState(state: KeyState): SigningSpec {
   const cached = specs.get(state);
   if (cached !== undefined) return cached;
 
@@ -167,7 +167,7 @@ export function signingKeyIds(state: KeyState): string[] {
 }
 
 /** A published key that has all the jobs of its role. */
-export function activeKey(key: PublicKey, role: Role, since: number): ZoneKey {
+export function makeActiveKey(key: PublicKey, role: Role, since: number): ZoneKey {
   const { id, algorithm, tag, dnskey } = key;
   const jobs = {
     signsKeys: role !== "zsk",
@@ -181,7 +181,7 @@ export function activeKey(key: PublicKey, role: Role, since: number): ZoneKey {
  * The state of a zone that begins to be signed. All keys are used, in the roles that their flags
  * suggest.
  */
-export function firstState(
+export function createFirstKeyState(
   policy: SigningPolicy,
   keys: readonly PublicKey[],
   now: number,
@@ -202,7 +202,7 @@ export function firstState(
     policy,
     denial: policy.denial ?? "nsec",
     schedule: { validitySecs, renewSecs, since: now, serialOffset: 1 },
-    keys: keys.map((key) => activeKey(key, roleOf(key), now)),
+    keys: keys.map((key) => makeActiveKey(key, roleOf(key), now)),
     removed: [],
     phase: "signing",
     since: now,
@@ -238,12 +238,16 @@ export interface Imported {
  * The state of a zone that another signer has signed so far. Keys that sign nothing stay until a
  * rollover of their role.
  */
-export function importedState(policy: SigningPolicy, imported: Imported, now: number): KeyState {
+export function createImportedKeyState(
+  policy: SigningPolicy,
+  imported: Imported,
+  now: number,
+): KeyState {
   const { serialOffset = 1, dnskeyTtlSecs = 0, largestTtlSecs = 0 } = imported;
-  const first = firstState(policy, [], now);
+  const first = createFirstKeyState(policy, [], now);
 
   const keys = imported.keys.map(({ key, role, ...overrides }): ZoneKey => {
-    const defaults = activeKey(key, role, now);
+    const defaults = makeActiveKey(key, role, now);
     const {
       isPublished = true,
       signsKeys = defaults.signsKeys,

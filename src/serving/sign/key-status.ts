@@ -4,9 +4,9 @@
  * have to do.
  */
 import { timeText } from "../../dns/protocol/fields-dnssec.ts";
-import { awaitsParent, phaseEnd, phaseRow } from "./key-phases.ts";
-import { plannedRollover, type Rollover } from "./key-rollovers.ts";
-import { type KeyState, PHASES, specOf } from "./key-state.ts";
+import { awaitsParent, computePhaseEnd, findPhaseRow } from "./key-phases.ts";
+import { planNextRollover, type Rollover } from "./key-rollovers.ts";
+import { type KeyState, PHASES, signingSpecFromState } from "./key-state.ts";
 import type { KeyUse } from "./types.ts";
 
 export const KEY_PHASES = [
@@ -51,9 +51,9 @@ export function keyPhaseOf({ phase, isLeaving, ds }: KeyState): KeyPhase {
   return ds.standing === "seen" ? "secure" : "awaiting-ds";
 }
 
-export function describe(state: KeyState, nowSecs: number): KeyStatus {
+export function describeKeyState(state: KeyState, nowSecs: number): KeyStatus {
   const { servers, parent, keys } = state.obstacles;
-  const dsKeys = specOf(state).keys.filter((key) => key.isForParent);
+  const dsKeys = signingSpecFromState(state).keys.filter((key) => key.isForParent);
   return {
     phase: keyPhaseOf(state),
     since: state.since,
@@ -73,16 +73,16 @@ function describeNextStep(
     return { next: `${text} ${when}`, nextStep: text, until };
   };
 
-  const row = phaseRow(state);
+  const row = findPhaseRow(state);
   if (row === null) {
-    const planned = plannedRollover(state);
+    const planned = planNextRollover(state);
     if (planned !== null) return describeTimed(ROLLOVER_TEXTS[planned.kind], planned.at);
     const isAwaited = keyPhaseOf(state) === "awaiting-ds";
     const next = isAwaited ? "the zone is secure when the parent has the DS" : "nothing is planned";
     return { next, until: null };
   }
 
-  const end = phaseEnd(state);
+  const end = computePhaseEnd(state);
   if (end !== null) return describeTimed(row.text, end);
 
   const change = state.isLeaving ? "removed" : "changed";

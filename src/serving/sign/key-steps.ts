@@ -15,17 +15,22 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { SigningPolicy, Zone } from "../../steering/resource/types.ts";
-import { awaitsParent, DS_TTL_UNKNOWN_SECS, phaseEnd, phaseRow } from "./key-phases.ts";
-import { rolloverReversal } from "./key-reversal.ts";
-import { type Position, type Rollover, resumed, rolloverStart } from "./key-rollovers.ts";
+import { awaitsParent, computePhaseEnd, DS_TTL_UNKNOWN_SECS, findPhaseRow } from "./key-phases.ts";
+import { reverseRollover } from "./key-reversal.ts";
+import {
+  buildRolloverStart,
+  type Position,
+  type Rollover,
+  resumeKskRollover,
+} from "./key-rollovers.ts";
 import {
   type Cached,
   type KeyState,
-  mismatchIn,
+  keepIfDsMismatch,
   NO_DS,
   NO_OBSTACLES,
   type ParentDs,
-  specOf,
+  signingSpecFromState,
 } from "./key-state.ts";
 import type { PublicKey } from "./types.ts";
 import { SERIAL_STEP, serialOffsetAt } from "./windows.ts";
@@ -55,7 +60,7 @@ export interface ParentView {
 const REMOVED_MAX = 8;
 
 function currentSerialOffset(state: KeyState, { apex, now }: Moment): number {
-  return serialOffsetAt(specOf(state), nameFromText(apex)!, now);
+  return serialOffsetAt(signingSpecFromState(state), nameFromText(apex)!, now);
 }
 
 /** Raises the step and the serial, as each change of the spec must (K1). */
@@ -70,17 +75,20 @@ function raiseStep(before: KeyState, after: KeyState, moment: Moment): KeyState 
 
 function raiseStepIfSpecChanged(before: KeyState, after: KeyState, moment: Moment): KeyState {
   const { validitySecs, renewSecs } = after.policy;
-  const wanted = { ...specOf(after), schedule: { ...before.schedule, validitySecs, renewSecs } };
-  return sameValue(specOf(before), wanted) ? after : raiseStep(before, after, moment);
+  const wanted = {
+    ...signingSpecFromState(after),
+    schedule: { ...before.schedule, validitySecs, renewSecs },
+  };
+  return sameValue(signingSpecFromState(before), wanted) ? after : raiseStep(before, after, moment);
 }
 
 /**
  * Forgets what was observed of the servers and the parent, so that the wait starts anew. A DS
  * mismatch stays reported.
  */
-export function unobserved(state: KeyState): KeyState {
+export function clearKeyObservations(state: KeyState): KeyState {
   const ds = { ...state.ds, changedAt: null, isConfirmed: false };
-  const parent = state.phase === "off" ? "" : mismatchIn(state.obstacles.parent);
+  const parent = state.phase === "off" ? "" : keepIfDsMismatch(state.obstacles.parent);
   return { ...state, servedAt: null, ds, obstacles: { ...NO_OBSTACLES, parent } };
 }
 
@@ -88,7 +96,7 @@ function enterPhase(state: KeyState, change: Partial<KeyState>, moment: Moment):
   const staleUntil = Math.max(state.staleUntil, moment.now + state.schedule.validitySecs);
   return raiseStepIfSpecChanged(
     state,
-    unobserved({ ...state, ...change, since: moment.now, staleUntil }),
+    clearKeyObservations({ ...state, ...change, since: moment.now, staleUntil }),
     moment,
   );
 }
@@ -100,7 +108,11 @@ const raiseTtl = (cached: Cached, ttlSecs: number): Cached =>
  * Applies the zone's `dnssec` setting. Without the setting the zone stays signed, by its last
  * policy.
  */
-export function withSetting(state: KeyState, setting: Zone["dnssec"], moment: Moment): KeyState {
+export function applyDnssecSetting(
+  state: KeyState,
+  setting: Zone["dnssec"],
+  moment: Moment,
+): KeyState {
   if (state.phase === "off") return state;
   const isLeaving = setting === "off";
   const next = typeof setting === "object" ? applyPolicy(state, setting, moment) : state;
@@ -123,21 +135,21 @@ function applyPolicy(state: KeyState, policy: SigningPolicy, moment: Moment): Ke
 }
 
 /** Records that a version of the zone with this largest TTL was served. */
-export function withZoneTtl(state: KeyState, largestTtl: number): KeyState {
+export function recordZoneTtl(state: KeyState, largestTtl: number): KeyState {
   const zoneTtl = raiseTtl(state.zoneTtl, largestTtl);
   return zoneTtl === state.zoneTtl ? state : { ...state, zoneTtl };
 }
 
 /** Whether the other servers must be checked: to begin a wait, or to accept a lowered TTL. */
 export function awaitsServers(state: KeyState, largestTtl: number): boolean {
-  if (phaseRow(state) !== null) return state.servedAt === null;
+  if (findPhaseRow(state) !== null) return state.servedAt === null;
   const { zoneTtl, dnskeyTtl, policy, phase } = state;
   const isLowered = largestTtl < zoneTtl.ttlSecs || policy.dnskeyTtlSecs < dnskeyTtl.ttlSecs;
   return isLowered && phase === "steady";
 }
 
 /** The keys that other providers must publish before the present wait begins (RFC 8901 §6.2). */
-export function keysForProviders({ phase, isLeaving, keys }: KeyState): PublicKey[] {
+export function listKeysForProviders({ phase, isLeaving, keys }: KeyState): PublicKey[] {
   if (isLeaving || !(phase === "signing" || phase.endsWith("-published"))) return [];
   return keys.filter(({ role, side }) => role !== "ksk" && (side === "new" || phase === "signing"));
 }
@@ -146,7 +158,7 @@ export function keysForProviders({ phase, isLeaving, keys }: KeyState): PublicKe
  * Records that all servers serve the current step, which begins its waits (K2). `providerTtl` is
  * the TTL of the DNSKEY sets of other providers.
  */
-export function whenServed(
+export function recordServedByAll(
   state: KeyState,
   largestTtl: number,
   now: number,
@@ -221,7 +233,7 @@ export interface DsConfirmation {
  * Applies the operator's confirmation of a DS change, in place of an observation. A returned text
  * is the reason for a refusal.
  */
-export function withConfirmation(
+export function applyDsConfirmation(
   state: KeyState,
   confirmation: DsConfirmation,
   now: number,
@@ -249,8 +261,8 @@ export function withConfirmation(
  * Enters the next phase if its time has come. `isParentSeen`: all servers of the parent were
  * observed just now, which a phase that waits for the DS requires (K3).
  */
-export function advanced(state: KeyState, moment: Moment, isParentSeen: boolean): KeyState {
-  const [row, end] = [phaseRow(state), phaseEnd(state)];
+export function advanceKeyPhase(state: KeyState, moment: Moment, isParentSeen: boolean): KeyState {
+  const [row, end] = [findPhaseRow(state), computePhaseEnd(state)];
   if (row === null || end === null || moment.now < end) return state;
   if (awaitsParent(state) && !isParentSeen && !state.ds.isConfirmed) return state;
 
@@ -259,7 +271,7 @@ export function advanced(state: KeyState, moment: Moment, isParentSeen: boolean)
 }
 
 function moveToPosition(state: KeyState, position: Position, moment: Moment): KeyState {
-  const { phase, keys } = resumed(position);
+  const { phase, keys } = resumeKskRollover(position);
   const dropped = state.keys.filter(({ id }) => keys.every((key) => key.id !== id));
   const removed = [...state.removed, ...dropped.map(({ id, tag }) => ({ id, tag }))];
 
@@ -269,27 +281,27 @@ function moveToPosition(state: KeyState, position: Position, moment: Moment): Ke
   return enterPhase(state, { ...change, isLeaving: false }, moment);
 }
 
-/** Begins a rollover. `newKeys` has a key for each result of `rolloverNeeds`. */
-export function withRollover(
+/** Begins a rollover. `newKeys` has a key for each result of `listRolloverKeyNeeds`. */
+export function beginKeyRollover(
   state: KeyState,
   kind: Rollover,
   newKeys: readonly PublicKey[],
   moment: Moment,
 ): KeyState {
-  return enterPhase(state, rolloverStart(state, kind, newKeys, moment.now), moment);
+  return enterPhase(state, buildRolloverStart(state, kind, newKeys, moment.now), moment);
 }
 
 /**
  * Begins the return to the keys from before the rollover. A returned text is the reason why that is
  * impossible.
  */
-export function withAbort(state: KeyState, moment: Moment): KeyState | string {
-  const position = rolloverReversal(state);
+export function abortKeyRollover(state: KeyState, moment: Moment): KeyState | string {
+  const position = reverseRollover(state);
   return typeof position === "string" ? position : moveToPosition(state, position, moment);
 }
 
 /** Drops all keys at once, without asking the parent to remove the DS. */
-export function withoutKeys(state: KeyState, isHandedOver: boolean, moment: Moment): KeyState {
+export function dropAllZoneKeys(state: KeyState, isHandedOver: boolean, moment: Moment): KeyState {
   const { isHandedOver: _, ...off } = moveToPosition(state, { phase: "off", keys: [] }, moment);
   return raiseStep(state, { ...off, ...(isHandedOver && { isHandedOver }) }, moment);
 }
@@ -298,7 +310,7 @@ export function withoutKeys(state: KeyState, isHandedOver: boolean, moment: Mome
  * Replaces `before` with a first or imported state. It keeps the TTLs and key tags of `before`,
  * whose records may still be cached.
  */
-export function succeeding(before: KeyState, next: KeyState, moment: Moment): KeyState {
+export function replaceKeyState(before: KeyState, next: KeyState, moment: Moment): KeyState {
   const merged = (a: Cached, b: Cached): Cached => raiseTtl(a, b.ttlSecs);
   const formerKeys = [...before.removed, ...before.keys.map(({ id, tag }) => ({ id, tag }))];
   const kept: KeyState = {
@@ -309,7 +321,7 @@ export function succeeding(before: KeyState, next: KeyState, moment: Moment): Ke
     zoneTtl: merged(before.zoneTtl, next.zoneTtl),
     dnskeyTtl: merged(before.dnskeyTtl, next.dnskeyTtl),
   };
-  return beyond(
+  return raiseStepAbove(
     { step: before.step, serialOffset: currentSerialOffset(before, moment) },
     kept,
     moment,
@@ -317,7 +329,7 @@ export function succeeding(before: KeyState, next: KeyState, moment: Moment): Ke
 }
 
 /** The same state with a step and a serial above those that were served. */
-export function beyond(
+export function raiseStepAbove(
   earlier: { readonly step: number; readonly serialOffset: number },
   state: KeyState,
   moment: Moment,
@@ -339,14 +351,14 @@ export function writtenAt({ since, servedAt, ds }: KeyState): number {
  * Repairs a state that was written by a clock that was ahead: its times move back, and its waits
  * begin again.
  */
-export function rewound(state: KeyState, now: number): KeyState {
+export function rewindKeyState(state: KeyState, now: number): KeyState {
   const rewindDeadline = (until: number, leastSecs: number): number =>
     Math.min(until, now + Math.max(leastSecs, until - writtenAt(state)));
   const rewindCached = ({ ttlSecs, until }: Cached): Cached => ({
     ttlSecs,
     until: rewindDeadline(until, ttlSecs),
   });
-  return unobserved({
+  return clearKeyObservations({
     ...state,
     since: Math.min(state.since, now),
     keys: state.keys.map((key) => ({ ...key, since: Math.min(key.since, now) })),

@@ -9,29 +9,29 @@ import type { SignedFacts } from "../table/signed-facts.ts";
 import { zoneNode } from "../table/zone-records.ts";
 import type { Basis } from "./draft.ts";
 import { COST, type Spend } from "./effort.ts";
-import { offersOf } from "./offers.ts";
-import { isKept, largestTtlIn, shardAt, shardCount } from "./source.ts";
+import { listPolicyOffers } from "./offers.ts";
+import { findLargestTtlInShard, isShardKept, locateSourceShard, shardCount } from "./source.ts";
 
-export function largestTtlOf(
+export function findLargestSignedTtl(
   basis: Basis,
   versions: SignedFacts["versions"],
   spend: Spend,
 ): number {
   const { source, states, before } = basis;
-  const offers = source.built.policies.flatMap((id) => offersOf(states, id));
+  const offers = source.built.policies.flatMap((id) => listPolicyOffers(states, id));
   let largest = offers.reduce(
     (ttl, offer) => Math.max(ttl, offer.highestTtl),
     largestTtlOfNode(basis.apexNode),
   );
   const visit = (shard: number): void => {
     spend(COST.walk);
-    largest = Math.max(largest, largestTtlIn(shardAt(source, shard)));
+    largest = Math.max(largest, findLargestTtlInShard(locateSourceShard(source, shard)));
   };
 
   const changed: number[] = [];
   const count = shardCount(source);
   for (let shard = 0; shard < count; shard += 1) {
-    if (before === null || !isKept(source, shard)) changed.push(shard);
+    if (before === null || !isShardKept(source, shard)) changed.push(shard);
   }
   changed.forEach(visit);
   if (changed.length === count) return largest;
@@ -41,7 +41,9 @@ export function largestTtlOf(
   const mayHaveDropped =
     Object.entries(facts.versions).some(([id, signed]) => `${versions[id]}` !== `${signed}`) ||
     largestTtlOfNode(zoneNode(views, header, header.apex)!) === facts.largestTtl ||
-    changed.some((i) => largestTtlIn({ views, ref: oldSource.shardRefs[i]! }) === facts.largestTtl);
+    changed.some(
+      (i) => findLargestTtlInShard({ views, ref: oldSource.shardRefs[i]! }) === facts.largestTtl,
+    );
   if (!mayHaveDropped) return Math.max(largest, facts.largestTtl);
 
   for (let shard = 0; shard < count && largest < facts.largestTtl; shard += 1) visit(shard);

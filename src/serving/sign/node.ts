@@ -28,15 +28,22 @@ import type { ShardNode } from "../table/shard-nodes.ts";
 import type { Window } from "../table/signed-facts.ts";
 import { KEY_TYPES } from "./apex.ts";
 import { type Batch, type SignedRecords, signRRset } from "./batch.ts";
-import { denialRdata, denialType, isLink, keyAfter, keyOfName, typeBitmap } from "./chain.ts";
+import {
+  chainKeyFromName,
+  denialType,
+  encodeDenialRdata,
+  encodeNsecTypeBitmap,
+  findNextChainKey,
+  isLink,
+} from "./chain.ts";
 import type { Basis, Draft } from "./draft.ts";
-import { hintVariantsOf } from "./hint-variants.ts";
-import { offersOf, policiesOf } from "./offers.ts";
-import { finding, refuse } from "./refusal.ts";
+import { listHintVariants } from "./hint-variants.ts";
+import { getPolicyIndex, listPolicyOffers } from "./offers.ts";
+import { makeSigningFault, refuseSigning } from "./refusal.ts";
 import { isAuthoritative } from "./source.ts";
-import { blockOf, hasHints, hintSourceOf, signVariants } from "./steered.ts";
-import { hintedForTransfer, signForTransfer, steeredForTransfer } from "./transferred.ts";
-import { variantsOf } from "./variants.ts";
+import { createHintSource, hasHints, readVariantBlock, signVariants } from "./steered.ts";
+import { flattenHintedRRset, flattenSteeredType, signForTransfer } from "./transferred.ts";
+import { getPolicyVariants } from "./variants.ts";
 
 /** What the nodes of one shard share. */
 export interface ShardWork {
@@ -49,7 +56,7 @@ export interface ShardWork {
 export function refuseSignedSource(apex: Uint8Array, records: string): never {
   const advice =
     "remove these records, or set `replaceSignatures` to drop them at the next transfer. If another signer takes over, run `azimuth dnssec forget`";
-  refuse("DNSSEC_SOURCE_SIGNED", `${nameToText(apex)} has ${records}; ${advice}`);
+  refuseSigning("DNSSEC_SOURCE_SIGNED", `${nameToText(apex)} has ${records}; ${advice}`);
 }
 
 /**
@@ -77,7 +84,7 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
 
   let { rrsets } = node;
   if (draft.denial === "nsec") {
-    const nsec = chainRecord(draft, keyOfName("nsec", name, apex), node);
+    const nsec = buildChainRecord(draft, chainKeyFromName("nsec", name, apex), node);
     rrsets = new Map(rrsets).set(Type.NSEC, nsec);
     signatures.push(signStatic(work, nsec, flags, before));
   }
@@ -90,7 +97,7 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
 function warnOfReflect({ warnings }: ShardWork, { owner, rdatas }: RRset): void {
   if (rdatas.every((rdata) => readReflectedTypes(rdata).length === 0)) return;
   const detail = `${nameToText(owner)} REFLECT gives no addresses; move it to an unsigned child zone`;
-  warnings.push(finding("DNSSEC_REFLECT", detail));
+  warnings.push(makeSigningFault("DNSSEC_REFLECT", detail));
 }
 
 function signStatic(work: ShardWork, rrset: RRset, flags: number, before: ShardNode | null): RRset {
@@ -98,7 +105,7 @@ function signStatic(work: ShardWork, rrset: RRset, flags: number, before: ShardN
   const { owner, type, ttl } = rrset;
   const isKeyRRset = (flags & NODE_FLAG_APEX) !== 0 && KEY_TYPES.has(type);
   const keys = isKeyRRset ? draft.keySigners : draft.zoneSigners;
-  const reusable = isKeyRRset && !draft.isSameSpec ? null : signedRecords(before, type);
+  const reusable = isKeyRRset && !draft.isSameSpec ? null : findSignedRecords(before, type);
   const rdatas = signRRset(batch, rrset, keys, window, reusable);
 
   const room = rrsetSizeMax(owner.length) - sumRecordSizes(rrset.rdatas);
@@ -106,7 +113,7 @@ function signStatic(work: ShardWork, rrset: RRset, flags: number, before: ShardN
     batch.afterwards.push(() => {
       if (sumRecordSizes(rdatas) <= room) return;
       const detail = `${nameToText(owner)} ${typeText(type)} has ${sumRecordSizes(rrset.rdatas)} bytes`;
-      work.warnings.push(finding("DNSSEC_RRSET_TOO_LARGE", detail));
+      work.warnings.push(makeSigningFault("DNSSEC_RRSET_TOO_LARGE", detail));
     });
   }
 
@@ -125,7 +132,7 @@ function sumRecordSizes(rdatas: readonly Uint8Array[]): number {
 }
 
 /** A static RRset of a signed node with its signatures; null if either is missing. */
-export function signedRecords(node: ShardNode | null, type: number): SignedRecords | null {
+export function findSignedRecords(node: ShardNode | null, type: number): SignedRecords | null {
   const signatures = node?.signatures.find(({ rdatas }) => get16(rdatas[0]!, 0) === type);
   if (signatures === undefined) return null;
   return { rdatas: node!.rrsets.get(type)!.rdatas, signatures: signatures.rdatas };
@@ -139,9 +146,9 @@ export function signedRecords(node: ShardNode | null, type: number): SignedRecor
  */
 function isListed({ source, states, flattened }: Basis, { type, policy }: SteeredType): boolean {
   const id = source.built.policies[policy]!;
-  if (variantsOf(states, id, type).ends.length > 0) return true;
+  if (getPolicyVariants(states, id, type).ends.length > 0) return true;
   if (flattened !== undefined || type === Type.CNAME) return false;
-  return isHidden(id) || offersOf(states, id).some(({ isLookedUp }) => isLookedUp);
+  return isHidden(id) || listPolicyOffers(states, id).some(({ isLookedUp }) => isLookedUp);
 }
 
 /** The types that the name can answer with, in ascending order (N2). */
@@ -161,8 +168,13 @@ function listBitmapTypes(basis: Basis, node: ShardNode): number[] {
 }
 
 /** The record of a node in the chain. */
-export function chainRecord(draft: Draft, key: Uint8Array, node: ShardNode): RRset {
-  const record = linkRecord(draft, key, typeBitmap(listBitmapTypes(draft, node)), node.name);
+export function buildChainRecord(draft: Draft, key: Uint8Array, node: ShardNode): RRset {
+  const record = buildLinkRecord(
+    draft,
+    key,
+    encodeNsecTypeBitmap(listBitmapTypes(draft, node)),
+    node.name,
+  );
   return node.steered.length === 0
     ? record
     : { ...record, ttl: computeSteeredLinkTtl(draft, node) };
@@ -180,7 +192,9 @@ function computeSteeredLinkTtl(basis: Basis, { steered }: ShardNode): number {
   const ttls = steered
     .filter((entry) => !listed.includes(entry) && !(hasAddresses && isAddress(entry)))
     .map(({ policy }) => source.built.policies[policy]!)
-    .flatMap((id) => states.flatMap((state) => policiesOf(state).get(id)?.negativeTtlSecs ?? []));
+    .flatMap((id) =>
+      states.flatMap((state) => getPolicyIndex(state).get(id)?.negativeTtlSecs ?? []),
+    );
   return Math.min(denialTtl, ...ttls);
 }
 
@@ -188,12 +202,12 @@ const isAddress = ({ type }: SteeredType): boolean => type === Type.A || type ==
 
 /** The NSEC or NSEC3 of a name with these types. */
 function buildDenialRecord(draft: Draft, name: Uint8Array, types: readonly number[]): RRset {
-  const key = keyOfName(draft.denial, name, draft.source.built.apex);
-  return linkRecord(draft, key, typeBitmap(types), name);
+  const key = chainKeyFromName(draft.denial, name, draft.source.built.apex);
+  return buildLinkRecord(draft, key, encodeNsecTypeBitmap(types), name);
 }
 
 /** The NSEC or NSEC3 record for a key of the chain. An NSEC3 needs no `name`. */
-export function linkRecord(
+export function buildLinkRecord(
   { denial, denialTtl, chain, source }: Draft,
   key: Uint8Array,
   bitmap: ArrayLike<number>,
@@ -201,7 +215,7 @@ export function linkRecord(
 ): RRset {
   const { apex } = source.built;
   const owner = denial === "nsec" ? name! : ownerOfHash(key, 0, apex);
-  const rdata = denialRdata(denial, apex, keyAfter(chain, key), bitmap);
+  const rdata = encodeDenialRdata(denial, apex, findNextChainKey(chain, key), bitmap);
   return { owner, type: denialType(denial), ttl: denialTtl, rdatas: [rdata] };
 }
 
@@ -214,20 +228,20 @@ function signSteered(work: ShardWork, node: ShardNode, old: ShardNode | null): S
   const { apex, policies } = draft.source.built;
   const owner = node.name;
   const listed = listBitmapTypes(draft, node);
-  const hash = draft.denial === "nsec" ? null : keyOfName("nsec3", owner, apex);
+  const hash = draft.denial === "nsec" ? null : chainKeyFromName("nsec3", owner, apex);
   const steered = [...node.steered];
 
   for (const [i, { type, policy }] of node.steered.entries()) {
     if (!isAuthoritative(node.flags, type)) continue;
-    const before = blockOf(old, type);
+    const before = readVariantBlock(old, type);
     const otherTypes = listed.filter((listedType) => listedType !== type);
     const record = buildDenialRecord(draft, owner, otherTypes);
     const reusable = before?.nodata ? { ...before.nodata, rdatas: [before.nodata.rdata] } : null;
     const signatures = signRRset(batch, record, draft.zoneSigners, window, reusable);
     const nodata = { hash, ttl: record.ttl, rdata: record.rdatas[0]!, signatures };
 
-    const variants = variantsOf(draft.states, policies[policy]!, type);
-    const flat = steeredForTransfer(draft, policy, type);
+    const variants = getPolicyVariants(draft.states, policies[policy]!, type);
+    const flat = flattenSteeredType(draft, policy, type);
     const addTransferRRset = signForTransfer(work, { owner, type }, flat, old);
     signVariants(draft, batch, { owner, type, variants, nodata, window, before }, (block) => {
       steered[i] = { type, policy, signed: addTransferRRset(block) };
@@ -248,9 +262,16 @@ function signHinted(
 ): void {
   const { draft, batch, window } = work;
   const { owner, type } = rrset;
-  const variants = hintVariantsOf(draft.states, rrset, hintSourceOf(draft.source));
-  const input = { owner, type, variants, nodata: null, window, before: blockOf(old, type) };
-  const addTransferRRset = signForTransfer(work, rrset, hintedForTransfer(draft, rrset), old);
+  const variants = listHintVariants(draft.states, rrset, createHintSource(draft.source));
+  const input = {
+    owner,
+    type,
+    variants,
+    nodata: null,
+    window,
+    before: readVariantBlock(old, type),
+  };
+  const addTransferRRset = signForTransfer(work, rrset, flattenHintedRRset(draft, rrset), old);
   signVariants(draft, batch, input, (block) => {
     hinted.push({ type, policy: NO_POLICY, signed: addTransferRRset(block) });
   });

@@ -9,18 +9,18 @@
 import { mixHash } from "../../base/common/hash.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
-import { reachOf } from "../../steering/resource/chain.ts";
+import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import { SIGNED_TTL_OPTIONS } from "../../steering/resource/gen/policy-options.ts";
 import type { DesiredState, Endpoint, Policy, Pool } from "../../steering/resource/types.ts";
 import {
-  bundlesOfPool,
   type Candidates,
   indexPolicies,
+  listPoolBundles,
   type PolicyIndex,
   subsetCount,
 } from "../../steering/rules/bundles.ts";
 import { type Orders } from "../../steering/rules/orders.ts";
-import { unitOf } from "./rdata-sets.ts";
+import { unitFromEndpoint } from "./rdata-sets.ts";
 
 export interface PoolsAndPolicies extends Pick<DesiredState, "pools" | "policies"> {
   /** Forced states of endpoints, pools and POPs. Only flattened records depend on them. */
@@ -66,7 +66,10 @@ interface Offers {
 const offersCache = new WeakMap<object, WeakMap<object, Offers>>();
 
 /** The offers of a policy and of its staged twin in all states: distinct, and sorted by version. */
-export function offersOf(states: readonly PoolsAndPolicies[], policyId: string): readonly Offer[] {
+export function listPolicyOffers(
+  states: readonly PoolsAndPolicies[],
+  policyId: string,
+): readonly Offer[] {
   const byVersion = new Map<string, Offer>();
   for (const state of states) {
     const offers = getCachedOffers(state);
@@ -83,7 +86,7 @@ export function offersOf(states: readonly PoolsAndPolicies[], policyId: string):
 }
 
 /** The policies by id. The same list objects of pools and policies give the same map object. */
-export function policiesOf(state: PoolsAndPolicies): ReadonlyMap<string, Policy> {
+export function getPolicyIndex(state: PoolsAndPolicies): ReadonlyMap<string, Policy> {
   return getCachedOffers(state).index.byId;
 }
 
@@ -104,7 +107,7 @@ function getOffer({ index, byPolicy, shared }: Offers, policy: Policy): Offer {
   if (cached !== undefined) return cached;
 
   const candidates = index.candidatesOf(policy);
-  const { policies } = reachOf(policy, index.byId);
+  const { policies } = collectPolicyReach(policy, index.byId);
   const highestTtl = Math.max(
     ...[...policies].flatMap((reached) => SIGNED_TTL_OPTIONS.map((key) => reached[key] ?? 0)),
   );
@@ -140,7 +143,7 @@ function renewOffer(
 
 function makeOffer(candidates: Candidates, highestTtl: number): Offer {
   const endpoints = candidates.pools.flatMap((pool) => pool.endpoints);
-  const bundles = candidates.bundled === 0 ? [] : candidates.pools.flatMap(bundlesOfPool);
+  const bundles = candidates.bundled === 0 ? [] : candidates.pools.flatMap(listPoolBundles);
   const otherTypes = endpoints.flatMap(({ records = [] }) => records.map(({ type }) => type));
   const types = ["A", "AAAA", "CNAME", ...[...new Set(otherTypes)].sort()];
 
@@ -156,7 +159,9 @@ function makeOffer(candidates: Candidates, highestTtl: number): Offer {
 
   // Hints have both addresses of one endpoint.
   const pairs = [...new Set(endpoints.map(({ v4, v6 }) => `${v4} ${v6}`))].sort();
-  const counts = new Map([...cliques].map(([type, typeCliques]) => [type, countOf(typeCliques)]));
+  const counts = new Map(
+    [...cliques].map(([type, typeCliques]) => [type, countCliqueVariants(typeCliques)]),
+  );
   return {
     version: textDigest([highestTtl, [...cliques], pairs]),
     highestTtl,
@@ -181,7 +186,9 @@ function makeCliques(
   answers: number,
 ): readonly Clique[] {
   const cliques = sets.flatMap((set) => {
-    const units = [...new Set(set.flatMap((endpoint) => unitOf(endpoint, type) ?? []))].sort();
+    const units = [
+      ...new Set(set.flatMap((endpoint) => unitFromEndpoint(endpoint, type) ?? [])),
+    ].sort();
     return units.length === 0 ? [] : { units, answers: Math.min(answers, units.length) };
   });
   return distinctCliques(cliques);
@@ -191,7 +198,7 @@ function makeCliques(
 function makeWholePoolCliques(pools: readonly Pool[], type: string): readonly Clique[] {
   const units = pools.flatMap(
     ({ endpoints }) =>
-      endpoints.flatMap((endpoint) => unitOf(endpoint, type) ?? []).join("\n") || [],
+      endpoints.flatMap((endpoint) => unitFromEndpoint(endpoint, type) ?? []).join("\n") || [],
   );
   return units.length === 0 ? [] : [{ units: units.sort(), answers: 1 }];
 }
@@ -206,7 +213,7 @@ function distinctCliques(cliques: readonly Clique[]): readonly Clique[] {
  * An upper bound of the RRsets that the cliques give: a set of several units counts once for each
  * clique that has it.
  */
-export function countOf(cliques: readonly Clique[]): number {
+export function countCliqueVariants(cliques: readonly Clique[]): number {
   const singles = new Set(cliques.flatMap(({ units }) => units));
   return distinctCliques(cliques).reduce(
     (sum, { units, answers }) => sum + subsetCount(units.length, answers) - units.length,

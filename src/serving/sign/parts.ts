@@ -12,7 +12,12 @@ import { Type } from "../../dns/protocol/iana.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { writeDenial } from "../table/build/build-denial.ts";
 import { type BuiltSegment, put16, put32 } from "../table/build/writer.ts";
-import { entryCount, entryKey, entryRRsets, placeOfKey } from "../table/denial-entries.ts";
+import {
+  denialEntryCount,
+  denialEntryKey,
+  locateDenialKey,
+  readDenialEntryRRsets,
+} from "../table/denial-entries.ts";
 import { editShard, writeShard } from "../table/edit/write-nodes.ts";
 import { checkShard } from "../table/open/open-zone.ts";
 import { viewsOf } from "../table/reader.ts";
@@ -20,7 +25,7 @@ import { putWholeRRset } from "../table/rrset.ts";
 import { readNode, readShard, type ShardNode } from "../table/shard-nodes.ts";
 import { wholeNode } from "../table/zone-records.ts";
 import { type Batch, createBatch, signBatch, signRRset } from "./batch.ts";
-import { keyNumbered } from "./chain.ts";
+import { sortedKeyAt } from "./chain.ts";
 import {
   type Basis,
   type Draft,
@@ -29,10 +34,10 @@ import {
   sliceOfShard,
   type Tools,
 } from "./draft.ts";
-import { chainRecord, signNode } from "./node.ts";
-import { orFault, Refusal } from "./refusal.ts";
-import { type Place, type Source, shardAt, sourceNode } from "./source.ts";
-import { countSigned } from "./steered.ts";
+import { buildChainRecord, signNode } from "./node.ts";
+import { catchRefusal, Refusal } from "./refusal.ts";
+import { findSourceNode, locateSourceShard, type Place, type Source } from "./source.ts";
+import { countVariantSignatures } from "./steered.ts";
 
 export type Part =
   /** Some names of a shard; all if `names` is null. */
@@ -65,7 +70,7 @@ export interface SignedPart {
 
 export function signPart(work: SignWork, partIndex: number, tools: Tools): SignedPart | Fault {
   const part = work.parts[partIndex]!;
-  return orFault(() => {
+  return catchRefusal(() => {
     if (part.kind === "shard") return signShard(work.draft, part.shard, part.names, tools);
     const written =
       part.kind === "links"
@@ -89,13 +94,13 @@ function signShard(
   let variantsBefore = 0;
   const signName = (name: Uint8Array, node: ShardNode | null) => {
     const old = before && wholeNode(before.views, before.header, name);
-    if (node !== null) variantsBefore += countSigned(old);
+    if (node !== null) variantsBefore += countVariantSignatures(old);
     return { name, node: node && signNode(work, servedNode(draft, node), old) };
   };
 
-  const { views, ref } = shardAt(source, shard);
+  const { views, ref } = locateSourceShard(source, shard);
   const edits =
-    names?.map((name) => signName(name, sourceNode(source, name))) ??
+    names?.map((name) => signName(name, findSourceNode(source, name))) ??
     Array.from(readShard(views, ref, apex).values(), (node) => signName(node.name, node));
   const made = signBatch(batch, signer);
 
@@ -106,16 +111,22 @@ function signShard(
       ? writeShard(target, nodes)
       : editShard(target, before!.views, before!.header.shardRefs[shard]!, edits);
 
-  const variants = nodes.reduce((sum, node) => sum + countSigned(node), 0);
+  const variants = nodes.reduce((sum, node) => sum + countVariantSignatures(node), 0);
   const { warnings } = work;
-  return { segment: verifiedShard(source, shard, built), made, variants, variantsBefore, warnings };
+  return {
+    segment: verifySignedShard(source, shard, built),
+    made,
+    variants,
+    variantsBefore,
+    warnings,
+  };
 }
 
 /**
  * Verifies a shard while it is in the processor's cache, so the publishing thread need not read it
  * again. Throws a `Refusal` on a fault.
  */
-export function verifiedShard(
+export function verifySignedShard(
   source: Source,
   shard: number,
   built: BuiltSegment | Fault,
@@ -136,26 +147,28 @@ type Written = Pick<SignedPart, "segment" | "made">;
 
 function signLinks({ draft, nodes }: SignWork, from: number, to: number, tools: Tools): Written {
   const { source, chain } = draft;
-  const keys = Array.from({ length: to - from }, (_, i) => keyNumbered(chain.added, from + i));
+  const keys = Array.from({ length: to - from }, (_, i) => sortedKeyAt(chain.added, from + i));
   if (draft.denial === "nsec") return { segment: writeDenial(keys, tools.digest), made: 0 };
 
   const records = keys.map((key, i) => {
     const pairIndex = 2 * chain.added.order[from + i]!;
-    const { views, ref } = shardAt(source, nodes![pairIndex]!);
+    const { views, ref } = locateSourceShard(source, nodes![pairIndex]!);
     const node = readNode(views, ref, ref + nodes![pairIndex + 1]!, source.built.apex);
-    return hashedRecord(draft, key, node);
+    return buildNsec3Record(draft, key, node);
   });
   return writeNsec3Segment(draft, keys, records, tools);
 }
 
 /** The NSEC3 of a node of the source. */
-export function hashedRecord(draft: Draft, hash: Uint8Array, node: ShardNode): RRset {
-  return chainRecord(draft, hash, servedNode(draft, node));
+export function buildNsec3Record(draft: Draft, hash: Uint8Array, node: ShardNode): RRset {
+  return buildChainRecord(draft, hash, servedNode(draft, node));
 }
 
 function renewLinks(draft: Draft, { views, ref }: Place, tools: Tools): Written {
-  const keys = Array.from({ length: entryCount(views, ref) }, (_, i) => entryKey(views, ref, i));
-  const links = keys.map((_, i) => entryRRsets(views, ref, i, draft.source.built.apex));
+  const keys = Array.from({ length: denialEntryCount(views, ref) }, (_, i) =>
+    denialEntryKey(views, ref, i),
+  );
+  const links = keys.map((_, i) => readDenialEntryRRsets(views, ref, i, draft.source.built.apex));
   const records = links.map(([record]) => record!);
   return writeNsec3Segment(draft, keys, records, tools, (i) => links[i]!);
 }
@@ -165,11 +178,11 @@ function writeNsec3Segment(
   hashes: readonly Uint8Array[],
   records: readonly RRset[],
   { signer, digest }: Tools,
-  findReusable = (i: number): readonly RRset[] => hashedInForce(draft, hashes[i]!),
+  findReusable = (i: number): readonly RRset[] => findPublishedNsec3(draft, hashes[i]!),
 ): Written {
   const batch = createBatch(draft.source.built.apex);
   const signatures = records.map((record, i) =>
-    signHashed(draft, batch, hashes[i]!, record, findReusable(i)),
+    signNsec3Record(draft, batch, hashes[i]!, record, findReusable(i)),
   );
   const made = signBatch(batch, signer);
 
@@ -183,15 +196,17 @@ function writeNsec3Segment(
 }
 
 /** The published NSEC3 of a hash and its RRSIGs; empty if there is none to reuse. */
-export function hashedInForce({ before }: Basis, hash: Uint8Array): readonly RRset[] {
+export function findPublishedNsec3({ before }: Basis, hash: Uint8Array): readonly RRset[] {
   if (before?.header.denialFlag !== ZONE_FLAG_NSEC3) return [];
   const { views, header } = before;
-  const { segment, entry, isThere } = placeOfKey(views, header.denialRefs, hash);
-  return isThere ? entryRRsets(views, header.denialRefs[segment]!, entry, header.apex) : [];
+  const { segment, entry, isThere } = locateDenialKey(views, header.denialRefs, hash);
+  return isThere
+    ? readDenialEntryRRsets(views, header.denialRefs[segment]!, entry, header.apex)
+    : [];
 }
 
 /** The RRSIGs of an NSEC3, complete when the batch is signed. */
-export function signHashed(
+export function signNsec3Record(
   draft: Basis,
   batch: Batch,
   hash: Uint8Array,

@@ -24,32 +24,32 @@ import { denialTtlOf } from "./apex.ts";
 import { isOfKey } from "./batch.ts";
 import {
   type Chain,
-  collectKeys,
+  chainKeyFromLabels,
+  chainKeyFromName,
+  collectSortedKeys,
   type Denial,
+  findKeptKeyBefore,
   isLink,
-  keptKeyBefore,
-  keyOf,
-  keyOfName,
-  nameOfKey,
+  nameFromChainKey,
 } from "./chain.ts";
 import type { Basis } from "./draft.ts";
-import { COST, type Spend, signingCost } from "./effort.ts";
-import { signedRecords } from "./node.ts";
+import { COST, estimateSigningCost, type Spend } from "./effort.ts";
+import { findSignedRecords } from "./node.ts";
 import {
-  changedNames,
+  findSourceNode,
   flagsAt,
   forEachNode,
-  isKept,
-  ownLabels,
-  shardAt,
+  isShardKept,
+  listChangedNames,
+  locateSourceShard,
+  readRelativeLabels,
   shardCount,
   shardOfName,
-  sourceNode,
   typeCountAt,
 } from "./source.ts";
-import { countSigned, hasHints } from "./steered.ts";
+import { countVariantSignatures, hasHints } from "./steered.ts";
 import { sameWindow } from "./windows.ts";
-import { checkBudget, findTailored } from "./zone-budget.ts";
+import { checkZoneVariantBudget, findTailored } from "./zone-budget.ts";
 
 export interface WholePlan {
   readonly kind: "whole";
@@ -104,7 +104,7 @@ export function planSigning(input: PlanInput): WholePlan | EditPlan {
 function canEdit({ before, source, denial, denialTtl, zoneSigners, windows }: Basis): boolean {
   if (before === null) return false;
   const { views, header } = before;
-  const { signatures } = signedRecords(zoneNode(views, header, header.apex), Type.SOA)!;
+  const { signatures } = findSignedRecords(zoneNode(views, header, header.apex), Type.SOA)!;
   return (
     header.shardBits === source.built.shardBits &&
     header.signing!.facts.windows.length === windows.length &&
@@ -118,22 +118,22 @@ function canEdit({ before, source, denial, denialTtl, zoneSigners, windows }: Ba
 function planWhole({ basis, variantsMax, spend }: PlanInput): WholePlan {
   const { source, denial } = basis;
   const { apex, ownerCount } = source.built;
-  const cost = signingCost(basis.zoneSigners);
+  const cost = estimateSigningCost(basis.zoneSigners);
 
   spend(2 * ownerCount * cost);
   const tailored = findTailored(basis, spend);
-  checkBudget(basis, tailored, variantsMax);
+  checkZoneVariantBudget(basis, tailored, variantsMax);
   for (const { variants } of tailored) spend(variants * cost);
 
   const nodes = new Uint32Array(2 * ownerCount);
   let nextWord = 0;
-  const added = collectKeys((add) => {
+  const added = collectSortedKeys((add) => {
     for (let shard = 0; shard < shardCount(source); shard += 1) {
-      const place = shardAt(source, shard);
+      const place = locateSourceShard(source, shard);
       const { views } = place;
       forEachNode(place, (node) => {
         if (!isLink(denial, flagsAt(views, node), typeCountAt(views, node))) return;
-        add(keyOf(denial, ownLabels(views, node), apex));
+        add(chainKeyFromLabels(denial, readRelativeLabels(views, node), apex));
         nodes[nextWord++] = shard;
         nodes[nextWord++] = node - place.ref;
       });
@@ -148,9 +148,9 @@ function findChangedNames({ basis: { source }, spend }: PlanInput): Map<string, 
   const namesMax = Math.max(EDIT_NAMES_MAX, source.built.ownerCount * EDIT_SHARE_MAX);
   const changed = new Map<string, Uint8Array>();
   for (let shard = 0; shard < shardCount(source); shard += 1) {
-    if (isKept(source, shard)) continue;
+    if (isShardKept(source, shard)) continue;
     spend(COST.compare);
-    for (const name of changedNames(source, shard)) {
+    for (const name of listChangedNames(source, shard)) {
       spend(COST.differ);
       changed.set(apexKey(name), name);
     }
@@ -177,24 +177,26 @@ function planEdit(input: PlanInput, changed: ReadonlyMap<string, Uint8Array>): E
     windows.keys().filter((i) => !sameWindow(windows[i]!, facts.windows[i])),
   );
   const signatureCount = 2 * ownerCount + facts.variants;
-  spend((signatureCount * signingCost(basis.zoneSigners) * dueSlices.size) / windows.length);
+  spend(
+    (signatureCount * estimateSigningCost(basis.zoneSigners) * dueSlices.size) / windows.length,
+  );
 
   const edit: Edit = { ...input, names: new Map(), resteered: new Set() };
-  if (!basis.isSameSpec) spend(3 * signingCost(basis.keySigners));
+  if (!basis.isSameSpec) spend(3 * estimateSigningCost(basis.keySigners));
   markForSigning(edit, apex);
   const { inserted, removed, variantsKept } = markChangedNames(edit, changed);
 
   // The link in front of an inserted or removed one gets another successor.
   const kept = { views, refs: header.denialRefs, removed: new Set(removed.map(apexKey)) };
-  const predecessors = [...inserted, ...removed].map((key) => keptKeyBefore(kept, key));
+  const predecessors = [...inserted, ...removed].map((key) => findKeptKeyBefore(kept, key));
   const relinked = new Map(predecessors.map((key) => [apexKey(key), key.slice()]));
   for (const key of kept.removed) relinked.delete(key);
   if (denial === "nsec") {
-    for (const key of relinked.values()) markForSigning(edit, nameOfKey(key, apex));
+    for (const key of relinked.values()) markForSigning(edit, nameFromChainKey(key, apex));
   }
   markTailoredNames(edit, changed.size > 0, denial === "nsec" ? new Map() : relinked);
 
-  const added = collectKeys((add) => inserted.forEach(add));
+  const added = collectSortedKeys((add) => inserted.forEach(add));
   const { names } = edit;
   return {
     kind: "edit",
@@ -221,12 +223,12 @@ function markChangedNames(edit: Edit, changed: ReadonlyMap<string, Uint8Array>) 
   for (const [key, name] of changed) {
     markForSigning(edit, name);
     const oldNode = zoneNode(views, source.kept!.header, name);
-    const newNode = sourceNode(source, name);
+    const newNode = findSourceNode(source, name);
     if (hasLink(oldNode) !== hasLink(newNode)) {
-      (hasLink(newNode) ? inserted : removed).push(keyOfName(denial, name, apex));
+      (hasLink(newNode) ? inserted : removed).push(chainKeyFromName(denial, name, apex));
     }
 
-    if (newNode === null) variantsKept -= countSigned(zoneNode(views, header, name));
+    if (newNode === null) variantsKept -= countVariantSignatures(zoneNode(views, header, name));
     else if (newNode.steered.length > 0 && steeringToText(oldNode) !== steeringToText(newNode)) {
       edit.resteered.add(key);
     }
@@ -250,7 +252,7 @@ function markForSigning({ basis, names, spend }: Edit, name: Uint8Array): void {
   if (names.get(shard)!.has(key)) return;
   names.get(shard)!.set(key, name);
   // Usually one RRset of the name has changed, and its NSEC or NSEC3.
-  spend(2 * signingCost(zoneSigners));
+  spend(2 * estimateSigningCost(zoneSigners));
 }
 
 /**
@@ -281,15 +283,16 @@ function markTailoredNames(
   if (!mayGrow && relinkedHashes.size === 0) return;
 
   const tailored = findTailored(basis, spend);
-  if (mayGrow) checkBudget(basis, tailored, edit.variantsMax);
+  if (mayGrow) checkZoneVariantBudget(basis, tailored, edit.variantsMax);
   for (const { node, variants } of tailored) {
     const hasNewVariants =
       resteered.has(apexKey(node.name)) ||
       node.steered.some(({ policy }) => isPolicyChanged[policy]) ||
       (hasNewHints && node.rrsets.values().some(hasHints));
-    if (hasNewVariants) spend(variants * signingCost(basis.zoneSigners));
+    if (hasNewVariants) spend(variants * estimateSigningCost(basis.zoneSigners));
     const isRelinked =
-      relinkedHashes.size > 0 && relinkedHashes.has(apexKey(keyOfName("nsec3", node.name, apex)));
+      relinkedHashes.size > 0 &&
+      relinkedHashes.has(apexKey(chainKeyFromName("nsec3", node.name, apex)));
     if (hasNewVariants || isRelinked) markForSigning(edit, node.name);
   }
 }

@@ -13,7 +13,10 @@ import { rdatasFromText } from "../../dns/protocol/rdata-text.ts";
 import type { Endpoint } from "../../steering/resource/types.ts";
 
 /** The endpoint's records of a type (a mnemonic), one per line; null if it has none. */
-export function unitOf({ v4, v6, target, records }: Endpoint, type: string): string | null {
+export function unitFromEndpoint(
+  { v4, v6, target, records }: Endpoint,
+  type: string,
+): string | null {
   if (type === "A") return v4;
   if (type === "AAAA") return v6;
   if (type === "CNAME") return target;

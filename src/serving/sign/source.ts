@@ -15,15 +15,15 @@ import { nameToText } from "../../dns/protocol/names.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
 import { type BuiltZone, shardOctets } from "../table/build/build-zone.ts";
 import { DIGEST_SIZE, equalDigests } from "../table/digest.ts";
-import { nodesNotIn } from "../table/edit/splice-shard.ts";
-import { keptZone, type ZoneInTable } from "../table/kept-zone.ts";
+import { listNodesNotIn } from "../table/edit/splice-shard.ts";
+import { builtZoneFromTable, type ZoneInTable } from "../table/kept-zone.ts";
 import { readOverflow } from "../table/overflow.ts";
 import { segmentLength, type TableViews, viewsOf } from "../table/reader.ts";
 import { labelsAt, readNames, readNode, type ShardNode } from "../table/shard-nodes.ts";
 import { shardOf } from "../table/slots.ts";
 import { sourceOf } from "../table/table-image.ts";
 import { wholeNode } from "../table/zone-records.ts";
-import { refuse } from "./refusal.ts";
+import { refuseSigning } from "./refusal.ts";
 
 export type { ZoneInTable };
 
@@ -43,27 +43,28 @@ export interface Place {
 export function openSource(built: BuiltZone | null, published: ZoneInTable | null): Source {
   const kept = published && { ...published, header: sourceOf(published.header) };
   if (built !== null) return { built, kept };
-  if (kept === null) refuse("TABLE_REFERENCE", "there is no zone to sign");
-  return { built: keptZone(kept), kept };
+  if (kept === null) refuseSigning("TABLE_REFERENCE", "there is no zone to sign");
+  return { built: builtZoneFromTable(kept), kept };
 }
 
 export const shardCount = ({ built }: Source): number => 1 << built.shardBits;
 
 /** Whether the published source has the same shard. */
-export function isKept({ built, kept }: Source, shard: number): boolean {
+export function isShardKept({ built, kept }: Source, shard: number): boolean {
   if (kept?.header.shardBits !== built.shardBits) return false;
   const offset = shard * DIGEST_SIZE;
   return equalDigests(built.shards.digests, offset, kept.header.shardDigests, offset);
 }
 
-export function shardAt(source: Source, shard: number): Place {
+export function locateSourceShard(source: Source, shard: number): Place {
   const { built, kept } = source;
-  if (isKept(source, shard)) return { views: kept!.views, ref: kept!.header.shardRefs[shard]! };
+  if (isShardKept(source, shard))
+    return { views: kept!.views, ref: kept!.header.shardRefs[shard]! };
 
   const octets = shardOctets(built.shards, shard);
   if (octets.length > 0) return { views: viewsOf(octets), ref: 0 };
   const apex = nameToText(built.apex);
-  refuse("TABLE_REFERENCE", `shard ${shard} of ${apex} was built upon another table`);
+  refuseSigning("TABLE_REFERENCE", `shard ${shard} of ${apex} was built upon another table`);
 }
 
 export function octetsAt({ views, ref }: Place): Uint8Array {
@@ -77,8 +78,8 @@ export function shardOfName({ built }: Source, name: Uint8Array): number {
 const NO_REFS = new Uint32Array(0);
 
 /** `name` is in lower case, and at or below the apex. */
-export function sourceNode(source: Source, name: Uint8Array): ShardNode | null {
-  const { views, ref } = shardAt(source, shardOfName(source, name));
+export function findSourceNode(source: Source, name: Uint8Array): ShardNode | null {
+  const { views, ref } = locateSourceShard(source, shardOfName(source, name));
   const { apex } = source.built;
   const shardRefs = Uint32Array.of(ref);
   return wholeNode(views, { apex, shardRefs, shardBits: 0, denialRefs: NO_REFS }, name);
@@ -103,7 +104,7 @@ export const typeCountAt = ({ u8 }: TableViews, node: number): number =>
   u8[node + layout.NODE_RRSET_COUNT]!;
 
 /** The labels of a node in front of the apex, as a view into the table. */
-export function ownLabels(views: TableViews, node: number): Uint8Array {
+export function readRelativeLabels(views: TableViews, node: number): Uint8Array {
   const offset = labelsAt(views, node);
   return views.u8.subarray(offset, offset + views.u8[node + layout.NODE_OWNER_SIZE]!);
 }
@@ -118,8 +119,8 @@ export function isAuthoritative(flags: number, type: number): boolean {
 }
 
 /** The nodes of a shard that are steered or have hints. */
-export function tailoredNodes(source: Source, shard: number): ShardNode[] {
-  const place = shardAt(source, shard);
+export function listTailoredNodes(source: Source, shard: number): ShardNode[] {
+  const place = locateSourceShard(source, shard);
   const { views } = place;
   const nodes: ShardNode[] = [];
   forEachNode(place, (node) => {
@@ -134,7 +135,7 @@ export function tailoredNodes(source: Source, shard: number): ShardNode[] {
 }
 
 /** The largest TTL among a shard's static RRsets that get signatures, except those of the apex. */
-export function largestTtlIn(place: Place): number {
+export function findLargestTtlInShard(place: Place): number {
   const { views } = place;
   const { u8, u16, u32 } = views;
   let largest = 0;
@@ -155,11 +156,11 @@ export function largestTtlIn(place: Place): number {
 /**
  * The names whose nodes differ between a shard and its published version. A name may appear twice.
  */
-export function changedNames(source: Source, shard: number): Uint8Array[] {
+export function listChangedNames(source: Source, shard: number): Uint8Array[] {
   const { apex } = source.built;
   const { views: table, header } = source.kept!;
   const before = octetsAt({ views: table, ref: header.shardRefs[shard]! });
-  const views = viewsOf(concat([before, octetsAt(shardAt(source, shard))]));
+  const views = viewsOf(concat([before, octetsAt(locateSourceShard(source, shard))]));
   const refs = [0, before.length];
 
   // Overflow records are stored outside their nodes, so a shard with any counts as changed in all
@@ -168,7 +169,7 @@ export function changedNames(source: Source, shard: number): Uint8Array[] {
   const labels = refs.flatMap((ref, i) =>
     hasOverflow
       ? [...readNames(views, ref)]
-      : nodesNotIn(views, ref, refs[1 - i]!).map((node) => ownLabels(views, node)),
+      : listNodesNotIn(views, ref, refs[1 - i]!).map((node) => readRelativeLabels(views, node)),
   );
   return labels.map((relative) => concat([relative, apex]));
 }

@@ -17,10 +17,10 @@ import {
   readVariants,
   type VariantIndex,
 } from "../table/variants.ts";
-import { addToBatch, type Batch, hasFields, rrsigFields } from "./batch.ts";
+import { addToBatch, type Batch, encodeRrsigFields, hasFields } from "./batch.ts";
 import type { Basis } from "./draft.ts";
 import type { HintSource } from "./hint-variants.ts";
-import { isAuthoritative, type Source, sourceNode } from "./source.ts";
+import { findSourceNode, isAuthoritative, type Source } from "./source.ts";
 import type { TypeVariants } from "./types.ts";
 
 export interface BlockInput {
@@ -49,7 +49,7 @@ export function signVariants(
 
   const { rdatas, members, ends, originalTtl } = variants;
   const keys = zoneSigners.map((key) => {
-    const fields = rrsigFields({ owner, type, ttl: originalTtl }, key, window);
+    const fields = encodeRrsigFields({ owner, type, ttl: originalTtl }, key, window);
     const oldKeyIndex = before?.count
       ? before.fields.findIndex((oldFields) => hasFields(oldFields, fields))
       : -1;
@@ -75,14 +75,14 @@ export function signVariants(
 }
 
 /** The block that a signed node has for a type. */
-export function blockOf(node: ShardNode | null, type: number): ReadVariants | null {
+export function readVariantBlock(node: ShardNode | null, type: number): ReadVariants | null {
   const entries = [...(node?.steered ?? []), ...(node?.hinted ?? [])];
   const block = entries.find((entry) => entry.type === type)?.signed;
   return block === undefined ? null : readVariants(block);
 }
 
 /** The number of signatures in all variant blocks of a node. */
-export function countSigned(node: ShardNode | null): number {
+export function countVariantSignatures(node: ShardNode | null): number {
   if (node === null || (node.steered.length === 0 && node.hinted === undefined)) return 0;
   let sum = 0;
   for (const { signed } of [...node.steered, ...(node.hinted ?? [])]) {
@@ -101,10 +101,10 @@ export function hasHints({ type, rdatas }: RRset): boolean {
  * Looks up the addresses of a hint's target in the same place as the kernels do
  * (src/serving/answer/hints.ts).
  */
-export function hintSourceOf(source: Source): HintSource {
+export function createHintSource(source: Source): HintSource {
   const { apex, policies } = source.built;
   return (target, type) => {
-    const node = isSubdomain(target, apex) ? sourceNode(source, target) : null;
+    const node = isSubdomain(target, apex) ? findSourceNode(source, target) : null;
     if (node === null || !isAuthoritative(node.flags, type)) return null;
     const steered = node.steered.find((entry) => entry.type === type);
     return steered ? policies[steered.policy]! : (node.rrsets.get(type)?.rdatas ?? null);

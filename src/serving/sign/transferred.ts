@@ -10,34 +10,34 @@
 import { fillHints } from "../../dns/protocol/fill-hints.ts";
 import { isSubdomain } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { readFlattened, withFlattened } from "../table/flattened.ts";
+import { appendFlattened, readFlattened } from "../table/flattened.ts";
 import type { ShardNode } from "../table/shard-nodes.ts";
 import type { Window } from "../table/signed-facts.ts";
-import { type Batch, canonicalSet, signRRset } from "./batch.ts";
+import { type Batch, canonicalizeRdatas, signRRset } from "./batch.ts";
 import type { Basis } from "./draft.ts";
-import { type FlatRecords, flatteningOf } from "./flatten.ts";
-import { isAuthoritative, sourceNode } from "./source.ts";
+import { type FlatRecords, getCachedFlattening } from "./flatten.ts";
+import { findSourceNode, isAuthoritative } from "./source.ts";
 
 /** Null if the zone is not flattened, or the policy has no such records. */
-export function steeredForTransfer(basis: Basis, policy: number, type: number): FlatRecords | null {
+export function flattenSteeredType(basis: Basis, policy: number, type: number): FlatRecords | null {
   if (basis.flattened === undefined) return null;
-  return flatteningOf(basis.states).recordsOf(basis.source.built.policies[policy]!, type);
+  return getCachedFlattening(basis.states).recordsOf(basis.source.built.policies[policy]!, type);
 }
 
 /**
  * Fills the hints with the addresses that the transfer has for each target, and lowers the TTL to
  * theirs. Null if the zone has policies and is not flattened.
  */
-export function hintedForTransfer(basis: Basis, template: RRset): FlatRecords | null {
+export function flattenHintedRRset(basis: Basis, template: RRset): FlatRecords | null {
   const { source, flattened } = basis;
   if (flattened === undefined && source.built.policies.length > 0) return null;
 
   const findAddresses = (target: Uint8Array, type: number): FlatRecords | null => {
-    const node = isSubdomain(target, source.built.apex) ? sourceNode(source, target) : null;
+    const node = isSubdomain(target, source.built.apex) ? findSourceNode(source, target) : null;
     if (node === null || !isAuthoritative(node.flags, type)) return null;
     const steered = node.steered.find((entry) => entry.type === type);
     return steered
-      ? steeredForTransfer(basis, steered.policy, type)
+      ? flattenSteeredType(basis, steered.policy, type)
       : (node.rrsets.get(type) ?? null);
   };
 
@@ -49,7 +49,7 @@ export function hintedForTransfer(basis: Basis, template: RRset): FlatRecords | 
       return addresses?.rdatas ?? null;
     }),
   );
-  return { ttl, rdatas: canonicalSet(template.type, rdatas) };
+  return { ttl, rdatas: canonicalizeRdatas(template.type, rdatas) };
 }
 
 /**
@@ -74,5 +74,5 @@ export function signForTransfer(
     window,
     reusable,
   );
-  return (block) => withFlattened(block, type, { ...flat, signatures });
+  return (block) => appendFlattened(block, type, { ...flat, signatures });
 }

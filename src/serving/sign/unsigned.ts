@@ -10,13 +10,13 @@ import { DIGEST_SIZE, type Digest, equalDigests } from "../table/digest.ts";
 import { editShard } from "../table/edit/write-nodes.ts";
 import type { ShardNode } from "../table/shard-nodes.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
-import { placesOf } from "./edit-chain.ts";
+import { locateSegments } from "./edit-chain.ts";
 import { COST, type Spend } from "./effort.ts";
-import { verifiedShard } from "./parts.ts";
-import { octetsAt, type Source, shardAt, shardCount, shardOfName } from "./source.ts";
+import { verifySignedShard } from "./parts.ts";
+import { locateSourceShard, octetsAt, type Source, shardCount, shardOfName } from "./source.ts";
 
 /** The shards that `served` lacks. `apex` replaces the apex of the source, unless it is null. */
-export function unsignedShards(
+export function buildUnsignedShards(
   source: Source,
   apex: ShardNode | null,
   served: ZoneHeader | null,
@@ -34,7 +34,7 @@ export function unsignedShards(
     if (isComparable && equalDigests(served.shardDigests, digestOffset, digests, digestOffset))
       continue;
 
-    const place = shardAt(source, shard);
+    const place = locateSourceShard(source, shard);
     spend(octetsAt(place).length * COST.octet);
     const segment =
       shard === apexShard
@@ -45,7 +45,7 @@ export function unsignedShards(
             octets: octetsAt(place).slice(),
             digest: digests.slice(digestOffset, digestOffset + DIGEST_SIZE),
           };
-    shards.set(shard, verifiedShard(source, shard, segment));
+    shards.set(shard, verifySignedShard(source, shard, segment));
   }
   return shards;
 }
@@ -54,9 +54,9 @@ export function unsignedShards(
  * Copies the NSEC or NSEC3 segments of a source that was signed elsewhere, so that each has its
  * octets.
  */
-export function copiedDenial({ built: { denial }, kept }: Source): BuiltZone["denial"] {
+export function copySourceDenial({ built: { denial }, kept }: Source): BuiltZone["denial"] {
   if (kept === null) return denial;
-  const places = placesOf(denial.segments, kept);
+  const places = locateSegments(denial.segments, kept);
   const segments = denial.segments.map((segment, i) => ({
     ...segment,
     octets: octetsAt(places[i]!).slice(),

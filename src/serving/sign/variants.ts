@@ -16,9 +16,9 @@
 import { typeText } from "../../dns/protocol/iana.ts";
 import {
   type Clique,
-  countOf,
+  countCliqueVariants,
+  listPolicyOffers,
   type Offer,
-  offersOf,
   type PoolsAndPolicies,
   textDigest,
 } from "./offers.ts";
@@ -29,8 +29,8 @@ import type { TypeVariants } from "./types.ts";
  * A digest that is equal for two configurations if the policy, with its staged twin, has the same
  * variants in both.
  */
-export function policyVersion(state: PoolsAndPolicies, policyId: string): string {
-  const versions = offersOf([state], policyId).map(({ version }) => version);
+export function computePolicyVersion(state: PoolsAndPolicies, policyId: string): string {
+  const versions = listPolicyOffers([state], policyId).map(({ version }) => version);
   return versions.length === 1 ? versions[0]! : textDigest(versions);
 }
 
@@ -46,12 +46,12 @@ const CACHED_LISTS_MAX = 32;
  * The variants of a policy in any of the states, staged twins included; none if no endpoint has the
  * type. Equal arguments give the same object. Call `countVariants` first: there may be millions.
  */
-export function variantsOf(
+export function getPolicyVariants(
   states: readonly PoolsAndPolicies[],
   policyId: string,
   type: number,
 ): TypeVariants {
-  const offers = offersOf(states, policyId);
+  const offers = listPolicyOffers(states, policyId);
   if (offers.length === 0) return listVariants(offers, type);
 
   const cached = variantsCache.get(offers[0]!) ?? new Map<string, TypeVariants>();
@@ -72,9 +72,9 @@ export function countVariants(
   policyId: string,
   type: number,
 ): number {
-  const offers = offersOf(states, policyId);
+  const offers = listPolicyOffers(states, policyId);
   if (offers.length === 1) return offers[0]!.count(typeText(type));
-  return countOf(listCliques(offers, type));
+  return countCliqueVariants(listCliques(offers, type));
 }
 
 function listCliques(offers: readonly Offer[], type: number): readonly Clique[] {

@@ -59,7 +59,7 @@ function floorTo(value: number, step: number): number {
 }
 
 /** The validity window of each slice at this time; none without keys. */
-export function windowsAt(
+export function computeSignatureWindows(
   { keys, schedule, backdatedSecs = 0 }: SigningSpec,
   apex: Uint8Array,
   ownerCount: number,
@@ -78,7 +78,7 @@ export function windowsAt(
 }
 
 /** When the next slice is due; infinite without keys. */
-export function nextRenewal(
+export function computeNextRenewal(
   { keys, schedule }: SigningSpec,
   apex: Uint8Array,
   ownerCount: number,
@@ -97,7 +97,7 @@ export function sameWindow(a: Window, b: Window | undefined): boolean {
  * Whether a zone must be signed again: it was signed by another spec, or for another time, even a
  * later one.
  */
-export function isDue(
+export function isSigningDue(
   facts: SignedFacts,
   spec: SigningSpec,
   apex: Uint8Array,
@@ -105,7 +105,7 @@ export function isDue(
   nowSecs: number,
 ): boolean {
   if (facts.spec !== specDigest(spec)) return true;
-  const windows = windowsAt(spec, apex, ownerCount, nowSecs);
+  const windows = computeSignatureWindows(spec, apex, ownerCount, nowSecs);
   if (windows.length !== facts.windows.length) return true;
   return !windows.every((window, i) => sameWindow(window, facts.windows[i]));
 }
@@ -145,7 +145,7 @@ export function nextSerialOffset(
   const scheduled = computeScheduledOffset(spec, apex, countSlices(ownerCount), nowSecs);
   if (served === null) return scheduled;
   if (served === "plain") return Math.max(scheduled, spec.keys.length === 0 ? 0 : 1);
-  const mustRise = hasOtherRecords || isDue(served, spec, apex, ownerCount, nowSecs);
+  const mustRise = hasOtherRecords || isSigningDue(served, spec, apex, ownerCount, nowSecs);
   return Math.max(scheduled, served.serialOffset + (mustRise ? 1 : 0));
 }
 

@@ -7,11 +7,11 @@ import { nameToText } from "../../dns/protocol/names.ts";
 import type { ShardNode } from "../table/shard-nodes.ts";
 import type { Basis } from "./draft.ts";
 import { COST, type Spend } from "./effort.ts";
-import { steeredHints } from "./hint-variants.ts";
-import { offersOf } from "./offers.ts";
-import { refuse } from "./refusal.ts";
-import { shardCount, tailoredNodes } from "./source.ts";
-import { hasHints, hintSourceOf } from "./steered.ts";
+import { listSteeredHints } from "./hint-variants.ts";
+import { listPolicyOffers } from "./offers.ts";
+import { refuseSigning } from "./refusal.ts";
+import { listTailoredNodes, shardCount } from "./source.ts";
+import { createHintSource, hasHints } from "./steered.ts";
 import { countVariants } from "./variants.ts";
 
 /** A node that is steered or has hints. */
@@ -37,16 +37,16 @@ export function findTailored({ source, states }: Basis, spend: Spend): Tailored[
     return counts.get(key)!;
   };
   const countEndpoints = (policy: string): number =>
-    offersOf(states, policy).reduce((sum, { endpoints }) => sum + endpoints.length, 0);
+    listPolicyOffers(states, policy).reduce((sum, { endpoints }) => sum + endpoints.length, 0);
 
   const tailored: Tailored[] = [];
   for (let shard = 0; shard < shardCount(source); shard += 1) {
-    for (const node of tailoredNodes(source, shard)) {
+    for (const node of listTailoredNodes(source, shard)) {
       spend(2 * COST.read);
       let variants = 0;
       for (const { policy, type } of node.steered) variants += countCached(policy, type) + 1;
       for (const rrset of node.rrsets.values().filter(hasHints)) {
-        const hints = steeredHints(rrset, hintSourceOf(source));
+        const hints = listSteeredHints(rrset, createHintSource(source));
         variants += 3 * Math.max(0, ...hints.map(({ policy }) => countEndpoints(policy))) + 1;
       }
       tailored.push({ node, variants });
@@ -59,18 +59,21 @@ export function findTailored({ source, states }: Basis, spend: Spend): Tailored[
  * The limit is for one key and one version of each policy. A change or a rollout needs that room for
  * each version, and must not be refused between two configurations that are within the limit.
  */
-export function checkBudget(
+export function checkZoneVariantBudget(
   { source, states }: Basis,
   tailored: readonly Tailored[],
   variantsMax: number,
 ): void {
   const { apex, policies } = source.built;
   const sum = tailored.reduce((total, { variants }) => total + variants, 0);
-  const versions = policies.reduce((most, id) => Math.max(most, offersOf(states, id).length), 1);
+  const versions = policies.reduce(
+    (most, id) => Math.max(most, listPolicyOffers(states, id).length),
+    1,
+  );
   if (sum <= variantsMax * versions) return;
 
   const { node, variants } = tailored.reduce((a, b) => (b.variants > a.variants ? b : a));
-  refuse(
+  refuseSigning(
     "DNSSEC_BUDGET",
     `${nameToText(apex)} needs ${sum} signatures, ${variants} of them for ${nameToText(node.name)}, ` +
       `but ${variantsMax * versions} are allowed; lower \`answers\`, let names share one steered ` +

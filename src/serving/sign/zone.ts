@@ -21,7 +21,7 @@ import { bad, good, type Result } from "../../base/common/result.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import { coveredBy } from "../../dns/zone/records.ts";
-import { beginsSegment, cutKeys, NO_DENIAL } from "../table/build/build-denial.ts";
+import { beginsSegment, NO_DENIAL, splitKeysIntoSegments } from "../table/build/build-denial.ts";
 import {
   type BuiltShards,
   type BuiltZone,
@@ -35,30 +35,35 @@ import { readShardNode, type ShardNode } from "../table/shard-nodes.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
 import { zoneNode } from "../table/zone-records.ts";
-import { checkSpec, denialTtlOf, keysThat, servedApex } from "./apex.ts";
+import { buildServedApex, checkSigningSpec, denialTtlOf, listKeysWithRole } from "./apex.ts";
 import { isOfKey, verifyAtApex } from "./batch.ts";
 import { type Basis, type Draft, sliceOfShard, type Tools } from "./draft.ts";
 import { type EditedChain, editChain } from "./edit-chain.ts";
 import { COST, type Spend } from "./effort.ts";
-import { flattenedVersions } from "./flatten.ts";
-import { largestTtlOf } from "./largest-ttl.ts";
-import { refuseSignedSource, signedRecords } from "./node.ts";
+import { listFlattenedVersions } from "./flatten.ts";
+import { findLargestSignedTtl } from "./largest-ttl.ts";
+import { findSignedRecords, refuseSignedSource } from "./node.ts";
 import type { PoolsAndPolicies } from "./offers.ts";
 import type { Part, SignedPart, SignWork } from "./parts.ts";
 import { denialFlag, type EditPlan, planSigning, type WholePlan } from "./plan.ts";
-import { orFault, Refusal, refuse } from "./refusal.ts";
+import { catchRefusal, Refusal, refuseSigning } from "./refusal.ts";
 import {
+  findSourceNode,
   openSource,
   type Source,
   shardCount,
   shardOfName,
-  sourceNode,
   type ZoneInTable,
 } from "./source.ts";
 import type { SigningSpec } from "./types.ts";
-import { copiedDenial, unsignedShards } from "./unsigned.ts";
-import { policyVersion } from "./variants.ts";
-import { nextSerialOffset, raiseOffsetAfterFall, specDigest, windowsAt } from "./windows.ts";
+import { buildUnsignedShards, copySourceDenial } from "./unsigned.ts";
+import { computePolicyVersion } from "./variants.ts";
+import {
+  computeSignatureWindows,
+  nextSerialOffset,
+  raiseOffsetAfterFall,
+  specDigest,
+} from "./windows.ts";
 import {
   addPlaceholder,
   type DigestInput,
@@ -110,9 +115,10 @@ interface Start {
  * what `spend` and the signer throw.
  */
 export function prepareSigning(input: SignInput, tools: Tools, spend: Spend = () => {}): Finish {
-  const prepared = orFault(() => planZone(input, tools, spend));
+  const prepared = catchRefusal(() => planZone(input, tools, spend));
   return (doParts) => {
-    const result = typeof prepared === "function" ? orFault(() => prepared(doParts)) : prepared;
+    const result =
+      typeof prepared === "function" ? catchRefusal(() => prepared(doParts)) : prepared;
     return "key" in result ? bad([result]) : result;
   };
 }
@@ -137,14 +143,18 @@ function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
     return () => result;
   }
 
-  checkSpec(spec, apex);
+  checkSigningSpec(spec, apex);
   if (source.built.signed) refuseSignedSource(apex, "RRSIG records");
   if (source.built.denial.flag !== 0) refuseSignedSource(apex, "NSEC or NSEC3 records");
 
   const basis = buildBasis(input, start, tools);
   const versions = listPolicyVersions(input.states, source.built.policies);
   const plan = planSigning({ basis, versions, variantsMax: input.variantsMax, spend });
-  const facts = { ...start.facts, versions, largestTtl: largestTtlOf(basis, versions, spend) };
+  const facts = {
+    ...start.facts,
+    versions,
+    largestTtl: findLargestSignedTtl(basis, versions, spend),
+  };
   const draft = { ...basis, chain: plan.chain };
   return (doParts) =>
     addZonemdIfWanted(signPlannedParts({ ...start, facts }, draft, plan, tools, doParts), basis);
@@ -161,17 +171,17 @@ function prepareStart(
   const { apex, ownerCount, policies } = source.built;
   const publishedFacts = inForce?.header.signing?.facts;
   const isFlattened = input.isFlattened === true && spec.keys.length > 0;
-  const flattened = flattenedVersions(isFlattened, states, policies);
+  const flattened = listFlattenedVersions(isFlattened, states, policies);
   const obstacle = input.wantsZonemd ? findZonemdObstacle(source.built) : null;
   const hasZonemd = input.wantsZonemd === true && obstacle === null;
   if (hasZonemd) spend(ownerCount * COST.zonemd);
 
   const serialOffset = chooseSerialOffset(input, source, flattened, hasZonemd);
-  const windows = windowsAt(spec, apex, ownerCount, nowSecs);
+  const windows = computeSignatureWindows(spec, apex, ownerCount, nowSecs);
   const warnings: Fault[] = obstacle === null ? [] : [obstacle];
-  const sourceApex = sourceNode(source, apex)!;
+  const sourceApex = findSourceNode(source, apex)!;
   const keptApex = input.wantsZonemd ? dropZonemd(sourceApex) : sourceApex;
-  const apexNode = servedApex(keptApex, spec, serialOffset, tools.digest, warnings);
+  const apexNode = buildServedApex(keptApex, spec, serialOffset, tools.digest, warnings);
 
   const start: Start = {
     source,
@@ -194,7 +204,9 @@ function prepareStart(
 
 /** Returns the distinct versions that each policy has in `states`, sorted, by policy. */
 function listPolicyVersions(states: SignInput["states"], policies: readonly string[]) {
-  const versionsOf = (id: string) => [...new Set(states.map((state) => policyVersion(state, id)))];
+  const versionsOf = (id: string) => [
+    ...new Set(states.map((state) => computePolicyVersion(state, id))),
+  ];
   return Object.fromEntries(policies.map((id) => [id, versionsOf(id).sort()]));
 }
 
@@ -242,7 +254,7 @@ function addZonemd(
 function refuseUnsigned(apex: Uint8Array): never {
   const zone = nameToText(apex);
   const advice = `load the zone as signed by the other signer, or have the DS removed and run \`azimuth dnssec confirm no-ds ${zone}\``;
-  refuse(
+  refuseSigning(
     "DNSSEC_KEYS_UNUSABLE",
     `the keys of ${zone} were handed over to another signer: ${advice}`,
   );
@@ -264,7 +276,7 @@ function hasOtherFlattened(
 
 function buildBasis({ inForce, spec, states }: SignInput, start: Start, { signer }: Tools): Basis {
   const { source, apexNode, facts } = start;
-  const zoneSigners = keysThat(spec, "signsZone");
+  const zoneSigners = listKeysWithRole(spec, "signsZone");
   const publishedFacts = inForce?.header.signing?.facts;
   const isSameSpec = publishedFacts?.spec === facts.spec;
 
@@ -272,7 +284,7 @@ function buildBasis({ inForce, spec, states }: SignInput, start: Start, { signer
   const hasSameKeys = ({ views, header }: ZoneInTable): boolean => {
     const node = zoneNode(views, header, header.apex)!;
     const soa = node.rrsets.get(Type.SOA)!;
-    return signedRecords(node, Type.SOA)!.signatures.every((rrsig) =>
+    return findSignedRecords(node, Type.SOA)!.signatures.every((rrsig) =>
       zoneSigners.every((key) => !isOfKey(rrsig, key) || verifyAtApex(signer, key, soa, rrsig)),
     );
   };
@@ -281,7 +293,7 @@ function buildBasis({ inForce, spec, states }: SignInput, start: Start, { signer
   return {
     source,
     apexNode,
-    keySigners: keysThat(spec, "signsKeys"),
+    keySigners: listKeysWithRole(spec, "signsKeys"),
     zoneSigners,
     windows: facts.windows,
     denial: spec.denial,
@@ -301,12 +313,18 @@ function buildZoneWithoutKeys(start: Start, { digest }: Tools, spend: Spend): Re
   const { source, served, apexNode } = start;
   const { built } = source;
   const facts = built.signed ? { ...start.facts, serialOffset: 0 } : start.facts;
-  const written = unsignedShards(source, built.signed ? null : apexNode, served, digest, spend);
+  const written = buildUnsignedShards(
+    source,
+    built.signed ? null : apexNode,
+    served,
+    digest,
+    spend,
+  );
   const zone = {
     ...built,
     ...(built.signed ? {} : soaFieldsFromApex(apexNode)),
     shards: joinShards(start, written),
-    denial: copiedDenial(source),
+    denial: copySourceDenial(source),
     signing: { source: built, facts, made: 0 },
   };
   const isShown = ({ key }: Fault): boolean => !built.signed || key === "ZONEMD_NOT_MADE";
@@ -361,7 +379,9 @@ function listChainParts(draft: Draft, edited: EditedChain | null): (readonly [nu
   if (edited !== null) return Array.from(edited.due, ([i, place]) => [i, { kind: "renew", place }]);
 
   const { octets, at, order } = draft.chain.added;
-  const runs = cutKeys(order.length, (i) => beginsSegment(octets, at[i]!, at[i + 1]! - at[i]!));
+  const runs = splitKeysIntoSegments(order.length, (i) =>
+    beginsSegment(octets, at[i]!, at[i + 1]! - at[i]!),
+  );
   return runs.map((run, i) => [i, { kind: "links", ...run }]);
 }
 

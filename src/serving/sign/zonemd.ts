@@ -27,10 +27,10 @@ import { apexKey } from "../table/table-image.ts";
 import { zoneNode } from "../table/zone-records.ts";
 import { createBatch, signBatch, signRRset } from "./batch.ts";
 import { type Basis, sliceOfShard, type Tools } from "./draft.ts";
-import { placesOf } from "./edit-chain.ts";
-import { signedRecords } from "./node.ts";
-import { verifiedShard } from "./parts.ts";
-import { finding } from "./refusal.ts";
+import { locateSegments } from "./edit-chain.ts";
+import { findSignedRecords } from "./node.ts";
+import { verifySignedShard } from "./parts.ts";
+import { makeSigningFault } from "./refusal.ts";
 import { type Place, type Source, shardOfName, type ZoneInTable } from "./source.ts";
 
 const SHA384_SIZE = 48;
@@ -38,7 +38,7 @@ const SHA384_SIZE = 48;
 /** Why the zone cannot have a ZONEMD of ours; null if it can. */
 export function findZonemdObstacle({ apex, policies, hinted, signed }: BuiltZone): Fault | null {
   const report = (reason: string): Fault =>
-    finding("ZONEMD_NOT_MADE", `${nameToText(apex)} gets no ZONEMD, because ${reason}`);
+    makeSigningFault("ZONEMD_NOT_MADE", `${nameToText(apex)} gets no ZONEMD, because ${reason}`);
 
   if (signed) return report("it is signed elsewhere");
   if (policies.length > 0) return report("it has steered names or ALIAS records");
@@ -95,7 +95,7 @@ export function writeZonemd(input: DigestInput, tools: Tools): BuiltSegment {
   );
   const edit = { name: apex, node: { ...node, rrsets, signatures } };
   const target = { apex, policies, digest: tools.digest };
-  return verifiedShard(source, shard, editShard(target, views, ref, [edit]));
+  return verifySignedShard(source, shard, editShard(target, views, ref, [edit]));
 }
 
 function locateShard({ zone, inForce }: DigestInput, shard: number): Place {
@@ -120,7 +120,7 @@ function listRecords(input: DigestInput, add: AddRecord): void {
   }
 
   const places = input.inForce
-    ? placesOf(denial.segments, input.inForce)
+    ? locateSegments(denial.segments, input.inForce)
     : denial.segments.map(({ octets }) => ({ views: viewsOf(octets), ref: 0 }));
   for (const { views, ref } of places) addAll(readDenial(views, ref, apex));
 }
@@ -129,7 +129,7 @@ function listRecords(input: DigestInput, add: AddRecord): void {
 function signZonemd(basis: Basis, shard: number, zonemd: RRset, { signer }: Tools): RRset {
   const { before, zoneSigners, windows } = basis;
   const old = before && zoneNode(before.views, before.header, zonemd.owner);
-  const reusable = signedRecords(old, Type.ZONEMD);
+  const reusable = findSignedRecords(old, Type.ZONEMD);
 
   const batch = createBatch(zonemd.owner);
   const rdatas = signRRset(

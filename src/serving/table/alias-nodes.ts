@@ -15,17 +15,17 @@ import { readText, type TableViews } from "./reader.ts";
 import type { ShardNode } from "./shard-nodes.ts";
 
 /** The ids of a zone's policies; undefined if none of them belongs to an ALIAS. */
-export function aliasPolicies(
+export function readPolicyIdsIfAlias(
   views: TableViews,
   root: number,
   numbers: Uint32Array,
 ): readonly string[] | undefined {
   // Hidden ids sort last.
-  const [last = ""] = policyIds(views, root, numbers.subarray(-1));
-  return isHidden(last) ? policyIds(views, root, numbers) : undefined;
+  const [last = ""] = readPolicyIds(views, root, numbers.subarray(-1));
+  return isHidden(last) ? readPolicyIds(views, root, numbers) : undefined;
 }
 
-export function policyIds(views: TableViews, root: number, numbers: Uint32Array): string[] {
+export function readPolicyIds(views: TableViews, root: number, numbers: Uint32Array): string[] {
   if (numbers.length === 0) return [];
 
   const { u32 } = views;
@@ -42,7 +42,10 @@ export function policyIds(views: TableViews, root: number, numbers: Uint32Array)
 /**
  * The node as the operator wrote it: with its ALIAS record in the place of the steered addresses.
  */
-export function writtenNode(node: ShardNode, policies: readonly string[] | undefined): ShardNode {
+export function restoreAliasNode(
+  node: ShardNode,
+  policies: readonly string[] | undefined,
+): ShardNode {
   if (policies === undefined) return node;
   const [alias] = node.steered.flatMap(({ policy }) => aliasOf(policies[policy]!) ?? []);
   if (alias === undefined) return node;
@@ -60,7 +63,7 @@ export function writtenNode(node: ShardNode, policies: readonly string[] | undef
  * The owners of ALIAS records in a zone, once for each address family. `policies` are the ids of
  * the zone's policies.
  */
-export function* aliasOwners(
+export function* listAliasOwners(
   views: TableViews,
   { apex, shardRefs }: { readonly apex: Uint8Array; readonly shardRefs: Uint32Array },
   policies: readonly string[],

@@ -18,7 +18,7 @@
 import { assert } from "../../base/common/assert.ts";
 import type { Epoch, Ref } from "../../base/common/units.ts";
 import { SEGMENT_ALIGN, TABLE_SIZE_MAX } from "../../base/layout/limits.ts";
-import { createSpace, giveRun, reclaimRuns, retireRun, type Space, takeRun } from "./space.ts";
+import { createSpace, freeRun, reclaimRuns, retireRun, type Space, takeRun } from "./space.ts";
 
 /**
  * Tests have reclaimed space filled with this octet. Read as a ref, it points outside any table.
@@ -64,19 +64,19 @@ export function createArena(
 }
 
 /** Returns the ref of `size` free octets, or null if the arena has no such gap. */
-export function allocate(arena: Arena, size: number): Ref | null {
+export function allocateExtent(arena: Arena, size: number): Ref | null {
   const unit = takeRun(arena.space, sizeToUnits(size));
   return unit < 0 ? null : ((unit * SEGMENT_ALIGN) as Ref);
 }
 
 /** Frees at once space that was never published. */
-export function release(arena: Arena, ref: Ref, size: number): void {
+export function releaseExtent(arena: Arena, ref: Ref, size: number): void {
   if (arena.poison) poisonRun(arena, ref / SEGMENT_ALIGN, sizeToUnits(size));
-  giveRun(arena.space, ref / SEGMENT_ALIGN, sizeToUnits(size));
+  freeRun(arena.space, ref / SEGMENT_ALIGN, sizeToUnits(size));
 }
 
-/** Retires space that the publication of `epoch` made unreachable. `reclaim` frees it later. */
-export function retire(arena: Arena, ref: Ref, size: number, epoch: Epoch): void {
+/** Retires space that the publication of `epoch` made unreachable. `reclaimExtents` frees it later. */
+export function retireExtent(arena: Arena, ref: Ref, size: number, epoch: Epoch): void {
   retireRun(arena.space, ref / SEGMENT_ALIGN, sizeToUnits(size), epoch);
 }
 
@@ -84,7 +84,7 @@ export function retire(arena: Arena, ref: Ref, size: number, epoch: Epoch): void
  * Frees the space that was retired at or before `observed` (`minObserved` of publish.ts). Returns
  * the number of octets freed.
  */
-export function reclaim(arena: Arena, observed: Epoch): number {
+export function reclaimExtents(arena: Arena, observed: Epoch): number {
   const onFree = arena.poison
     ? (at: number, units: number) => poisonRun(arena, at, units)
     : undefined;

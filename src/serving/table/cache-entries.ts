@@ -76,7 +76,7 @@ export function dataSizeOf({ u16 }: TableViews, entry: number): number {
 }
 
 /** The seed keeps clients from choosing names that evict a certain entry. */
-export function hashOf({ i32 }: TableViews, key: EntryKey): number {
+export function hashEntryKey({ i32 }: TableViews, key: EntryKey): number {
   const seed = i32[FORWARD_RING_SEED >> 2]!;
   const nameHash = hashLabel(seed, key.name, key.from, key.to - key.from);
   return mixHash(mixHash(nameHash ^ key.question) ^ key.variant) | 0;
@@ -90,7 +90,7 @@ export function setAt(hash: number): number {
 /** Returns the place of the entry and marks it as used; 0 if there is none. */
 export function findEntry(memory: TableViews, key: EntryKey): number {
   const { u8, u16, i32 } = memory;
-  const hash = hashOf(memory, key);
+  const hash = hashEntryKey(memory, key);
   const set = setAt(hash);
   for (let way = set; way < set + SET_SIZE; way += FORWARD_WAY_SIZE) {
     if (u16[(way + FORWARD_WAY_TAG) >> 1] !== hash >>> 16) continue;

@@ -12,16 +12,16 @@ import { ownerOfHash } from "../../dns/zone/signed.ts";
 import { segmentLength, signaturesAt, type TableViews } from "./reader.ts";
 import { readRRset } from "./shard-nodes.ts";
 
-export function entryCount({ u32 }: TableViews, ref: number): number {
+export function denialEntryCount({ u32 }: TableViews, ref: number): number {
   return u32[(ref + layout.SEGMENT_SIZE + layout.DENIAL_ENTRY_COUNT) >> 2]!;
 }
 
-export function entryAt(ref: number, i: number): number {
+export function denialEntryAt(ref: number, i: number): number {
   return ref + layout.SEGMENT_SIZE + layout.DENIAL_SIZE + i * layout.DENIAL_ENTRY_SIZE;
 }
 
-export function entryKey({ u8, u16, u32 }: TableViews, ref: number, i: number): Uint8Array {
-  const entry = entryAt(ref, i);
+export function denialEntryKey({ u8, u16, u32 }: TableViews, ref: number, i: number): Uint8Array {
+  const entry = denialEntryAt(ref, i);
   const key = ref + u32[(entry + layout.DENIAL_ENTRY_KEY) >> 2]!;
   return u8.subarray(key, key + u16[(entry + layout.DENIAL_ENTRY_KEY_SIZE) >> 1]!);
 }
@@ -31,13 +31,18 @@ export function entryKey({ u8, u16, u32 }: TableViews, ref: number, i: number): 
  * can be copied anywhere. A body ends where the next begins; `i` may be one past the last entry.
  */
 export function bodyAt(views: TableViews, ref: number, i: number): number {
-  if (i === entryCount(views, ref)) return segmentLength(views, ref);
-  return views.u32[(entryAt(ref, i) + layout.DENIAL_ENTRY_KEY) >> 2]!;
+  if (i === denialEntryCount(views, ref)) return segmentLength(views, ref);
+  return views.u32[(denialEntryAt(ref, i) + layout.DENIAL_ENTRY_KEY) >> 2]!;
 }
 
 /** The NSEC3 of entry `i` with its signatures; nothing in a chain of NSEC. */
-export function entryRRsets(views: TableViews, ref: number, i: number, apex: Uint8Array): RRset[] {
-  const entry = entryAt(ref, i);
+export function readDenialEntryRRsets(
+  views: TableViews,
+  ref: number,
+  i: number,
+  apex: Uint8Array,
+): RRset[] {
+  const entry = denialEntryAt(ref, i);
   const data = views.u32[(entry + layout.DENIAL_ENTRY_DATA) >> 2]!;
   if (data === 0) return [];
 
@@ -53,7 +58,8 @@ export function entryRRsets(views: TableViews, ref: number, i: number, apex: Uin
 
 /** The NSEC3 records and signatures of all entries of the segment at `ref`. */
 export function* readDenial(views: TableViews, ref: number, apex: Uint8Array): Generator<RRset> {
-  for (let i = 0; i < entryCount(views, ref); i += 1) yield* entryRRsets(views, ref, i, apex);
+  for (let i = 0; i < denialEntryCount(views, ref); i += 1)
+    yield* readDenialEntryRRsets(views, ref, i, apex);
 }
 
 /** Negative if the key of entry `i` sorts before `key`. */
@@ -63,7 +69,7 @@ function compareEntry(
   i: number,
   key: Uint8Array,
 ): number {
-  const entry = entryAt(ref, i);
+  const entry = denialEntryAt(ref, i);
   const keyAt = ref + u32[(entry + layout.DENIAL_ENTRY_KEY) >> 2]!;
   return compareOctets(
     u8,
@@ -100,7 +106,7 @@ export interface KeyPlace {
 }
 
 /** `refs` has at least one segment. */
-export function placeOfKey(views: TableViews, refs: Uint32Array, key: Uint8Array): KeyPlace {
+export function locateDenialKey(views: TableViews, refs: Uint32Array, key: Uint8Array): KeyPlace {
   const compareFirst = (i: number): number => compareEntry(views, refs[i]!, 0, key);
   const next = countBelow(refs.length, compareFirst);
   if (next < refs.length && compareFirst(next) === 0) {
@@ -109,41 +115,42 @@ export function placeOfKey(views: TableViews, refs: Uint32Array, key: Uint8Array
 
   const segment = Math.max(0, next - 1);
   const ref = refs[segment]!;
-  const count = entryCount(views, ref);
+  const count = denialEntryCount(views, ref);
   const entry = countBelow(count, (i) => compareEntry(views, ref, i, key));
   return { segment, entry, isThere: entry < count && compareEntry(views, ref, entry, key) === 0 };
 }
 
 /** The NSEC3 of an owner, given in lower case, with its signatures; empty if the chain has none. */
-export function nsec3At(
+export function findNsec3ByOwner(
   views: TableViews,
   { apex, denialRefs }: { readonly apex: Uint8Array; readonly denialRefs: Uint32Array },
   owner: Uint8Array,
 ): RRset[] {
   const hash = denialRefs.length === 0 ? null : hashOfLabel(owner, 0);
   if (hash === null || !equalName(owner.subarray(1 + owner[0]!), apex)) return [];
-  const { segment, entry, isThere } = placeOfKey(views, denialRefs, hash);
-  return isThere ? entryRRsets(views, denialRefs[segment]!, entry, apex) : [];
+  const { segment, entry, isThere } = locateDenialKey(views, denialRefs, hash);
+  return isThere ? readDenialEntryRRsets(views, denialRefs[segment]!, entry, apex) : [];
 }
 
 /**
  * The NSEC3 records, with their signatures, that are in the segments `refs` but not in the segments
  * `others`.
  */
-export function* nsec3NotIn(
+export function* listNsec3NotIn(
   views: TableViews,
   apex: Uint8Array,
   refs: Uint32Array,
   others: Uint32Array,
 ): Generator<RRset> {
   for (const ref of refs) {
-    if (views.u32[(entryAt(ref, 0) + layout.DENIAL_ENTRY_DATA) >> 2] === 0) return;
-    for (let i = 0; i < entryCount(views, ref); ) {
-      const place = others.length === 0 ? null : placeOfKey(views, others, entryKey(views, ref, i));
+    if (views.u32[(denialEntryAt(ref, 0) + layout.DENIAL_ENTRY_DATA) >> 2] === 0) return;
+    for (let i = 0; i < denialEntryCount(views, ref); ) {
+      const place =
+        others.length === 0 ? null : locateDenialKey(views, others, denialEntryKey(views, ref, i));
       const same = place?.isThere
         ? countEqualEntries(views, ref, i, others[place.segment]!, place.entry)
         : 0;
-      if (same === 0) yield* entryRRsets(views, ref, i, apex);
+      if (same === 0) yield* readDenialEntryRRsets(views, ref, i, apex);
       i += Math.max(1, same);
     }
   }
@@ -155,7 +162,7 @@ export function* nsec3NotIn(
  */
 function countEqualEntries(views: TableViews, a: number, i: number, b: number, k: number): number {
   const { u32 } = views;
-  const count = Math.min(entryCount(views, a) - i, entryCount(views, b) - k);
+  const count = Math.min(denialEntryCount(views, a) - i, denialEntryCount(views, b) - k);
   const [aFrom, bFrom] = [bodyAt(views, a, i), bodyAt(views, b, k)];
   const size = Math.min(segmentLength(views, a) - aFrom, segmentLength(views, b) - bFrom);
 

@@ -44,27 +44,29 @@ export function findZoneHeader(views: TableViews, root: number, apex: Uint8Array
  * Apexes of the zones of root `now` that root `before` lacks, or has in another version. Parts of the
  * index that both roots share are not read. The apexes are views of the table.
  */
-export function changedZones(views: TableViews, before: number, now: number): Uint8Array[] {
+export function listChangedZones(views: TableViews, before: number, now: number): Uint8Array[] {
   const [old, present] = [indexShards(views, before), indexShards(views, now)];
   const headersOnlyIn = (shards: Uint32Array, otherShards: Uint32Array): number[] =>
-    [...shards].flatMap((shard, i) => (shard === otherShards[i] ? [] : headersIn(views, shard)));
+    [...shards].flatMap((shard, i) =>
+      shard === otherShards[i] ? [] : listHeadersInShard(views, shard),
+    );
   const oldHeaders = new Set(headersOnlyIn(old, present));
   const fresh = headersOnlyIn(present, old).filter((zone) => !oldHeaders.has(zone));
   return fresh.map((zone) => apexAt(views, zone));
 }
 
 /** The apexes of the zones that have signatures of Azimuth, as views of the table. */
-export function signedZones(views: TableViews, root: number): Uint8Array[] {
+export function listZonesSignedHere(views: TableViews, root: number): Uint8Array[] {
   const isSigned = (zone: number): boolean =>
     sourceAt(views, zone) !== 0 &&
     (views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]! & ZONE_FLAG_SIGNED) !== 0;
   return [...indexShards(views, root)]
-    .flatMap((shard) => headersIn(views, shard).filter(isSigned))
+    .flatMap((shard) => listHeadersInShard(views, shard).filter(isSigned))
     .map((zone) => apexAt(views, zone));
 }
 
 /** The refs of the headers of the zones that have signatures of another signer. */
-export function zonesSignedElsewhere(views: TableViews, root: number): number[] {
+export function listZonesSignedElsewhere(views: TableViews, root: number): number[] {
   const headers: number[] = [];
   const visit = (zone: number): void => {
     const flags = views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
@@ -84,7 +86,7 @@ function indexShards({ u32 }: TableViews, root: number): Uint32Array {
 }
 
 /** The refs of the headers of all zones in the index shard at `shard`. */
-export function headersIn(views: TableViews, shard: number): number[] {
+export function listHeadersInShard(views: TableViews, shard: number): number[] {
   const headers: number[] = [];
   forEachSlot(views, shard, (zone) => headers.push(zone));
   return headers;

@@ -31,7 +31,7 @@ const viewOf = (octets: Uint8Array) =>
   new DataView(octets.buffer, octets.byteOffset, octets.length);
 
 /** Returns a copy of a block from `buildVariants`, with the flattened RRset of `type` appended. */
-export function withFlattened(block: Uint8Array, type: number, flat: FlattenedRRset): Uint8Array {
+export function appendFlattened(block: Uint8Array, type: number, flat: FlattenedRRset): Uint8Array {
   const records = [
     ...flat.rdatas.map((rdata) => ({ type, rdata })),
     ...flat.signatures.map((rdata) => ({ type: Type.RRSIG, rdata })),
@@ -90,15 +90,15 @@ export function isWholeInTable(header: Header): boolean {
 }
 
 /** All RRsets that a transfer has of a node, with their signatures. */
-export function transferredOf(node: ShardNode): RRset[] {
+export function listTransferredRRsets(node: ShardNode): RRset[] {
   const { rrsets, signatures, steered, hinted } = node;
   if (steered.length === 0 && hinted === undefined) return [...rrsets.values(), ...signatures];
   const plain = rrsets.values().filter(({ type }) => !hinted?.some((entry) => entry.type === type));
-  return [...plain, ...signatures, ...flattenedOf(node)];
+  return [...plain, ...signatures, ...listFlattenedRRsets(node)];
 }
 
 /** The flattened RRsets of a node, each followed by its signatures. */
-export function flattenedOf({ name: owner, steered, hinted = [] }: ShardNode): RRset[] {
+export function listFlattenedRRsets({ name: owner, steered, hinted = [] }: ShardNode): RRset[] {
   return [...steered, ...hinted].flatMap(({ type, signed }) => {
     const flat = signed === undefined ? null : readFlattened(signed);
     if (flat === null) return [];

@@ -32,7 +32,7 @@ import { SEGMENT_ALIGN, TABLE_SIZE_MAX } from "../../base/layout/limits.ts";
 import { DIGEST_SIZE, type Digest, equalDigests } from "./digest.ts";
 import { PLAN_ROW_SIZE, PLAN_ROW_WORDS, type RowRun } from "./plans.ts";
 import type { TableViews } from "./reader.ts";
-import { isIndex } from "./shared-rows.ts";
+import { isRowIndex } from "./shared-rows.ts";
 import { liveEnd, type TableImage } from "./table-image.ts";
 
 /** Octets of the header: ten words, and the digest. */
@@ -112,7 +112,7 @@ export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageO
 
 /** Whether several policies use the same plan rows. */
 export function sharesRows({ planRows }: Pick<TableImage, "planRows">): boolean {
-  return planRows.some(isIndex);
+  return planRows.some(isRowIndex);
 }
 
 /**
@@ -205,7 +205,7 @@ export function checkImage(
 }
 
 /** Returns a fault unless both memories are large enough. Call it before anything is read. */
-export function imageFits(
+export function checkImageFits(
   header: Pick<ImageHeader, "used" | "planRows">,
   views: TableViews,
   plans: Int32Array,

@@ -18,7 +18,7 @@ import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
 import { DIGEST_SIZE, type Digest, equalDigests } from "./digest.ts";
 import { type ImageHeader, type ImageOutline, planOctets } from "./image.ts";
 
-/** The number of leading octets that `incrementSize` needs. */
+/** The number of leading octets that `readIncrementSize` needs. */
 export const INCREMENT_HEAD_SIZE = 8;
 /** A larger change saves the whole table. An increment is copied and hashed at once, in some milliseconds. */
 export const INCREMENT_SIZE_MAX = 4 * 1024 * 1024;
@@ -80,7 +80,10 @@ export function buildIncrement(
  * The size of the increment that begins with `head`, with `left` octets from there to the end of the
  * file. After a power failure, a file system may show zeros for what was not written yet.
  */
-export function incrementSize(head: Uint8Array, left: number): number | "unfinished" | "damaged" {
+export function readIncrementSize(
+  head: Uint8Array,
+  left: number,
+): number | "unfinished" | "damaged" {
   if (left < INCREMENT_HEAD_SIZE) return "unfinished";
   const [size = 0, inverse = 0] = readWords(head, 0, 2);
   if (size === 0 && inverse === 0 && left <= INCREMENT_SIZE_MAX) return "unfinished";
@@ -92,7 +95,7 @@ export function incrementSize(head: Uint8Array, left: number): number | "unfinis
  * The header of the table after the increment. Null unless the increment is intact and follows
  * `before` (G2).
  */
-export function headerAfter(
+export function readHeaderAfterIncrement(
   octets: Uint8Array,
   before: ImageHeader,
   digest: Digest,
@@ -111,7 +114,7 @@ export function headerAfter(
 }
 
 /**
- * Writes the ranges into memories that `after` fits into (imageFits). False if a range is outside of the
+ * Writes the ranges into memories that `after` fits into (checkImageFits). False if a range is outside of the
  * table; some may have been written then.
  */
 export function applyIncrement(

@@ -11,7 +11,7 @@ import type { IndexZones } from "./build/build-directory.ts";
 import { bitsFor } from "./build/writer.ts";
 import { forEachSlot, hasApex } from "./find-zone.ts";
 import { shardOf } from "./slots.ts";
-import { headerOf, nameHashOf, type TableImage } from "./table-image.ts";
+import { findHeaderRef, nameHashOf, type TableImage } from "./table-image.ts";
 
 export interface IndexDraft {
   readonly image: TableImage;
@@ -35,9 +35,13 @@ export function createIndexDraft(image: TableImage): IndexDraft {
 }
 
 /** The ref of a zone's header as the draft has it so far; 0 for none. */
-export function draftHeader(draft: IndexDraft, apex: Uint8Array, hash = nameHashOf(apex)): number {
+export function findDraftHeader(
+  draft: IndexDraft,
+  apex: Uint8Array,
+  hash = nameHashOf(apex),
+): number {
   const { image, byHash, dropped } = draft;
-  const published = headerOf(image, apex);
+  const published = findHeaderRef(image, apex);
   if (published !== 0 && !dropped.has(published)) return published;
 
   const added = byHash.get(hash);
@@ -66,7 +70,7 @@ function countZone(draft: IndexDraft, zone: number, delta: number): void {
 }
 
 /** The zones of each shard of the new index; undefined for a shard that is unchanged. */
-export function changedShards(draft: IndexDraft): readonly (IndexZones | undefined)[] {
+export function listChangedIndexShards(draft: IndexDraft): readonly (IndexZones | undefined)[] {
   const { image, added, dropped } = draft;
   const bits = bitsFor(draft.zoneCount, INDEX_ZONES_MAX);
   const shards = new Array<IndexZones | undefined>(2 ** bits).fill(undefined);

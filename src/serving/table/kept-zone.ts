@@ -21,12 +21,12 @@ const NO_OCTETS = new Uint8Array(0);
  * The result has no octets, and so relies on the segments in the table. The source of a signed zone
  * is left out.
  */
-export function keptZone(zone: ZoneInTable): BuiltZone {
+export function builtZoneFromTable(zone: ZoneInTable): BuiltZone {
   return toBuiltZone(zone, () => NO_OCTETS);
 }
 
-/** Like `keptZone`, but with copies of all segments. */
-export function copiedZone(zone: ZoneInTable): BuiltZone {
+/** Like `builtZoneFromTable`, but with copies of all segments. */
+export function copyBuiltZoneFromTable(zone: ZoneInTable): BuiltZone {
   const { views } = zone;
   return toBuiltZone(zone, (ref) => views.u8.slice(ref, ref + segmentLength(views, ref)));
 }

@@ -14,7 +14,7 @@ export interface MapNetworks {
 }
 
 /** The IPv4 networks of the map whose segment is at `map`. */
-export function networksOf(table: TableViews, map: number): MapNetworks {
+export function readMapNetworks(table: TableViews, map: number): MapNetworks {
   const { u16, u32 } = table;
   const field = (offset: number): number => u32[(map + layout.SEGMENT_SIZE + offset) >> 2]!;
   const buckets = (map + field(layout.MAP_V4_BUCKETS)) >> 2;
@@ -39,7 +39,7 @@ export function networksOf(table: TableViews, map: number): MapNetworks {
 }
 
 /** The IPv6 networks: the upper 64 bits of each first address, as two words, and its leaf. */
-export function v6NetworksOf({ u32 }: TableViews, map: number) {
+export function readMapV6Networks({ u32 }: TableViews, map: number) {
   const field = (offset: number): number => u32[(map + layout.SEGMENT_SIZE + offset) >> 2]!;
   const column = (offset: number): Uint32Array => {
     const at = (map + field(offset)) >> 2;

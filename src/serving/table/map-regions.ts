@@ -7,17 +7,17 @@
 import { stripProvider } from "../../base/common/provider-region.ts";
 import { isRecordRegion } from "../../base/common/record-network.ts";
 import * as layout from "../../base/layout/gen/table.ts";
-import { withSizes } from "../../steering/geo/sizes.ts";
+import { addRegionSizes } from "../../steering/geo/sizes.ts";
 import type { Region } from "../../steering/geo/types.ts";
 import { DEGREES_UNKNOWN, SUBDIVISION_DEPTH } from "./build/build-map.ts";
-import { networksOf } from "./map-networks.ts";
+import { readMapNetworks } from "./map-networks.ts";
 import { readText, segmentLength, type TableViews } from "./reader.ts";
 
 /**
  * `map` is the ref of the segment. Returns null if it lacks the texts with the locations of
  * regions, as in tables of earlier versions.
  */
-export function regionsOf(table: TableViews, map: number): readonly Region[] | null {
+export function readMapRegions(table: TableViews, map: number): readonly Region[] | null {
   const { u32 } = table;
   const field = (offset: number): number => u32[(map + layout.SEGMENT_SIZE + offset) >> 2]!;
   const end = map + segmentLength(table, map);
@@ -27,7 +27,7 @@ export function regionsOf(table: TableViews, map: number): readonly Region[] | n
   const places = readPairs(table, placesAt);
   const names = readPairs(table, namesAt);
 
-  const { regions, leaves } = networksOf(table, map);
+  const { regions, leaves } = readMapNetworks(table, map);
   const rows = map + field(layout.MAP_REGIONS);
   const list = regions.map((name, i): Region => {
     const row = rows + i * layout.REGION_ROW_SIZE;
@@ -41,7 +41,7 @@ export function regionsOf(table: TableViews, map: number): readonly Region[] | n
     if (subdivision === undefined) return region;
     return { ...region, alias: parts.with(SUBDIVISION_DEPTH - 1, subdivision).join("/") };
   });
-  return withSizes({ regions: list, v4Leaves: leaves });
+  return addRegionSizes({ regions: list, v4Leaves: leaves });
 }
 
 /** The name of one region. */

@@ -12,7 +12,7 @@ const fieldOf = ({ u32 }: TableViews, segment: number, offset: number): number =
   u32[(segment + layout.SEGMENT_SIZE + offset) >> 2]!;
 
 /** The ref of the map with this id; null if there is none. */
-export function mapNamed(table: TableViews, root: number, id: string): number | null {
+export function findMapById(table: TableViews, root: number, id: string): number | null {
   const first = (root + fieldOf(table, root, layout.DIRECTORY_MAPS)) >> 2;
   const maps = table.u32.subarray(first, first + fieldOf(table, root, layout.DIRECTORY_MAP_COUNT));
   const hasId = (map: number) => readText(table, map + fieldOf(table, map, layout.MAP_NAME)) === id;
@@ -27,7 +27,7 @@ export function regionNames(table: TableViews, map: number): readonly string[] {
 /**
  * The largest IPv4 network in these regions, or else the largest IPv6 one. Null if they have none.
  */
-export function largestNetwork(
+export function findLargestNetwork(
   table: TableViews,
   map: number,
   regions: readonly number[],

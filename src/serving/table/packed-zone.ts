@@ -8,7 +8,7 @@
 import { ZONE_OWNER_COUNT, ZONE_SERIAL } from "../../base/layout/gen/table.ts";
 import type { BuiltZone } from "./build/build-zone.ts";
 import { headerWord } from "./find-zone.ts";
-import { copiedZone } from "./kept-zone.ts";
+import { copyBuiltZoneFromTable } from "./kept-zone.ts";
 import type { TableViews } from "./reader.ts";
 import { readZoneHeader } from "./table-image.ts";
 
@@ -59,5 +59,5 @@ export function shardDigestsOf(zone: ReadyZone): Uint8Array {
 export function unpackZone(zone: ReadyZone): BuiltZone {
   if (!(zone instanceof PackedZone)) return zone;
   const header = readZoneHeader(zone.pack, zone.at);
-  return copiedZone({ views: zone.pack, header, policies: NO_POLICIES });
+  return copyBuiltZoneFromTable({ views: zone.pack, header, policies: NO_POLICIES });
 }

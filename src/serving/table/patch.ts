@@ -24,7 +24,7 @@ import { bad, good, type Result } from "../../base/common/result.ts";
 import type { Epoch, Ref } from "../../base/common/units.ts";
 import * as layout from "../../base/layout/gen/table.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { allocate, type Extent, release, retire } from "./arena.ts";
+import { allocateExtent, type Extent, releaseExtent, retireExtent } from "./arena.ts";
 import {
   buildDirectory,
   buildIndexShard,
@@ -48,15 +48,15 @@ import {
 } from "./find-zone.ts";
 import {
   addHeader,
-  changedShards,
   createIndexDraft,
   depthBits,
-  draftHeader,
   dropHeader,
+  findDraftHeader,
   type IndexDraft,
+  listChangedIndexShards,
 } from "./index-draft.ts";
-import { keptZone } from "./kept-zone.ts";
-import { openSegment } from "./open/open.ts";
+import { builtZoneFromTable } from "./kept-zone.ts";
+import { verifySegment } from "./open/open.ts";
 import { PackedZone, type ReadyZone, unpackZone } from "./packed-zone.ts";
 import { segmentLength } from "./reader.ts";
 import {
@@ -168,14 +168,14 @@ export function applyChange(image: TableImage, change: TableChange): Result<Tabl
     // All refusals end here, so one place undoes the allocations (C1).
     if (!(error instanceof Refused)) throw error;
     releaseRoom(draft);
-    for (const extent of draft.placed) release(image.arena, extent.ref, extent.size);
+    for (const extent of draft.placed) releaseExtent(image.arena, extent.ref, extent.size);
     return bad([error.fault]);
   }
 }
 
 /** Retires what a publication replaced, at its epoch. */
 export function retireAll(image: TableImage, retired: readonly Extent[], epoch: Epoch): void {
-  for (const extent of retired) retire(image.arena, extent.ref, extent.size, epoch);
+  for (const extent of retired) retireExtent(image.arena, extent.ref, extent.size, epoch);
 }
 
 function buildPatch(draft: Draft): TablePatch {
@@ -245,7 +245,8 @@ function placeZones(draft: Draft): void {
   for (const zone of others) putZone(draft, unpackZone(zone));
 
   for (const apex of change.hold ?? []) {
-    if (draftHeader(draft.zones, apex) === 0) putZone(draft, buildEmptyZone(apex, change.digest));
+    if (findDraftHeader(draft.zones, apex) === 0)
+      putZone(draft, buildEmptyZone(apex, change.digest));
   }
   for (const { apex, list } of change.access?.values() ?? []) changeAccess(draft, apex, list);
   if (draft.steering?.policyIds !== image.steering?.policyIds) renumberPolicies(draft);
@@ -270,7 +271,7 @@ function placeSegment(draft: Draft, segment: BuiltSegment, verified = false): Pl
 }
 
 function allocateOrRefuse({ image }: Draft, size: number): Ref {
-  const ref = allocate(image.arena, size);
+  const ref = allocateExtent(image.arena, size);
   if (ref === null)
     throw new Refused(
       "TABLE_FULL",
@@ -287,7 +288,7 @@ function takeRoom(draft: Draft, size: number, packSize: number): number {
   const { room } = draft;
   if (room.size < size) {
     releaseRoom(draft);
-    const ref = allocate(draft.image.arena, packSize);
+    const ref = allocateExtent(draft.image.arena, packSize);
     if (ref === null) return allocateOrRefuse(draft, size);
     [room.ref, room.size] = [ref, packSize];
   }
@@ -297,7 +298,7 @@ function takeRoom(draft: Draft, size: number, packSize: number): number {
 }
 
 function releaseRoom({ image, room }: Draft): void {
-  if (room.size > 0) release(image.arena, room.ref as Ref, room.size);
+  if (room.size > 0) releaseExtent(image.arena, room.ref as Ref, room.size);
   room.size = 0;
 }
 
@@ -306,7 +307,7 @@ function releaseRoom({ image, room }: Draft): void {
  */
 function verifyNewSegments(draft: Draft): void {
   for (const extent of draft.unverified) {
-    const problem = openSegment(draft.image.views, extent.ref);
+    const problem = verifySegment(draft.image.views, extent.ref);
     if (problem !== null) throw new Refused(problem.key, problem.detail);
   }
 }
@@ -357,7 +358,7 @@ const tallyAt = (zone: number): number => (zone + layout.SEGMENT_SIZE + layout.Z
 
 function removeZone(draft: Draft, apex: Uint8Array): void {
   const hash = nameHashOf(apex);
-  const zone = draftHeader(draft.zones, apex, hash);
+  const zone = findDraftHeader(draft.zones, apex, hash);
   if (zone === 0) return;
   const tally = draft.image.views.u16[tallyAt(zone)]!;
   if (tally !== 0) draft.change.tallies?.leave(tally);
@@ -376,7 +377,7 @@ function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
   const { views } = draft.image;
   const apex = apexAt(pack, at);
   const hash = nameHashOf(apex);
-  const old = draftHeader(draft.zones, apex, hash);
+  const old = findDraftHeader(draft.zones, apex, hash);
   const tally = (old && views.u16[tallyAt(old)]) || (draft.change.tallies?.take(apex) ?? 0);
 
   if (old !== 0) {
@@ -401,7 +402,7 @@ function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
 function putZone(draft: Draft, zone: BuiltZone): void {
   const { views } = draft.image;
   const hash = nameHashOf(zone.apex);
-  const oldRef = draftHeader(draft.zones, zone.apex, hash);
+  const oldRef = findDraftHeader(draft.zones, zone.apex, hash);
   const old = oldRef === 0 ? null : readZoneHeader(views, oldRef);
   const tally = old?.tally || (draft.change.tallies?.take(zone.apex) ?? 0);
   const oldSource = old === null ? 0 : sourceAt(views, oldRef);
@@ -440,12 +441,16 @@ function wantedAccess({ change: { access } }: Draft, apex: Uint8Array): Uint8Arr
  */
 function changeAccess(draft: Draft, apex: Uint8Array, list: Uint8Array): void {
   const { image } = draft;
-  const zone = draftHeader(draft.zones, apex);
+  const zone = findDraftHeader(draft.zones, apex);
   if (zone === 0 || hasAccess(image.views, zone, list)) return;
 
   const readBuiltZone = (headerRef: number): BuiltZone => {
     const header = readZoneHeader(image.views, headerRef);
-    return keptZone({ views: image.views, header, policies: policiesAt(image, headerRef) });
+    return builtZoneFromTable({
+      views: image.views,
+      header,
+      policies: policiesAt(image, headerRef),
+    });
   };
   const facts = factsAt(image.views, zone);
   const signing = facts && { source: readBuiltZone(sourceAt(image.views, zone)), facts };
@@ -626,7 +631,7 @@ function placeRenumbered(draft: Draft, old: number, numbers: readonly number[]):
 
 function placeIndex(draft: Draft): readonly PlacedSegment[] {
   const { index, views } = draft.image;
-  const shards = changedShards(draft.zones);
+  const shards = listChangedIndexShards(draft.zones);
   for (const [i, old] of index.entries()) {
     if (shards.length !== index.length || shards[i] !== undefined) draft.retired.push(old);
   }

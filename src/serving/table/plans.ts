@@ -41,7 +41,7 @@ import {
 } from "../../base/layout/plan.ts";
 import type { PlanRule, PlanStage } from "../../steering/rules/row-values.ts";
 import { groupSize, storeWord } from "./groups.ts";
-import { createSpace, giveRun, reclaimRuns, retireRun, type Space, takeRun } from "./space.ts";
+import { createSpace, freeRun, reclaimRuns, retireRun, type Space, takeRun } from "./space.ts";
 
 /** Octets of a row: a Plan and all of its entries. */
 export const PLAN_ROW_SIZE = at.PLAN_SIZE + PLAN_ENTRIES_MAX * at.PLAN_ENTRY_SIZE;
@@ -131,7 +131,7 @@ export function allocateRows(plans: Plans, count: number, filled = 0): number | 
 
 /** Frees rows immediately. Only for rows that were never published, as after a refused change. */
 export function releaseRows(plans: Plans, row: number, count: number): void {
-  giveRun(plans.space, row, count);
+  freeRun(plans.space, row, count);
 }
 
 /** Marks rows as unused from `epoch` on. `reclaimRows` frees them when no reader can still see them (O2). */

@@ -17,7 +17,7 @@ import { arenaUse } from "./arena.ts";
 import { type BuiltMap, MAP_BUCKETS } from "./build/build-map.ts";
 import { equalDigests } from "./digest.ts";
 import { findZoneHeader, forEachChild, headerWord, sourceAt } from "./find-zone.ts";
-import { regionsOf } from "./map-regions.ts";
+import { readMapRegions } from "./map-regions.ts";
 import { segmentLength, type TableViews } from "./reader.ts";
 import type { MapEntry, TableImage } from "./table-image.ts";
 
@@ -191,7 +191,7 @@ export function listUnfitMaps(image: TableImage, maps: readonly BuiltMap[]): Unf
 }
 
 function readServedMap({ views }: TableImage, entry: MapEntry | undefined): UnfitMap["served"] {
-  const regions = entry && regionsOf(views, entry.ref);
+  const regions = entry && readMapRegions(views, entry.ref);
   if (!regions) return null;
 
   const { id, digest, regionCount } = entry;

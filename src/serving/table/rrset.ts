@@ -42,7 +42,7 @@ import {
   recordType,
 } from "../../dns/zone/records.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
-import { createNameEnds, placeOfEnd, rememberEnd } from "./build/name-ends.ts";
+import { createNameEnds, findNameEnd, rememberNameEnd } from "./build/name-ends.ts";
 import { align, put16, putOctets, reserve, skip, type Writer } from "./build/writer.ts";
 
 /** Octets of an RR in a template in front of its RDATA: pointer, type, class, TTL, RDLENGTH. */
@@ -71,7 +71,7 @@ export interface RRsetSource {
   last: TypeTraits | null;
 }
 
-export function createSource(zone: ZoneValue): RRsetSource {
+export function createRRsetSource(zone: ZoneValue): RRsetSource {
   return { zone, traits: new Map(), lastType: -1, last: null };
 }
 
@@ -289,12 +289,12 @@ function putCompressedRdata(
     // Prefer a longer suffix that an earlier name of the RRset has.
     let cut = nameAt;
     while (cut < tailAt) {
-      const earlierPlace = placeOfEnd(ends, octets, cut, nameEnd - cut, tail);
+      const earlierPlace = findNameEnd(ends, octets, cut, nameEnd - cut, tail);
       if (earlierPlace >= 0) {
         place = earlierPlace;
         break;
       }
-      rememberEnd(ends, cut, nameEnd - cut, tail, w.at - first + cut - from);
+      rememberNameEnd(ends, cut, nameEnd - cut, tail, w.at - first + cut - from);
       cut += 1 + octets[cut]!;
     }
 

@@ -18,7 +18,7 @@ import * as layout from "../../base/layout/gen/table.ts";
 import { NAME_SIZE_MAX } from "../../base/layout/limits.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { copyEnd } from "./build/name-ends.ts";
+import { expandNameEnd } from "./build/name-ends.ts";
 import { NO_POLICY, type SteeredType } from "./build/zone-nodes.ts";
 import { readOverflow } from "./overflow.ts";
 import { signaturesAt, type TableViews, variantsAt } from "./reader.ts";
@@ -240,7 +240,7 @@ function decompressRdata(
   for (const pointer of pointers) {
     out.set(octets.subarray(from, pointer), to);
     to += pointer - from;
-    to = copyEnd(octets, first, pointer, labels, apex, out, to);
+    to = expandNameEnd(octets, first, pointer, labels, apex, out, to);
     from = pointer + 2;
   }
   out.set(octets.subarray(from, end), to);

@@ -93,7 +93,7 @@ export function findRowsInUse(words: Int32Array, { header }: SharedRows): RowRun
  * Whether `first`, the directory's entry for a policy, refers to an index instead of rows of its
  * own.
  */
-export function isIndex(first: number): boolean {
+export function isRowIndex(first: number): boolean {
   return first >= PLAN_INDEX_BASE;
 }
 
@@ -103,12 +103,14 @@ export function findRow(words: Int32Array, first: number, region: number): numbe
 
 /** The row behind the rows or the index of a policy. */
 export function findEnd({ row, count }: RowRun): number {
-  return isIndex(row) ? Math.ceil((row - PLAN_INDEX_BASE + count) / PLAN_ROW_WORDS) : row + count;
+  return isRowIndex(row)
+    ? Math.ceil((row - PLAN_INDEX_BASE + count) / PLAN_ROW_WORDS)
+    : row + count;
 }
 
 /** The run that the indices among these policies belong to; null if there are none. */
 export function findSharedRows(words: Int32Array, policies: readonly RowRun[]): SharedRows | null {
-  const indices = policies.filter(({ row }) => isIndex(row)).sort((a, b) => a.row - b.row);
+  const indices = policies.filter(({ row }) => isRowIndex(row)).sort((a, b) => a.row - b.row);
   if (indices.length === 0) return null;
 
   const row = Math.floor((indices[0]!.row - PLAN_INDEX_BASE) / PLAN_ROW_WORDS);

@@ -92,7 +92,7 @@ export function takeRun(space: Space, units: number): number {
 /**
  * Frees a run at once, and merges it with free neighbours. Readers must not be able to reach it.
  */
-export function giveRun(space: Space, at: number, units: number): void {
+export function freeRun(space: Space, at: number, units: number): void {
   assert(at >= space.first && at + units <= space.end, "a run lies in its space");
   let from = at;
   let size = units;
@@ -139,7 +139,7 @@ export function reclaimRuns(
   for (const run of space.retired) {
     if (run.epoch > observed) break;
     onFree?.(run.at, run.units);
-    giveRun(space, run.at, run.units);
+    freeRun(space, run.at, run.units);
     count += 1;
     units += run.units;
   }

@@ -29,14 +29,14 @@ import {
   findZoneHeader,
   forEachChild,
   forEachSlot,
-  headersIn,
   headerWord,
+  listHeadersInShard,
   SIGNING_AT,
   sourceAt,
 } from "./find-zone.ts";
 import { groupRuns, type RowRun } from "./plans.ts";
 import { readText, segmentDigestAt, segmentLength, type TableViews, viewsOf } from "./reader.ts";
-import { findRowsInUse, findSharedRows, isIndex } from "./shared-rows.ts";
+import { findRowsInUse, findSharedRows, isRowIndex } from "./shared-rows.ts";
 import { decodeFacts, type SignedFacts } from "./signed-facts.ts";
 
 /** A zone as it was found in the table. */
@@ -109,18 +109,18 @@ export function apexKey(apex: Uint8Array): string {
 
 /** Finds a zone in the table; null if it is not served. */
 export function findZone(image: TableImage, apex: Uint8Array): ZoneEntry | null {
-  const zone = headerOf(image, apex);
+  const zone = findHeaderRef(image, apex);
   return zone === 0 ? null : zoneEntry(image, zone);
 }
 
 /** The ref of a zone's header; 0 if it is not served. */
-export function headerOf({ views, directory }: TableImage, apex: Uint8Array): number {
+export function findHeaderRef({ views, directory }: TableImage, apex: Uint8Array): number {
   return findZoneHeader(views, directory?.ref ?? 0, apex);
 }
 
 /** The refs of the headers of all zones. */
 export function* allHeaders({ views, index }: TableImage): Generator<number> {
-  for (const { ref } of index) yield* headersIn(views, ref);
+  for (const { ref } of index) yield* listHeadersInShard(views, ref);
 }
 
 export function zoneEntry(image: TableImage, zone: number): ZoneEntry {
@@ -376,7 +376,7 @@ export function liveRows(image: TableImage, plans: Int32Array): RowRun[] {
   const runs = image.planRows
     .map((row, i) => ({ row, count: counts[i] ?? 0 }))
     .filter((run) => run.count > 0);
-  const unshared = runs.filter(({ row }) => !isIndex(row));
+  const unshared = runs.filter(({ row }) => !isRowIndex(row));
   const shared = findSharedRows(plans, runs);
   if (shared === null) return [...unshared, ...groupRuns(plans, unshared)];
   return [...unshared, shared, ...groupRuns(plans, [...unshared, findRowsInUse(plans, shared)])];

@@ -16,7 +16,7 @@
 import { assert } from "../../base/common/assert.ts";
 import { mixHash } from "../../base/common/hash.ts";
 import { bitsFor } from "./build/writer.ts";
-import { addRecord, placeOf } from "./variant-key.ts";
+import { addRecordToHash, variantEntryIndex } from "./variant-key.ts";
 
 /** RRsets, no two of them equal. */
 export interface VariantSets {
@@ -59,7 +59,7 @@ export function indexVariants(sets: VariantSets): VariantIndex {
 export function hashVariants({ rdatas, members, ends }: VariantSets, seed: number): Int32Array {
   const records = new Int32Array(rdatas.length * 2);
   for (const [i, rdata] of rdatas.entries()) {
-    addRecord(records.subarray(i * 2), seed, rdata, 0, rdata.length);
+    addRecordToHash(records.subarray(i * 2), seed, rdata, 0, rdata.length);
   }
 
   const hashes = new Int32Array(ends.length * 2);
@@ -83,7 +83,7 @@ function findPilots(hashes: Int32Array): Pick<VariantIndex, "pilots" | "places">
   const taken = new Uint8Array(count);
   const tryPilot = (variants: readonly number[], pilot: number): boolean => {
     for (let i = 0; i < variants.length; i += 1) {
-      const entry = placeOf(hashes[variants[i]! * 2 + 1]!, pilot, count);
+      const entry = variantEntryIndex(hashes[variants[i]! * 2 + 1]!, pilot, count);
       if (taken[entry] !== 0) {
         for (let j = 0; j < i; j += 1) taken[places[variants[j]!]!] = 0;
         return false;

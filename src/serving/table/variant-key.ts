@@ -27,7 +27,7 @@ import {
 import type { TableViews } from "./reader.ts";
 
 /** Adds the RDATA octets[at, at + size) to the hash in `sum`: the high word, then the low one. */
-export function addRecord(
+export function addRecordToHash(
   sum: Int32Array,
   seed: number,
   octets: Uint8Array,
@@ -49,7 +49,7 @@ export function addRecord(
 /**
  * The index of the entry that a hash gets with the pilot of its bucket. `count` must be above 0.
  */
-export function placeOf(low: number, pilot: number, count: number): number {
+export function variantEntryIndex(low: number, pilot: number, count: number): number {
   return (mixHash(low ^ pilot) >>> 1) % count;
 }
 
@@ -64,12 +64,12 @@ export function entriesAt(views: TableViews, block: number): number {
 }
 
 /** The offset of the VariantEntry for the hash in `sum`; 0 if the block has none. */
-export function findEntry(views: TableViews, block: number, sum: Int32Array): number {
+export function findVariantEntry(views: TableViews, block: number, sum: Int32Array): number {
   const { u16, i32 } = views;
   const count = i32[(block + VARIANTS_COUNT) >> 2]!;
   if (count === 0) return 0;
   const bucket = sum[0]! & i32[(block + VARIANTS_BUCKET_MASK) >> 2]!;
-  const place = placeOf(sum[1]!, i32[(pilotsAt(views, block) >> 2) + bucket]!, count);
+  const place = variantEntryIndex(sum[1]!, i32[(pilotsAt(views, block) >> 2) + bucket]!, count);
   const entry = entriesAt(views, block) + place * u16[(block + VARIANTS_STRIDE) >> 1]!;
   if (i32[(entry + VARIANT_ENTRY_HIGH) >> 2] !== sum[0]) return 0;
   return i32[(entry + VARIANT_ENTRY_LOW) >> 2] === sum[1] ? entry : 0;

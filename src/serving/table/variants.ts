@@ -17,7 +17,7 @@ import { signaturesAt, type TableViews, viewsOf } from "./reader.ts";
 import { putWholeRRset } from "./rrset.ts";
 import { readRRset } from "./shard-nodes.ts";
 import { hashVariants, type VariantIndex } from "./variant-index.ts";
-import { addRecord, findEntry } from "./variant-key.ts";
+import { addRecordToHash, findVariantEntry } from "./variant-key.ts";
 
 export { indexVariants, type VariantIndex, type VariantSets } from "./variant-index.ts";
 
@@ -125,8 +125,8 @@ export function readVariants(block: Uint8Array): ReadVariants {
 
   const signaturesOf = (rdatas: readonly Uint8Array[]): Uint8Array[] | null => {
     const sum = new Int32Array(2);
-    for (const rdata of rdatas) addRecord(sum, seed, rdata, 0, rdata.length);
-    const entry = findEntry(views, 0, sum);
+    for (const rdata of rdatas) addRecordToHash(sum, seed, rdata, 0, rdata.length);
+    const entry = findVariantEntry(views, 0, sum);
     return entry === 0 ? null : keys.map(({ from, to }) => u8.subarray(entry + from, entry + to));
   };
 
@@ -145,7 +145,7 @@ export function readVariants(block: Uint8Array): ReadVariants {
       const signatures = new Uint8Array(index.places.length * (to - from));
       const missing: number[] = [];
       for (let i = 0; i < index.places.length; i += 1) {
-        const entry = findEntry(views, 0, hashes.subarray(i * 2, i * 2 + 2));
+        const entry = findVariantEntry(views, 0, hashes.subarray(i * 2, i * 2 + 2));
         if (entry === 0) missing.push(i);
         else signatures.set(u8.subarray(entry + from, entry + to), i * (to - from));
       }

@@ -48,7 +48,7 @@ export function pieceKey(digests: Uint8Array, at = 0): string {
 }
 
 /** Null unless Azimuth has signed the zone. */
-export function outlineOf(header: ZoneHeader, policies: readonly string[]): Outline | null {
+export function outlineSignedZone(header: ZoneHeader, policies: readonly string[]): Outline | null {
   if (header.signing === undefined) return null;
   const { source, facts } = header.signing;
   return {
@@ -72,7 +72,10 @@ export function pieceRefs(header: ZoneHeader): number[] {
  * The pieces that are not in the published zone, where a publication would look for them
  * (patch.ts). By `pieceKey`.
  */
-export function lackingPieces(outline: Outline, published: ZoneHeader | null): Map<string, Piece> {
+export function listLackingPieces(
+  outline: Outline,
+  published: ZoneHeader | null,
+): Map<string, Piece> {
   const lacking = new Map<string, Piece>();
   const add = (digests: Uint8Array, at: number, shard: number): void =>
     void lacking.set(pieceKey(digests, at), { digest: digests.slice(at, at + DIGEST_SIZE), shard });
@@ -123,7 +126,7 @@ export function isPiece({ digest: wanted }: Piece, octets: Uint8Array, digest: D
 }
 
 /** Why a kernel must not read the piece; "" if it may. */
-export function pieceTrouble(outline: Outline, { shard }: Piece, octets: Uint8Array): string {
+export function findPieceProblem(outline: Outline, { shard }: Piece, octets: Uint8Array): string {
   const views = viewsOf(octets);
   const kind = shard < 0 ? SEGMENT_KIND_DENIAL : SEGMENT_KIND_ZONE_SHARD;
   const { length } = octets;
@@ -139,7 +142,7 @@ export function pieceTrouble(outline: Outline, { shard }: Piece, octets: Uint8Ar
 }
 
 /**
- * Assembles the zone for a publication. `pieces` must have passed `pieceTrouble`; all others must
+ * Assembles the zone for a publication. `pieces` must have passed `findPieceProblem`; all others must
  * be in the table.
  */
 export function joinPieces(outline: Outline, pieces: Pieces): BuiltZone {

@@ -12,8 +12,8 @@ import { SEGMENT_LENGTH } from "../../base/layout/gen/table.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { equalName } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { aliasPolicies, writtenNode } from "./alias-nodes.ts";
-import { nsec3At, readDenial } from "./denial-entries.ts";
+import { readPolicyIdsIfAlias, restoreAliasNode } from "./alias-nodes.ts";
+import { findNsec3ByOwner, readDenial } from "./denial-entries.ts";
 import { findZoneHeader } from "./find-zone.ts";
 import { readOverflow } from "./overflow.ts";
 import { type TableViews, viewsOf } from "./reader.ts";
@@ -31,13 +31,13 @@ export type ZonePlace = Pick<ZoneHeader, "apex" | "shardRefs" | "shardBits" | "d
  * The static RRsets of a zone in the order of the table. Steered ones are not among them. Of the
  * RRSIGs of an owner there is an RRset for each type that they cover, since each has its own TTL.
  */
-export function* zoneRRsets(views: TableViews, zone: ZonePlace): Generator<RRset> {
+export function* readZoneRRsets(views: TableViews, zone: ZonePlace): Generator<RRset> {
   for (const ref of zone.shardRefs) yield* shardRRsets(views, ref, zone);
   for (const ref of zone.denialRefs) yield* readDenial(views, ref, zone.apex);
 }
 
 /**
- * Like `zoneRRsets`, for a slow reader. The segments are copied at once, which is far quicker than
+ * Like `readZoneRRsets`, for a slow reader. The segments are copied at once, which is far quicker than
  * decoding them, so the table may change meanwhile.
  */
 export function copiedRRsets(views: TableViews, zone: ZonePlace): Iterable<RRset> {
@@ -58,7 +58,7 @@ function* shardRRsets(
   { apex, aliases }: Pick<ZonePlace, "apex" | "aliases">,
 ): Generator<RRset> {
   for (const node of readShard(views, ref, apex).values()) {
-    yield* writtenNode(node, aliases).rrsets.values();
+    yield* restoreAliasNode(node, aliases).rrsets.values();
     yield* node.signatures;
   }
 }
@@ -66,7 +66,7 @@ function* shardRRsets(
 /** The node of an owner, given in lower case; null if the zone has none. */
 export function zoneNode(views: TableViews, zone: ZonePlace, owner: Uint8Array): ShardNode | null {
   const node = readShardNode(views, zone.shardRefs[ownerShard(zone, owner)]!, zone.apex, owner);
-  return node && writtenNode(node, zone.aliases);
+  return node && restoreAliasNode(node, zone.aliases);
 }
 
 /** Like `zoneNode`, including the overflow records, which no answer has room for. */
@@ -84,14 +84,14 @@ export function wholeNode(views: TableViews, zone: ZonePlace, owner: Uint8Array)
         rdatas: [...inTemplate.rdatas, ...overflow.rdatas],
       });
   }
-  return writtenNode({ ...node, rrsets }, zone.aliases);
+  return restoreAliasNode({ ...node, rrsets }, zone.aliases);
 }
 
 /** All static RRsets of one owner, with its signatures and its NSEC3. */
 export function ownerRRsets(views: TableViews, zone: ZonePlace, owner: Uint8Array): RRset[] {
   const node = wholeNode(views, zone, owner);
   const ofNode = node === null ? [] : [...node.rrsets.values(), ...node.signatures];
-  return [...ofNode, ...nsec3At(views, zone, owner)];
+  return [...ofNode, ...findNsec3ByOwner(views, zone, owner)];
 }
 
 /** The number of the shard that has the apex, and so the SOA. */
@@ -120,7 +120,7 @@ export function sourceZone(
   apex: Uint8Array,
 ): (ZoneHeader & ZonePlace) | null {
   const header = servedZone(views, root, apex);
-  const aliases = header && aliasPolicies(views, root, header.policies);
+  const aliases = header && readPolicyIdsIfAlias(views, root, header.policies);
   return aliases ? { ...sourceOf(header), aliases } : header && sourceOf(header);
 }
 

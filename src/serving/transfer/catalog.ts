@@ -203,7 +203,10 @@ function findNextOwner(
  * The first of the `known` groups that a member with these `groups` is in. Null if it is in none:
  * unknown values are ignored (§4.4.2).
  */
-export function groupOf(groups: readonly string[], known: readonly string[]): string | null {
+export function findCatalogGroup(
+  groups: readonly string[],
+  known: readonly string[],
+): string | null {
   return known.find((group) => groups.includes(group)) ?? null;
 }
 

@@ -13,13 +13,13 @@
  */
 import { Type } from "../../dns/protocol/iana.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { nsec3NotIn } from "../table/denial-entries.ts";
-import { nodesNotIn } from "../table/edit/splice-shard.ts";
-import { transferredOf } from "../table/flattened.ts";
+import { listNsec3NotIn } from "../table/denial-entries.ts";
+import { listNodesNotIn } from "../table/edit/splice-shard.ts";
+import { listTransferredRRsets } from "../table/flattened.ts";
 import { readOverflow } from "../table/overflow.ts";
 import type { TableViews } from "../table/reader.ts";
 import { readNode, readShard } from "../table/shard-nodes.ts";
-import { type ZonePlace, zoneRRsets } from "../table/zone-records.ts";
+import { readZoneRRsets, type ZonePlace } from "../table/zone-records.ts";
 import { recordsOf } from "./outgoing.ts";
 import type { TransferRecord, TransferStep } from "./receive.ts";
 
@@ -30,7 +30,7 @@ import type { TransferRecord, TransferStep } from "./receive.ts";
 export const DIFFERENCE_SEGMENTS_MAX = 512;
 
 /** The step from one version to the other; null if too much differs, or one of them has no SOA. */
-export function differenceOf(
+export function computeZoneDifference(
   views: TableViews,
   before: ZonePlace,
   after: ZonePlace,
@@ -58,7 +58,10 @@ function findChangedRecords(
     return null;
 
   if (before.shardBits !== after.shardBits) {
-    return dropCommonRecords(records(views, onlyBefore), records(views, onlyAfter));
+    return dropCommonRecords(
+      listTransferRecords(views, onlyBefore),
+      listTransferRecords(views, onlyAfter),
+    );
   }
   const listRecordsNotIn = (a: ZonePlace, b: ZonePlace) => recordsOf(rrsetsNotIn(views, a, b));
   return dropCommonRecords(
@@ -78,10 +81,10 @@ function* rrsetsNotIn(views: TableViews, a: ZonePlace, b: ZonePlace): Generator<
     const hasOverflow = [ref, other].some((shard) => readOverflow(views, shard, apex).length > 0);
     const nodes = hasOverflow
       ? readShard(views, ref, apex).values()
-      : nodesNotIn(views, ref, other).map((node) => readNode(views, ref, node, apex));
-    for (const node of nodes) yield* transferredOf(node);
+      : listNodesNotIn(views, ref, other).map((node) => readNode(views, ref, node, apex));
+    for (const node of nodes) yield* listTransferredRRsets(node);
   }
-  yield* nsec3NotIn(views, apex, a.denialRefs, b.denialRefs);
+  yield* listNsec3NotIn(views, apex, a.denialRefs, b.denialRefs);
 }
 
 function dropCommonRecords(
@@ -128,12 +131,15 @@ function countSegments({ shardRefs, denialRefs }: ZonePlace): number {
 }
 
 /** The records that the table has for a transfer of a zone, in its order. */
-export function* records(views: TableViews, zone: ZonePlace): Generator<TransferRecord> {
+export function* listTransferRecords(
+  views: TableViews,
+  zone: ZonePlace,
+): Generator<TransferRecord> {
   for (const ref of zone.shardRefs) {
     for (const node of readShard(views, ref, zone.apex).values())
-      yield* recordsOf(transferredOf(node));
+      yield* recordsOf(listTransferredRRsets(node));
   }
-  yield* recordsOf(zoneRRsets(views, { ...zone, shardRefs: new Uint32Array(0) }));
+  yield* recordsOf(readZoneRRsets(views, { ...zone, shardRefs: new Uint32Array(0) }));
 }
 
 /** Equal for equal records, and for no others. */
@@ -148,7 +154,7 @@ export function recordKey({ owner, type, ttl, rdata }: TransferRecord): string {
  * Merges consecutive steps, at least one, into one (RFC 1995 §4, condensed). A record that is added
  * and removed again is left out.
  */
-export function condense(steps: readonly TransferStep[]): TransferStep {
+export function condenseSteps(steps: readonly TransferStep[]): TransferStep {
   const removed = new Map<string, TransferRecord>();
   const added = new Map<string, TransferRecord>();
   for (const step of steps) {

@@ -21,7 +21,7 @@ export type Flattened = PackedMap<readonly Omit<RRset, "owner">[]>;
  * An SVCB or HTTPS RRset with its `auto` hints filled in. Steered targets take their addresses from
  * `flattened`.
  */
-export function filledRRset(
+export function fillHintsForTransfer(
   views: TableViews,
   zone: ZonePlace,
   rrset: RRset,

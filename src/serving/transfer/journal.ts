@@ -194,7 +194,7 @@ export function entriesFrom(
  * How many of the oldest entries must be dropped to keep the limits. It shrinks the journal to
  * three quarters of them, since dropping entries rewrites the file.
  */
-export function surplus(
+export function countSurplusEntries(
   entries: readonly JournalEntry[],
   octetsMax: number,
   versionsMax: number,

@@ -12,7 +12,10 @@ import type { Packer } from "./pack.ts";
 import type { TransferRecord, TransferStep } from "./receive.ts";
 
 /** Packs records and yields each full message. `packer.end()` returns the last one. */
-export function* packed(records: Iterable<TransferRecord>, packer: Packer): Generator<Uint8Array> {
+export function* packIntoMessages(
+  records: Iterable<TransferRecord>,
+  packer: Packer,
+): Generator<Uint8Array> {
   for (const { owner, type, ttl, rdata } of records) {
     const full = packer.add(owner, type, ttl, rdata);
     if (full !== null) yield full;
@@ -45,7 +48,7 @@ export function* ixfrRecords({
  * The OPT record of the first message; empty without EDNS (RFC 6891 §7). With EXPIRE, in seconds,
  * unless it is null (RFC 7314 §3).
  */
-export function optOctets(edns: Edns | null, expire: number | null): Uint8Array {
+export function composeTransferOpt(edns: Edns | null, expire: number | null): Uint8Array {
   if (edns === null) return new Uint8Array(0);
   const data = new Uint8Array(4);
   new DataView(data.buffer).setUint32(0, expire ?? 0);

@@ -34,7 +34,7 @@ import {
 } from "../../base/layout/gen/transfer.ts";
 import { HEADER_SIZE, NAME_SIZE_MAX, TCP_SIZE_MAX } from "../../base/layout/limits.ts";
 import { Type } from "../../dns/protocol/iana.ts";
-import { copyEnd } from "../table/build/name-ends.ts";
+import { expandNameEnd } from "../table/build/name-ends.ts";
 import { signaturesAt, type TableViews } from "../table/reader.ts";
 import { RR_FIXED_SIZE } from "../table/rrset.ts";
 
@@ -85,7 +85,7 @@ export function beginShard(place: Uint32Array, ref: number): void {
 }
 
 /** The offset of the RRset with hints that stopped the packing, and the labels of its owner. */
-export function stoppedAt({ u8, u32 }: TableViews, place: Uint32Array) {
+export function locateStoppingRRset({ u8, u32 }: TableViews, place: Uint32Array) {
   const shard = place[SHARD]!;
   const slots = shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
   const slot = slots + place[SLOT]! * layout.SLOT_SIZE;
@@ -98,7 +98,7 @@ export function stoppedAt({ u8, u32 }: TableViews, place: Uint32Array) {
 }
 
 /** Skips the RRset with hints that stopped the packing. */
-export function passHints(place: Uint32Array): void {
+export function skipHintedRRset(place: Uint32Array): void {
   place[HALF]! += 2;
   place[OWNER_AT] = 0;
 }
@@ -209,7 +209,7 @@ function putEnd(
 ): number {
   const labels = labelsAt(u8, node);
   const owner = u8.subarray(labels, labels + u8[node + layout.NODE_OWNER_SIZE]!);
-  return copyEnd(u8, first, pointer, owner, APEX_POINTER, message, to);
+  return expandNameEnd(u8, first, pointer, owner, APEX_POINTER, message, to);
 }
 
 /** Copies octets [from, end). For short runs a loop is faster than `set`. */

@@ -33,10 +33,10 @@ import {
 } from "../../dns/protocol/iana.ts";
 import {
   isMessage,
-  lendAnswers,
   type Message,
   type ReadRun,
   type ResourceRecord,
+  readMessageStreamingAnswers,
 } from "../../dns/protocol/message.ts";
 import { equalName, lowerInPlace, lowerName, nameToText } from "../../dns/protocol/names.ts";
 import { servesAsOpaque, validRdata } from "../../dns/protocol/rdata.ts";
@@ -160,7 +160,10 @@ export function takeMessage(receiver: Receiver, octets: Uint8Array): Receipt {
     return run;
   };
 
-  const message = lendAnswers(octets, receiver.phase === "whole" ? { take, readRun } : null);
+  const message = readMessageStreamingAnswers(
+    octets,
+    receiver.phase === "whole" ? { take, readRun } : null,
+  );
   if (!isMessage(message)) return failTransfer(receiver, `malformed: ${message.error}`);
   const headProblem = checkHead(receiver, message);
   if (headProblem !== null) return failTransfer(receiver, headProblem, message.rcode);

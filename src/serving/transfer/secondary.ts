@@ -205,7 +205,7 @@ export function stepSecondary(state: Secondary, event: SecondaryEvent): Secondar
 }
 
 /** The earliest time at which a tick may change something; null if only an answer can. */
-export function dueAt(state: Secondary): number | null {
+export function secondaryDueAt(state: Secondary): number | null {
   const round = findNextPrimary(state) === undefined ? state.nextAt : state.turnAt;
   const expiry = state.expired ? null : state.expiresAt;
   return state.transfer === null ? Math.min(round, expiry ?? round) : expiry;
@@ -237,7 +237,7 @@ export function busyWith(state: Secondary): "nothing" | "soa" | "steps" | "whole
  * shorten `before`, the expiry that an unchanged zone already has, since another server may have
  * reported more.
  */
-export function expiryOf(
+export function computeZoneExpiry(
   now: number,
   times: SoaTimes,
   left: SecsLeft,
@@ -380,7 +380,8 @@ function onConfirmed(
   event: Moment & { readonly left?: SecsLeft },
 ): SecondaryStep {
   const { now, left = null } = event;
-  const expiresAt = state.times === null ? null : expiryOf(now, state.times, left, state.expiresAt);
+  const expiresAt =
+    state.times === null ? null : computeZoneExpiry(now, state.times, left, state.expiresAt);
   const valid = { ...state, expiresAt, confirmedAt: now, expired: false, rounds: 0 };
 
   const preferredPrimary = state.outcome === "open" ? primary : state.primary;

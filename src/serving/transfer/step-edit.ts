@@ -18,7 +18,7 @@ import type { BuiltZone } from "../table/build/build-zone.ts";
 import type { Digest } from "../table/digest.ts";
 import { denialFormOf } from "../table/edit/edit-denial.ts";
 import type { Children } from "../table/edit/edit-tree.ts";
-import { editZone, withVerifiedShards } from "../table/edit/edit-zone.ts";
+import { editZone, verifyEditedShards } from "../table/edit/edit-zone.ts";
 import type { TableViews } from "../table/reader.ts";
 import { apexKey, type ZoneHeader } from "../table/table-image.ts";
 import { ownerRRsets } from "../table/zone-records.ts";
@@ -64,7 +64,7 @@ export function editByDiff(input: StepEditInput): StepEdit | null {
   if (!keepsFindings({ apex, steered, rrsetsAt }, changes)) return null;
 
   const built = editZone({ ...input, ...diff, policies: [], fixed: new Set() });
-  return built === null ? null : { built: withVerifiedShards(built), changes };
+  return built === null ? null : { built: verifyEditedShards(built), changes };
 }
 
 function isBareAlias(rrsets: readonly RRset[]): boolean {

@@ -11,15 +11,21 @@ import { PACK_STOP_DONE, PACK_STOP_FULL } from "../../base/layout/gen/enums.ts";
 import { concat } from "../../dns/protocol/message.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { flattenedOf, nodesWithVariants } from "../table/flattened.ts";
+import { listFlattenedRRsets, nodesWithVariants } from "../table/flattened.ts";
 import { readOverflow } from "../table/overflow.ts";
 import type { TableViews } from "../table/reader.ts";
 import { readRRset } from "../table/shard-nodes.ts";
-import { type ZonePlace, zoneRRsets } from "../table/zone-records.ts";
-import { type Flattened, filledRRset } from "./hints.ts";
-import { packed, recordsOf } from "./outgoing.ts";
+import { readZoneRRsets, type ZonePlace } from "../table/zone-records.ts";
+import { type Flattened, fillHintsForTransfer } from "./hints.ts";
+import { packIntoMessages, recordsOf } from "./outgoing.ts";
 import type { Packer } from "./pack.ts";
-import { beginShard, type PackShard, packShard, passHints, stoppedAt } from "./pack-shard.ts";
+import {
+  beginShard,
+  locateStoppingRRset,
+  type PackShard,
+  packShard,
+  skipHintedRRset,
+} from "./pack-shard.ts";
 import type { TransferRecord } from "./receive.ts";
 
 const NO_REFS = new Uint32Array(0);
@@ -43,19 +49,22 @@ export function* axfrMessages(
   pack: PackShard = packShard,
 ): Generator<Uint8Array> {
   const { views, zone, soa, flattened } = whole;
-  yield* packed([soa], packer);
+  yield* packIntoMessages([soa], packer);
   for (const shard of zone.shardRefs) {
     yield* shardMessages(whole, shard, packer, pack);
-    yield* packed(recordsOf(readOverflow(views, shard, zone.apex)), packer);
+    yield* packIntoMessages(recordsOf(readOverflow(views, shard, zone.apex)), packer);
     if (flattened !== null) continue;
     for (const node of nodesWithVariants(views, shard, zone.apex)) {
-      yield* packed(recordsOf(flattenedOf(node)), packer);
+      yield* packIntoMessages(recordsOf(listFlattenedRRsets(node)), packer);
     }
   }
   // NSEC3 records are in the denial segments. They are rare enough to be decoded one by one.
-  yield* packed(recordsOf(zoneRRsets(views, { ...zone, shardRefs: NO_REFS })), packer);
-  yield* packed(recordsOf(flattenedRRsets(flattened ?? [])), packer);
-  yield* packed([soa], packer);
+  yield* packIntoMessages(
+    recordsOf(readZoneRRsets(views, { ...zone, shardRefs: NO_REFS })),
+    packer,
+  );
+  yield* packIntoMessages(recordsOf(flattenedRRsets(flattened ?? [])), packer);
+  yield* packIntoMessages([soa], packer);
 }
 
 function* flattenedRRsets(flattened: Flattened): Generator<RRset> {
@@ -77,13 +86,16 @@ function* shardMessages(
     const stop = pack(views, message, place);
     if (stop === PACK_STOP_DONE) return;
     if (stop === PACK_STOP_FULL) yield packer.next();
-    else if (flattened === null) passHints(place);
+    else if (flattened === null) skipHintedRRset(place);
     else {
-      const { rrset, labels } = stoppedAt(views, place);
+      const { rrset, labels } = locateStoppingRRset(views, place);
       const template = readRRset(views, rrset, concat([labels, zone.apex]), zone.apex);
-      yield* packed(recordsOf([filledRRset(views, zone, template, flattened)]), packer);
+      yield* packIntoMessages(
+        recordsOf([fillHintsForTransfer(views, zone, template, flattened)]),
+        packer,
+      );
       packer.open();
-      passHints(place);
+      skipHintedRRset(place);
     }
   }
 }

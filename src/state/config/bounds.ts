@@ -18,7 +18,7 @@ import { findCredentialSource, KEYS_FOLDER } from "../../base/system/credentials
 import type { PlainState } from "../../steering/resource/types.ts";
 import { SHARED_FOLDER } from "../revision/revision.ts";
 import { isCheckoutFile } from "./checkout.ts";
-import { credentialFiles } from "./credential-files.ts";
+import { listCredentialFiles } from "./credential-files.ts";
 import { type FileBounds, findRealPath } from "./file-bounds.ts";
 import type { NodeConfig } from "./node.ts";
 
@@ -92,7 +92,7 @@ export function listKeyFiles(server: {
   const sourceKeyFiles = (server.state.sources ?? []).flatMap(({ lookup }) =>
     Object.entries(lookup).flatMap(([key, file]) => (SOURCE_KEY_FILES.has(key) && file) || []),
   );
-  return withRealPaths([...credentialFiles(server), ...sourceKeyFiles]);
+  return withRealPaths([...listCredentialFiles(server), ...sourceKeyFiles]);
 }
 
 const SOURCE_KEY_FILES = new Set(["tokenFile", "keyFile", "kubeconfig"]);

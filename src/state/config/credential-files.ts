@@ -5,7 +5,7 @@ import { NO_ACCESS } from "./node/api.ts";
 import type { NodeConfig } from "./node.ts";
 
 /** Returns the absolute paths of all certificates and secret files, without duplicates. */
-export function credentialFiles({
+export function listCredentialFiles({
   node,
   state,
 }: {
@@ -31,14 +31,14 @@ export function credentialFiles({
   for (const file of listClusterFiles(node.cluster)) files.add(file);
   for (const { secretFile, ca } of node.webhooks ?? []) files.add(secretFile).add(ca);
   for (const { secretFile, ca } of node.databases ?? []) files.add(secretFile).add(ca);
-  for (const file of sharedCredentialFiles(state)) files.add(file);
+  for (const file of listSharedCredentialFiles(state)) files.add(file);
 
   files.delete("");
   return [...files];
 }
 
 /** Returns the certificates and secret files that sections other than `node` name. */
-export function sharedCredentialFiles(
+export function listSharedCredentialFiles(
   state: Pick<PlainState, "keys" | "probes" | "loads" | "remotes">,
 ): readonly string[] {
   const files = new Set<string>();

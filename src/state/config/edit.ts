@@ -15,30 +15,30 @@
  */
 import { dirname, join, resolve } from "node:path";
 import type { Fault } from "../../base/common/faults.ts";
-import { changesOf } from "../../base/common/sorted-list.ts";
-import { budgetOf } from "../../serving/sign/budget.ts";
-import { changeState, resourceOf } from "../../steering/resource/changes.ts";
+import { diffSortedLists } from "../../base/common/sorted-list.ts";
+import { computeSignatureBudget } from "../../serving/sign/budget.ts";
+import { changeState, findResource } from "../../steering/resource/changes.ts";
 import {
   type EditOptions,
   editPolicies,
   editZones,
   type Rows,
 } from "../../steering/resource/edit.ts";
-import { type PlaceOf, placeNowhere, placesWhenAsked } from "../../steering/resource/place.ts";
+import { createLazyPlaceOf, type PlaceOf, placeNowhere } from "../../steering/resource/place.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { PlainState } from "../../steering/resource/types.ts";
-import { writtenRows } from "../../steering/resource/written.ts";
+import { extractWrittenRows } from "../../steering/resource/written.ts";
 import {
   countLines,
   type EditedRows,
-  editedRows,
-  plainText,
+  findEditedRows,
+  findSectionSpans,
   type Span,
-  sectionsAfter,
-  sectionsIn,
+  shiftSectionSpans,
+  toPlainUtf8,
 } from "./edited-rows.ts";
-import { exportMarkOf, isSameExport } from "./export-mark.ts";
-import { expandFolders, updateFiles, zoneOfFile } from "./folders.ts";
+import { isSameExport, readExportMark } from "./export-mark.ts";
+import { expandFolders, updateZoneFileList, zoneOfFile } from "./folders.ts";
 import { type Loaded, SAVED_ZONES_FOLDER } from "./load.ts";
 import { signingOf } from "./node/section.ts";
 import { octetsDigest } from "./text-digest.ts";
@@ -80,17 +80,17 @@ export function loadEdit(
   // In a cluster the sections are in another text, and paths depend on the files of a revision.
   if (loaded.node.cluster || loaded.nodes === undefined) return null;
 
-  const oldText = plainText(before.octets);
-  const newText = plainText(octets);
-  const sections = oldText && (before.sections ?? sectionsIn(oldText));
+  const oldText = toPlainUtf8(before.octets);
+  const newText = toPlainUtf8(octets);
+  const sections = oldText && (before.sections ?? findSectionSpans(oldText));
   if (oldText === null || newText === null || sections === null) return null;
 
   // Undefined: the text is unchanged, but the zone folders may have changed.
-  const rows = oldText.equals(newText) ? undefined : editedRows(oldText, newText, sections);
+  const rows = oldText.equals(newText) ? undefined : findEditedRows(oldText, newText, sections);
   if (rows === null) return null;
   if (rows !== undefined) {
     if (!isSmallEdit(rows, newText)) return null;
-    if (!isSameExport(exportMarkOf(octets), loaded.state)) return null;
+    if (!isSameExport(readExportMark(octets), loaded.state)) return null;
   }
 
   const parser = createFragmentParser(file, oldText, sections);
@@ -112,7 +112,7 @@ export function loadEdit(
   const digest = octetsDigest(octets);
   const placeOf = locateLazily(file, octets, digest);
   const value = { ...loaded, ...edited, digest, nodes, placeOf };
-  return { octets, sections: rows ? sectionsAfter(sections, rows) : sections, value, faults };
+  return { octets, sections: rows ? shiftSectionSpans(sections, rows) : sections, value, faults };
 }
 
 /**
@@ -120,7 +120,7 @@ export function loadEdit(
  * have reused `octets` for a newer text by then; the digest prevents positions from the wrong text.
  */
 function locateLazily(file: string, octets: Uint8Array, digest: string): PlaceOf {
-  return placesWhenAsked(() =>
+  return createLazyPlaceOf(() =>
     octetsDigest(octets) === digest ? parseYaml(file, octets).placeOf : placeNowhere(file),
   );
 }
@@ -209,14 +209,14 @@ function applyEdit(
     if (policies === null) return null;
 
     // The edited span may include rows that did not change. They must stay the same objects (D2).
-    const put = writtenRows({ policies: rows[1] }).filter(
-      ({ id, text }) => resourceOf(state.written ?? [], id)?.text !== text,
+    const put = extractWrittenRows({ policies: rows[1] }).filter(
+      ({ id, text }) => findResource(state.written ?? [], id)?.text !== text,
     );
     state = changeState(state, { policies, written: { removed: [], put } });
     if (isOverBudget(state, loaded)) return null;
   }
 
-  const files = changesOf(loaded.zoneFiles ?? [], zoneFiles, (path) => path);
+  const files = diffSortedLists(loaded.zoneFiles ?? [], zoneFiles, (path) => path);
   const haveFilesChanged = files.removed.length + files.put.length > 0;
   if (edited?.section !== "zones" && !haveFilesChanged) return { state, zoneFiles };
 
@@ -235,7 +235,7 @@ function applyEdit(
 
 /** Whether the steered names of signed zones need more signatures than `node.signing.variantsMax`. */
 function isOverBudget(state: PlainState, { node }: Loaded): boolean {
-  return budgetOf(state).signatures > signingOf(node).variantsMax;
+  return computeSignatureBudget(state).signatures > signingOf(node).variantsMax;
 }
 
 /** Lists the files in the zone folders. Returns null after a finding, or if the set of folders has changed. */
@@ -252,7 +252,7 @@ function listZoneFiles(
   if (!raw) return null;
 
   const updated =
-    changedPaths && updateFiles(raw["zoneFolders"], resolvePath, zoneFiles, changedPaths);
+    changedPaths && updateZoneFileList(raw["zoneFolders"], resolvePath, zoneFiles, changedPaths);
   if (updated !== null) return updated;
 
   const expanded = expandFolders(raw["zoneFolders"], resolvePath, placeNowhere(file));

@@ -37,7 +37,7 @@ const NEWLINE = 0x0a;
  * Returns the result of `textOf` as UTF-8, usually without a copy. Returns null if the encoding may
  * be invalid.
  */
-export function plainText(octets: Uint8Array): Buffer | null {
+export function toPlainUtf8(octets: Uint8Array): Buffer | null {
   const buffer = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
   const isPlain = encodingOf(buffer) === "utf-8" && buffer[0] !== 0xef && !buffer.includes("\r");
   if (isPlain) return isUtf8(buffer) ? buffer : null;
@@ -50,7 +50,7 @@ export function plainText(octets: Uint8Array): Buffer | null {
  * Finds the range of each top-level section, in file order. Returns null if the text is not a plain
  * block mapping.
  */
-export function sectionsIn(octets: Buffer): ReadonlyMap<string, Span> | null {
+export function findSectionSpans(octets: Buffer): ReadonlyMap<string, Span> | null {
   const text = octets.toString("latin1");
   // A line that begins with `-` starts no section: it is an unindented list item, or the document
   // mark `---`.
@@ -67,7 +67,7 @@ export function sectionsIn(octets: Buffer): ReadonlyMap<string, Span> | null {
 }
 
 /** Returns the ranges of the sections after the edit. */
-export function sectionsAfter(
+export function shiftSectionSpans(
   sections: ReadonlyMap<string, Span>,
   { span, rows }: EditedRows,
 ): ReadonlyMap<string, Span> {
@@ -87,7 +87,7 @@ const SECTION_START_SIZE_MAX = 16 * 1024;
  * Returns the edited rows, or null unless the texts differ only in rows of one section. `sections`
  * are those of `before`.
  */
-export function editedRows(
+export function findEditedRows(
   before: Buffer,
   after: Buffer,
   sections: ReadonlyMap<string, Span>,

@@ -29,7 +29,7 @@ export type ExportMark = Pick<
 >;
 
 /** Reads the mark of a configuration file. Returns an empty object if it has none. */
-export function exportMarkOf(octets: Uint8Array): ExportMark {
+export function readExportMark(octets: Uint8Array): ExportMark {
   const text = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
   for (
     let offset = text.indexOf(MARK_PREFIX);

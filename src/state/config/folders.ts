@@ -15,7 +15,7 @@ import { type Fault, fault, type Place } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { arrayWithChanges } from "../../base/common/sorted-list.ts";
 import type { FoundZone } from "../../steering/resource/decode/decode-zones.ts";
-import { check } from "../../steering/resource/issues.ts";
+import { checkWithSchema } from "../../steering/resource/issues.ts";
 import { type Path, type PlaceOf, placeNowhere } from "../../steering/resource/place.ts";
 import { type FileBounds, refuseFile } from "./file-bounds.ts";
 import { zoneFolderFields } from "./schema.ts";
@@ -100,7 +100,7 @@ export function expandFolders(
 /** Decodes one entry of `zoneFolders`, which must have either `folder` or `glob`. Returns null after a fault. */
 function decodeFolderEntry(row: unknown, path: Path, placeOf: PlaceOf, faults: Fault[]) {
   const longForm = typeof row === "string" ? { folder: row } : row;
-  const shape = check(zoneFolderFields, longForm, path, placeOf);
+  const shape = checkWithSchema(zoneFolderFields, longForm, path, placeOf);
   append(faults, shape.faults);
   if (shape.value === null) return null;
 
@@ -138,7 +138,7 @@ function checkListing(listing: Listing, folderOrGlob: string, place: Place, faul
  * those paths are examined. The section must have had no findings. Returns null if it may have one
  * after the change, or if a glob reaches into other folders.
  */
-export function updateFiles(
+export function updateZoneFileList(
   raw: unknown,
   resolvePath: (path: string) => string,
   files: readonly string[],
@@ -174,7 +174,8 @@ function createPathMatcher(
   resolvePath: (path: string) => string,
 ): ((path: string) => boolean) | null {
   const longForm = typeof row === "string" ? { folder: row } : row;
-  const { folder, glob } = check(zoneFolderFields, longForm, [], placeNowhere("")).value ?? {};
+  const { folder, glob } =
+    checkWithSchema(zoneFolderFields, longForm, [], placeNowhere("")).value ?? {};
   const absolutePath = resolvePath(folder ?? glob ?? "");
   if (folder !== undefined) return (path) => dirname(path) === absolutePath;
 

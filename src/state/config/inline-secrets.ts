@@ -12,7 +12,7 @@ import { isScalar, parseDocument, stringify } from "yaml";
 import { valueAt } from "../../steering/resource/place.ts";
 import { canonicalText, isMapping, type Written } from "../../steering/resource/written.ts";
 import { KEPT_SECRET } from "./checkout.ts";
-import { exportMarkOf, withExportMark } from "./export-mark.ts";
+import { readExportMark, withExportMark } from "./export-mark.ts";
 import { parseConfig } from "./steer-cut.ts";
 import { parseYaml } from "./yaml.ts";
 
@@ -99,7 +99,7 @@ export function replaceInlineSecrets(text: string, next: InlineSecrets): string 
   // The edit in place has failed, so the whole text is written anew. This happens if a secret comes
   // from a merge key, is written with escapes, or has an alias elsewhere.
   const written = stringify(wanted, { lineWidth: 0, aliasDuplicateObjects: false });
-  return withExportMark(written, exportMarkOf(Buffer.from(text)));
+  return withExportMark(written, readExportMark(Buffer.from(text)));
 }
 
 /** Copies each mapping on the path, because an alias may share it with another place. */

@@ -7,10 +7,10 @@
  * means every address that the machine has. The daemon binds each one separately, so that
  * a UDP answer is sent from the address that was queried (RFC 2181 §4).
  *
- * Only the address of another server of a cluster may be a host name. See `peerAddress`.
+ * Only the address of another server of a cluster may be a host name. See `parsePeerAddress`.
  */
 import { addressText } from "../../base/common/address.ts";
-import { parseAddress, parseLogged } from "../../steering/geo/prefix.ts";
+import { parseAddress, parseLoggedAddress } from "../../steering/geo/prefix.ts";
 import { asciiHost } from "../../steering/resource/host.ts";
 
 export interface ListenAddress {
@@ -55,7 +55,7 @@ export function parseListen(text: string, usualPort = "PORT"): readonly ListenAd
 
   const isBracketed = host.startsWith("[");
   // An IPv4 address that is written as an IPv6 one (::ffff:192.0.2.1) is reached over IPv4.
-  const address = parseLogged(isBracketed ? host.slice(1, -1) : host);
+  const address = parseLoggedAddress(isBracketed ? host.slice(1, -1) : host);
   if (address === null || isBracketed !== host.includes(":")) {
     return `${JSON.stringify(host)} is not an IP address`;
   }
@@ -84,7 +84,7 @@ export function parseDnsListen(text: string): readonly ListenAddress[] | string 
  * Parses a text to a single address, or null if it is invalid. `*` gives `::`, which serves IPv6
  * and IPv4 on one socket.
  */
-export function lastAddress(text: string): ListenAddress | null {
+export function parseSingleAddress(text: string): ListenAddress | null {
   const parsed = parseListen(text);
   return typeof parsed === "string" ? null : (parsed.at(-1) ?? null);
 }
@@ -98,14 +98,14 @@ export function isLoopback(listen: ListenAddress): boolean {
 }
 
 /** Whether a connection to `address` from this machine reaches its own port `listen`. */
-export function isSamePlace(listen: ListenAddress, address: PeerAddress): boolean {
+export function reachesOwnListener(listen: ListenAddress, address: PeerAddress): boolean {
   // A host name never matches, because it is resolved only when connecting.
-  const other = lastAddress(listenText(address));
+  const other = parseSingleAddress(listenText(address));
   if (other === null || listen.port !== other.port) return false;
   return listen.every ? isLoopback(other) : listen.address === other.address;
 }
 
-/** Formats an address so that `parseListen` or `peerAddress` can read it. */
+/** Formats an address so that `parseListen` or `parsePeerAddress` can read it. */
 export function listenText({ address, port }: PeerAddress): string {
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
 }
@@ -121,8 +121,8 @@ export interface PeerAddress {
  * Parses `192.0.2.1:5301` or `ns1.example.net:5301`. Returns null for a text that cannot be
  * connected to, such as `*:5301`.
  */
-export function peerAddress(text: string): PeerAddress | null {
-  const literal = lastAddress(text);
+export function parsePeerAddress(text: string): PeerAddress | null {
+  const literal = parseSingleAddress(text);
   if (literal !== null) return literal.every || literal.port === 0 ? null : literal;
 
   const [, name = "", portText = ""] = /^([^:]+):(\d{1,5})$/.exec(text) ?? [];

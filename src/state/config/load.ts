@@ -26,28 +26,28 @@ import { type Fault, fault, hasError, severityOf } from "../../base/common/fault
 import { reasonOf } from "../../base/common/reason.ts";
 import { bad, good, type Result } from "../../base/common/result.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { budgetFaults } from "../../serving/sign/budget.ts";
+import { checkSignatureBudget } from "../../serving/sign/budget.ts";
 import { checkState } from "../../steering/resource/check/check.ts";
 import { decodeState } from "../../steering/resource/decode/decode.ts";
 import { canonicalName } from "../../steering/resource/decode/decode-rows.ts";
-import { describe, keysOf } from "../../steering/resource/issues.ts";
+import { describeConfigValue, listSchemaKeys } from "../../steering/resource/issues.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
 import type { GeoMap, PlainState } from "../../steering/resource/types.ts";
-import { withDefaultMap, writtenRows } from "../../steering/resource/written.ts";
+import { extractWrittenRows, withDefaultMap } from "../../steering/resource/written.ts";
 import { createNodeSecretTest } from "./bounds.ts";
 import { KEPT_SECRET } from "./checkout.ts";
-import { credentialFiles } from "./credential-files.ts";
-import { exportMarkOf } from "./export-mark.ts";
+import { listCredentialFiles } from "./credential-files.ts";
+import { readExportMark } from "./export-mark.ts";
 import { type FileBounds, refuseFile } from "./file-bounds.ts";
 import { expandFolders } from "./folders.ts";
 import { signingOf, TABLE_MIB } from "./node/section.ts";
 import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
 import { CONFIG_SIZE_MAX, readConfig } from "./read-text.ts";
 import { fileFields } from "./schema.ts";
-import { hasJoined, type Sections, sharedSections, sharedStamp } from "./shared.ts";
-import { placeSite } from "./site.ts";
+import { extractSharedSections, hasJoined, readSharedStamp, type Sections } from "./shared.ts";
+import { applyServerLocation } from "./site.ts";
 import { parseConfig, withCutNames } from "./steer-cut.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { FAULTS_MAX } from "./yaml-values.ts";
@@ -171,7 +171,7 @@ export function loadConfigText(
     raw: ownRaw,
     placeOf: ownPlaceOf,
     blocks,
-    mark: exportMarkOf(octets),
+    mark: readExportMark(octets),
     resolvePath,
     resolveZones: resolvePath,
   };
@@ -196,12 +196,12 @@ export function loadConfigText(
   const { placeOf, mark, revision } = sections;
   const state = {
     ...withCutNames(placedState, sections.blocks),
-    written: writtenRows(raw),
+    written: extractWrittenRows(raw),
     ...mark,
   };
   const signatureFaults = lacksNode
     ? []
-    : budgetFaults(state, signingOf(node.node).variantsMax, placeOf);
+    : checkSignatureBudget(state, signingOf(node.node).variantsMax, placeOf);
   if (signatureFaults.length > 0) return bad(limitFaults([...faults, ...signatureFaults]));
 
   const loaded: Loaded = {
@@ -227,7 +227,7 @@ function refuseNonMapping(file: string, value: unknown): Fault | null {
   if (value === null || (typeof value === "object" && !Array.isArray(value))) return null;
 
   // The file may be a token that was named by mistake.
-  const kind = typeof value === "string" ? "a text" : describe(value);
+  const kind = typeof value === "string" ? "a text" : describeConfigValue(value);
   const detail = `the file is ${kind}, but must be a mapping`;
   return fault("CONFIG_TYPE", { file, line: 1, column: 1 }, detail);
 }
@@ -249,7 +249,7 @@ function readSharedSections(
   faults: Fault[],
 ): Sections {
   const isSecret = createNodeSecretTest(node);
-  return sharedSections(node.stateFolder, { ...own, isSecret }, faults, stagedFolder);
+  return extractSharedSections(node.stateFolder, { ...own, isSecret }, faults, stagedFolder);
 }
 
 /** A text without zones is an error (C2). */
@@ -300,10 +300,10 @@ function decodeAndCheckSections(
   const placedState =
     options.anywhere || node.node === null
       ? decoded.state
-      : placeSite(decoded, node.node, placeOf, faults);
+      : applyServerLocation(decoded, node.node, placeOf, faults);
   const checkFaults = checkState(decoded, raw, placeOf);
   if (node.node && !lacksNode)
-    append(faults, learnFaults(decoded.state, node.node.edns.reportAgent, placeOf));
+    append(faults, checkResolverLearning(decoded.state, node.node.edns.reportAgent, placeOf));
   append(faults, withoutFalseUnused(checkFaults, faults));
   return { placedState, folders };
 }
@@ -365,7 +365,11 @@ function withoutFalseUnused(
  * browsers look up test names. It must not be in a signed zone, because resolvers would answer from
  * cached denials and the queries would not reach the server (RFC 8198 §5.3).
  */
-export function learnFaults({ maps, zones }: PlainState, agent: string, placeOf: PlaceOf): Fault[] {
+export function checkResolverLearning(
+  { maps, zones }: PlainState,
+  agent: string,
+  placeOf: PlaceOf,
+): Fault[] {
   return maps.flatMap(({ id, learnsResolvers }) => {
     if (!learnsResolvers) return [];
 
@@ -401,9 +405,9 @@ function isOnlyNode(raw: Readonly<Record<string, unknown>>): boolean {
  * Computes `Loaded.digest` without loading the text. Pass `node` if the text was loaded with the
  * option `served`.
  */
-export function textDigest(octets: Uint8Array, node: NodeConfig | null): string {
+export function computeConfigDigest(octets: Uint8Array, node: NodeConfig | null): string {
   return node?.cluster
-    ? stampedDigest(octets, sharedStamp(node.stateFolder))
+    ? stampedDigest(octets, readSharedStamp(node.stateFolder))
     : octetsDigest(octets);
 }
 
@@ -412,7 +416,7 @@ function stampedDigest(octets: Uint8Array, stamp: string): string {
 }
 
 function findUnknownSections(raw: object, placeOf: PlaceOf): Fault[] {
-  const known = keysOf(fileFields);
+  const known = listSchemaKeys(fileFields);
   return Object.keys(raw)
     .filter((key) => !known.includes(key))
     .map((key) => {
@@ -425,7 +429,7 @@ function findUnknownSections(raw: object, placeOf: PlaceOf): Fault[] {
  * Lists the databases and lists that the operator has named in a map. A learned list of resolvers
  * is left out, because its writer announces changes itself.
  */
-export function mapFiles(map: GeoMap): readonly string[] {
+export function listMapFiles(map: GeoMap): readonly string[] {
   const {
     cityFile,
     countryFile,
@@ -444,8 +448,8 @@ function listWatchedFiles(
   state: PlainState,
   folders: readonly string[],
 ): string[] {
-  const all = new Set([file, ...folders, ...credentialFiles({ node, state })]);
-  for (const mapFile of state.maps.flatMap(mapFiles)) all.add(mapFile);
+  const all = new Set([file, ...folders, ...listCredentialFiles({ node, state })]);
+  for (const mapFile of state.maps.flatMap(listMapFiles)) all.add(mapFile);
   return [...all].sort();
 }
 

@@ -11,7 +11,7 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { WORKERS_MAX } from "../../base/layout/limits.ts";
 import { type Prefix, parseNetwork } from "../../steering/geo/prefix.ts";
 import type { ControlTarget } from "../../steering/health/types.ts";
-import { check } from "../../steering/resource/issues.ts";
+import { checkWithSchema } from "../../steering/resource/issues.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import {
   parseServer,
@@ -152,7 +152,7 @@ export function decodeNode(
   resolvePath: (path: string) => string,
   placeOf: PlaceOf,
 ): { node: NodeConfig | null; faults: readonly Fault[] } {
-  const shape = check(nodeFields, raw ?? {}, ["node"], placeOf);
+  const shape = checkWithSchema(nodeFields, raw ?? {}, ["node"], placeOf);
   const fields = shape.value;
   if (fields === null) return { node: null, faults: shape.faults };
 

@@ -46,7 +46,7 @@ interface Schema {
 }
 
 /** Lists the sections with their options, in the order of the schema. */
-export function optionRows(): readonly OptionSection[] {
+export function listOptionSections(): readonly OptionSection[] {
   const file = z.toJSONSchema(fileFields, { io: "input" }) as Schema;
   return Object.entries(file.properties ?? {}).map(([key, schema]) => {
     const rows: OptionRow[] = [];
@@ -93,7 +93,11 @@ function createRow(key: string, schema: Schema, isRequired: boolean): OptionRow 
   return {
     key,
     type: describeType(schema),
-    default: isRequired ? "" : schema.default === undefined ? "none" : yamlOf(schema.default),
+    default: isRequired
+      ? ""
+      : schema.default === undefined
+        ? "none"
+        : formatFlowYaml(schema.default),
     bounds: describeBounds(schema),
     unit: schema["x-unit"] ?? "",
     doc: schema.description ?? "",
@@ -121,10 +125,10 @@ function describeBounds(schema: Schema): string {
 }
 
 /** Formats a value in YAML's flow style, which is JSON without the quotes around plain words. */
-export function yamlOf(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(yamlOf).join(", ")}]`;
+export function formatFlowYaml(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(formatFlowYaml).join(", ")}]`;
   if (typeof value === "object" && value !== null) {
-    const pairs = Object.entries(value).map(([key, v]) => `${key}: ${yamlOf(v)}`);
+    const pairs = Object.entries(value).map(([key, v]) => `${key}: ${formatFlowYaml(v)}`);
     return pairs.length === 0 ? "{}" : `{ ${pairs.join(", ")} }`;
   }
   if (typeof value === "string" && !/^[A-Za-z./][\w./-]*$/.test(value))

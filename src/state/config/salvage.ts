@@ -14,7 +14,7 @@ import { hasError, severityOf } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import { parseDnsListen } from "./listen.ts";
-import { type Options, writtenNode } from "./node/written.ts";
+import { type Options, readWrittenNode } from "./node/written.ts";
 import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
 import { readConfig } from "./read-text.ts";
 
@@ -30,7 +30,7 @@ export function readNode(file: string, machine = describeThisMachine()): NodeCon
   const { octets, reason } = tryReadConfig(path);
   if (octets === null) return `${file}: ${reason}`;
 
-  const { options, isWhole, placeOf } = writtenNode(path, octets);
+  const { options, isWhole, placeOf } = readWrittenNode(path, octets);
   const resolvePath = (text: string): string => resolve(dirname(path), text);
   const { node, faults } = decodeNode(options, machine, resolvePath, placeOf);
 
@@ -46,7 +46,7 @@ export function salvageNode(file: string, machine = describeThisMachine()): Node
   const { octets } = tryReadConfig(path);
   if (octets === null) return null;
 
-  const { options, isWhole } = writtenNode(path, octets);
+  const { options, isWhole } = readWrittenNode(path, octets);
   const placeOf = placeNowhere(path);
   const resolvePath = (text: string): string => resolve(dirname(path), text);
   const decode = (raw: Options): NodeConfig | null => {

@@ -7,11 +7,11 @@
  * by hand, because they should be a sensible example and not a complete list. A test loads the
  * whole sample.
  */
-import { type OptionRow, optionRows } from "./rows.ts";
+import { listOptionSections, type OptionRow } from "./rows.ts";
 
 /** The sample as YAML text. It loads without faults where `zones/example.org.zone` exists. */
-export function sample(): string {
-  const nodeRows = optionRows().find((section) => section.key === "node")?.rows ?? [];
+export function createSampleConfig(): string {
+  const nodeRows = listOptionSections().find((section) => section.key === "node")?.rows ?? [];
   // Options below an id are left out, because the sample would have to invent one.
   const rows = nodeRows.filter(({ key }) => !key.includes("<id>"));
   return `node:\n${rows.map((row, i) => formatOption(row, rows[i - 1])).join("")}${RESOURCES}`;

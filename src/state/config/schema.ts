@@ -18,7 +18,7 @@ import {
   oneOf,
   pathField,
   pattern,
-  push,
+  pushFieldIssue,
   text,
 } from "../../steering/resource/fields.ts";
 import { sectionDocs, sections } from "../../steering/resource/schema/schema.ts";
@@ -47,7 +47,7 @@ const apiField = z
     if (context.value === "off") return;
     const meansOff = /^(?:off|false|no|none|disabled)$/i.test(context.value);
     const listen = meansOff ? "write off for no API" : parseListen(context.value, "8443");
-    if (typeof listen === "string") push(context, "CONFIG_LISTEN", listen);
+    if (typeof listen === "string") pushFieldIssue(context, "CONFIG_LISTEN", listen);
   })
   .meta({
     description:
@@ -169,7 +169,8 @@ const tlsFields = deferStrictObject(() => ({
     .max(255)
     .check((context) => {
       const { value } = context;
-      if (!/^\/[\w./~-]*$/.test(value)) push(context, "CONFIG_VALUE", "not the path of a URI");
+      if (!/^\/[\w./~-]*$/.test(value))
+        pushFieldIssue(context, "CONFIG_VALUE", "not the path of a URI");
     })
     .default("/dns-query")
     .meta({ description: "Path of the URI of DNS over HTTPS.", "x-type": "path of a URI" }),

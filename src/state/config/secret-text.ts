@@ -65,7 +65,7 @@ const KEY_NAME =
  * Extracts the Base64 secret of a TSIG key from the text of a key file. If the file names an
  * algorithm, it must equal `algorithm`.
  */
-export function tsigSecretOf(text: string, algorithm: string): string | SecretError {
+export function parseTsigSecret(text: string, algorithm: string): string | SecretError {
   const plain = withoutComments(text).replace(KEY_NAMED_SECRET, (name) =>
     name.replace(/secret/i, "name"),
   );
@@ -103,7 +103,7 @@ export function tsigSecretOf(text: string, algorithm: string): string | SecretEr
  * Accepts a text that has only Base64 characters, even if it is truncated, because release 0.1.0
  * did.
  */
-export function bareSecretOf(text: string): string | null {
+export function parseBareSecret(text: string): string | null {
   const secret = text.trim();
   // A single character encodes less than one byte.
   return BASE64.test(secret) && secret.replaceAll("=", "").length > 1 ? secret : null;
@@ -113,7 +113,7 @@ export function bareSecretOf(text: string): string | null {
  * Returns the name that a key file gives its key, in lower case and with a final dot, or null if it
  * has none.
  */
-export function tsigNameOf(text: string): string | null {
+export function parseTsigKeyName(text: string): string | null {
   const plain = withoutComments(text).trim();
   const match = KEY_NAME.exec(plain);
   const name =
@@ -149,7 +149,7 @@ const WEBHOOK_SECRET_SIZE_MIN = 16;
 /**
  * Decodes the secret that signs requests to a webhook: Base64, usually with the prefix `whsec_`.
  */
-export function webhookSecretOf(text: string): Uint8Array | SecretError {
+export function parseWebhookSecret(text: string): Uint8Array | SecretError {
   const base64 = text.trim().replace(/^whsec_/, "");
   if (!BASE64.test(base64) || !isBase64(base64)) {
     return { line: 1, error: "the secret is not valid base64" };
@@ -165,7 +165,7 @@ const COOKIE_LINE =
   /^(?:(?:-\s+)?[a-z][\w-]*(?:\s*[:=]\s*|\s+|(?=")))?(["']?)(?:0x)?([0-9a-f]{32})\1[;,]?$/i;
 
 /** Extracts DNS cookie secrets, one on each line, as hexadecimal digits. */
-export function cookieSecretsOf(text: string): readonly string[] | SecretError {
+export function parseCookieSecrets(text: string): readonly string[] | SecretError {
   const secrets: string[] = [];
   for (const [i, line] of withoutComments(text).split(/\r?\n/).entries()) {
     const trimmed = line.trim();

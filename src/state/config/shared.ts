@@ -26,8 +26,8 @@ import type { PlaceOf } from "../../steering/resource/place.ts";
 import {
   FILES_FOLDER,
   JOINED_FILE,
-  loadedNumbers,
-  loadedTree,
+  parseStampNumbers,
+  parseStampTree,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   SHARED_LOADED,
@@ -35,7 +35,7 @@ import {
 } from "../revision/revision.ts";
 import { nodeSecretFault } from "./bounds.ts";
 import { withoutCheckoutLine } from "./checkout.ts";
-import { type ExportMark, exportMarkOf, withExportMark } from "./export-mark.ts";
+import { type ExportMark, readExportMark, withExportMark } from "./export-mark.ts";
 import { type CutBlock, parseConfig } from "./steer-cut.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { parseYaml } from "./yaml.ts";
@@ -75,7 +75,7 @@ interface OwnSections extends Sections {
  * Reads the stamp of the current revision, or "" if there is none. It changes with the revision's
  * number and with any of its files.
  */
-export function sharedStamp(stateFolder: string): string {
+export function readSharedStamp(stateFolder: string): string {
   return readStamp(stateFolder, []);
 }
 
@@ -104,7 +104,7 @@ export function hasJoined(stateFolder: string): boolean {
  * Returns the sections in force: those of the latest revision, or those of the machine's own file
  * if there is none. If `stagedFolder` is given, the revision in that folder is read instead.
  */
-export function sharedSections(
+export function extractSharedSections(
   stateFolder: string,
   own: OwnSections,
   faults: Fault[],
@@ -113,7 +113,7 @@ export function sharedSections(
   const stamp = stagedFolder === "" ? readStamp(stateFolder, faults) : "";
   if (stagedFolder === "" && stamp === "") return own;
 
-  const tree = loadedTree(stamp);
+  const tree = parseStampTree(stamp);
   const folder = stagedFolder || join(stateFolder, SHARED_FOLDER);
   const file = join(folder, "azimuth.yaml");
   // The result after an error. It has `zones: {}`, so that the machine's own file is not also
@@ -157,7 +157,7 @@ export function sharedSections(
     raw,
     placeOf: combinePlaces(own.placeOf, placeOf),
     blocks,
-    mark: { ...exportMarkOf(octets), ...(stamp !== "" && loadedNumbers(stamp)) },
+    mark: { ...readExportMark(octets), ...(stamp !== "" && parseStampNumbers(stamp)) },
     resolvePath(path) {
       const shared = join(folder, path);
       // A file of the previous revision may still be there, and is about to be removed.
@@ -194,8 +194,8 @@ function readRevisionConfig(stateFolder: string, file: string, tree: Tree): Uint
  * Returns a function that finds positions in the configuration in force. `own` finds those in the
  * machine's own file.
  */
-export function sharedPlaces(stateFolder: string, own: PlaceOf): PlaceOf {
-  if (sharedStamp(stateFolder) === "") return own;
+export function createSharedPlaceFinder(stateFolder: string, own: PlaceOf): PlaceOf {
+  if (readSharedStamp(stateFolder) === "") return own;
   const file = sharedFile(stateFolder);
   return combinePlaces(own, parseConfig(file, readFileSync(file)).placeOf);
 }
@@ -216,11 +216,11 @@ function sharedFile(stateFolder: string): string {
 export function withoutNode(text: string): string {
   const lines = withoutCheckoutLine(text).replace(NODE_BLOCK, "");
   const shared = keepOrRewriteSections(text, lines, (key) => key !== "node");
-  return withExportMark(shared, exportMarkOf(Buffer.from(text)));
+  return withExportMark(shared, readExportMark(Buffer.from(text)));
 }
 
 /** Returns the part that `withoutNode` removes, as whole lines. */
-export function nodeText(text: string): string {
+export function extractNodeText(text: string): string {
   const block = NODE_BLOCK.exec(text)?.[0].replace(/\n?$/, "\n") ?? "";
   return keepOrRewriteSections(text, block, (key) => key === "node");
 }

@@ -22,7 +22,7 @@ const listSitePolicies = createPolicyFilter(({ client }) => client === "site");
  * Returns the state with the server's location in its site policies. Adds a fault if the location
  * is invalid, or is needed and missing.
  */
-export function placeSite(
+export function applyServerLocation(
   { state, broken }: Pick<Decoded, "state" | "broken">,
   { location = null, cluster = null }: Pick<NodeConfig, "location" | "cluster">,
   placeOf: PlaceOf,
@@ -42,14 +42,15 @@ export function placeSite(
   // The location may be a POP of the cluster, which is unknown until the server has joined.
   if (cluster !== null && sitePolicies.length === 0) return state;
 
-  const place = serverPlace(location, state.pops);
-  if (typeof place !== "string") return sitePolicies.length === 0 ? state : atSite(state, place);
+  const place = resolveServerPlace(location, state.pops);
+  if (typeof place !== "string")
+    return sitePolicies.length === 0 ? state : withServerSite(state, place);
   faults.push(fault("CONFIG_LOCATION", placeOf(["node", "location"]), place));
   return state;
 }
 
 /** Returns the state as a server at `site` has it. */
-export function atSite(state: PlainState, site: ServerPlace): PlainState {
+export function withServerSite(state: PlainState, site: ServerPlace): PlainState {
   const policies = state.policies.map((policy) =>
     policy.client === "site" ? { ...policy, site } : policy,
   );
@@ -57,7 +58,7 @@ export function atSite(state: PlainState, site: ServerPlace): PlainState {
 }
 
 /** Resolves the id of a POP, or a location path. A returned string is an error message. */
-export function serverPlace(location: string, pops: readonly Pop[]): ServerPlace | string {
+export function resolveServerPlace(location: string, pops: readonly Pop[]): ServerPlace | string {
   const pop = pops.find(({ id }) => id === location);
   if (pop !== undefined) {
     const { location: path, point } = placeOfPop(pop);

@@ -77,7 +77,7 @@ export function readSteerBlock(
 }
 
 /** Returns the offset of the first entry that only the parser can read. The block must have one. */
-export function firstOtherEntry(text: string, keys: KeyReader): number {
+export function findFirstUnscannableEntry(text: string, keys: KeyReader): number {
   let end = new RegExp(BLANK_LINES).exec(text)![0].length;
   scanEntries({ text, indent: findIndent(text), keys }, 0, text.length, (entry) => {
     end = entry.end;

@@ -13,13 +13,22 @@ import type { Fault, Place } from "../../base/common/faults.ts";
 import { mapValues } from "../../base/common/packed-map.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
-import { changeState, zoneAt } from "../../steering/resource/changes.ts";
+import { changeState, findZoneByApex } from "../../steering/resource/changes.ts";
 import { createKeyReader, type KeyReader } from "../../steering/resource/decode/decode-zones.ts";
-import { compactNames, namesIn, withNames } from "../../steering/resource/steered-names.ts";
+import {
+  compactNames,
+  iterateSteeredNames,
+  withNames,
+} from "../../steering/resource/steered-names.ts";
 import type { PlainState, SteeredNames, Steering } from "../../steering/resource/types.ts";
-import { countLines, plainText } from "./edited-rows.ts";
+import { countLines, toPlainUtf8 } from "./edited-rows.ts";
 import { CONFIG_SIZE_MAX, PARSED_SIZE_MAX } from "./read-text.ts";
-import { firstOtherEntry, readSteerBlock, SEVERAL, type SteerBlock } from "./steer-block.ts";
+import {
+  findFirstUnscannableEntry,
+  readSteerBlock,
+  SEVERAL,
+  type SteerBlock,
+} from "./steer-block.ts";
 import { parseYaml } from "./yaml.ts";
 import type { Parsed } from "./yaml-values.ts";
 
@@ -45,7 +54,7 @@ const lastBlocks = new Map<string, WeakRef<SteerBlock>>();
 
 export function parseConfig(file: string, octets: Uint8Array): ParsedConfig {
   const mayHaveLongBlock = octets.length > BLOCK_SIZE_MIN && octets.length <= CONFIG_SIZE_MAX;
-  const plain = mayHaveLongBlock ? plainText(octets) : null;
+  const plain = mayHaveLongBlock ? toPlainUtf8(octets) : null;
   const text = plain?.includes(" steer:") ? normalizeNewlines(plain) : null;
   const parseWhole = (): ParsedConfig => ({ ...parseYaml(file, octets), blocks: [] });
   if (text === null) return parseWhole();
@@ -74,7 +83,7 @@ function explainSizeFault(finding: Fault, text: Buffer, uncut: readonly UncutBlo
   if (!isSizeFault || uncut.length === 0) return finding;
 
   const { at, end, keys } = uncut.reduce((a, b) => (b.end - b.at > a.end - a.at ? b : a));
-  const entryAt = at + firstOtherEntry(text.toString("latin1", at, end), keys);
+  const entryAt = at + findFirstUnscannableEntry(text.toString("latin1", at, end), keys);
   const place = { ...finding.place, line: 1 + countLines(text, 0, entryAt), column: 1 };
   const cause =
     "a list of steered names is exempt from this limit only if all its lines are simple, but this line is not a plain ASCII `name: value`, or contains an &";
@@ -279,7 +288,7 @@ function createPlaceMapper(gaps: readonly Gap[]): (place: Place) => Place {
 export function withCutNames(state: PlainState, blocks: readonly CutBlock[]): PlainState {
   if (blocks.length === 0) return state;
   const put = blocks.map((block) => {
-    const zone = zoneAt(state, block.apex)!;
+    const zone = findZoneByApex(state, block.apex)!;
     return { ...zone, steered: expandSteeredNames(block, zone.steered) };
   });
   return changeState(state, { zones: { removed: [], put } });
@@ -290,7 +299,7 @@ export function withCutNames(state: PlainState, blocks: readonly CutBlock[]): Pl
  * value.
  */
 function expandSteeredNames({ values, kept }: SteerBlock, decoded: SteeredNames): SteeredNames {
-  const byOwner = Map.groupBy(namesIn(decoded), ({ owner }) => owner);
+  const byOwner = Map.groupBy(iterateSteeredNames(decoded), ({ owner }) => owner);
   const entries = Map.groupBy(kept, ({ owner }) => owner!);
 
   const steeringByValue = new Map<string, Steering>([[SEVERAL, []]]);

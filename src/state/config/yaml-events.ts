@@ -24,7 +24,7 @@ import {
   type SequenceEvent,
   YAMLException,
 } from "js-yaml";
-import { keySlip } from "../../steering/resource/slips.ts";
+import { findMisspeltKey } from "../../steering/resource/slips.ts";
 import { NOWHERE } from "./yaml-outline.ts";
 import {
   type Content,
@@ -37,7 +37,7 @@ import {
 } from "./yaml-values.ts";
 
 /** Parses a text, or returns null if it is declined. */
-export function readEvents(file: string, text: string): Parsed | null {
+export function parseYamlByEvents(file: string, text: string): Parsed | null {
   const list = listNodes(file, text);
   const parsed = list && convertNodes(list);
   return parsed?.faults.length === 0 && typeof parsed.value === "object" ? parsed : null;
@@ -182,7 +182,7 @@ class EventReader {
     if (this.#text[colonAt] !== ":") throw DECLINED;
 
     const key = getScalarValue(this.#text, event);
-    if (isPlain && keySlip(key, false) !== null) throw DECLINED;
+    if (isPlain && findMisspeltKey(key, false) !== null) throw DECLINED;
     return key;
   }
 

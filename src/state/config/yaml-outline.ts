@@ -95,7 +95,7 @@ export class Outline {
 
   locate(offset: number): Place {
     if (offset === NOWHERE) return { file: this.file, line: 0, column: 0 };
-    this.#placeAt ??= placesIn(this.file, this.#text);
+    this.#placeAt ??= createOffsetLocator(this.file, this.#text);
     return this.#placeAt(offset);
   }
 
@@ -167,7 +167,7 @@ export class Outline {
  * not used, because it misses line ends in text that it could not parse, which is where places
  * matter.
  */
-export function placesIn(file: string, text: string): (offset: number) => Place {
+export function createOffsetLocator(file: string, text: string): (offset: number) => Place {
   const lineStarts = [0];
   for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1))
     lineStarts.push(at + 1);

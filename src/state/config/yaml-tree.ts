@@ -20,8 +20,13 @@ import {
   type YAMLMap,
 } from "yaml";
 import { type Fault, fault, type Place } from "../../base/common/faults.ts";
-import { shownMessage } from "../../steering/resource/secrets.ts";
-import { commaSlip, keySlip, type Slip, slipIn } from "../../steering/resource/slips.ts";
+import { redactParserMessage } from "../../steering/resource/secrets.ts";
+import {
+  findCommaSlip,
+  findMisspeltKey,
+  findSlip,
+  type Slip,
+} from "../../steering/resource/slips.ts";
 import { MERGE_KEY, NOWHERE } from "./yaml-outline.ts";
 import {
   type Content,
@@ -36,11 +41,11 @@ import {
 } from "./yaml-values.ts";
 
 /** Reads any text, and finds all its faults. */
-export function readTree(file: string, text: string): Parsed {
+export function parseYamlByTree(file: string, text: string): Parsed {
   const list = new NodeList(file, text);
   let document: Document.Parsed;
   try {
-    document = parseText(text);
+    document = parseYamlDocument(text);
     if (document.errors.length === 0 && document.contents !== null)
       addNode(list, document.contents, null, NOWHERE);
   } catch (error) {
@@ -57,7 +62,7 @@ export function readTree(file: string, text: string): Parsed {
   return convertNodes(list, faults);
 }
 
-export function parseText(text: string): Document.Parsed {
+export function parseYamlDocument(text: string): Document.Parsed {
   return parseDocument(text, {
     prettyErrors: false,
     // The library compares every key with every other; yaml-values.ts finds duplicates in linear time.
@@ -115,13 +120,13 @@ function collectSyntaxFaults(
 }
 
 function findSlipInLine(text: string, lineStart: number): Slip | null {
-  return slipIn(/^.*/.exec(text.slice(lineStart, lineStart + LINE_SIZE_MAX))![0]);
+  return findSlip(/^.*/.exec(text.slice(lineStart, lineStart + LINE_SIZE_MAX))![0]);
 }
 
 function errorToFault({ code, message }: YAMLError, place: Place): Fault {
   // The library catches some stack overflows itself, and reports them as errors.
   if (message.includes("call stack")) return fault("CONFIG_TOO_LARGE", place, "too deeply nested");
-  if (code !== "MULTIPLE_DOCS") return fault("CONFIG_YAML", place, shownMessage(message));
+  if (code !== "MULTIPLE_DOCS") return fault("CONFIG_YAML", place, redactParserMessage(message));
 
   const detail = "a second document begins here, but a configuration may have only one";
   return fault("CONFIG_YAML", place, detail);
@@ -184,8 +189,8 @@ function findKeySlip({ items, flow }: YAMLMap, index: number, key: string): Slip
 
   const hasNoValue = flow === true && pair.value === null;
   const previousValue = hasNoValue ? items[index - 1]?.value : null;
-  const text = isScalar(previousValue) ? commaSlip(previousValue.source ?? "", key) : null;
-  return text === null ? keySlip(key, hasNoValue) : { at: 0, text };
+  const text = isScalar(previousValue) ? findCommaSlip(previousValue.source ?? "", key) : null;
+  return text === null ? findMisspeltKey(key, hasNoValue) : { at: 0, text };
 }
 
 /**

@@ -11,7 +11,7 @@
  */
 import { type Fault, type FaultKey, fault } from "../../base/common/faults.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
-import { shownMessage } from "../../steering/resource/secrets.ts";
+import { redactParserMessage } from "../../steering/resource/secrets.ts";
 import { MERGE_KEY, Outline } from "./yaml-outline.ts";
 
 /** The most nodes that are visited. An endpoint has about ten. */
@@ -136,7 +136,7 @@ class Converter {
     const target = this.#outline.findTarget(entry) ?? this.#anchored.get(name);
     if (target === undefined) {
       this.lacksAnchor = true;
-      return this.#report(entry, shownMessage(`*${name} has no anchor`));
+      return this.#report(entry, redactParserMessage(`*${name} has no anchor`));
     }
 
     this.#outline.link(entry, target);

@@ -24,8 +24,8 @@ import { type Encoding, encodingOf, textOf } from "../../base/common/text.ts";
 import { estimateConfiguration, estimateYamlTree } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
 import { PARSED_SIZE_MAX } from "./read-text.ts";
-import { readEvents } from "./yaml-events.ts";
-import { readTree } from "./yaml-tree.ts";
+import { parseYamlByEvents } from "./yaml-events.ts";
+import { parseYamlByTree } from "./yaml-tree.ts";
 import { DEPTH_MAX, type Parsed, refuseText } from "./yaml-values.ts";
 
 /**
@@ -64,11 +64,11 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
     return refuse("CONFIG_TOO_LARGE", `brackets are nested more than ${DEPTH_MAX * 8} levels deep`);
   }
 
-  const parsed = readEvents(file, text);
+  const parsed = parseYamlByEvents(file, text);
   if (parsed !== null) return parsed;
 
   const treeShortage = explainShortage(estimateYamlTree(octets.length));
-  if (treeShortage === null) return readTree(file, text);
+  if (treeShortage === null) return parseYamlByTree(file, text);
   return refuse(
     "MEMORY_SHORT",
     `the text has an error or unusual YAML, and to look at that ${treeShortage}; \`azimuth check\` does it outside the server`,

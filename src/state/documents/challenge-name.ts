@@ -10,7 +10,7 @@ export const CHALLENGE_LABEL = /^_acme-challenge\./i;
  * Returns the owner of the challenge record, given the name in a certificate or that owner itself.
  * For a wildcard, the `*` label is dropped.
  */
-export function challengeName(name: string): string {
+export function toChallengeOwner(name: string): string {
   const bare = name.replace(/^\*\./, "");
   return CHALLENGE_LABEL.test(bare) ? bare : `_acme-challenge.${bare}`;
 }

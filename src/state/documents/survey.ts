@@ -100,7 +100,7 @@ export const sumOf = (sums: Sums, key: string, index = 0): number => sums.get(ke
  * Returns the sums at index 0 of all keys that begin with `prefix`, largest first. The prefix is
  * removed from the keys.
  */
-export function rankedSums(sums: Sums, prefix: string): (readonly [string, number])[] {
+export function rankSumsByPrefix(sums: Sums, prefix: string): (readonly [string, number])[] {
   const keys = [...sums.keys()].filter((key) => key.startsWith(prefix));
   const rows = keys.map((key) => [key.slice(prefix.length), sumOf(sums, key)] as const);
   return rows.sort((a, b) => b[1] - a[1]);

@@ -33,6 +33,9 @@ export type Symptoms = Iterable<Symptom | null>;
  * Turns the warnings of a service into one symptom of this server, or into none if there are no
  * warnings.
  */
-export function warned(kind: TroubleKind, details: readonly string[]): readonly Symptom[] {
+export function symptomsFromWarnings(
+  kind: TroubleKind,
+  details: readonly string[],
+): readonly Symptom[] {
   return details.length === 0 ? [] : [{ kind, subject: "", details }];
 }

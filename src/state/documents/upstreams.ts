@@ -12,7 +12,7 @@ export type UpstreamStatus = Plain<z.infer<typeof schemas.upstreamShape>>;
  * Lists the status of each resolver that a zone forwards to, once. A resolver that has not been
  * queried yet has no report, and is shown as idle.
  */
-export function upstreamStatuses(
+export function listUpstreamStatuses(
   zones: Iterable<{ readonly zone: Pick<Zone, "forward"> }>,
   reported: readonly UpstreamStatus[],
 ): readonly UpstreamStatus[] {

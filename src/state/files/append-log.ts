@@ -36,7 +36,7 @@ export interface AppendLogOptions {
  * Creates a log that holds no descriptor between writes, because a server may have a log for each
  * of many zones.
  */
-export function appendLog(path: string, options: AppendLogOptions): AppendLog {
+export function createAppendLog(path: string, options: AppendLogOptions): AppendLog {
   const { isDurable } = options;
   let { size } = options;
 

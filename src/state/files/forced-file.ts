@@ -14,14 +14,18 @@
 import type { ForcedState } from "../../steering/health/verdict.ts";
 import { SERVER, subjectText } from "../../steering/planning/forced.ts";
 import { FORCED_MAX, parseSubject, REASON_MAX } from "../../steering/planning/forced-order.ts";
-import { type Parsed, parseRows, type ReadStatus, stateFile } from "./state-file.ts";
+import { defineStateFile, type Parsed, parseRows, type ReadStatus } from "./state-file.ts";
 
 export const FORCED_FILE_NAME = "forced.json";
 const VERSION = 1;
 /** FORCED_MAX rows of the longest texts have 5 MB. */
 const SIZE_MAX = 16 * 1024 * 1024;
 
-const file = stateFile(FORCED_FILE_NAME, { sizeMax: SIZE_MAX, indent: 2, parse: parseForced });
+const file = defineStateFile(FORCED_FILE_NAME, {
+  sizeMax: SIZE_MAX,
+  indent: 2,
+  parse: parseForced,
+});
 
 /** Replaces the file with these states. Throws errors of the file system. */
 export function writeForced(stateFolder: string, states: readonly ForcedState[]): void {

@@ -28,16 +28,16 @@ import { sha256 } from "../../base/system/digest.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
 import {
   type Checksum,
+  countSurplusEntries,
   decodeEntry,
   encodeEntry,
   JOURNAL_HEAD,
   type JournalEntry,
   MARK_SIZE,
   readJournal,
-  surplus,
 } from "../../serving/transfer/journal.ts";
 import type { TransferStep } from "../../serving/transfer/receive.ts";
-import { type AppendLog, appendLog } from "./append-log.ts";
+import { type AppendLog, createAppendLog } from "./append-log.ts";
 
 export interface JournalBounds {
   /** The most bytes of one journal. */
@@ -88,7 +88,7 @@ export function openJournal(
   onDamage: (reason: string) => void,
 ): ZoneJournal {
   let entries: JournalEntry[] = [];
-  const createLog = (size: number): AppendLog => appendLog(path, { size, isDurable: false });
+  const createLog = (size: number): AppendLog => createAppendLog(path, { size, isDurable: false });
   let file = createLog(0);
 
   const discardJournal = (): void => {
@@ -144,7 +144,7 @@ export function openJournal(
     append(step, mark) {
       tryOrDiscard(() => {
         appendEntry(step, mark);
-        const count = surplus(entries, bounds.octetsMax, bounds.versionsMax);
+        const count = countSurplusEntries(entries, bounds.octetsMax, bounds.versionsMax);
         if (count > 0) dropOldest(count);
       });
     },

@@ -11,7 +11,13 @@ import { rmSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import type { SoaTimes } from "../../serving/transfer/secondary.ts";
-import { logProblem, type Parsed, type StateFile, type StateLog, stateFile } from "./state-file.ts";
+import {
+  defineStateFile,
+  logReadProblem,
+  type Parsed,
+  type StateFile,
+  type StateLog,
+} from "./state-file.ts";
 
 /** A file usually has about 150 bytes. */
 const SIZE_MAX = 64 * 1024;
@@ -53,7 +59,7 @@ export function writeSavedZone(zoneFile: string, { file, ...latest }: SavedState
  */
 export function readSavedZone(zoneFile: string, log: StateLog): SavedState | null {
   const { value, ...status } = openTimersFile(zoneFile).read(dirname(zoneFile));
-  logProblem(log, timersFileName(zoneFile), status);
+  logReadProblem(log, timersFileName(zoneFile), status);
   return value;
 }
 
@@ -78,7 +84,7 @@ function timersFileName(zoneFile: string): string {
 }
 
 function openTimersFile(zoneFile: string): StateFile<SavedState> {
-  return stateFile(timersFileName(zoneFile), {
+  return defineStateFile(timersFileName(zoneFile), {
     sizeMax: SIZE_MAX,
     mayLag: true,
     parse: parseSavedState,

@@ -81,7 +81,7 @@ const PADDING_SIZE_MIN = 4096;
 const unreadPaths = new Set<string>();
 
 /** Declares a state file. Its methods take the folder as an argument. */
-export function stateFile<T>(name: string, schema: StateSchema<T>): StateFile<T> {
+export function defineStateFile<T>(name: string, schema: StateSchema<T>): StateFile<T> {
   const encode = (document: object): Buffer =>
     Buffer.from(`${JSON.stringify(document, null, schema.indent)}\n`);
 
@@ -154,7 +154,11 @@ export interface StateLog {
 }
 
 /** Logs the problem of a read, if there is one. */
-export function logProblem(log: StateLog, name: string, { problem, isDamaged }: ReadStatus): void {
+export function logReadProblem(
+  log: StateLog,
+  name: string,
+  { problem, isDamaged }: ReadStatus,
+): void {
   if (problem === null) return;
   const state = isDamaged ? "is damaged" : "could not be read";
   log.error({ reason: problem }, `${name} of the state folder ${state}`);

@@ -41,7 +41,7 @@ export type UpdatesFinder = (zone: Pick<Zone, "apex" | "transfer" | "forward">) 
  * Creates a finder for the journals that are currently in `stateFolder`. A journal belongs to the
  * operator's zone file, so it is ignored while the zone is a secondary or forwarded.
  */
-export function updatesFinder(stateFolder: string | undefined): UpdatesFinder {
+export function createUpdatesFinder(stateFolder: string | undefined): UpdatesFinder {
   if (stateFolder === undefined) return () => null;
   const journals = listJournalPaths(stateFolder);
   if (journals !== "unknown" && journals.size === 0) return () => null;

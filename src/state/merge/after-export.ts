@@ -15,14 +15,14 @@
  * This file reads the history, and steering/after-export.ts and settings/exported-zones.ts adjust the rows.
  */
 
-import { isRollback, zoneAt } from "../../steering/resource/changes.ts";
+import { findZoneByApex, isRollback } from "../../steering/resource/changes.ts";
 import {
-  keyOf,
   keyText,
   NO_OVERRIDES,
+  resourceKeyFromText,
   type TakenChange,
 } from "../../steering/resource/overlay/keys.ts";
-import { endpointsOf, settingsOf } from "../../steering/resource/overlay/view.ts";
+import { omitPoolEndpoints, readWrittenEndpoints } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
@@ -36,7 +36,7 @@ import {
   versionAt,
 } from "../store/history-rows.ts";
 import type { StoreReader } from "../store/reader.ts";
-import { STEERING_SCOPE, withRows } from "../store/steering-rows.ts";
+import { applySteeringRows, STEERING_SCOPE } from "../store/steering-rows.ts";
 import type { Key } from "../store/transaction.ts";
 import { staleExportText } from "./records/export-line.ts";
 import { isSame } from "./steering/three-way.ts";
@@ -80,7 +80,11 @@ export const isOwnExport = (reader: StoreReader, { exportPoint }: ExportMark): b
  * Returns a warning if `next` is a new export that cannot be merged exactly, because the history
  * does not show everything that was changed after it.
  */
-export function staleExport(reader: StoreReader, inForce: ExportMark, next: ExportMark): string[] {
+export function checkStaleExport(
+  reader: StoreReader,
+  inForce: ExportMark,
+  next: ExportMark,
+): string[] {
   const { exportNumber = 0, exportPoint } = next;
   const numberInForce = inForce.exportNumber ?? 0;
   if (exportPoint === undefined || isRollback(next)) return [];
@@ -109,7 +113,7 @@ function hasLaterExportWithSameNumber(reader: StoreReader, mark: ExportMark): bo
   const later = { ...readLaterChanges(reader, mark), isUnsettled: () => true };
   return [...findExportedChanges(reader, later, mark)].some(([key, { exportNumber, value }]) => {
     const row = reader.get({ scope: STEERING_SCOPE, key });
-    const { taken = [] } = withRows(NO_OVERRIDES, row ? [row] : []).rows.get(key) ?? {};
+    const { taken = [] } = applySteeringRows(NO_OVERRIDES, row ? [row] : []).rows.get(key) ?? {};
     const remembered = taken.find((change) => change.exportNumber === exportNumber);
     return remembered !== undefined && !isSame(remembered.value, value);
   });
@@ -119,7 +123,7 @@ function hasLaterExportWithSameNumber(reader: StoreReader, mark: ExportMark): bo
  * Lists the keys of the rows that have not been written since the export. Returns none for an
  * export of another store.
  */
-export function keysInExport(
+export function listKeysInExport(
   reader: StoreReader,
   mark: ExportMark,
   scope: string,
@@ -148,7 +152,7 @@ export interface LaterZone {
  * Finds the zones that the API has changed after the export, by apex. `scope` is that of their
  * rows. `isOlder` tests whether the row of a zone refers only to earlier exports.
  */
-export function zonesAfterExport(
+export function findZonesChangedAfterExport(
   reader: StoreReader,
   files: DesiredState,
   scope: string,
@@ -164,7 +168,7 @@ export function zonesAfterExport(
     if (apex === undefined || settings === undefined) continue;
     if (!isUnsettled({ scope, key: apex }) && !isOlder(apex)) continue;
     // An export of another store may never have had the zone.
-    if (!isOwn && zoneAt(files, apex) === undefined) continue;
+    if (!isOwn && findZoneByApex(files, apex) === undefined) continue;
 
     zones.set(apex, { settings, wasDeleted: zoneChanges.some(({ zone }) => zone!.tag === null) });
   }
@@ -227,14 +231,16 @@ function listFormerRows(reader: StoreReader, former: FormerResource): FormerRow[
 
   // Endpoints that were added later get a row too, with null: the export has seen the pool without
   // them.
-  const apiEndpoints = endpointsOf(value);
-  const fileEndpoints = endpointsOf(inFiles);
+  const apiEndpoints = readWrittenEndpoints(value);
+  const fileEndpoints = readWrittenEndpoints(inFiles);
   const prefix = keyText({ kind: "endpoints", parent: former.id, id: "" });
-  const storedIds = reader.keysBetween(STEERING_SCOPE, prefix, 0).map((key) => keyOf(key).id);
+  const storedIds = reader
+    .keysBetween(STEERING_SCOPE, prefix, 0)
+    .map((key) => resourceKeyFromText(key).id);
   const endpoints = [
     ...new Set([...apiEndpoints.keys(), ...fileEndpoints.keys(), ...storedIds]),
   ].map(
     (id): FormerRow => [prefix + id, apiEndpoints.get(id) ?? null, fileEndpoints.get(id) ?? null],
   );
-  return [[keyText(former), settingsOf(value), settingsOf(inFiles)], ...endpoints];
+  return [[keyText(former), omitPoolEndpoints(value), omitPoolEndpoints(inFiles)], ...endpoints];
 }

@@ -10,7 +10,7 @@
  *   E3  Before an election there is a pre-vote, which changes nothing, and servers with a working
  *       leader vote no. So a server that was cut off can return without replacing that leader.
  */
-import { lastIndex, lastTerm, membersOf } from "./log.ts";
+import { currentMembersOf, lastIndex, lastTerm } from "./log.ts";
 import { becomeLeader } from "./replication.ts";
 import {
   becomeFollower,
@@ -64,7 +64,7 @@ function describeLastEntry({ log }: Raft) {
 }
 
 function listOtherVoters({ log, id }: Raft): readonly string[] {
-  return membersOf(log).voters.filter((voter) => voter !== id);
+  return currentMembersOf(log).voters.filter((voter) => voter !== id);
 }
 
 /**

@@ -48,7 +48,7 @@ export function termAt({ snapshot, entries }: Log, index: number): number | null
   return entries[index - snapshot.index - 1]?.term ?? null;
 }
 
-export function membersOf({ changes, snapshot }: Log): Members {
+export function currentMembersOf({ changes, snapshot }: Log): Members {
   return changes.at(-1)?.members ?? snapshot.members;
 }
 

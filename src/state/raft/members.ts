@@ -17,7 +17,7 @@
  *       neither committed nor undone.
  */
 import { assert } from "../../base/common/assert.ts";
-import { appendEntries, lastIndex, membersOf } from "./log.ts";
+import { appendEntries, currentMembersOf, lastIndex } from "./log.ts";
 import { type Raft, resetElectionTimer, setTerm } from "./state.ts";
 import type { Entry, Members, NodeId } from "./types.ts";
 
@@ -53,7 +53,7 @@ export function nextMembers(
   now: number,
   gone: readonly string[] = [],
 ): Members | null {
-  const { voters, learners } = membersOf(raft.log);
+  const { voters, learners } = currentMembersOf(raft.log);
   const isAlive = (id: NodeId): boolean => {
     const peer = raft.peers.get(id);
     return (

@@ -30,7 +30,7 @@ import {
 } from "./election.ts";
 import { compactLog, createLog, lastIndex, termAt } from "./log.ts";
 import {
-  appendOwn,
+  appendAsLeader,
   beginRead,
   maybeCommit,
   maybeTransfer,
@@ -192,14 +192,14 @@ export function wakeAt(raft: Raft): number {
  */
 export function propose(raft: Raft, data: Uint8Array, now: number, isLast = true): Entry | null {
   if (raft.role !== "leader" || raft.transferTo !== "") return null;
-  return appendOwn(raft, { kind: "data", data }, now, isLast);
+  return appendAsLeader(raft, { kind: "data", data }, now, isLast);
 }
 
 /** Changes the members; returns the reason if that is not possible now. */
 export function proposeMembers(raft: Raft, members: Members, now: number): string | null {
   if (raft.role !== "leader") return "this server is not the leader";
   const refusal = refuseMembers(raft, members);
-  if (refusal === null) appendOwn(raft, { kind: "members", members }, now);
+  if (refusal === null) appendAsLeader(raft, { kind: "members", members }, now);
   return refusal;
 }
 

@@ -15,10 +15,10 @@
 import { assert } from "../../base/common/assert.ts";
 import {
   appendEntries,
+  currentMembersOf,
   entriesFrom,
   lastIndex,
   membersIndex,
-  membersOf,
   resetLog,
   termAt,
 } from "./log.ts";
@@ -53,12 +53,12 @@ export function becomeLeader(raft: Raft, now: number): void {
   raft.leader = raft.id;
   raft.votes.clear();
   raft.peers.clear();
-  appendOwn(raft, { kind: "empty" }, now);
+  appendAsLeader(raft, { kind: "empty" }, now);
   sendHeartbeats(raft, now);
 }
 
 /** Appends a new entry on the leader. Entries are sent to the others when `isLast` ends a batch. */
-export function appendOwn(raft: Raft, payload: Payload, now: number, isLast = true): Entry {
+export function appendAsLeader(raft: Raft, payload: Payload, now: number, isLast = true): Entry {
   const entry: Entry = { index: lastIndex(raft.log) + 1, term: raft.term, ...payload };
   appendEntries(raft.log, [entry]);
   if (entry.kind === "members" || entry.kind === "empty") syncPeers(raft, now);
@@ -68,7 +68,7 @@ export function appendOwn(raft: Raft, payload: Payload, now: number, isLast = tr
 
 /** Keeps one record for each other member. */
 function syncPeers(raft: Raft, now: number): void {
-  const { voters, learners } = membersOf(raft.log);
+  const { voters, learners } = currentMembersOf(raft.log);
   const wanted = [...voters, ...learners].filter((id) => id !== raft.id);
   for (const id of [...raft.peers.keys()]) if (!wanted.includes(id)) raft.peers.delete(id);
 
@@ -258,7 +258,7 @@ export function maybeCommit(raft: Raft, now: number): void {
   if (index <= raft.commit || termAt(log, index) !== raft.term) return;
 
   raft.commit = index;
-  const { voters } = membersOf(log);
+  const { voters } = currentMembersOf(log);
   // The others learn the new commit index at once, and not with the next heartbeat.
   for (const id of raft.peers.keys()) sendAppend(raft, id, now, true);
 
@@ -297,7 +297,7 @@ export function refuseMembers(raft: Raft, next: Members): string | null {
   if (membersIndex(log) > commit) return "another change of members is under way";
   if (termAt(log, commit) !== raft.term) return "the leader was just elected";
 
-  const voters = membersOf(log).voters;
+  const voters = currentMembersOf(log).voters;
   const removed = voters.filter((id) => !next.voters.includes(id)).length;
   const added = next.voters.filter((id) => !voters.includes(id)).length;
   if (removed + added > 1) return "only one voter can change at a time";

@@ -3,7 +3,7 @@
  * The Raft state of one server between two events, and helpers that elections and replication
  * share.
  */
-import { type Log, membersOf } from "./log.ts";
+import { currentMembersOf, type Log } from "./log.ts";
 import type { Message, MessageBody, NodeId, ReadResult, SnapshotMeta, Timing } from "./types.ts";
 
 export type RaftRole = "follower" | "precandidate" | "candidate" | "leader";
@@ -83,12 +83,12 @@ export function sendWritten(raft: Raft, to: NodeId, body: MessageBody, term = ra
 
 /** Whether `holds` is true for a majority of the voters. */
 export function hasQuorum(raft: Raft, holds: (id: NodeId) => boolean): boolean {
-  const { voters } = membersOf(raft.log);
+  const { voters } = currentMembersOf(raft.log);
   return voters.filter(holds).length * 2 > voters.length;
 }
 
 export function isVoter({ log, id }: Raft): boolean {
-  return membersOf(log).voters.includes(id);
+  return currentMembersOf(log).voters.includes(id);
 }
 
 /** Sets a new, randomized election timeout. */

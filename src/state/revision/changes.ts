@@ -171,7 +171,7 @@ export function createClusterState(): ClusterState {
   return { ...NOTHING_SAVED, ...noFiles, incoming: new Map(), incomingFrom: 0 };
 }
 
-export function savedOf({
+export function toSavedCluster({
   index,
   snapshot = null,
   revisions,
@@ -236,7 +236,10 @@ export function applyCommand(state: ClusterState, index: number, command: Comman
  * Returns the index up to which entries may be dropped when the state is saved. The parts of
  * incomplete changes must stay in the log.
  */
-export function finishedIndex({ incoming, incomingFrom }: ClusterState, applied: number): number {
+export function findCompactableIndex(
+  { incoming, incomingFrom }: ClusterState,
+  applied: number,
+): number {
   return incoming.size === 0 ? applied : incomingFrom - 1;
 }
 
@@ -326,7 +329,7 @@ function decideChange(state: ClusterState, command: Extract<Command, { kind: "ch
 
   const rolledOut = stagedRevision(state);
   if (rolledOut !== null) return { kind: "busy", request, rolledOut };
-  const current = currentNumber(state);
+  const current = currentRevisionNumber(state);
   if (base !== current) return { kind: "conflict", request, current };
 
   const files = new Map<FileDigest, Uint8Array>();
@@ -371,7 +374,7 @@ export function revisionBefore(revisions: readonly Listed[], revision: number): 
   );
 }
 
-export function currentNumber({ revisions }: Pick<ClusterState, "revisions">): number {
+export function currentRevisionNumber({ revisions }: Pick<ClusterState, "revisions">): number {
   return currentRevision(revisions)?.number ?? 0;
 }
 

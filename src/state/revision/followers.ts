@@ -4,10 +4,10 @@
  * cluster, and answer queries, but are not members of it.
  */
 import type { ClusterDocument } from "./documents.ts";
-import type { Standing } from "./served.ts";
+import type { ServerSyncStatus } from "./served.ts";
 
 /** The status that a follower reports. */
-export interface FollowerStatus extends Standing {
+export interface FollowerStatus extends ServerSyncStatus {
   /** Set only when the follower itself sends the status. Earlier releases omit it. */
   readonly answersSurveys?: true;
   readonly name: string;

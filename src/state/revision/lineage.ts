@@ -17,7 +17,7 @@
 import {
   type ChangeMark,
   type Command,
-  currentNumber,
+  currentRevisionNumber,
   pruneRevisions,
   REVISIONS_MAX,
   type SavedCluster,
@@ -33,7 +33,7 @@ import { isRunning, moveRollout } from "./rollout.ts";
 const MARKS_MAX = 100;
 
 /** Returns the marks of a state after this command has changed it. */
-export function marksAfter(
+export function appendChangeMark(
   { index, marks = [] }: SavedCluster,
   command: Exclude<Command, { kind: "part" }>,
 ): readonly ChangeMark[] {
@@ -46,7 +46,10 @@ export function marksAfter(
  * Decides which state is used: this server's own, the one stored in etcd, or the merge of both
  * (`mergeStates`).
  */
-export function laterState(own: SavedCluster, stored: SavedCluster): "own" | "stored" | "both" {
+export function chooseLaterState(
+  own: SavedCluster,
+  stored: SavedCluster,
+): "own" | "stored" | "both" {
   if (own.index === 0 || hasLastOf(stored.marks, own.marks)) return "stored";
   if (stored.index === 0 || hasLastOf(own.marks, stored.marks)) return "own";
 
@@ -56,8 +59,10 @@ export function laterState(own: SavedCluster, stored: SavedCluster): "own" | "st
   // A server that was away for long, or belonged to another cluster, has nothing to add.
   const isRelated = own.revisions.some((revision) => hasRequest(stored.revisions, revision));
   const isFarAhead = storedLead >= MARKS_MAX || (storedLead > 0 && !isRelated);
-  const ownRevision = currentNumber(own);
-  return isFarAhead && ownRevision > 0 && currentNumber(stored) > ownRevision ? "stored" : "both";
+  const ownRevision = currentRevisionNumber(own);
+  return isFarAhead && ownRevision > 0 && currentRevisionNumber(stored) > ownRevision
+    ? "stored"
+    : "both";
 }
 
 /**

@@ -4,9 +4,9 @@
  * overall condition of the cluster.
  */
 import type { ClusterDocument, ClusterMember } from "./documents.ts";
-import type { Standing } from "./served.ts";
+import type { ServerSyncStatus } from "./served.ts";
 
-type Server = Standing &
+type Server = ServerSyncStatus &
   Pick<ClusterMember, "revision" | "reasons"> &
   Partial<Pick<ClusterMember, "role">>;
 
@@ -21,7 +21,7 @@ export type Progress = "serves" | "refuses" | "pending" | "unreachable";
  */
 const EARLIER_REFUSAL = / error (?!FILE_UNREADABLE )[A-Z_]+/;
 
-export function progressOf(server: Server, revision: number): Progress {
+export function assessRevisionProgress(server: Server, revision: number): Progress {
   const { role, reasons, report, refused = 0 } = server;
   // An "unreachable" server with reasons can in fact be reached, but has the state of another
   // cluster.
@@ -42,7 +42,9 @@ export function progressOf(server: Server, revision: number): Progress {
  * Rates the cluster. `unsound` needs attention. `unsettled` means that a server lags or differs, as
  * it does for a moment after each change.
  */
-export function conditionOf(cluster: ClusterDocument): "sound" | "unsettled" | "unsound" {
+export function assessClusterCondition(
+  cluster: ClusterDocument,
+): "sound" | "unsettled" | "unsound" {
   const { trouble, revision, members, subscribers = [], following } = cluster;
   const servers: Server[] = [...members, ...subscribers];
   if (following?.inForce !== undefined) {
@@ -55,7 +57,7 @@ export function conditionOf(cluster: ClusterDocument): "sound" | "unsettled" | "
     });
   }
 
-  const states = new Set(servers.map((server) => progressOf(server, revision)));
+  const states = new Set(servers.map((server) => assessRevisionProgress(server, revision)));
   const hasUnreachable = states.has("unreachable") && revision > 0;
   if (trouble !== "" || hasUnreachable || states.has("refuses")) return "unsound";
   if (cluster.shutOut?.length) return "unsound";

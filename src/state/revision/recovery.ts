@@ -16,15 +16,15 @@ const NUMBER_STEP = 1000;
  * to continue. It must be well ahead, because followers refuse health data of a lower revision than
  * they have seen, and they may have seen revisions that are lost.
  */
-export function recoveredNumber(
+export function chooseRecoveryRevision(
   { revisions }: Pick<SavedCluster, "revisions">,
   minimum = 0,
 ): number {
   if (currentRevision(revisions) === undefined) return 0;
-  return Math.max(minimum, numberAbove(revisions.at(-1)!.number));
+  return Math.max(minimum, skipRevisionNumbers(revisions.at(-1)!.number));
 }
 
-export function numberAbove(last: number): number {
+export function skipRevisionNumbers(last: number): number {
   return Math.ceil(last / NUMBER_STEP + 0.5) * NUMBER_STEP;
 }
 
@@ -44,7 +44,7 @@ export interface Recovered {
  * Returns the state after the recovery. History and drains are kept, the files in force become a
  * new revision, and a running rollout is withdrawn.
  */
-export function recoveredState(state: SavedCluster, recovered: Recovered): SavedCluster {
+export function buildRecoveredState(state: SavedCluster, recovered: Recovered): SavedCluster {
   const { lost, snapshot, author, atMs } = recovered;
   const kept = state.servers.filter(
     ({ name }) => !lost.some((lostServer) => lostServer.name === name),

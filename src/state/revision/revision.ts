@@ -23,7 +23,7 @@ export interface Revision {
   readonly tree: FileDigest;
   /** Present if the revision is or was rolled out in stages. */
   readonly rollout?: Rollout;
-  /** See `restoredBy`. Only for followers, which do not get the earlier revisions. */
+  /** See `findRestoredRevision`. Only for followers, which do not get the earlier revisions. */
   readonly restores?: number;
   /** No server ran a release before 0.4.0 when it was made. */
   readonly isUpgraded?: true;
@@ -62,7 +62,7 @@ export const FILES_FOLDER = "cluster/files";
  */
 export const UPGRADED_FILE = `${FILES_FOLDER}/upgraded.part`;
 export const SHARED_FOLDER = "cluster/config";
-/** The stamp of the revision in SHARED_FOLDER; see `loadedText`. */
+/** The stamp of the revision in SHARED_FOLDER; see `formatRevisionStamp`. */
 export const SHARED_LOADED = "cluster/loaded";
 /** Exists while SHARED_FOLDER has files of two revisions. */
 export const SHARED_INCOMPLETE = "cluster/incomplete";
@@ -78,12 +78,12 @@ export const JOINED_FILE = "cluster.joined";
  * Formats a stamp: the number of a revision, that of the revision whose files it restores, and its
  * list of files.
  */
-export function loadedText(revision: number, tree: string, restores?: number): string {
+export function formatRevisionStamp(revision: number, tree: string, restores?: number): string {
   return `${revision}${restores === undefined ? "" : ` restores ${restores}`}\n${tree}`;
 }
 
 /** Parses the revision numbers in the first line of a stamp. */
-export function loadedNumbers(text: string): { revision: number; restores?: number } {
+export function parseStampNumbers(text: string): { revision: number; restores?: number } {
   const match = /^\d+ restores (\d+)\n/.exec(text);
   return { revision: Number.parseInt(text, 10), ...(match && { restores: Number(match[1]) }) };
 }
@@ -102,7 +102,7 @@ export function rollbackReason(revision: number, given = ""): string {
 }
 
 /** Returns the number of the first of these revisions that has had these files in force. */
-export function firstWithFiles(
+export function findFirstRevisionWithFiles(
   revisions: readonly (Pick<Revision, "number" | "tree"> & Parameters<typeof wasInForce>[0])[],
   tree: FileDigest,
 ): number | undefined {
@@ -113,14 +113,17 @@ export function firstWithFiles(
  * Returns the number of the earlier revision whose files `revision` restores, or 0 for a rollback
  * to one that is not in the list. Returns undefined for new files.
  */
-export function restoredBy(revisions: readonly Revision[], revision: Revision): number | undefined {
+export function findRestoredRevision(
+  revisions: readonly Revision[],
+  revision: Revision,
+): number | undefined {
   const earlier = revisions.filter(({ number }) => number < revision.number);
-  const restored = revision.restores ?? firstWithFiles(earlier, revision.tree);
+  const restored = revision.restores ?? findFirstRevisionWithFiles(earlier, revision.tree);
   return restored ?? (revision.reason.startsWith(ROLLBACK_REASON) ? 0 : undefined);
 }
 
 /** Parses the list of files in a stamp. It is empty if the stamp has none. */
-export function loadedTree(text: string): Tree {
+export function parseStampTree(text: string): Tree {
   return parseTree(text.slice(text.indexOf("\n") + 1)) ?? new Map();
 }
 
@@ -135,20 +138,20 @@ export function parseTree(text: string): Tree | null {
   const tree = new Map<string, FileDigest>();
   for (const line of text.split("\n").slice(0, -1)) {
     const match = /^([0-9a-f]{64}) (.+)$/.exec(line);
-    if (match === null || !isInside(match[2]!)) return null;
+    if (match === null || !isSafeRelativePath(match[2]!)) return null;
     tree.set(match[2]!, match[1]!);
   }
   return tree.has(SHARED_CONFIG_NAME) ? tree : null;
 }
 
-export function treeChanges(before: Tree, after: Tree): TreeChanges {
+export function diffTrees(before: Tree, after: Tree): TreeChanges {
   const changes = new Map<string, FileDigest | null>();
   for (const path of before.keys()) if (!after.has(path)) changes.set(path, null);
   for (const [path, digest] of after) if (before.get(path) !== digest) changes.set(path, digest);
   return changes;
 }
 
-export function changedTree(before: Tree, changes: TreeChanges): Tree {
+export function applyTreeChanges(before: Tree, changes: TreeChanges): Tree {
   const tree = new Map(before);
   for (const [path, digest] of changes) {
     if (digest === null) tree.delete(path);
@@ -158,7 +161,7 @@ export function changedTree(before: Tree, changes: TreeChanges): Tree {
 }
 
 /** Whether a relative path stays within its folder, on any server. */
-export function isInside(path: string): boolean {
+export function isSafeRelativePath(path: string): boolean {
   const parts = path.split("/");
   return !/[\x00-\x1f\x7f]/.test(path) && !parts.some((part) => ["", ".", ".."].includes(part));
 }

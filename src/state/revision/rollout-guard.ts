@@ -73,7 +73,7 @@ export interface GuardResult {
 const LATENCY_MIN_MS = 10;
 
 /** Evaluates the guards for which there are measurements. */
-export function judgeFigures(figures: StageFigures, limits: GuardLimits): readonly GuardResult[] {
+export function evaluateGuards(figures: StageFigures, limits: GuardLimits): readonly GuardResult[] {
   const results = [
     checkSuccess(figures, limits),
     checkLatency(figures, limits),

@@ -15,9 +15,9 @@
 import type { RolledOut } from "./changes.ts";
 import { nextStage, type Rollout } from "./rollout.ts";
 import {
+  evaluateGuards,
   type GuardName,
   type GuardResult,
-  judgeFigures,
   type StageFigures,
 } from "./rollout-guard.ts";
 
@@ -98,16 +98,16 @@ export function decideStage(
 
   const next = nextStage(rollout);
   const isSettled = watchedMs >= Math.min(SETTLE_MS, rollout.stageMs);
-  if (next === null || !isSettled || leftMs(number, rollout, servers) > 0) {
+  if (next === null || !isSettled || computeStageLeftMs(number, rollout, servers) > 0) {
     return { watch, move: null };
   }
 
-  const mayProceed = obstacles(number, rollout, servers).length === 0;
+  const mayProceed = listRolloutObstacles(number, rollout, servers).length === 0;
   return { watch, move: mayProceed ? { percent: next, reason: "" } : null };
 }
 
 /** Returns the time until the stage is over, by the server that has served it longest (P1). */
-export function leftMs(
+export function computeStageLeftMs(
   revision: number,
   { percent, stageMs }: Rollout,
   servers: readonly StageServer[],
@@ -119,7 +119,7 @@ export function leftMs(
 }
 
 /** Lists what the next stage waits for, in addition to the time (P2). */
-export function obstacles(
+export function listRolloutObstacles(
   revision: number,
   rollout: Rollout,
   servers: readonly StageServer[],
@@ -137,7 +137,7 @@ export function obstacles(
 }
 
 /** Describes the servers that still serve a withdrawn revision. */
-export function lateWithdrawals(
+export function listLateWithdrawals(
   revision: number,
   { percent }: Rollout,
   servers: readonly StageServer[],
@@ -149,15 +149,15 @@ export function lateWithdrawals(
   );
 }
 
-export function guardsOf(
+export function evaluateStageGuards(
   { figures }: StageStatus,
   { limits }: Pick<Rollout, "limits">,
 ): readonly GuardResult[] {
-  return figures === null ? [] : judgeFigures(figures, limits);
+  return figures === null ? [] : evaluateGuards(figures, limits);
 }
 
 function listFailingGuards(stage: StageStatus, rollout: Rollout): readonly GuardResult[] {
-  return guardsOf(stage, rollout).filter(({ holds }) => !holds);
+  return evaluateStageGuards(stage, rollout).filter(({ holds }) => !holds);
 }
 
 function failureText(name: string, guard: GuardName, text: string): string {

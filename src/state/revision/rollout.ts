@@ -72,17 +72,17 @@ export function nextStage({ stages, percent }: Pick<Rollout, "stages" | "percent
 }
 
 /** Returns the result that replaces a review of the files that could not be made. */
-export function unreviewed(why: string) {
+export function createFailedReview(why: string) {
   return { warnings: [`the effects of the files could not be checked: ${why}`], refusals: [] };
 }
 
 /** Explains that a change is refused because of a running rollout, and what to do. */
-export function busyText(revision: number, percent: number): string {
+export function describeBusyRollout(revision: number, percent: number): string {
   return `revision ${revision} is being rolled out, and ${percent} % of the clients have it. End that with \`azimuth rollout promote --to 100\` or \`azimuth rollout abort\`, and repeat the change`;
 }
 
 /** Describes the state of the last rollout, for a request that came too late. */
-export function placeText(revision: number, percent: number): string {
+export function describeRolloutState(revision: number, percent: number): string {
   if (percent === 0) return `revision ${revision} was withdrawn`;
   const clients = percent === 100 ? "all clients" : `${percent} % of the clients`;
   return `${clients} have revision ${revision} now`;
@@ -95,7 +95,7 @@ export const STAGES_WANTED =
   "stages are percentages in ascending order that begin below 100, such as 5,30,100";
 
 /** Returns an error message for an invalid list of stages, or "". */
-export function stagesTrouble(stages: readonly number[]): string {
+export function checkRolloutStages(stages: readonly number[]): string {
   const isAscending = stages.every((stage, i) => stage > (stages[i - 1] ?? 0));
   const isPercent = stages.every((stage) => Number.isInteger(stage) && stage <= 100);
   const isValid = stages.length > 0 && stages[0]! < 100 && isAscending && isPercent;

@@ -101,7 +101,7 @@ export const NO_REPORT: ServerReport = { digest: null, warnings: [] };
  * The state of a server's copy of the store, which has the changes made at run time
  * (src/state/store).
  */
-export interface StoreStanding {
+export interface StoreSyncStatus {
   readonly version: number;
   readonly digest: string;
   /** False while its store is not known to be that of the cluster. */
@@ -112,13 +112,13 @@ export interface StoreStanding {
  * How far a server agrees with the revisions and with the other servers. Earlier releases omit all
  * of it.
  */
-export interface Standing {
+export interface ServerSyncStatus {
   /** The revision that it does not serve, or serves only in part, for its `reasons`; 0 for none. */
   readonly refused?: number | undefined;
   readonly report?: ServerReport | undefined;
   /** What it serves differently from most of the others. */
   readonly differs?: readonly ComparedPart[] | undefined;
-  readonly store?: StoreStanding | undefined;
+  readonly store?: StoreSyncStatus | undefined;
 }
 
 export const FEW_COPIES =
@@ -128,7 +128,9 @@ export const FEW_COPIES =
  * Whether the store has changes, and at least half of the servers run a release without a store.
  * `servers` are all members of a Raft cluster, with undefined for an unreachable one.
  */
-export function hasFewCopies(servers: readonly (Pick<Standing, "store"> | undefined)[]): boolean {
+export function hasFewCopies(
+  servers: readonly (Pick<ServerSyncStatus, "store"> | undefined)[],
+): boolean {
   const withoutStore = servers.filter(
     (server) => server !== undefined && server.store === undefined,
   );
@@ -138,9 +140,9 @@ export function hasFewCopies(servers: readonly (Pick<Standing, "store"> | undefi
 
 /** Returns a function that lists the parts in which a server differs. */
 export function compareServers(
-  members: readonly Standing[],
-  followers: readonly Standing[],
-): (server: Standing) => readonly ComparedPart[] {
+  members: readonly ServerSyncStatus[],
+  followers: readonly ServerSyncStatus[],
+): (server: ServerSyncStatus) => readonly ComparedPart[] {
   // The members come last, so that their digests replace those of the followers (W3).
   const usual = new Map([...findUsualDigests(followers), ...findUsualDigests(members)]);
   return (server) =>
@@ -151,7 +153,7 @@ export function compareServers(
  * Lists a server's digests. Each has a key, and only digests with the same key are compared (W1,
  * W4).
  */
-function listDigests({ report, store }: Standing) {
+function listDigests({ report, store }: ServerSyncStatus) {
   const digests: { part: ComparedPart; key: string; digest: string }[] = [];
   const served = report?.digest ?? null;
   for (const part of served === null ? [] : servedParts) {
@@ -173,7 +175,7 @@ function listDigests({ report, store }: Standing) {
 /**
  * Finds the most frequent digest for each key. In a tie, the one that reached the count first wins.
  */
-function findUsualDigests(servers: readonly Standing[]): ReadonlyMap<string, string> {
+function findUsualDigests(servers: readonly ServerSyncStatus[]): ReadonlyMap<string, string> {
   const counts = new Map<string, number>();
   const usual = new Map<string, string>();
   for (const { key, digest } of servers.flatMap(listDigests)) {

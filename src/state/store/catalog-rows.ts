@@ -8,7 +8,7 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdatasFromText } from "../../dns/protocol/rdata-text.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
-import { labelsOf, zoneTest } from "../../steering/resource/name-pattern.ts";
+import { createZoneTest, nameToLabels } from "../../steering/resource/name-pattern.ts";
 import type { ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 import type { StoreReader } from "./reader.ts";
 import { nextCount, type Write } from "./transaction.ts";
@@ -35,12 +35,12 @@ export type CatalogState =
   | { readonly phase: "filling" | "complete" }
   | { readonly phase: "removed"; readonly serial: number };
 
-export function readStates(reader: StoreReader): ReadonlyMap<string, CatalogState> {
+export function readCatalogStates(reader: StoreReader): ReadonlyMap<string, CatalogState> {
   const rows = reader.list(CATALOGS_SCOPE);
   return new Map(rows.map(({ key, value }) => [key, JSON.parse(Buffer.from(value).toString())]));
 }
 
-export function putState(apex: string, state: CatalogState): Write {
+export function putCatalogState(apex: string, state: CatalogState): Write {
   const value = new TextEncoder().encode(JSON.stringify(state));
   return { kind: "put", scope: CATALOGS_SCOPE, key: apex, value };
 }
@@ -52,7 +52,7 @@ export function putState(apex: string, state: CatalogState): Write {
  */
 export function writesOfLaterSerial(reader: StoreReader, old: StoreReader, apex: string): Write[] {
   const readPhaseAndSerial = (store: StoreReader) => {
-    const state = readStates(store).get(apex);
+    const state = readCatalogStates(store).get(apex);
     const serial =
       state?.phase === "removed" ? state.serial : readZoneHead(store, zoneScope(apex)).serial;
     return state && { phase: state.phase, serial };
@@ -66,7 +66,7 @@ export function writesOfLaterSerial(reader: StoreReader, old: StoreReader, apex:
   return [
     isProduced
       ? putSerial(zoneScope(apex), nextCount(serial))
-      : putState(apex, { phase: "removed", serial }),
+      : putCatalogState(apex, { phase: "removed", serial }),
   ];
 }
 
@@ -103,8 +103,8 @@ export function memberId(zone: string): string {
  */
 function isMember({ zones, exceptZones }: ProducedCatalog, zone: Zone): boolean {
   if (zone.forward !== undefined || zone.transfer.catalog !== null) return false;
-  const labels = labelsOf(nameFromText(zone.apex)!);
-  return zoneTest(zones)(labels) && !zoneTest(exceptZones)(labels);
+  const labels = nameToLabels(nameFromText(zone.apex)!);
+  return createZoneTest(zones)(labels) && !createZoneTest(exceptZones)(labels);
 }
 
 /**
@@ -140,7 +140,7 @@ export function writesOfMember(
  * Reads one page of a catalog's member zones. `next` is the key after which the next page begins,
  * or null at the end.
  */
-export function readMembers(
+export function readCatalogMembers(
   reader: StoreReader,
   apex: string,
   page: { readonly after: string; readonly limit: number },

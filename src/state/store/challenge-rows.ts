@@ -57,13 +57,13 @@ type SavedRecord = z.infer<typeof recordShape>;
 export type Challenge = z.infer<typeof challengeShape>;
 
 /** The keys of all challenges of a zone begin with this. */
-export const zoneKeys = (zone: string): string => `${zone} `;
+export const challengeKeyPrefix = (zone: string): string => `${zone} `;
 
-export const keyOf = ({ zone, name, value }: Challenge): string =>
-  `${zoneKeys(zone)}${name} ${value}`;
+export const challengeRowKey = ({ zone, name, value }: Challenge): string =>
+  `${challengeKeyPrefix(zone)}${name} ${value}`;
 
 /** Returns why the zone can have no further challenge, or null if it can. */
-export function whyFull(
+export function checkChallengeLimit(
   challenges: readonly Pick<Challenge, "zone">[],
   zone: string,
 ): string | null {
@@ -76,11 +76,11 @@ export function whyFull(
 
 export function putChallenge(challenge: Challenge): Write {
   const value = new TextEncoder().encode(JSON.stringify(challenge));
-  return { kind: "put", scope: CHALLENGE_SCOPE, key: keyOf(challenge), value };
+  return { kind: "put", scope: CHALLENGE_SCOPE, key: challengeRowKey(challenge), value };
 }
 
 export function deleteChallenge(challenge: Challenge): Write {
-  return { kind: "put", scope: CHALLENGE_SCOPE, key: keyOf(challenge), value: null };
+  return { kind: "put", scope: CHALLENGE_SCOPE, key: challengeRowKey(challenge), value: null };
 }
 
 /** Returns null for a row that is not a valid challenge. */
@@ -92,13 +92,13 @@ export function decodeChallenge(value: Uint8Array): Challenge | null {
   }
 }
 
-export function challengeOf(place: ChallengePlace, value: string, until: string): Challenge {
+export function createChallenge(place: ChallengePlace, value: string, until: string): Challenge {
   const { zone, owner, beside } = place;
   return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(toSavedRecords) };
 }
 
 /** Returns the TXT record of a challenge, and its copies of wildcard records. */
-export function recordsOf({ name, value, beside }: Challenge): ResourceRecord[] {
+export function listChallengeRecords({ name, value, beside }: Challenge): ResourceRecord[] {
   const rdata = Uint8Array.from([value.length, ...Buffer.from(value, "latin1")]);
   const txtRecord = {
     owner: nameFromText(name)!,
@@ -111,12 +111,12 @@ export function recordsOf({ name, value, beside }: Challenge): ResourceRecord[] 
 }
 
 /** Returns a function that removes the records of running challenges from an RRset. */
-export function withoutChallenges(reader: StoreReader): (zone: string, rrset: RRset) => RRset {
+export function createChallengeFilter(reader: StoreReader): (zone: string, rrset: RRset) => RRset {
   const challenges = reader
     .list(CHALLENGE_SCOPE)
     .flatMap(({ value }) => decodeChallenge(value) ?? []);
   const records = challenges.flatMap((challenge) =>
-    recordsOf(challenge).map((record) => ({ ...record, zone: challenge.zone })),
+    listChallengeRecords(challenge).map((record) => ({ ...record, zone: challenge.zone })),
   );
   const byKey = Map.groupBy(records, (record) => `${record.zone} ${rrsetKey(record)}`);
 
@@ -134,14 +134,14 @@ export function withoutChallenges(reader: StoreReader): (zone: string, rrset: RR
  * Returns the deletions and the writes that end a challenge. A wildcard copy that one of the
  * `others` still needs is handed over to that challenge.
  */
-export function endingOf(
+export function planChallengeRemoval(
   challenge: Challenge,
   others: readonly Challenge[],
 ): { readonly records: readonly ResourceRecord[]; readonly writes: readonly Write[] } {
   const byHeir = Map.groupBy(challenge.beside, (record) =>
     others.find((other) => needsRecord(other, record)),
   );
-  const removed = recordsOf({ ...challenge, beside: byHeir.get(undefined) ?? [] });
+  const removed = listChallengeRecords({ ...challenge, beside: byHeir.get(undefined) ?? [] });
   const heirs = [...byHeir].flatMap(([heir, records]) =>
     heir === undefined ? [] : putChallenge({ ...heir, beside: [...heir.beside, ...records] }),
   );

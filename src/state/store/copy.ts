@@ -28,7 +28,7 @@ const PAGE_SIZE = 256 * 1024;
 const MERGED_ROWS_MAX = 20_000;
 
 /** Reads the next page of changed rows from the source store. */
-export function readPage(reader: StoreReader, after: Cursor): Page {
+export function readCopyPage(reader: StoreReader, after: Cursor): Page {
   return reader.consistently(() => {
     const candidates = reader.changes(after, PAGE_ROWS);
     let size = 0;
@@ -68,7 +68,7 @@ export async function copyStore(
   reader: Pick<StoreReader, "head">,
   writer: CopyTarget,
 ): Promise<LocalHead> {
-  return (await mergeChanges(source, reader.head(), writer)) ?? copyAll(source, writer);
+  return (await mergeChanges(source, reader.head(), writer)) ?? copyWholeStore(source, writer);
 }
 
 /**
@@ -96,7 +96,7 @@ async function mergeChanges(
  * Replaces all rows with those of the source, whatever the store has. The pages are requested in
  * order.
  */
-export async function copyAll(source: PageSource, writer: CopyTarget): Promise<LocalHead> {
+export async function copyWholeStore(source: PageSource, writer: CopyTarget): Promise<LocalHead> {
   const copy = await writer.beginCopy();
   for (let after: Cursor = 0; ; ) {
     const { head, next, rows } = await source(after);

@@ -52,7 +52,7 @@ export interface Connection {
 }
 
 /** Lists the backups of stores that were replaced by the store of a cluster. */
-export function replacedStores(stateFolder: string): string[] {
+export function listReplacedStores(stateFolder: string): string[] {
   try {
     return readdirSync(stateFolder).filter((name) => /^store\.replaced(\.\d+)?\.db$/.test(name));
   } catch {
@@ -122,7 +122,7 @@ export function checkpointStore(stateFolder: string): void {
 function createTables({ sql, exec }: Connection, resets: number): void {
   // Another process may have been faster.
   if (sql("PRAGMA user_version").get()!["user_version"] === FORMAT) return;
-  exec(`${rowsTable("rows", 0)};
+  exec(`${formatRowsTableSql("rows", 0)};
     CREATE TABLE head (version INTEGER, digest INTEGER, resets INTEGER, position INTEGER);
     INSERT INTO head VALUES (0, 0, ${resets}, 0);
     PRAGMA user_version = ${FORMAT}`);
@@ -132,7 +132,7 @@ function createTables({ sql, exec }: Connection, resets: number): void {
  * Returns the SQL that creates a table of rows. An index keeps its name when its table is renamed,
  * so the name includes the number of resets.
  */
-export function rowsTable(name: string, resets: number): string {
+export function formatRowsTableSql(name: string, resets: number): string {
   return `CREATE TABLE ${name} (
       scope TEXT NOT NULL, key TEXT NOT NULL, value BLOB, version INTEGER NOT NULL,
       hash INTEGER NOT NULL, PRIMARY KEY (scope, key)) WITHOUT ROWID;

@@ -191,7 +191,7 @@ export type StorePoint = string;
 
 export const versionAt = (point: StorePoint): number => Number.parseInt(point, 10);
 
-export function pointAt(reader: StoreReader, version: number): StorePoint {
+export function computeStorePoint(reader: StoreReader, version: number): StorePoint {
   const last = reader.newest(HISTORY_SCOPE, "").find((row) => row.version <= version);
   const value = last && reader.get(last)?.value;
   return value ? `${version}.${hash("sha256", value).slice(0, 8)}` : String(version);
@@ -201,7 +201,7 @@ export function pointAt(reader: StoreReader, version: number): StorePoint {
  * Whether the point belongs to this store. Also false if the history no longer reaches back to it.
  */
 export function isOwnPoint(reader: StoreReader, point: StorePoint): boolean {
-  return point.includes(".") && pointAt(reader, versionAt(point)) === point;
+  return point.includes(".") && computeStorePoint(reader, versionAt(point)) === point;
 }
 
 /**
@@ -231,7 +231,7 @@ const toBase64 = (octets: Uint8Array): string => Buffer.from(octets).toString("b
 const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"));
 
 /** Lists the RRsets that a difference replaces, in the form in which the history stores them. */
-export function formerSets({ removed, added }: ZoneDiff): FormerSet[] {
+export function listFormerSets({ removed, added }: ZoneDiff): FormerSet[] {
   const sets = new Map<string, FormerSet>();
   for (const set of added) {
     const key = rowKey(set);
@@ -244,14 +244,14 @@ export function formerSets({ removed, added }: ZoneDiff): FormerSet[] {
   return [...sets.values()];
 }
 
-export function rrsetOf([key, , ttl, ...rdatas]: FormerSet): RRset {
+export function rrsetFromFormerSet([key, , ttl, ...rdatas]: FormerSet): RRset {
   return { ...nameOfKey(key), ttl, rdatas: rdatas.map(fromBase64) };
 }
 
 /**
  * Returns the notes of a zone that `writes` are about to replace, with their old and new values.
  */
-export function formerNotes(
+export function collectFormerNotes(
   reader: StoreReader,
   apex: string,
   writes: readonly Write[],

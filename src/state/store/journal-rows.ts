@@ -38,7 +38,7 @@ export interface JournalRest {
   readonly owners: readonly OwnerChanges[];
 }
 
-export function markOf(octets: Uint8Array, size: number, steps: number): JournalMark {
+export function createJournalMark(octets: Uint8Array, size: number, steps: number): JournalMark {
   return { digest: hash("sha256", octets.subarray(0, size)), size, steps };
 }
 
@@ -51,10 +51,12 @@ export function putMark(apex: string, mark: JournalMark): Write {
 }
 
 /** Returns how many entries at the beginning of a journal have been imported. */
-export function stepsTaken(reader: StoreReader, apex: string, octets: Uint8Array): number {
+export function countImportedSteps(reader: StoreReader, apex: string, octets: Uint8Array): number {
   const marks = reader
     .list(MARK_SCOPE, `${apex} `)
     .map(({ value }): JournalMark => JSON.parse(Buffer.from(value).toString()));
-  const fitting = marks.filter(({ digest, size }) => markOf(octets, size, 0).digest === digest);
+  const fitting = marks.filter(
+    ({ digest, size }) => createJournalMark(octets, size, 0).digest === digest,
+  );
   return Math.max(0, ...fitting.map(({ steps }) => steps));
 }

@@ -12,10 +12,10 @@
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import {
-  foundOf,
   type LookupState,
   lookupKey,
-  sourceOfKey,
+  snapshotLookup,
+  sourceIdFromLookupKey,
 } from "../../steering/discovery/lookups.ts";
 import type { FindLookup, Found, Target } from "../../steering/discovery/types.ts";
 import type { StoreReader } from "./reader.ts";
@@ -81,7 +81,7 @@ export function createLookupBook(): LookupBook {
   const resultCache = new Map<StoredLookup, Found | null>();
 
   const getOrCreate = (key: string): StoredLookup => {
-    const source = sourceOfKey(key);
+    const source = sourceIdFromLookupKey(key);
     if (source !== null)
       keysBySource.set(source, (keysBySource.get(source) ?? new Set<string>()).add(key));
     if (!lookups.has(key)) lookups.set(key, emptyLookup());
@@ -91,7 +91,7 @@ export function createLookupBook(): LookupBook {
   const isUsable = (lookup?: StoredLookup): lookup is StoredLookup =>
     lookup?.state.isAnswered === true && !lookup.isForeign;
   const findLatestOfSource = (key: string): StoredLookup | null => {
-    const sourceLookups = [...(keysBySource.get(sourceOfKey(key)) ?? [])]
+    const sourceLookups = [...(keysBySource.get(sourceIdFromLookupKey(key)) ?? [])]
       .sort()
       .map((otherKey) => lookups.get(otherKey));
     return sourceLookups.filter(isUsable).sort((a, b) => b.writer.atMs - a.writer.atMs)[0] ?? null;
@@ -104,7 +104,8 @@ export function createLookupBook(): LookupBook {
   return {
     lookups,
     answered: findAnswered,
-    isOutdated: (key) => sourceOfKey(key) !== null && findAnswered(key) !== findLatestOfSource(key),
+    isOutdated: (key) =>
+      sourceIdFromLookupKey(key) !== null && findAnswered(key) !== findLatestOfSource(key),
     take(rows) {
       const changed = new Map<string, string[]>();
       for (const row of rows) {
@@ -121,13 +122,13 @@ export function createLookupBook(): LookupBook {
         resultCache.delete(entry);
         if (entry.writer !== NO_WRITER || entry.isForeign || entry.ids.size > 0) continue;
         lookups.delete(key);
-        keysBySource.get(sourceOfKey(key))?.delete(key);
+        keysBySource.get(sourceIdFromLookupKey(key))?.delete(key);
       }
       return changed;
     },
     find(lookup) {
       const entry = findAnswered(lookupKey(lookup));
-      if (entry !== null && !resultCache.has(entry)) resultCache.set(entry, foundOf(entry));
+      if (entry !== null && !resultCache.has(entry)) resultCache.set(entry, snapshotLookup(entry));
       return entry && resultCache.get(entry)!;
     },
   };
@@ -185,7 +186,7 @@ function putJson(key: string, value: unknown): Write {
   return { kind: "put", scope: LOOKUP_SCOPE, key, value: octets };
 }
 
-export function headWrite(key: string, state: LookupState, writer: Writer): Write {
+export function putLookupHead(key: string, state: LookupState, writer: Writer): Write {
   return putJson(key, { format: FORMAT, state, writer } satisfies Head);
 }
 
@@ -194,7 +195,7 @@ export function headWrite(key: string, state: LookupState, writer: Writer): Writ
  * no write are removed from `changed`. New targets are written first, so the stored list is never
  * shorter than both versions.
  */
-export function targetWrites(
+export function planTargetWrites(
   key: string,
   stored: Readonly<StoredLookup> = emptyLookup(),
   { targets, changed }: { targets: ReadonlyMap<string, Target>; changed: Set<string> },
@@ -228,6 +229,6 @@ export function targetWrites(
   ];
 }
 
-export function removalWrites(key: string): Write[] {
+export function writesOfRemovedLookup(key: string): Write[] {
   return [putJson(key, null), { kind: "clear", scope: LOOKUP_SCOPE, prefix: key + SLOT_MARK }];
 }

@@ -25,7 +25,7 @@ export interface Lag {
 }
 
 /** A change that has been stored. */
-export interface Made {
+export interface StoredChange {
   readonly version: number;
   /** The scopes that it has written. */
   readonly scopes: readonly string[];
@@ -40,7 +40,7 @@ export const NO_PROGRESS: Progress = { version: 0, lagging: [] };
 export const STEERING_WAIT_MS = 120_000;
 
 /** Returns how long a server gets to compile a change. */
-export const compileMsOf = ({ scopes }: Made): number =>
+export const compileMsOf = ({ scopes }: StoredChange): number =>
   scopes.includes(STEERING_SCOPE) ? STEERING_WAIT_MS : 30_000;
 
 /** The prefix of the scope in a lag of a single change. No scope of a row begins with it. */
@@ -61,7 +61,7 @@ export function failureOfOneChange(scope: string, version: number, reason: strin
 /**
  * Returns true if the change is served, false if it is not yet, or the reason why it will not be.
  */
-export function servingOf(progress: Progress, change: Made): boolean | string {
+export function checkChangeServed(progress: Progress, change: StoredChange): boolean | string {
   if (progress.version < change.version) return false;
   const lags = listLagsOfChange(progress, change);
   return lags.find(({ reason }) => reason !== undefined)?.reason ?? lags.length === 0;
@@ -81,13 +81,16 @@ export function servedUpTo({ version, lagging }: Progress): number {
  * Whether the server's disk is the only reason why the change fails. Such a server counts as
  * absent.
  */
-export function failsOfDisk(progress: Progress, change: Made): boolean {
+export function failsOnlyByDisk(progress: Progress, change: StoredChange): boolean {
   return listLagsOfChange(progress, change).every(
     ({ reason, isOfDisk }) => reason === undefined || isOfDisk,
   );
 }
 
-function listLagsOfChange({ lagging }: Progress, { version, scopes }: Made): readonly Lag[] {
+function listLagsOfChange(
+  { lagging }: Progress,
+  { version, scopes }: StoredChange,
+): readonly Lag[] {
   const singleChangeScopes = scopes.map((scope) => scopeOfOneChange(scope, version));
   return lagging.filter(
     ({ scope, since }) =>

@@ -67,7 +67,7 @@ export interface StoreReader {
 }
 
 /** Returns a string that is greater than every string that begins with `prefix`. */
-export const endOf = (prefix: string): string => `${prefix}\u{10ffff}`;
+export const prefixUpperBound = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 const COLUMNS = "SELECT scope, key, value, version FROM rows";
 const CHANGES = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
@@ -198,22 +198,31 @@ function createReader(
         text,
         scope,
         isLaterPage ? page.after : prefix,
-        endOf(prefix),
+        prefixUpperBound(prefix),
         page?.limit ?? -1,
       );
     },
     range: (scope, prefix) =>
-      select(`${COLUMNS} WHERE scope = ? AND key >= ? AND key < ?`, scope, prefix, endOf(prefix)),
+      select(
+        `${COLUMNS} WHERE scope = ? AND key >= ? AND key < ?`,
+        scope,
+        prefix,
+        prefixUpperBound(prefix),
+      ),
     keysBetween: (scope, prefix, after, upTo = Number.MAX_SAFE_INTEGER) =>
-      select<Key>(KEYS_BETWEEN, scope, prefix, endOf(prefix), after, upTo).map(({ key }) => key),
+      select<Key>(KEYS_BETWEEN, scope, prefix, prefixUpperBound(prefix), after, upTo).map(
+        ({ key }) => key,
+      ),
     hasDeleted: (scope, prefix, after, upTo = Number.MAX_SAFE_INTEGER) =>
-      select(DELETED, scope, prefix, endOf(prefix), after, upTo).length > 0,
+      select(DELETED, scope, prefix, prefixUpperBound(prefix), after, upTo).length > 0,
     latest: (limit) =>
       select("SELECT scope, key, version FROM rows ORDER BY version DESC LIMIT ?", limit),
-    newest: (scope, prefix) => select(NEWEST, scope, prefix, endOf(prefix)),
+    newest: (scope, prefix) => select(NEWEST, scope, prefix, prefixUpperBound(prefix)),
     changes(after, limit) {
       const { version, scope, key } =
-        typeof after === "number" ? { version: after, scope: endOf(""), key: "" } : after;
+        typeof after === "number"
+          ? { version: after, scope: prefixUpperBound(""), key: "" }
+          : after;
       return select(CHANGES, version, scope, key, limit);
     },
     ...createScopeQueries(select),
@@ -233,11 +242,11 @@ function createScopeQueries(
     JSON.parse(select<{ list: string }>(text, ...values)[0]?.list ?? "[]");
   return {
     scopes: (prefix) =>
-      select<{ scope: string }>(NEXT_SCOPES, { prefix, end: endOf(prefix) }).map(
+      select<{ scope: string }>(NEXT_SCOPES, { prefix, end: prefixUpperBound(prefix) }).map(
         ({ scope }) => scope,
       ),
     versions(prefix, [first, second]) {
-      const values = { prefix, end: endOf(prefix), first, second };
+      const values = { prefix, end: prefixUpperBound(prefix), first, second };
       const rows = select<Omit<Row, "key" | "value">>(VERSIONS, values);
       return new Map(rows.map(({ scope, version }) => [scope, version]));
     },

@@ -6,10 +6,10 @@
  */
 
 import {
-  keyOf,
   NO_OVERRIDES,
   type Override,
   type Overrides,
+  resourceKeyFromText,
   resourceKinds,
 } from "../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../steering/resource/overlay/row-map.ts";
@@ -22,7 +22,7 @@ export const STEERING_SCOPE = "steering";
 const COPY_PREFIX = "copy ";
 
 export function readOverrides(reader: StoreReader): Overrides {
-  return withRows(NO_OVERRIDES, steeringRows(reader));
+  return applySteeringRows(NO_OVERRIDES, readSteeringRows(reader));
 }
 
 /**
@@ -31,7 +31,7 @@ export function readOverrides(reader: StoreReader): Overrides {
  */
 const BATCH_ROWS = 4096;
 
-export function* steeringRows(reader: StoreReader): Generator<Row> {
+export function* readSteeringRows(reader: StoreReader): Generator<Row> {
   for (let after = ""; ; ) {
     const rows = reader.list(STEERING_SCOPE, "", { after, limit: BATCH_ROWS });
     yield* rows;
@@ -41,7 +41,10 @@ export function* steeringRows(reader: StoreReader): Generator<Row> {
 }
 
 /** Applies changed rows to the overrides. Rows that this release cannot read are left out. */
-export function withRows(before: Overrides, changed: Iterable<Omit<Row, "version">>): Overrides {
+export function applySteeringRows(
+  before: Overrides,
+  changed: Iterable<Omit<Row, "version">>,
+): Overrides {
   let rows = RowMap.from(before.rows);
   const batch = new Map<string, Override | undefined>();
   const parse = createParser();
@@ -51,7 +54,10 @@ export function withRows(before: Overrides, changed: Iterable<Omit<Row, "version
     const isCopy = key.startsWith(COPY_PREFIX);
     const resourceKey = isCopy ? key.slice(COPY_PREFIX.length) : key;
     const kinds: readonly string[] = isCopy ? writtenSections : resourceKinds;
-    const parsed = value === null || !kinds.includes(keyOf(resourceKey).kind) ? null : parse(value);
+    const parsed =
+      value === null || !kinds.includes(resourceKeyFromText(resourceKey).kind)
+        ? null
+        : parse(value);
 
     if (!isCopy)
       batch.set(resourceKey, isMapping(parsed) ? (parsed as unknown as Override) : undefined);
@@ -88,7 +94,7 @@ export type { Put };
  * Returns the writes that store `rows`, and make the copies equal to `copies`. Values that the
  * store already has are left out.
  */
-export function steeringWrites(
+export function planSteeringWrites(
   before: Overrides,
   rows: ReadonlyMap<string, Override | null>,
   copies: Overrides["copies"],

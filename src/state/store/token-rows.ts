@@ -54,7 +54,7 @@ export const isExpired = ({ expiresAt }: TokenRow): boolean =>
 export const hasName = (rows: TokenRows, name: string): boolean =>
   rows.values().some((row) => row.name === name && !isRevoked(row));
 
-export const revoked = (row: TokenRow): TokenRow => ({
+export const withRevocation = (row: TokenRow): TokenRow => ({
   revokedAt: new Date().toISOString(),
   ...row,
 });
@@ -63,7 +63,7 @@ export const revoked = (row: TokenRow): TokenRow => ({
  * Returns a transaction that writes these tokens. It counts as reading all tokens, so two servers
  * cannot give one name to two tokens.
  */
-export function tokenChange(
+export function createTokenTransaction(
   rows: Iterable<readonly [hash: string, row: TokenRow]>,
 ): Pick<Transaction, "reads" | "writes"> {
   const writes = Array.from(rows, ([key, row]): Put => {
@@ -77,9 +77,9 @@ export function tokenChange(
  * Returns the tokens of a joining server that its cluster lacks. A token whose name is taken in the
  * cluster is revoked.
  */
-export function joiningTokens(cluster: TokenRows, own: TokenRows): TokenRows {
+export function listJoiningTokens(cluster: TokenRows, own: TokenRows): TokenRows {
   const missing = [...own].filter(([hash]) => !cluster.has(hash));
   return new Map(
-    missing.map(([hash, row]) => [hash, hasName(cluster, row.name) ? revoked(row) : row]),
+    missing.map(([hash, row]) => [hash, hasName(cluster, row.name) ? withRevocation(row) : row]),
   );
 }

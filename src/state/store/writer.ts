@@ -9,8 +9,8 @@
  *   W3  Rows of another store are taken only if the result has the digest of that store.
  */
 import { hash as hashOnce } from "node:crypto";
-import { type Connection, type LocalHead, openForWriting, rowsTable } from "./database.ts";
-import { endOf } from "./reader.ts";
+import { type Connection, formatRowsTableSql, type LocalHead, openForWriting } from "./database.ts";
+import { prefixUpperBound } from "./reader.ts";
 import {
   decodeCounter,
   encodeCounter,
@@ -156,7 +156,7 @@ function hasConflict(connection: Connection, { version }: Head, transaction: Tra
 
   const isChanged = (range: Range): boolean => {
     const [from, to] =
-      "key" in range ? [range.key, range.key] : [range.prefix, endOf(range.prefix)];
+      "key" in range ? [range.key, range.key] : [range.prefix, prefixUpperBound(range.prefix)];
     const text = "SELECT 1 FROM rows WHERE scope = ? AND key BETWEEN ? AND ? AND +version > ?";
     return base < version && connection.sql(text).get(range.scope, from, to, base) !== undefined;
   };
@@ -203,7 +203,7 @@ function clearRows(
   version: number,
 ): number {
   const where = "WHERE scope = ? AND key BETWEEN ? AND ? AND value IS NOT NULL";
-  const range = [scope, prefix, endOf(prefix)];
+  const range = [scope, prefix, prefixUpperBound(prefix)];
 
   let newDigest = digest;
   let count = 0;
@@ -238,7 +238,7 @@ function beginCopy(
 ): Copy {
   let digest = 0;
   inTransaction(({ exec }, { resets }) =>
-    exec(`DROP TABLE IF EXISTS copy; ${rowsTable("copy", resets + 1)}`),
+    exec(`DROP TABLE IF EXISTS copy; ${formatRowsTableSql("copy", resets + 1)}`),
   );
   return {
     add(rows) {

@@ -12,13 +12,13 @@ import { existsSync, readFileSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { dirname, resolve } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
-import { createFetched } from "./fetched.ts";
-import { type AgentLog, createTroubles } from "./log.ts";
+import { createFetchedFile } from "./fetched.ts";
+import { type AgentLog, createTroubleReporter } from "./log.ts";
 import { type AgentOptions, parseOptions } from "./options.ts";
 import { type PushOptions, pushReport } from "./push.ts";
 import type { Report } from "./report.ts";
-import { createSampler, pauseAfter, type Sampler } from "./sampler.ts";
-import { createPages, type Door, openDoor } from "./server.ts";
+import { computeSamplePauseMs, createSampler, type Sampler } from "./sampler.ts";
+import { type AgentServer, createPages, openAgentServer } from "./server.ts";
 
 export interface Agent {
   readonly port: () => number;
@@ -32,11 +32,11 @@ interface State {
   readonly pages: RequestListener;
   readonly log: AgentLog;
   /** Logs when a part begins to fail (a reason) and when it recovers (null). */
-  readonly trouble: ReturnType<typeof createTroubles>;
+  readonly trouble: ReturnType<typeof createTroubleReporter>;
   options: AgentOptions;
   sampler: Sampler;
   /** The listening HTTP server. */
-  door: Door;
+  door: AgentServer;
   /** The token that requests must carry. "" if none is required; null refuses every request. */
   token: string | null;
   closed: boolean;
@@ -54,7 +54,7 @@ export function readOptions(configFile: string, text: string): AgentOptions {
 
 /** Rejects if the agent cannot start. `text` is the content of the file; "" gives the defaults. */
 export async function startAgent(configFile: string, text: string, log: AgentLog): Promise<Agent> {
-  const trouble = createTroubles(log);
+  const trouble = createTroubleReporter(log);
   const options = readOptions(configFile, text);
   const pages = createPages(
     () => buildReport(state),
@@ -69,7 +69,7 @@ export async function startAgent(configFile: string, text: string, log: AgentLog
     closed: false,
     timers: {},
     sampler: createSampler({ options, trouble }),
-    door: await openDoor(options, pages),
+    door: await openAgentServer(options, pages),
     token: options.tokenFile === "" ? "" : null,
   };
 
@@ -120,7 +120,7 @@ async function measure(state: State): Promise<void> {
   const isFirst = sampler.last() === null;
   await sampler.sample();
   const { user, system } = process.cpuUsage(cpuBefore);
-  const pauseMs = pauseAfter((user + system) / 1000, options.intervalMs);
+  const pauseMs = computeSamplePauseMs((user + system) / 1000, options.intervalMs);
 
   if (state.closed || sampler !== state.sampler) return;
   if (options.push !== null) void pushCurrentReport(state, options.push);
@@ -151,7 +151,7 @@ function startFetching(state: State): void {
 
   const isAgentConfig = fetch.file === "" || fetch.file === resolve(configFile);
   const file = isAgentConfig ? resolve(configFile) : fetch.file;
-  const fetched = createFetched({ ...fetch, file }, async (newText) => {
+  const fetched = createFetchedFile({ ...fetch, file }, async (newText) => {
     if (isAgentConfig) await applyOptions(state, readOptions(configFile, newText));
   });
 
@@ -187,13 +187,13 @@ function buildReport({ sampler, options }: State): Report | null {
 async function reopenServer(
   { options: old, door, pages }: State,
   next: AgentOptions,
-): Promise<Door> {
+): Promise<AgentServer> {
   const serializeServerOptions = (options: AgentOptions) =>
     JSON.stringify([options.listen, options.certificate, options.key, options.clientCa]);
   if (serializeServerOptions(old) === serializeServerOptions(next)) return door;
 
   if (JSON.stringify(old.listen) !== JSON.stringify(next.listen)) {
-    const opened = await openDoor(next, pages);
+    const opened = await openAgentServer(next, pages);
     await door.close();
     return opened;
   }
@@ -202,9 +202,9 @@ async function reopenServer(
   // fails.
   await door.close();
   try {
-    return await openDoor(next, pages);
+    return await openAgentServer(next, pages);
   } catch (error) {
-    await openDoor(old, pages).then((reopened) => Object.assign(door, reopened));
+    await openAgentServer(old, pages).then((reopened) => Object.assign(door, reopened));
     throw error;
   }
 }

@@ -35,7 +35,7 @@ const GROUP_KEYS: readonly string[] = ["number", "capacity"];
 const LINE = /^([A-Za-z][\w.-]*)\s*:(?:\s+(.*))?$/;
 
 /** Parses the text in each way that applies. The caller uses the first reading without an error. */
-export function readingsOf(written: string): readonly Reading[] {
+export function parseAgentReadings(written: string): readonly Reading[] {
   const text = written.replace(/^\uFEFF/, "");
   const lines = text.split(/\r?\n/);
   const isFlat = lines.every((line) => /^(?:[A-Za-z]|$)/.test(withoutComment(line)));

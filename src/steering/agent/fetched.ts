@@ -10,7 +10,7 @@
 import { chmodSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
 import type { FetchOptions } from "./options.ts";
-import { outputOf, readPage } from "./sources.ts";
+import { readPage, runShellCommand } from "./sources.ts";
 
 export interface Fetched {
   /**
@@ -21,7 +21,7 @@ export interface Fetched {
 }
 
 /** `accept` validates a new text. If it throws or rejects, the old file stays. */
-export function createFetched(
+export function createFetchedFile(
   options: FetchOptions & { readonly file: string },
   accept: (text: string) => Promise<void>,
 ): Fetched {
@@ -41,7 +41,7 @@ export function createFetched(
         if (text.trim() === "") throw new Error("the new file is empty");
         writeFileSync(tempFile, text, { mode: chooseFileMode(file) });
         chmodSync(tempFile, chooseFileMode(file));
-        if (check !== "") await outputOf(check, { FILE: tempFile }, COMMAND_TIMEOUT_MS);
+        if (check !== "") await runShellCommand(check, { FILE: tempFile }, COMMAND_TIMEOUT_MS);
         await accept(text);
         renameSync(tempFile, file);
       } catch (error) {
@@ -63,7 +63,7 @@ const COMMAND_TIMEOUT_MS = 30_000;
 /** Returns the reason of a failure instead of throwing it, because the file stays replaced (F3). */
 async function runHook(hook: string, file: string): Promise<string | null> {
   try {
-    if (hook !== "") await outputOf(hook, { FILE: file }, COMMAND_TIMEOUT_MS);
+    if (hook !== "") await runShellCommand(hook, { FILE: file }, COMMAND_TIMEOUT_MS);
     return null;
   } catch (error) {
     return reasonOf(error);

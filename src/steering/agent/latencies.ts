@@ -189,12 +189,12 @@ export function createReader(): LineReader {
 
     const plain = PLAIN_LINE.exec(line);
     if (plain !== null) {
-      recordTime(networkOf(plain[1]!), plain[2]);
+      recordTime(addressToClientNetwork(plain[1]!), plain[2]);
       return;
     }
 
     const pair = ADDRESS_PAIR.exec(line);
-    if (pair !== null) peer = networkOf(pair[1] ?? pair[2]!);
+    if (pair !== null) peer = addressToClientNetwork(pair[1] ?? pair[2]!);
     const ms = /\sminrtt:([\d.]+)/.exec(line) ?? /\srtt:([\d.]+)/.exec(line);
     if (ms === null) return;
     recordTime(peer, ms[1]);
@@ -237,7 +237,7 @@ const PLAIN_LINE = /^"?([\da-f]*[.:][\da-f.:]+)(?:\/\d+)?"?[\s,;]+([\d.]+)\s*$/i
 const ADDRESS_PAIR = /\S:\d+\s+(?:\[([\da-f.:]+)(?:%[^\s\]]*)?\]|([\d.]+)):\d+(?:\s|$)/i;
 
 /** The /24 or /48 of an address; null if it is none, or of a special kind. */
-export function networkOf(address: string): string | null {
+export function addressToClientNetwork(address: string): string | null {
   const [, a, b, c] = /^(?:::ffff:)?(\d+)\.(\d+)\.(\d+)\.\d+$/i.exec(address) ?? [];
   if (c !== undefined) return `${a}.${b}.${c}.0/24`;
 

@@ -21,7 +21,9 @@ export function writeLogText(text: string): void {
  * Returns a function that takes the current failure of a part, or null if it works. It logs only
  * changes, because a source that fails every few seconds would otherwise fill the disk.
  */
-export function createTroubles(log: AgentLog): (what: string, trouble: string | null) => void {
+export function createTroubleReporter(
+  log: AgentLog,
+): (what: string, trouble: string | null) => void {
   const activeTroubles = new Map<string, string>();
   return (part, trouble) => {
     if ((activeTroubles.get(part) ?? null) === trouble) return;

@@ -7,7 +7,7 @@
  *   O1  A text with an error gives no options, and every error is reported with its line.
  */
 import { parseSelector } from "../../base/common/prometheus.ts";
-import { type AgentFault, type Entry, readingsOf } from "./entries.ts";
+import { type AgentFault, type Entry, parseAgentReadings } from "./entries.ts";
 import type { PushOptions } from "./push.ts";
 
 export interface AgentRow {
@@ -177,7 +177,7 @@ export function parseOptions(
   text: string,
   resolve: (path: string) => string,
 ): AgentOptions | readonly AgentFault[] {
-  const results = readingsOf(text).map(({ entries, faults }) => {
+  const results = parseAgentReadings(text).map(({ entries, faults }) => {
     const allFaults = [...faults];
     return decodeOptions(indexEntries(entries, allFaults), resolve, allFaults);
   });

@@ -11,7 +11,7 @@ export interface CpuTimes {
 }
 
 /** Parses the first line of /proc/stat. Null if it is missing. */
-export function cpuTimes(stat: string): CpuTimes | null {
+export function parseCpuTimes(stat: string): CpuTimes | null {
   const fields = /^cpu +([\d ]+)/.exec(stat)?.[1]?.trim().split(/ +/).map(Number) ?? [];
   // The fields are user, nice, system, idle, iowait, irq, softirq, steal. Guest time is part of
   // `user`.
@@ -39,7 +39,7 @@ export function memoryShare(meminfo: string): number | null {
 }
 
 /** Octets that each interface has received and sent, from /proc/net/dev. */
-export function trafficByInterface(
+export function parseInterfaceTraffic(
   dev: string,
 ): ReadonlyMap<string, { readonly received: number; readonly sent: number }> {
   const rows = new Map<string, { readonly received: number; readonly sent: number }>();

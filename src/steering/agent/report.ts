@@ -31,7 +31,7 @@ export interface NetworkLatencies {
   readonly ms: Readonly<Record<string, number>>;
 }
 
-export function jsonReport(report: Report): string {
+export function reportToJson(report: Report): string {
   const { at, draining, load, capacity, latencies, latencyProblem } = report;
   return `${JSON.stringify({ at, draining, load, capacity, latencies, latencyProblem })}\n`;
 }
@@ -47,7 +47,7 @@ export const agentMetrics = {
 } as const;
 
 /** The samples have no timestamps: Prometheus uses the time of its request. */
-export function metricsReport({ draining, load, capacity }: Report): string {
+export function reportToMetrics({ draining, load, capacity }: Report): string {
   const formatSamples = (samples: Readonly<Record<string, number>>): readonly string[] =>
     Object.entries(samples).map(([key, value]) => `{name="${key}"} ${value}`);
   const formatFamily = (name: keyof typeof agentMetrics, samples: readonly string[]): string => {

@@ -15,9 +15,9 @@ import {
   type CpuTimes,
   countConnections,
   cpuShare,
-  cpuTimes,
   memoryShare,
-  trafficByInterface,
+  parseCpuTimes,
+  parseInterfaceTraffic,
 } from "./proc.ts";
 import type { Report } from "./report.ts";
 import { readSource } from "./sources.ts";
@@ -90,7 +90,7 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
     async sample() {
       const { requests, numbers, capacities } = options;
       const names = chooseInterfaces(options.interfaces, read("/proc/net/dev"), root);
-      const present = trafficByInterface(read("/proc/net/dev"));
+      const present = parseInterfaceTraffic(read("/proc/net/dev"));
       const absent = options.interfaces.filter((name) => !present.has(name));
       trouble(
         "interfaces",
@@ -100,7 +100,7 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
       const speed = capacities.has("bandwidth") ? null : sumLinkSpeeds(names, root, trouble);
       const counters: Counters = {
         atMs: performance.now(),
-        cpu: cpuTimes(read("/proc/stat")),
+        cpu: parseCpuTimes(read("/proc/stat")),
         traffic: sumTraffic(names, read("/proc/net/dev")),
         requests: requests === null ? null : await readValue("requests", requests),
       };
@@ -114,7 +114,7 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
       last = {
         at: Date.now(),
         load: keepMeasured({
-          ...ratesOf(previousCounters ?? counters, counters),
+          ...computeCounterRates(previousCounters ?? counters, counters),
           memory: memoryShare(read("/proc/meminfo")),
           connections: readConnectionCount(new Set(options.ports), root),
           ...customLoads,
@@ -131,11 +131,11 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
  * Returns the pause after a measurement that used `usedMs` of processor time: at least 100 times
  * that (S1).
  */
-export function pauseAfter(usedMs: number, intervalMs: number): number {
+export function computeSamplePauseMs(usedMs: number, intervalMs: number): number {
   return Math.max(intervalMs, 100 * usedMs);
 }
 
-export function ratesOf(
+export function computeCounterRates(
   earlier: Counters,
   later: Counters,
 ): Readonly<Record<string, number | null>> {
@@ -183,13 +183,13 @@ function chooseInterfaces(
   root: string,
 ): readonly string[] {
   if (configured.length > 0) return configured;
-  const all = [...trafficByInterface(dev).keys()].filter((name) => name !== "lo");
+  const all = [...parseInterfaceTraffic(dev).keys()].filter((name) => name !== "lo");
   const physical = all.filter((name) => existsSync(`${root}/sys/class/net/${name}/device`));
   return physical.length > 0 ? physical : all;
 }
 
 function sumTraffic(names: readonly string[], dev: string): Counters["traffic"] {
-  const rows = trafficByInterface(dev);
+  const rows = parseInterfaceTraffic(dev);
   const counters = names.flatMap((name) => rows.get(name) ?? []);
   if (counters.length === 0) return null;
   const sum = (key: "received" | "sent") =>

@@ -15,7 +15,7 @@ import type { Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { explainListenFailure } from "../../base/common/reason.ts";
 import type { AgentOptions } from "./options.ts";
-import { jsonReport, metricsReport, type Report } from "./report.ts";
+import { type Report, reportToJson, reportToMetrics } from "./report.ts";
 
 /**
  * These modules are loaded without `import`, which would evaluate every export. One export loads a
@@ -29,10 +29,10 @@ const IDLE_MS = 75_000;
 const CONNECTIONS_MAX = 256;
 const REQUEST_MS = 10_000;
 
-export type DoorOptions = Pick<AgentOptions, "listen" | "certificate" | "key" | "clientCa">;
+export type AgentServerOptions = Pick<AgentOptions, "listen" | "certificate" | "key" | "clientCa">;
 
 /** A listening server. */
-export interface Door {
+export interface AgentServer {
   readonly port: number;
   /**
    * Loads the certificate files if they have changed. If they are unusable, it throws and keeps the
@@ -65,9 +65,9 @@ export function createPages(
     } else if (lastReport === null) {
       send(response, 503, "text/plain", "nothing is measured yet\n");
     } else if (path === "/load") {
-      send(response, 200, "application/json", jsonReport(lastReport));
+      send(response, 200, "application/json", reportToJson(lastReport));
     } else {
-      send(response, 200, "text/plain; version=0.0.4", metricsReport(lastReport));
+      send(response, 200, "text/plain; version=0.0.4", reportToMetrics(lastReport));
     }
   };
 }
@@ -98,7 +98,10 @@ function send(
 }
 
 /** Listens; rejects if it cannot. */
-export async function openDoor(options: DoorOptions, pages: RequestListener): Promise<Door> {
+export async function openAgentServer(
+  options: AgentServerOptions,
+  pages: RequestListener,
+): Promise<AgentServer> {
   const { listen, certificate } = options;
   const limits = { requestTimeout: REQUEST_MS, headersTimeout: REQUEST_MS };
   const server: Server | TlsServer =
@@ -133,14 +136,14 @@ export async function openDoor(options: DoorOptions, pages: RequestListener): Pr
   };
 }
 
-function readTlsOptions({ certificate, key, clientCa }: DoorOptions) {
+function readTlsOptions({ certificate, key, clientCa }: AgentServerOptions) {
   const pair = { cert: readFileSync(certificate), key: readFileSync(key) };
   if (clientCa === "") return pair;
   return { ...pair, ca: readFileSync(clientCa), requestCert: true, rejectUnauthorized: true };
 }
 
 /** Returns a text that changes when one of the certificate files is modified. */
-function readFileStamp({ certificate, key, clientCa }: DoorOptions): string {
+function readFileStamp({ certificate, key, clientCa }: AgentServerOptions): string {
   const files = [certificate, key, clientCa].filter((file) => file !== "");
   return files.map((file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0).join();
 }

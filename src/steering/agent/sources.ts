@@ -25,7 +25,7 @@ export async function readSource(source: Source): Promise<number | Error> {
       case "file":
         return parseNumber(readStart(source.file));
       case "command":
-        return parseNumber(await outputOf(source.command));
+        return parseNumber(await runShellCommand(source.command));
       case "metric":
         return extractMetric(await readPage(source.url), source.metric);
     }
@@ -60,7 +60,7 @@ function readStart(file: string): string {
 }
 
 /** Runs a shell command and returns its output. Rejects if it fails or takes too long. */
-export async function outputOf(
+export async function runShellCommand(
   command: string,
   extraEnv: Readonly<Record<string, string>> = {},
   timeoutMs = SOURCE_TIMEOUT_MS,

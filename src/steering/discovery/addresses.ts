@@ -41,7 +41,7 @@ const NONE: readonly string[] = [];
 const parsedAllowLists = new WeakMap<readonly string[], readonly Prefix[]>();
 
 /** Returns why an address is refused, such as "private". Null if it may be used. */
-export function addressRefusal(address: string, allowed: Allowed = NONE): string | null {
+export function findAddressRefusal(address: string, allowed: Allowed = NONE): string | null {
   const octets = addressFromText(address);
   if (octets === null) return "invalid";
 
@@ -69,7 +69,7 @@ export function findOwnKind(address: string, own: ReadonlySet<string>): string |
   const octets = addressFromText(address);
   if (octets === null) return null;
 
-  const kind = addressRefusal(address);
+  const kind = findAddressRefusal(address);
   if (kind !== null && OWN_KINDS.includes(kind)) return kind;
   const isOwn = [octets, unwrapAddress(octets)].some((form) => own.has(addressText(form)));
   return isOwn ? "an address of this server" : null;
@@ -104,7 +104,7 @@ function filterTarget(target: Target, allowed: Allowed): FilteredTarget {
   const refused: string[] = [];
   for (const family of ["v4", "v6"] as const) {
     const address = target[family];
-    const kind = address === undefined ? null : addressRefusal(address, allowed);
+    const kind = address === undefined ? null : findAddressRefusal(address, allowed);
     if (kind === null) continue;
     refused.push(`${address} is ${kind}`);
     delete stripped[family];
@@ -125,7 +125,7 @@ const filteredResults = new WeakMap<Found, WeakMap<readonly string[], Filtered>>
 /**
  * Removes the refused addresses from a lookup's result. The same arguments give the same object.
  */
-export function allowedPart(found: Found, allowed: Allowed = NONE): Filtered {
+export function removeRefusedAddresses(found: Found, allowed: Allowed = NONE): Filtered {
   const byAllowList = filteredResults.get(found) ?? new WeakMap<readonly string[], Filtered>();
   const cached = byAllowList.get(allowed);
   if (cached !== undefined) return cached;
@@ -150,12 +150,12 @@ export function allowedPart(found: Found, allowed: Allowed = NONE): Filtered {
 }
 
 /** Wraps `find`, so that its results contain only allowed addresses. */
-export function onlyAllowed(
+export function withAddressFilter(
   find: FindLookup,
   allowed: Allowed,
 ): (...lookup: Parameters<FindLookup>) => Filtered | null {
   return (lookup) => {
     const found = find(lookup);
-    return found && allowedPart(found, allowed);
+    return found && removeRefusedAddresses(found, allowed);
   };
 }

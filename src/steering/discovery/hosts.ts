@@ -12,7 +12,7 @@
  * has no members.
  */
 import { hashText, mixHash } from "../../base/common/hash.ts";
-import { probeChoiceOf } from "../../base/common/probe.ts";
+import { resolveProbeChoice } from "../../base/common/probe.ts";
 import { RAMP_STEPS } from "../../base/layout/limits.ts";
 import type { Endpoint, Pool } from "../resource/types.ts";
 import type { FindLookup, Found } from "./types.ts";
@@ -66,7 +66,9 @@ function findNameToResolve(endpoint: Endpoint, pool: Pool, isSent: IsSent): stri
   if (v4 !== null || v6 !== null) return null;
   return (
     host ??
-    (probeChoiceOf(pool, endpoint).probes.some(isSent) && probeAddress === null ? target : null)
+    (resolveProbeChoice(pool, endpoint).probes.some(isSent) && probeAddress === null
+      ? target
+      : null)
   );
 }
 

@@ -17,13 +17,13 @@ export function lookupKey(lookup: Lookup): string {
 }
 
 /** The id of the source in a key; null for a host name. */
-export function sourceOfKey(key: string): string | null {
+export function sourceIdFromLookupKey(key: string): string | null {
   return key.startsWith(SOURCE) ? key.split(" ")[1]! : null;
 }
 
 /** Formats a key for display: `source eu`, `lb.example.` or `lb.example. 192.0.2.0/24`. */
-export function lookupText(key: string): string {
-  const source = sourceOfKey(key);
+export function lookupKeyToText(key: string): string {
+  const source = sourceIdFromLookupKey(key);
   return source === null ? key.replace(/^host | steady$/g, "") : SOURCE + source;
 }
 
@@ -63,7 +63,7 @@ export interface Known {
 }
 
 /** Takes a snapshot that later changes do not affect. Null if the lookup has no answer yet. */
-export function foundOf({ state, targets }: Known): Found | null {
+export function snapshotLookup({ state, targets }: Known): Found | null {
   if (!state.isAnswered) return null;
   const failing = state.failure && { failingSinceMs: state.failure.sinceMs };
   return { ...state.facts, ...failing, targets: new Map(targets) };

@@ -6,7 +6,7 @@
 import { hashText, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
 import { plainId } from "../../base/common/staged-id.ts";
 import { WEIGHT_MAX } from "../../base/layout/limits.ts";
-import { resourceOf } from "../resource/changes.ts";
+import { findResource } from "../resource/changes.ts";
 import type { Endpoint, Pop } from "../resource/types.ts";
 import type { DiscoverySource } from "../resource/types-sources.ts";
 import { hasEndpoint, phaseOf } from "./phases.ts";
@@ -28,7 +28,7 @@ const SHOWN_SIZE_MAX = 64;
  * Builds an id such as `eu:cache-7`; no configured id has a colon. If the target's id has to be
  * shortened or escaped, a hash of the original is appended.
  */
-export function memberId(source: string, target: string): string {
+export function buildMemberId(source: string, target: string): string {
   const safe = target.replace(/[^\w.:-]/g, "_").slice(0, ID_SIZE_MAX);
   if (safe === target) return `${plainId(source)}:${target}`;
   const hash = mixHash(hashText(NAME_HASH_ROOT, target)) >>> 0;
@@ -39,19 +39,26 @@ export function memberId(source: string, target: string): string {
  * Names the endpoint by the source's `identity`: its address or a label. Without that, by the
  * target's id.
  */
-export function endpointIdOf({ id, identity }: DiscoverySource, target: Target): string {
+export function buildDiscoveredEndpointId(
+  { id, identity }: DiscoverySource,
+  target: Target,
+): string {
   const { v4, v6, host, labels = {} } = target;
   const identityValue =
     identity === "address"
       ? (v4 ?? v6 ?? host?.slice(0, -1))
       : identity && readOwnProperty(labels, identity);
-  return memberId(id, identityValue || target.id);
+  return buildMemberId(id, identityValue || target.id);
 }
 
 const memberCache = new WeakMap<DiscoverySource, WeakMap<Target, Endpoint | string>>();
 
 /** Builds the endpoints of a source's list. An unchanged target gives the same object. */
-export function membersOf(source: DiscoverySource, found: Found, pops: readonly Pop[]): Members {
+export function buildSourceMembers(
+  source: DiscoverySource,
+  found: Found,
+  pops: readonly Pop[],
+): Members {
   const cache = memberCache.get(source) ?? new WeakMap<Target, Endpoint | string>();
   memberCache.set(source, cache);
 
@@ -67,7 +74,8 @@ export function membersOf(source: DiscoverySource, found: Found, pops: readonly 
 
     let member = cache.get(target);
     if (member === undefined) cache.set(target, (member = buildMember(source, target)));
-    if (typeof member === "string") leftOut.push(`${memberId(source.id, target.id)}: ${member}`);
+    if (typeof member === "string")
+      leftOut.push(`${buildMemberId(source.id, target.id)}: ${member}`);
     else if (popIds.has(member.pop)) endpoints.push(member);
     else leftOut.push(`${member.id}: there is no POP ${quoteLabel(member.pop)}`);
   }
@@ -77,7 +85,7 @@ export function membersOf(source: DiscoverySource, found: Found, pops: readonly 
 
 export function hasMember(source: DiscoverySource, target: Target, pops: readonly Pop[]): boolean {
   const member = buildMember(source, target);
-  return typeof member !== "string" && resourceOf(pops, member.pop) !== undefined;
+  return typeof member !== "string" && findResource(pops, member.pop) !== undefined;
 }
 
 /** Returns the endpoint, or the reason why the target's labels give none. */
@@ -103,7 +111,7 @@ function buildMember(source: DiscoverySource, target: Target): Endpoint | string
 
   const phase = phaseOf(target);
   return {
-    id: endpointIdOf(source, target),
+    id: buildDiscoveredEndpointId(source, target),
     pop,
     v4: target.v4 ?? null,
     v6: target.v6 ?? null,
@@ -131,10 +139,10 @@ function parseLabelNumber(text: string | undefined, fallback: number): number {
   return /^\d+(\.\d+)?(e\+?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
 }
 
-const quoteLabel = (text: string): string => JSON.stringify(printable(text, SHOWN_SIZE_MAX));
+const quoteLabel = (text: string): string => JSON.stringify(toPrintableText(text, SHOWN_SIZE_MAX));
 
 /** Shortens text from outside and replaces all but printable ASCII, for a log or a terminal. */
-export function printable(text: string, sizeMax: number): string {
+export function toPrintableText(text: string, sizeMax: number): string {
   const cut = text.length > sizeMax ? `${text.slice(0, sizeMax - 3)}...` : text;
   return cut.replace(/[^ -~]/g, "?");
 }

@@ -40,7 +40,7 @@ export function isInService(target: Target): boolean {
  * A source reports any target that is not ready as `starting`. If it was in service before, at the
  * same address or host, it is marked as `failing`.
  */
-export function withHistory(target: Target, before: Target | undefined): Target {
+export function markFailingIfRelapsed(target: Target, before: Target | undefined): Target {
   if (target.phase !== "starting" || before === undefined || !isInService(before)) return target;
   const hasSameAddress = (["v4", "v6", "host"] as const).some(
     (key) => target[key] && target[key] === before[key],

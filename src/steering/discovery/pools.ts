@@ -13,13 +13,13 @@
 
 import { isOutside } from "../../base/common/probe.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { reachOf } from "../resource/chain.ts";
-import { resourceOf } from "../resource/changes.ts";
-import { byCode } from "../resource/decode/decode-rows.ts";
+import { collectPolicyReach } from "../resource/chain.ts";
+import { findResource } from "../resource/changes.ts";
+import { compareByCodeUnits } from "../resource/decode/decode-rows.ts";
 import type { DesiredState, Endpoint, Policy, Pool } from "../resource/types.ts";
-import { onlyAllowed } from "./addresses.ts";
+import { withAddressFilter } from "./addresses.ts";
 import { expandHosts } from "./hosts.ts";
-import { membersOf } from "./members.ts";
+import { buildSourceMembers } from "./members.ts";
 import type { FindLookup, Found, Lookup } from "./types.ts";
 
 type ExpansionSettings = Pick<DesiredState, "pops" | "probes" | "sources" | "allowAddresses">;
@@ -43,7 +43,9 @@ export function expandPools<S extends DesiredState>(state: S, find: FindLookup):
   expandedLists.set(state.pools, pools);
   const cached = expandedStates.get(state);
   const result =
-    cached?.pools === pools ? cached : { ...state, pools, policies: markPending(state, pools) };
+    cached?.pools === pools
+      ? cached
+      : { ...state, pools, policies: markPendingPolicies(state, pools) };
   expandedStates.set(state, result);
   return result as S;
 }
@@ -55,13 +57,16 @@ const keptLists = new WeakMap<readonly Pool[], readonly Pool[]>();
  * A pool whose only sources are new and have not answered yet keeps the addresses that it had in
  * `before`. Otherwise a typo in a source would cause an outage.
  */
-export function keepUnanswered(state: DesiredState, before: readonly Pool[]): DesiredState {
+export function keepPoolsOfUnansweredSources(
+  state: DesiredState,
+  before: readonly Pool[],
+): DesiredState {
   const pools = state.pools.map((pool) => {
     if (!pool.isPending || pool.discover === undefined || pool.endpoints.length > 0) return pool;
     if (!keptPools.has(pool)) {
-      const old = resourceOf(before, pool.id)?.endpoints ?? [];
+      const old = findResource(before, pool.id)?.endpoints ?? [];
       const endpoints = old.filter(
-        ({ pop, target }) => target === null && resourceOf(state.pops, pop),
+        ({ pop, target }) => target === null && findResource(state.pops, pop),
       );
       keptPools.set(pool, endpoints.length === 0 ? pool : { ...pool, endpoints, isKept: true });
     }
@@ -76,13 +81,17 @@ export function keepUnanswered(state: DesiredState, before: readonly Pool[]): De
 const pendingPolicies = new WeakMap<Policy, Policy>();
 
 /** Marks each policy that uses a pool which still waits for the first answer of a lookup. */
-export function markPending({ policies }: DesiredState, pools: readonly Pool[]): readonly Policy[] {
+export function markPendingPolicies(
+  { policies }: DesiredState,
+  pools: readonly Pool[],
+): readonly Policy[] {
   const pending = new Set(pools.filter(({ isPending }) => isPending).map(({ id }) => id));
   if (pending.size === 0) return policies;
 
   const policiesById = new Map(policies.map((policy) => [policy.id, policy]));
   return policies.map((policy) => {
-    if (![...reachOf(policy, policiesById).pools].some((id) => pending.has(id))) return policy;
+    if (![...collectPolicyReach(policy, policiesById).pools].some((id) => pending.has(id)))
+      return policy;
     if (!pendingPolicies.has(policy)) pendingPolicies.set(policy, { ...policy, isPending: true });
     return pendingPolicies.get(policy)!;
   });
@@ -104,8 +113,8 @@ function expandPool(pool: Pool, settings: ExpansionSettings, find: FindLookup): 
     asked.push([lookup, find(lookup)]);
     return asked.at(-1)![1];
   };
-  const findAllowed = onlyAllowed(findAndRecord, pool.allowAddresses ?? allowAddresses);
-  const isSent = (id: string): boolean => !isOutside(resourceOf(probes, id)?.kind ?? "tcp");
+  const findAllowed = withAddressFilter(findAndRecord, pool.allowAddresses ?? allowAddresses);
+  const isSent = (id: string): boolean => !isOutside(findResource(probes, id)?.kind ?? "tcp");
   const expanded = expandHosts(withDiscovered(pool, settings, findAllowed), findAllowed, isSent);
   if (asked.length === 0) return expanded;
 
@@ -126,9 +135,9 @@ function withDiscovered(
 ): Pool {
   if (pool.discover === undefined) return pool;
   const members = pool.discover.flatMap((id) => {
-    const source = resourceOf(sources, id);
+    const source = findResource(sources, id);
     const found = source && find(source.lookup);
-    return source && found ? membersOf(source, found, pops).endpoints : [];
+    return source && found ? buildSourceMembers(source, found, pops).endpoints : [];
   });
   const withRecords = (member: Endpoint): Endpoint => {
     const records = pool.popRecords?.find(({ pop }) => pop === member.pop)?.records;
@@ -136,7 +145,7 @@ function withDiscovered(
   };
   const added = withoutRepeats(
     pool.endpoints,
-    members.sort((a, b) => byId(a, b) || byCode(addressSortKey(a), addressSortKey(b))),
+    members.sort((a, b) => byId(a, b) || compareByCodeUnits(addressSortKey(a), addressSortKey(b))),
   ).map(withRecords);
   return { ...pool, endpoints: [...pool.endpoints, ...added].sort(byId) };
 }
@@ -178,4 +187,4 @@ function reuseEqualEndpoints(
 const addressSortKey = ({ v4, v6, host, probePort }: Endpoint): string =>
   `${v4} ${v6} ${host} ${probePort}`;
 
-const byId = (a: Endpoint, b: Endpoint): number => byCode(a.id, b.id);
+const byId = (a: Endpoint, b: Endpoint): number => compareByCodeUnits(a.id, b.id);

@@ -21,7 +21,7 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import type { DiscoverySource } from "../resource/types-sources.ts";
 import type { Known, LookupState } from "./lookups.ts";
-import { isInService, withHistory } from "./phases.ts";
+import { isInService, markFailingIfRelapsed } from "./phases.ts";
 import type { LookupFacts, Target } from "./types.ts";
 
 /** The changes that a source has seen since its last report. */
@@ -97,7 +97,7 @@ export function createWatch(known: Known | null): Watch {
  * Applies a source's report, and starts, updates or ends the hold. With a null `guard` nothing is
  * held.
  */
-export function takeReport(
+export function applySourceReport(
   watch: Watch,
   report: SourceReport,
   guard: Guard | null,
@@ -145,7 +145,7 @@ function takeListedTargets(watch: Watch, report: SourceReport, nowMs: number): n
   for (const reported of report.put) {
     const { id } = reported;
     const old = targets.get(id);
-    const target = { ...withHistory(reported, old), sinceMs: old?.sinceMs ?? nowMs };
+    const target = { ...markFailingIfRelapsed(reported, old), sinceMs: old?.sinceMs ?? nowMs };
     const wasUsed = isCounted(watch, id);
     if (wasUsed && !isInService(target)) leavingCount += 1;
     if (wasUsed && isInService(target) && !isCountable(watch, target)) held.set(id, target);

@@ -23,36 +23,36 @@ import { hasError } from "../../base/common/faults.ts";
 import { nameProviderRegion } from "../../base/common/provider-region.ts";
 import { isRecordRegion, namePlacedRegion } from "../../base/common/record-network.ts";
 import { bad, good, type Result } from "../../base/common/result.ts";
-import { findLack, findLacks } from "./fields.ts";
-import { type Geofeed, pathInMap } from "./geofeed.ts";
+import { reportMissingFields, reportMissingLocationFields } from "./fields.ts";
+import { findFeedPlacePath, type Geofeed } from "./geofeed.ts";
 import { type GeoLayer, geoLayers, leafValue, REGION_COUNT_MAX } from "./layers.ts";
 import {
   type Cover,
   combineSteps,
-  coverOf,
+  coverFromSteps,
   NONE,
-  overlay,
+  overlaySteps,
   type Steps,
-  stepsOf,
-  sweep,
+  stepsFromNetworks,
+  sweepSteps,
 } from "./partition.ts";
 import { type Placement, placeRules } from "./places.ts";
 import { type Prefix, parsePrefix } from "./prefix.ts";
 import { privatePrefixes } from "./private.ts";
 import { chooseProviders } from "./providers.ts";
 import {
-  aliasesOf,
+  buildPathAliases,
+  computeMeanCoordinates,
   layerOfPath,
   type Means,
-  meansOf,
-  pathAt,
   pathOfRecord,
   pointOfPath,
+  truncatePath,
 } from "./regions.ts";
 import { placeResolvers, type ResolverList } from "./resolvers.ts";
 import {
+  addMapFault,
   type Findings,
-  find,
   type PrefixValue,
   readAsnRules,
   readNetworkRules,
@@ -128,7 +128,10 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const nets = readNetworkRules(map.networks, netValues, findings);
   const asnSlots = findAsnSlots(input, byAsn, findings);
   const resolvers = addResolverSlots(input, slots);
-  const [means, aliases] = [meansOf(geo), aliasesOf(geo, map.granularity, input.stateCodes)];
+  const [means, aliases] = [
+    computeMeanCoordinates(geo),
+    buildPathAliases(geo, map.granularity, input.stateCodes),
+  ];
   const lists = { feeds: addFeedSlots(input, means, aliases, slots), resolvers, nets };
 
   const v4 = foldFamily(input, 4, geoSlots, asnSlots, lists);
@@ -143,14 +146,14 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const names = listUsedNames(slots, [stepsV4, stepsV6]);
   if (names.length > REGION_COUNT_MAX) {
     const detail = `the map has ${names.length} regions: choose a coarser granularity than ${map.granularity}`;
-    find(findings, "MAP_REGIONS_TOO_MANY", detail);
+    addMapFault(findings, "MAP_REGIONS_TOO_MANY", detail);
     return bad(findings.faults);
   }
 
   const indexes = new Map(names.map((name, i) => [name, i]));
   const leafWords = slots.map((slot) => leafValue(indexes.get(slot.name) ?? 0, slot.layer));
-  const coverV4 = coverOf(stepsV4, 32);
-  const coverV6 = coverOf(stepsV6, 64);
+  const coverV4 = coverFromSteps(stepsV4, 32);
+  const coverV6 = coverFromSteps(stepsV6, 64);
 
   const buildRegion = (name: string): Region => {
     const { parent, place } = byName.get(name)!;
@@ -180,7 +183,7 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
 function addGeoSlots(input: FoldInput, slots: Slot[], findings: Findings): Uint32Array {
   const { map, geo } = input;
   if (geo === null) return new Uint32Array(0);
-  findLacks(geo, map.granularity, findings);
+  reportMissingLocationFields(geo, map.granularity, findings);
   reportMissingIpv6(geo, findings);
 
   const byPath = new Map<string, number>([["", NONE]]);
@@ -213,7 +216,7 @@ function addFeedSlots(
 
   const byPlace = new Map<GeoRecord, number>();
   const addPlaceSlot = (place: GeoRecord): number => {
-    const name = pathInMap(place, map.granularity, knownPaths);
+    const name = findFeedPlacePath(place, map.granularity, knownPaths);
     if (!byPath.has(name)) byPath.set(name, slots.push({ name, layer: layerOfPath(name) }) - 1);
     byPlace.set(place, byPath.get(name)!);
     return byPath.get(name)!;
@@ -229,7 +232,7 @@ function addResolverSlots({ map, geo, resolvers }: FoldInput, slots: Slot[]): Pr
   if (resolvers === undefined) return [];
   const byPath = new Map<string, number>();
   return placeResolvers(resolvers, geo, map.granularity).map(({ prefix, path }) => {
-    const name = pathAt(path, map.granularity);
+    const name = truncatePath(path, map.granularity);
     const value = byPath.get(name) ?? slots.push({ name, layer: geoLayers.RESOLVERS }) - 1;
     byPath.set(name, value);
     return { prefix, value };
@@ -239,7 +242,7 @@ function addResolverSlots({ map, geo, resolvers }: FoldInput, slots: Slot[]): Pr
 function reportMissingIpv6(database: WalkedDatabase, findings: Findings): void {
   if (database.v6High.length > 0) return;
   const detail = `the database of type ${database.databaseType} has no IPv6 networks`;
-  find(findings, "MAP_DATABASE_NO_IPV6", detail);
+  addMapFault(findings, "MAP_DATABASE_NO_IPV6", detail);
 }
 
 /** Adds a slot for each rule, and returns the slots in the order of the rules. */
@@ -253,7 +256,7 @@ function addRuleSlots(
   const names = new Set<string>();
   return rules.map((rule) => {
     const name = `${kind}/${rule.name}`;
-    if (names.has(name)) find(findings, "MAP_RULE_TWICE", `${name} appears twice`);
+    if (names.has(name)) addMapFault(findings, "MAP_RULE_TWICE", `${name} appears twice`);
     names.add(name);
     return slots.push({ name, layer }) - 1;
   });
@@ -269,7 +272,7 @@ function findAsnSlots(
 ): Uint32Array {
   if (input.asn === null) {
     if (byAsn.size > 0)
-      find(
+      addMapFault(
         findings,
         "MAP_ASN_FILE_MISSING",
         `the map has rules for ${byAsn.size} AS numbers, but no ASN database`,
@@ -280,10 +283,10 @@ function findAsnSlots(
   if (byAsn.size > 0) reportMissingIpv6(input.asn, findings);
   const seen = new Set(input.asn.records.map((record) => record.asn));
   const lacksAsns = seen.size === 0 || (seen.size === 1 && seen.has(0));
-  if (lacksAsns && byAsn.size > 0) findLack(input.asn, ["asn"], findings);
+  if (lacksAsns && byAsn.size > 0) reportMissingFields(input.asn, ["asn"], findings);
   for (const asn of byAsn.keys()) {
     if (!lacksAsns && !seen.has(asn))
-      find(findings, "MAP_ASN_UNSEEN", `AS${asn} is not in the ASN database`);
+      addMapFault(findings, "MAP_ASN_UNSEEN", `AS${asn} is not in the ASN database`);
   }
 
   return Uint32Array.from(input.asn.records, (record) => byAsn.get(record.asn) ?? NONE);
@@ -301,16 +304,16 @@ function foldFamily(
   { feeds, resolvers, nets }: Lists,
 ): Layers {
   const geo = feeds.reduce(
-    (under, feed) => overlay(under, stepsOfPrefixes(feed, family)),
+    (under, feed) => overlaySteps(under, stepsOfPrefixes(feed, family)),
     stepsOfDatabase(input.geo, family, geoSlots, DEFAULT_SLOT),
   );
-  let folded = resolvers.length === 0 ? geo : overlay(geo, stepsOfPrefixes(resolvers, family));
+  let folded = resolvers.length === 0 ? geo : overlaySteps(geo, stepsOfPrefixes(resolvers, family));
   // A map without ASN rules skips the costly pass over the ASN database.
   if (asnSlots.some((slot) => slot !== NONE)) {
-    folded = overlay(folded, stepsOfDatabase(input.asn, family, asnSlots, NONE));
+    folded = overlaySteps(folded, stepsOfDatabase(input.asn, family, asnSlots, NONE));
   }
-  const located = overlay(folded, stepsOfPrefixes(privateList, family));
-  return { geo, located, folded: overlay(located, stepsOfPrefixes(nets, family)) };
+  const located = overlaySteps(folded, stepsOfPrefixes(privateList, family));
+  return { geo, located, folded: overlaySteps(located, stepsOfPrefixes(nets, family)) };
 }
 
 /**
@@ -323,7 +326,7 @@ function splitRecordNetworks(slots: Slot[], v4: Layers, v6: Layers): [Steps, Ste
   if (placesBySlot.every((places) => places === null)) return [v4.folded, v6.folded];
 
   for (const { folded, located } of [v4, v6]) {
-    sweep(folded, located, (_high, _low, slot, under) =>
+    sweepSteps(folded, located, (_high, _low, slot, under) =>
       placesBySlot[slot]?.add(slots[under]!.name),
     );
   }
@@ -385,7 +388,7 @@ export function stepsOfDatabase(
   otherwise: number,
 ): Steps {
   const empty = { highs: new Uint32Array(0), lows: null, lengths: new Uint8Array(0) };
-  if (database === null) return stepsOf(empty, () => otherwise, otherwise);
+  if (database === null) return stepsFromNetworks(empty, () => otherwise, otherwise);
 
   const isV4 = family === 4;
   const records = isV4 ? database.v4Records : database.v6Records;
@@ -399,7 +402,7 @@ export function stepsOfDatabase(
     const slot = slots[records[i]!]!;
     return slot === NONE ? otherwise : slot;
   };
-  return stepsOf(networks, valueAt, otherwise);
+  return stepsFromNetworks(networks, valueAt, otherwise);
 }
 
 /** Lists the region names that some network has, and `default` (B3), sorted by code units. */

@@ -8,7 +8,7 @@
 const LINE_SIZE_MAX = 4096;
 
 /** A city name may contain spaces, and commas if it is quoted. `#` starts a comment. */
-export function fieldsOf(line: string): readonly string[] {
+export function splitListColumns(line: string): readonly string[] {
   const fields: string[] = [];
   // Collapse runs of blanks. With a stray quote, the pattern below would backtrack through every
   // division of them.

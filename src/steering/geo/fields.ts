@@ -10,7 +10,7 @@
  *                    lng (as text), asn as "AS64496"
  */
 import { isFineEnough } from "./regions.ts";
-import { type Findings, find } from "./rules.ts";
+import { addMapFault, type Findings } from "./rules.ts";
 import type { MapRules, WalkedDatabase } from "./types.ts";
 
 export type FieldPath = readonly (string | number)[];
@@ -37,27 +37,27 @@ type FieldName = keyof typeof fieldPaths;
  * Reports the fields that the map's granularity needs and that no record of the location database
  * has.
  */
-export function findLacks(
+export function reportMissingLocationFields(
   database: WalkedDatabase,
   granularity: MapRules["granularity"],
   findings: Findings,
 ): void {
   const { records, databaseType } = database;
   if (records.every(({ country, continent }) => country === "" && continent === "")) {
-    findLack(database, ["country"], findings);
+    reportMissingFields(database, ["country"], findings);
   } else if (!isFineEnough(database, granularity)) {
     const detail = `the database of type ${databaseType} has no data by ${granularity}`;
-    find(findings, "MAP_DATABASE_COARSE", `${detail}${formatFieldPaths(granularity)}`);
+    addMapFault(findings, "MAP_DATABASE_COARSE", `${detail}${formatFieldPaths(granularity)}`);
   } else if (granularity === "subdivision" || granularity === "city") {
     // Coarser maps need no coordinates, because countries.ts has the centre of each country.
     if (records.every(({ latitude }) => latitude === null)) {
-      findLack(database, ["latitude", "longitude"], findings);
+      reportMissingFields(database, ["latitude", "longitude"], findings);
     }
   }
 }
 
 /** Reports that no record has these fields, with the paths tried and the fields present. */
-export function findLack(
+export function reportMissingFields(
   database: WalkedDatabase,
   names: readonly FieldName[],
   findings: Findings,
@@ -66,7 +66,7 @@ export function findLack(
   const { fields = [] } = database;
   const instead = fields.length === 0 ? "" : `; its fields are ${fields.join(", ")}`;
   const detail = `the database of type ${database.databaseType} has no ${missing}${instead}`;
-  find(findings, "MAP_DATABASE_FIELDS", detail);
+  addMapFault(findings, "MAP_DATABASE_FIELDS", detail);
 }
 
 function formatFieldPaths(name: FieldName): string {

@@ -8,11 +8,17 @@
  */
 
 import { continentOf } from "../../base/common/countries.ts";
-import { fieldsOf, shorten } from "./columns.ts";
-import { ancestors } from "./location.ts";
-import { cut, type Prefix, parseLogged, parsePrefix, printPrefix } from "./prefix.ts";
+import { shorten, splitListColumns } from "./columns.ts";
+import { listPathAncestors } from "./location.ts";
+import {
+  type Prefix,
+  parseLoggedAddress,
+  parsePrefix,
+  printPrefix,
+  truncateToPrefix,
+} from "./prefix.ts";
 import { pathOfRecord } from "./regions.ts";
-import { stateCode } from "./states.ts";
+import { findStateCode } from "./states.ts";
 import type { GeoRecord, MapRules } from "./types.ts";
 
 /**
@@ -51,7 +57,9 @@ export function readGeofeed(text: string): Geofeed {
 
   for (const [i, line] of text.split(/\r\n|\r|\n/).entries()) {
     if (/^[\s,;"]*(#|$)/.test(line)) continue;
-    const [network = "", code = "", state = "", city = ""] = fieldsOf(line.replace(NO_STATE, '""'));
+    const [network = "", code = "", state = "", city = ""] = splitListColumns(
+      line.replace(NO_STATE, '""'),
+    );
     // A heading before the first entry is not an error.
     if (rows.size + problems.skipped === 0 && !/^(\d|[\da-f]*:)/i.test(network)) continue;
 
@@ -79,18 +87,18 @@ export function readGeofeed(text: string): Geofeed {
 
 /** A returned string is the error message. */
 function parseFeedNetwork(text: string): Prefix | string {
-  const address = parseLogged(text);
+  const address = parseLoggedAddress(text);
   const prefix = address === null ? parsePrefix(text) : { ...address, length: 128 };
   if (typeof prefix === "string") return prefix;
 
   const { least, most } = LENGTHS[prefix.family];
   return prefix.length < least
     ? `a network larger than /${least} is not plausible`
-    : cut(prefix, Math.min(most, prefix.length));
+    : truncateToPrefix(prefix, Math.min(most, prefix.length));
 }
 
 /** Returns why a feed must not be used, or null if it may. */
-export function feedProblem({ rows }: Geofeed): string | null {
+export function findFeedProblem({ rows }: Geofeed): string | null {
   if (rows.length === 0) return "it has no entries";
   for (const family of [4, 6] as const) {
     const addressShare = rows.reduce(
@@ -109,13 +117,13 @@ export function feedProblem({ rows }: Geofeed): string | null {
  * knows it, since a feed has no coordinates. `known` maps the database's paths, and their aliases,
  * to those paths.
  */
-export function pathInMap(
+export function findFeedPlacePath(
   place: GeoRecord,
   granularity: MapRules["granularity"],
   known: ReadonlyMap<string, string>,
 ): string {
-  const subdivision = stateCode(place.country, place.subdivision) ?? place.subdivision;
-  const paths = ancestors(pathOfRecord({ ...place, subdivision }, granularity));
+  const subdivision = findStateCode(place.country, place.subdivision) ?? place.subdivision;
+  const paths = listPathAncestors(pathOfRecord({ ...place, subdivision }, granularity));
   const path = paths.find((candidate) => known.has(candidate) || candidate.split("/").length <= 2)!;
   return known.get(path) ?? path;
 }

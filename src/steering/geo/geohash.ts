@@ -113,7 +113,7 @@ function toUnitVector(latitude: number, longitude: number): readonly [number, nu
  * Returns the `most` smallest sort keys of all places, in ascending order. `keyOf` gives the key of
  * a place. `keyFrom` gives a lower bound for the keys of all places at least that far away.
  */
-export function nearestKeys(
+export function findNearestKeys(
   { root }: PlaceIndex,
   { latitude, longitude }: Pick<Place, "latitude" | "longitude">,
   most: number,

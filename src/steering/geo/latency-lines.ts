@@ -6,7 +6,7 @@
  * count of samples looks the same as milliseconds.
  */
 import { shorten } from "./columns.ts";
-import { parseLogged, parsePrefix } from "./prefix.ts";
+import { parseLoggedAddress, parsePrefix } from "./prefix.ts";
 
 /** A longer round trip is not a plausible network latency. */
 const MS_MAX = 10_000;
@@ -53,7 +53,7 @@ const TIME_TITLES = [
 const OTHER_FIGURE = /\b(count|samples|jitter|stddev|mdev|var|loss|timestamp)\b/;
 
 /** Null if the line is no header. */
-export function readHeader(line: string): Header | null {
+export function parseLatencyHeader(line: string): Header | null {
   const separator = findSeparator(line);
   const fields = splitFields(line.replace(/^\s*#\s*/, ""), separator);
   if (fields.filter(Boolean).length < 3) return null;
@@ -120,7 +120,7 @@ function splitFields(line: string, separator: string): string[] {
   return fields.map((field) => field.trim());
 }
 
-export function readLine(
+export function parseLatencyLine(
   line: string,
   pops: ReadonlySet<string>,
   header: Header | null,
@@ -222,7 +222,7 @@ function parseNumber(word: string): number {
 }
 
 function parseClientAddress(word: string): Uint8Array | null {
-  const address = parseLogged(word);
+  const address = parseLoggedAddress(word);
   if (address !== null) return address.octets;
   const prefix = word.includes("/") ? parsePrefix(word) : "";
   return typeof prefix === "string" ? null : prefix.octets;

@@ -9,7 +9,7 @@
  * does not decide for all. A pair with fewer than SAMPLES_MIN measurements has no figure, and
  * distance is used instead.
  */
-import { type Header, readHeader, readLine } from "./latency-lines.ts";
+import { type Header, parseLatencyHeader, parseLatencyLine } from "./latency-lines.ts";
 import { keyHigh } from "./prefix.ts";
 import type { FoldedMap } from "./types.ts";
 
@@ -51,14 +51,14 @@ export function readMeasurements(
   // The text is not split, because an array of millions of lines would take twice its memory.
   for (const [, line = ""] of text.matchAll(/([^\r\n]*)(?:\r\n|\r|\n|$)/g)) {
     lineNumber += 1;
-    const parsed = readLine(line, pops, header);
+    const parsed = parseLatencyLine(line, pops, header);
     if (!("error" in parsed)) {
       take(parsed.address, parsed.pop, parsed.ms);
       continue;
     }
 
     // Concatenated files have several headers.
-    const newHeader = readHeader(line);
+    const newHeader = parseLatencyHeader(line);
     header = newHeader ?? header;
     const isTitle = newHeader !== null || (lineNumber === 1 && parsed.lacksAddress);
     if (isTitle || /^[\s,;"]*$/.test(line)) continue;
@@ -71,7 +71,7 @@ export function readMeasurements(
 }
 
 /** Returns the nearest-rank percentile; `part` is from 0 to 1. It sorts `values` in place. */
-export function percentileOf(values: number[], part: number): number {
+export function computePercentile(values: number[], part: number): number {
   return values.sort((a, b) => a - b)[Math.ceil(values.length * part) - 1]!;
 }
 
@@ -105,8 +105,8 @@ export function readLatencies(
   const rows = [...cells.values()].flatMap(({ region, pop, all }) => {
     const networks = [...all.values()];
     if (networks.reduce((sum, { length }) => sum + length, 0) < SAMPLES_MIN) return [];
-    const figures = networks.map((samples) => percentileOf(samples, PERCENTILE));
-    return [{ region, pop, ms: percentileOf(figures, 0.5) }];
+    const figures = networks.map((samples) => computePercentile(samples, PERCENTILE));
+    return [{ region, pop, ms: computePercentile(figures, 0.5) }];
   });
   return { rows: completeProviders(rows, parents), ...problems };
 }

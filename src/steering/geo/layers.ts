@@ -33,6 +33,6 @@ export function leafValue(region: number, layer: GeoLayer): number {
   return (region | (layer << 24)) >>> 0;
 }
 
-export function regionOf(leaf: number): number {
+export function regionFromLeaf(leaf: number): number {
   return leaf & 0xffff;
 }

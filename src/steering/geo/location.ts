@@ -30,7 +30,8 @@ export function parseLocation(path: string): readonly string[] | null {
   const parts = path.split("/");
   const [continent, country, subdivision, city] = parts;
 
-  if (parts.length > DEPTH_MAX || parts.some((p) => p === "" || p !== cleanPart(p))) return null;
+  if (parts.length > DEPTH_MAX || parts.some((p) => p === "" || p !== cleanPathPart(p)))
+    return null;
   if (!continents.has(continent!)) return null;
   if (country !== undefined && continentOf(country) !== continent) return null;
   if (subdivision === NO_SUBDIVISION && city === undefined) return null;
@@ -38,7 +39,7 @@ export function parseLocation(path: string): readonly string[] | null {
 }
 
 /** Lists a path and the paths that contain it, most specific first. Empty for "". */
-export function ancestors(path: string): readonly string[] {
+export function listPathAncestors(path: string): readonly string[] {
   if (path === "") return [];
   const parts = path.split("/");
   const paths = parts.map((_, i) => parts.slice(0, parts.length - i).join("/"));
@@ -50,10 +51,10 @@ export function ancestors(path: string): readonly string[] {
  * AS rule, its location and the locations around it, and finally `default`. This also holds for the
  * region `default`, because unknown clients are assumed to be at the map's default location.
  */
-export function matchNames(region: MatchedRegion): readonly string[] {
+export function listRegionMatchNames(region: MatchedRegion): readonly string[] {
   const isRule = region.name.startsWith("net/") || region.name.startsWith("asn/");
-  const aliasPaths = ancestors(region.alias ?? "");
-  const places = ancestors(region.location).flatMap((path, i) => {
+  const aliasPaths = listPathAncestors(region.alias ?? "");
+  const places = listPathAncestors(region.location).flatMap((path, i) => {
     const alias = aliasPaths[i] ?? path;
     return alias === path ? [path] : [path, alias];
   });
@@ -67,7 +68,7 @@ export function matchLocation(
   region: MatchedRegion,
   rows: readonly { readonly location: string }[],
 ): number {
-  for (const name of matchNames(region)) {
+  for (const name of listRegionMatchNames(region)) {
     const index = rows.findIndex((row) => row.location === name);
     if (index >= 0) return index;
   }
@@ -75,7 +76,7 @@ export function matchLocation(
 }
 
 /** Makes a name from a database usable as a part of a path: no slashes, no control characters. */
-export function cleanPart(text: string): string {
+export function cleanPathPart(text: string): string {
   const clean = text
     .replace(/[\u0000-\u001f\u007f-\u009f]/g, " ")
     .replaceAll("/", " ")

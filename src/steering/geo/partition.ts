@@ -61,7 +61,7 @@ export const POWERS_OF_TWO = Float64Array.from({ length: 33 }, (_, bits) => 2 **
 /**
  * Builds the step function of networks. `valueAt` is called once for each; gaps get `otherwise`.
  */
-export function stepsOf(
+export function stepsFromNetworks(
   networks: Networks,
   valueAt: (index: number) => number,
   otherwise: number = NONE,
@@ -96,9 +96,9 @@ export function stepsOf(
 }
 
 /** Combines two layers: the value of `over` wins, unless it is NONE. */
-export function overlay(under: Steps, over: Steps): Steps {
+export function overlaySteps(under: Steps, over: Steps): Steps {
   const out = createSteps(under.values.size + 2 * over.values.size);
-  sweep(under, over, (high, low, valueUnder, valueOver) => {
+  sweepSteps(under, over, (high, low, valueUnder, valueOver) => {
     appendStep(out, high, low, valueOver === NONE ? valueUnder : valueOver);
   });
   return out;
@@ -111,7 +111,9 @@ export function combineSteps(
   combine: (valueA: number, valueB: number) => number,
 ): Steps {
   const out = createSteps(a.values.size);
-  sweep(a, b, (high, low, valueA, valueB) => appendStep(out, high, low, combine(valueA, valueB)));
+  sweepSteps(a, b, (high, low, valueA, valueB) =>
+    appendStep(out, high, low, combine(valueA, valueB)),
+  );
   return out;
 }
 
@@ -119,7 +121,7 @@ export function combineSteps(
  * Walks `a` and `b` together. Calls `visit` at each key where either has a step, with the values of
  * both.
  */
-export function sweep(
+export function sweepSteps(
   a: Steps,
   b: Steps,
   visit: (high: number, low: number, valueA: number, valueB: number) => void,
@@ -150,7 +152,7 @@ export function sweep(
 }
 
 /** The unique minimal cover by aligned networks (P2). `bits` is 32 or 64. */
-export function coverOf(steps: Steps, bits: 32 | 64): Cover {
+export function coverFromSteps(steps: Steps, bits: 32 | 64): Cover {
   const highs = createList(steps.values.size + 64);
   const lows = createList(bits === 32 ? 0 : steps.values.size + 64);
   const values = createList(steps.values.size + 64);

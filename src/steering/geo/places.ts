@@ -9,9 +9,9 @@
  */
 import { continentOf } from "../../base/common/countries.ts";
 import { parseLocation } from "./location.ts";
-import { type Steps, sweep } from "./partition.ts";
+import { type Steps, sweepSteps } from "./partition.ts";
 import { type Means, type Point, pointOfPath } from "./regions.ts";
-import { type Findings, find } from "./rules.ts";
+import { addMapFault, type Findings } from "./rules.ts";
 import type { MapRules, PlacedPop, PlacedRule, Region } from "./types.ts";
 
 export interface Placement {
@@ -48,7 +48,7 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
   let fallback: Placement = { location: "", point: null };
   if (map.defaultLocation !== "") {
     if (parseLocation(map.defaultLocation) === null) {
-      find(
+      addMapFault(
         findings,
         "MAP_LOCATION_UNKNOWN",
         `the default location ${map.defaultLocation} is not valid`,
@@ -93,7 +93,11 @@ function placeRule(
     } else if (parseLocation(rule.location) !== null) {
       place = { location: rule.location, point: pointOfPath(rule.location, means) };
     } else {
-      find(findings, "MAP_LOCATION_UNKNOWN", `${name} has the unknown location ${rule.location}`);
+      addMapFault(
+        findings,
+        "MAP_LOCATION_UNKNOWN",
+        `${name} has the unknown location ${rule.location}`,
+      );
     }
   }
 
@@ -105,7 +109,7 @@ function placeRule(
     Math.abs(latitude) <= 90 &&
     Math.abs(longitude) <= 180;
   if (!isValidPoint) {
-    find(
+    addMapFault(
       findings,
       "MAP_COORDINATES_INVALID",
       `${name} has the invalid coordinates ${latitude}, ${longitude}`,
@@ -143,7 +147,7 @@ function findMainPlaces(
   let lastKey = 0;
   // A key is one float in units of a /32. Its lost last digits do not change which place is
   // largest.
-  sweep(family.folded, family.geo, (high, low, rule, geo) => {
+  sweepSteps(family.folded, family.geo, (high, low, rule, geo) => {
     const key = high + low / 2 ** 32;
     add(lastRule, lastGeo, key - lastKey);
     [lastRule, lastGeo, lastKey] = [rule, geo, key];

@@ -36,13 +36,13 @@ export function parseAddress(text: string): Address | null {
 }
 
 /** Parses an address from a server's log. Dual-stack servers write IPv4 as `::ffff:192.0.2.1`. */
-export function parseLogged(text: string): Address | null {
+export function parseLoggedAddress(text: string): Address | null {
   const address = parseAddress(text);
-  return address && unmapped(address);
+  return address && unmapAddress(address);
 }
 
 /** Converts an IPv4-mapped IPv6 address to IPv4. Other addresses are returned unchanged. */
-export function unmapped(address: Address): Address {
+export function unmapAddress(address: Address): Address {
   if (address.family !== 6) return address;
   const isMapped = MAPPED.every((octet, i) => address.octets[i] === octet);
   return isMapped ? { family: 4, octets: address.octets.slice(MAPPED.length) } : address;
@@ -121,7 +121,7 @@ function isZeroBeyond(octets: Uint8Array, length: number): boolean {
 }
 
 /** Returns the network of this length that contains the address. */
-export function cut({ family, octets }: Address, length: number): Prefix {
+export function truncateToPrefix({ family, octets }: Address, length: number): Prefix {
   const octetCount = Math.ceil(length / 8);
   const spareBits = octetCount * 8 - length;
   const network = octets.slice().fill(0, octetCount);

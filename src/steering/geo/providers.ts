@@ -7,7 +7,7 @@
  * The size of an IPv6 network shows little about its clients.
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
-import { NONE, type Steps, sweep } from "./partition.ts";
+import { NONE, type Steps, sweepSteps } from "./partition.ts";
 
 /**
  * The limit for one map. Each provider costs a row in the plans of every policy; the built-in map
@@ -61,7 +61,7 @@ function countAddresses(regions: Steps, asns: Steps): Map<number, Map<number, nu
     byAsn.set(piece.asn, (byAsn.get(piece.asn) ?? 0) + end - piece.start);
   };
 
-  sweep(regions, asns, (start, _, slot, asn) => {
+  sweepSteps(regions, asns, (start, _, slot, asn) => {
     if (start > 0) endPiece(start);
     piece = { start, slot, asn };
   });

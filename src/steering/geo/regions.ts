@@ -14,8 +14,8 @@
  */
 import { continentOf, continents, countries } from "../../base/common/countries.ts";
 import { type GeoLayer, geoLayers } from "./layers.ts";
-import { ancestors, cleanPart, NO_SUBDIVISION } from "./location.ts";
-import { type StateCodes, stateCode } from "./states.ts";
+import { cleanPathPart, listPathAncestors, NO_SUBDIVISION } from "./location.ts";
+import { findStateCode, type StateCodes } from "./states.ts";
 import type { GeoRecord, MapRules, WalkedDatabase } from "./types.ts";
 
 export interface Point {
@@ -67,19 +67,19 @@ export function pathOfRecord(record: GeoRecord, granularity: Granularity): strin
 }
 
 /** Shortens a location path to the granularity of a map. */
-export function pathAt(path: string, granularity: Granularity): string {
+export function truncatePath(path: string, granularity: Granularity): string {
   const parts = path.split("/").slice(0, depths[granularity]);
-  return ancestors(parts.join("/"))[0]!;
+  return listPathAncestors(parts.join("/"))[0]!;
 }
 
 /**
  * Maps each path to its other spelling: with the subdivision's name if the database has both name
  * and code, or else with the code.
  */
-export function aliasesOf(
+export function buildPathAliases(
   database: WalkedDatabase | null,
   granularity: Granularity,
-  codeOf: StateCodes = stateCode,
+  codeOf: StateCodes = findStateCode,
 ): ReadonlyMap<string, string> {
   const aliases = new Map<string, string>();
   if (depths[granularity] < 3) return aliases;
@@ -107,7 +107,7 @@ export function layerOfPath(path: string): GeoLayer {
  * Computes the mean coordinates of each subdivision and city that has networks in the database
  * (R1).
  */
-export function meansOf(database: WalkedDatabase | null): Means {
+export function computeMeanCoordinates(database: WalkedDatabase | null): Means {
   const means = new Map<string, Point>();
   if (database === null) return means;
 
@@ -116,7 +116,7 @@ export function meansOf(database: WalkedDatabase | null): Means {
   for (const [index, record] of database.records.entries()) {
     if (record.latitude === null || record.longitude === null || counts[index] === 0) continue;
     const vector = unitVector(record.latitude, record.longitude);
-    for (const path of ancestors(pathOfRecord(record, "city"))) {
+    for (const path of listPathAncestors(pathOfRecord(record, "city"))) {
       if (layerOfPath(path) < geoLayers.SUBDIVISION) break;
       const sum = sums.get(path) ?? { x: 0, y: 0, z: 0 };
       sum.x += vector.x * counts[index]!;
@@ -138,7 +138,7 @@ export function meansOf(database: WalkedDatabase | null): Means {
 
 /** Returns the coordinates of a path, or else of the nearest path that contains it. Null for "". */
 export function pointOfPath(path: string, means: Means): Point | null {
-  for (const name of ancestors(path)) {
+  for (const name of listPathAncestors(path)) {
     const mean = means.get(name);
     if (mean !== undefined) return mean;
     const [continent = "", country, ...finer] = name.split("/");
@@ -164,7 +164,7 @@ function countNetworksByRecord(database: WalkedDatabase): Float64Array {
 }
 
 function cleanName(name: string): string {
-  const clean = cleanPart(name);
+  const clean = cleanPathPart(name);
   return clean === NO_SUBDIVISION ? "" : clean;
 }
 

@@ -13,18 +13,18 @@
  *       have used it, and more than half of them are in one country. Otherwise the location of its
  *       own address is used.
  */
-import { fieldsOf, shorten } from "./columns.ts";
-import { ancestors, parseLocation } from "./location.ts";
+import { shorten, splitListColumns } from "./columns.ts";
+import { listPathAncestors, parseLocation } from "./location.ts";
 import {
   type Address,
-  cut,
   keyHigh,
   keyLow,
   type Prefix,
   type PrefixRefusal,
-  parseLogged,
+  parseLoggedAddress,
   parsePrefix,
   printPrefix,
+  truncateToPrefix,
 } from "./prefix.ts";
 import { pathOfRecord } from "./regions.ts";
 import type { MapRules, WalkedDatabase } from "./types.ts";
@@ -78,7 +78,7 @@ export function readResolvers(text: string): ResolverList {
   text.split(/\r\n|\r|\n/).forEach((line, i) => {
     if (/^[\s,;"]*(#|$)/.test(line)) return;
 
-    const fields = fieldsOf(line);
+    const fields = splitListColumns(line);
     const mayBeTitle = rows.length + uses.length + problems.skipped === 0;
     if (mayBeTitle && !fields.some((field) => /^(\d|[\da-f]*:)/i.test(field))) {
       columns = parseHeader(fields) ?? columns;
@@ -141,7 +141,7 @@ function readLine(
       : `${key} already has the location ${path} from an earlier line`;
   }
 
-  const [resolver, user] = [parseLogged(first), parseLogged(second)];
+  const [resolver, user] = [parseLoggedAddress(first), parseLoggedAddress(second)];
   if (resolver !== null && user !== null)
     return { resolver: networkAround(resolver), user: networkAround(user) };
   return second === ""
@@ -163,13 +163,13 @@ function parseLocationAnyCase(text: string): string | null {
 }
 
 /** Returns why a list must not replace the previous one, or null if it may. */
-export function problemOf(list: ResolverList): string | null {
+export function findResolverListProblem(list: ResolverList): string | null {
   if (list.rows.length + list.uses.length === 0) return "it has no entries";
   return list.order === "turned" ? `its columns seem to be swapped: ${TITLE_HELP}` : null;
 }
 
 /** Returns a warning about a list that is used nevertheless, or null. */
-export function doubtOf({ order }: ResolverList): string | null {
+export function findResolverListWarning({ order }: ResolverList): string | null {
   if (order === "few") {
     return `no resolver is listed with users from ${USERS_MIN} or more networks, so the addresses of users are too few to locate any resolver`;
   }
@@ -241,7 +241,7 @@ export function placeResolvers(
   }
 
   const inferred = [...users.values()].flatMap(({ prefix, paths }) => {
-    const path = paths.size < USERS_MIN ? null : sharedPath([...paths.values()]);
+    const path = paths.size < USERS_MIN ? null : findMajorityPath([...paths.values()]);
     return path === null ? [] : [{ prefix, path }];
   });
   return [...inferred, ...rows];
@@ -251,9 +251,10 @@ export function placeResolvers(
  * Returns the most specific path that contains more than half of the paths. Null if no country
  * does.
  */
-export function sharedPath(paths: readonly string[]): string | null {
+export function findMajorityPath(paths: readonly string[]): string | null {
   const counts = new Map<string, number>();
-  for (const path of paths.flatMap(ancestors)) counts.set(path, (counts.get(path) ?? 0) + 1);
+  for (const path of paths.flatMap(listPathAncestors))
+    counts.set(path, (counts.get(path) ?? 0) + 1);
   const shared = [...counts].filter(([path, n]) => path.includes("/") && 2 * n > paths.length);
   return shared.map(([path]) => path).sort((a, b) => b.length - a.length)[0] ?? null;
 }
@@ -297,13 +298,16 @@ function lookUpPath(
 const V6_BITS = 64;
 
 function parseResolverNetwork(text: string): Prefix | PrefixRefusal {
-  const address = parseLogged(text);
-  if (address !== null) return cut(address, Math.min(V6_BITS, address.octets.length * 8));
+  const address = parseLoggedAddress(text);
+  if (address !== null)
+    return truncateToPrefix(address, Math.min(V6_BITS, address.octets.length * 8));
   const prefix = text.includes("/") ? parsePrefix(text) : "not an address";
-  return typeof prefix === "string" ? prefix : cut(prefix, Math.min(V6_BITS, prefix.length));
+  return typeof prefix === "string"
+    ? prefix
+    : truncateToPrefix(prefix, Math.min(V6_BITS, prefix.length));
 }
 
 /** The /24 or /48 of an address. Its addresses usually belong to one site or provider. */
 export function networkAround(address: Address): Prefix {
-  return cut(address, address.family === 4 ? 24 : 48);
+  return truncateToPrefix(address, address.family === 4 ? 24 : 48);
 }

@@ -171,7 +171,8 @@ export function hadOtherArea(point: Point, country: string): boolean {
     (a, b) => distanceTo(a) - distanceTo(b),
   );
   return (
-    areaOf(continentOf(country) === null ? nearest![0] : country) !== route(point, country).area
+    areaOf(continentOf(country) === null ? nearest![0] : country) !==
+    toRoutedPlace(point, country).area
   );
 }
 
@@ -179,7 +180,7 @@ export function hadOtherArea(point: Point, country: string): boolean {
  * Prepares a place for `routeKm`. If its country is not known, that is guessed from the nearest
  * landmark.
  */
-export function route(point: Point, knownCountry = ""): Routed {
+export function toRoutedPlace(point: Point, knownCountry = ""): Routed {
   const country = continentOf(knownCountry) === null ? guessCountry(point) : knownCountry;
   const area = findArea(country, point);
   const borderKm = country === "CN" ? CHINA_KM : 0;

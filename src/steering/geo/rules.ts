@@ -7,7 +7,7 @@
  * the networks of one depth are disjoint, and each depth overrides the one around it.
  */
 import { type Fault, type FaultKey, fault, type Place } from "../../base/common/faults.ts";
-import { type Networks, NONE, overlay, type Steps, stepsOf } from "./partition.ts";
+import { type Networks, NONE, overlaySteps, type Steps, stepsFromNetworks } from "./partition.ts";
 import { covers, keyHigh, keyLow, type Prefix, parsePrefix, printPrefix } from "./prefix.ts";
 import { embeddedPrefixes } from "./private.ts";
 import type { MapRules } from "./types.ts";
@@ -26,7 +26,7 @@ export interface Findings {
   readonly mapId: string;
 }
 
-export function find(findings: Findings, key: FaultKey, detail: string): void {
+export function addMapFault(findings: Findings, key: FaultKey, detail: string): void {
   findings.faults.push(fault(key, findings.place, `map ${findings.mapId}: ${detail}`));
 }
 
@@ -45,11 +45,11 @@ export function readNetworkRules(
       const prefix = parsePrefix(text);
       const subject = `network ${rule.name} has ${text}`;
       if (typeof prefix === "string") {
-        find(findings, "MAP_PREFIX_INVALID", `${subject}: ${prefix}`);
+        addMapFault(findings, "MAP_PREFIX_INVALID", `${subject}: ${prefix}`);
         continue;
       }
       if (prefix.length > 64) {
-        find(findings, "MAP_PREFIX_TOO_LONG", subject);
+        addMapFault(findings, "MAP_PREFIX_TOO_LONG", subject);
         continue;
       }
 
@@ -58,12 +58,12 @@ export function readNetworkRules(
       if (owner !== undefined) {
         // The same prefix twice in one rule is harmless.
         if (owner !== rule.name)
-          find(findings, "MAP_PREFIX_TWICE", `${subject}, and so does ${owner}`);
+          addMapFault(findings, "MAP_PREFIX_TWICE", `${subject}, and so does ${owner}`);
         continue;
       }
 
       if (embedded.some((outer) => covers(outer, prefix))) {
-        find(findings, "MAP_PREFIX_EMBEDDED", subject);
+        addMapFault(findings, "MAP_PREFIX_EMBEDDED", subject);
       }
       owners.set(key, rule.name);
       list.push({ prefix, value: values[i]! });
@@ -87,7 +87,11 @@ export function readAsnRules(
     for (const asn of rule.asns) {
       const owner = owners.get(asn);
       if (owner !== undefined && owner !== rule.name) {
-        find(findings, "MAP_ASN_TWICE", `AS${asn} is in two rules, ${rule.name} and ${owner}`);
+        addMapFault(
+          findings,
+          "MAP_ASN_TWICE",
+          `AS${asn} is in two rules, ${rule.name} and ${owner}`,
+        );
       }
       if (owner !== undefined) continue;
       owners.set(asn, rule.name);
@@ -113,11 +117,11 @@ export function stepsOfPrefixes(list: readonly PrefixValue[], family: 4 | 6): St
     enclosing.push(entry.prefix);
   }
 
-  const emptyLayer = stepsOf(toNetworks([]), () => NONE);
+  const emptyLayer = stepsFromNetworks(toNetworks([]), () => NONE);
   return levels.reduce((under, level) => {
-    return overlay(
+    return overlaySteps(
       under,
-      stepsOf(toNetworks(level), (i) => level[i]!.value),
+      stepsFromNetworks(toNetworks(level), (i) => level[i]!.value),
     );
   }, emptyLayer);
 }

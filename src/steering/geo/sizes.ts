@@ -11,7 +11,7 @@ import type { FoldedMap, Region } from "./types.ts";
  * clients. Private space has none. Space that no database knows is mostly unused, but without a
  * database all clients are there.
  */
-export function usedLeaves(maps: readonly ArrayLike<number>[]): (leaf: number) => boolean {
+export function createUsedLeafTest(maps: readonly ArrayLike<number>[]): (leaf: number) => boolean {
   const isPlaced = (leaf: number): boolean =>
     leaf >>> 24 !== geoLayers.DEFAULT && leaf >>> 24 <= geoLayers.CITY;
   const hasDatabase = maps.some((leaves) => Array.prototype.some.call(leaves, isPlaced));
@@ -20,11 +20,11 @@ export function usedLeaves(maps: readonly ArrayLike<number>[]): (leaf: number) =
 }
 
 /** Adds `addresses` to each region, in units of 256 addresses. It is at least 1. */
-export function withSizes({
+export function addRegionSizes({
   regions,
   v4Leaves,
 }: Pick<FoldedMap, "regions" | "v4Leaves">): readonly Region[] {
-  const isUsed = usedLeaves([v4Leaves]);
+  const isUsed = createUsedLeafTest([v4Leaves]);
   const sizes = new Float64Array(regions.length);
 
   for (let i = 0; i < v4Leaves.length; i += 1) {

@@ -74,7 +74,7 @@ export type StateCodes = (country: string, name: string) => string | null;
 export const hasStateCodes = (country: string): boolean => Object.hasOwn(ROWS, country);
 
 /** Null for other countries, and for a name that is not known. */
-export function stateCode(country: string, name: string): string | null {
+export function findStateCode(country: string, name: string): string | null {
   if (!hasStateCodes(country)) return null;
   codes ??= readCodes();
   const text = normalizeName(name);
@@ -85,7 +85,7 @@ export function stateCode(country: string, name: string): string | null {
   );
 }
 
-export function stateName(country: string, code: string): string {
+export function findStateName(country: string, code: string): string {
   const rows = hasStateCodes(country) ? ROWS[country as keyof typeof ROWS] : "";
   return new RegExp(`(?:^|,\\s+)${code} ([^,/]+)`).exec(rows)?.[1] ?? code;
 }

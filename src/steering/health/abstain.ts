@@ -18,7 +18,7 @@
  *       machine fails, no target is reported as down, neither at once nor later.
  *   A3  Targets on this machine, its own addresses and loopback, prove nothing about those beyond it.
  *   A4  The prober abstains for the family if the last attempt to every target beyond this machine
- *       had no way out, and none has left since (`cutFamilies`).
+ *       had no way out, and none has left since (`listCutFamilies`).
  *
  * It follows that a family with a single target is never judged by such errors: its endpoint becomes
  * unknown, a last resort, and there is no other to send clients to anyway. A machine without an
@@ -113,7 +113,7 @@ export function countsAgainst(ways: Ways, mark: AttemptMark, now: number): boole
 }
 
 /** Lists the families in which this machine can reach no target, and so abstains (A4). */
-export function cutFamilies(ways: Ways): readonly Family[] {
+export function listCutFamilies(ways: Ways): readonly Family[] {
   return ([4, 6] as const).filter((family) => {
     const { targets, provenAt, cut } = ways[family];
     if (cut.size === 0) return false;

@@ -27,7 +27,12 @@ import { getOrCompute } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { isPushed } from "./outside.ts";
 import { NOT_LISTED } from "./recent-lists.ts";
-import { listSpeakers, type PlaceStatuses, placeStatuses, type Speakers } from "./speakers.ts";
+import {
+  computePlaceStatuses,
+  listSpeakers,
+  type PlaceStatuses,
+  type Speakers,
+} from "./speakers.ts";
 import type { Track } from "./track.ts";
 import { TrackChanges } from "./track-changes.ts";
 import type { TargetList, VantageReport, Vantages } from "./types.ts";
@@ -66,7 +71,7 @@ const lists = new WeakMap<object, TargetList>();
 let latestList = listTargets([]);
 
 /** Like `listTargets`, cached for an immutable map of targets. */
-export function targetList(targets: ReadonlyMap<string, unknown>): TargetList {
+export function findTargetList(targets: ReadonlyMap<string, unknown>): TargetList {
   return getOrCompute(lists, targets, () => {
     const { keys } = latestList;
     const isSame = keys.length === targets.size && keys.every((key) => targets.has(key));
@@ -76,7 +81,7 @@ export function targetList(targets: ReadonlyMap<string, unknown>): TargetList {
 }
 
 /** This server's votes, to be sent to the others. */
-export function reportOf(
+export function buildVantageReport(
   { keys, digest }: TargetList,
   tracks: ReadonlyMap<string, Track>,
 ): VantageReport {
@@ -91,7 +96,10 @@ function voteOf(track: Track | undefined): "u" | "d" | "n" | "-" {
 }
 
 /** The servers of each place; null if this server has reports from too few others (G4). */
-export function speakersOf({ digest }: TargetList, vantages: Vantages): readonly Speakers[] | null {
+export function findActiveSpeakers(
+  { digest }: TargetList,
+  vantages: Vantages,
+): readonly Speakers[] | null {
   const reports = vantages.reports.filter((report) => report.digest === digest);
   return isCutOff({ ...vantages, reports }) ? null : listSpeakers(vantages);
 }
@@ -204,7 +212,7 @@ class Agreement {
 function createTargetJudge(list: TargetList, vantages: Vantages, now: number) {
   const { servers, reports, name = "this server" } = vantages;
   const names = [name, ...reports.map((report, i) => report.name ?? `server ${i + 2}`)];
-  const speakers = speakersOf(list, vantages);
+  const speakers = findActiveSpeakers(list, vantages);
 
   return (i: number, own: Track, last: AgreedTrack | undefined): AgreedTrack => {
     // A pushed verdict needs no votes (G5).
@@ -234,7 +242,7 @@ function createTargetJudge(list: TargetList, vantages: Vantages, now: number) {
       places =
         speakers === null
           ? last?.places
-          : placeStatuses(speakers, votes, names, status, last?.places);
+          : computePlaceStatuses(speakers, votes, names, status, last?.places);
     }
 
     const isSame = last?.own === own && last.track.status === status && last.common === common;

@@ -51,7 +51,7 @@ export interface LoadBeliefs {
   readonly draining: readonly string[];
 }
 
-export function statusesOf(
+export function encodeStatuses(
   { keys }: TargetList,
   tracks: ReadonlyMap<
     string,
@@ -68,7 +68,7 @@ export function statusesOf(
   return keys.map(letterOf).join("");
 }
 
-export function regionsOf(
+export function encodeRegionBeliefs(
   { keys }: TargetList,
   places: readonly string[],
   agreed: ReadonlyMap<string, Pick<AgreedTrack, "places">>,

@@ -20,7 +20,12 @@
  */
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { HealthStatus } from "./types.ts";
-import { type EndpointVerdict, earlier, type ForcedState, type JudgedStatus } from "./verdict.ts";
+import {
+  type EndpointVerdict,
+  earlierTime,
+  type ForcedState,
+  type JudgedStatus,
+} from "./verdict.ts";
 
 export interface DelayRule {
   readonly failoverMs: number;
@@ -91,7 +96,7 @@ export function resumeDelays(delays: EndpointDelays, now: number): EndpointDelay
  * The phase to show to an operator, and when it ends. `endsAt` is null if it does not end by
  * itself.
  */
-export function delayOf(
+export function findPendingDelay(
   delays: EndpointDelays,
   { failoverMs, failbackMs, manual }: DelayRule,
 ): { readonly phase: "failing" | "waiting"; readonly endsAt: number | null } | null {
@@ -167,7 +172,7 @@ function computeDelayedFields(
 
   const upDelays = delayWays.flatMap((way) => (judged[way] === "up" && delays[way]) || []);
   const returnedAt =
-    upDelays.length === 0 ? null : upDelays.map((delay) => delay.returnedAt).reduce(earlier);
+    upDelays.length === 0 ? null : upDelays.map((delay) => delay.returnedAt).reduce(earlierTime);
   const recoveredAt =
     returnedAt === null ? verdict.recoveredAt : Math.max(verdict.recoveredAt ?? 0, returnedAt);
 

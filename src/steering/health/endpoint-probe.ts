@@ -19,7 +19,7 @@ import type { ProbedEndpoint } from "./types.ts";
 type Named = Pick<ProbedEndpoint, "host" | "target" | "probeAddresses" | "probe">;
 
 /** Returns the settings for this endpoint, or the probe itself if nothing differs. */
-export function probeFor(probe: ProbeSettings, endpoint: Named): ProbeSettings {
+export function adaptProbeToEndpoint(probe: ProbeSettings, endpoint: Named): ProbeSettings {
   const name = (endpoint.host ?? endpoint.target)?.replace(/\.$/, "");
   if (name === undefined && endpoint.probe === undefined) return probe;
   if (!hasHeaders(probe.kind) && !hasTls(probe.kind)) return probe;

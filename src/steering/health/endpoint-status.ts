@@ -32,7 +32,9 @@ export function regionText(region: string): string {
 /**
  * Lists the regions in which an endpoint is down although it serves others. `default` comes last.
  */
-export function downForOf({ downFor = {} }: Pick<EndpointVerdict, "downFor">): readonly DownFor[] {
+export function listRegionalOutages({
+  downFor = {},
+}: Pick<EndpointVerdict, "downFor">): readonly DownFor[] {
   return Object.entries(downFor)
     .filter(([, { families }]) => families !== 0)
     .map(([place, { servers }]): DownFor => {
@@ -50,7 +52,7 @@ function orderOf({ region }: DownFor): number {
  * Whether a change of a discovered endpoint is routine: it starts, or its source begins or ends a
  * drain.
  */
-export function isRoutine(before: EndpointVerdict, after: EndpointVerdict): boolean {
+export function isRoutineChange(before: EndpointVerdict, after: EndpointVerdict): boolean {
   if (before.status === "unknown" && after.status === "up") return true;
   if (after.phase === "starting" || (before.phase === "starting" && after.status === "up"))
     return true;

@@ -134,7 +134,7 @@ export function newLoadTrack(now: number): LoadTrack {
 export function resumeLoad(track: LoadTrack, fact: LoadFact, now: number): LoadTrack {
   const gauge = (value: number): Gauge => ({ value, seenAt: now, refusal: null, jump: null });
   const capacity = fact.capacity > 0 ? gauge(fact.capacity) : track.capacity;
-  const resources = byResource(fact.resources, (amount) =>
+  const resources = mapResources(fact.resources, (amount) =>
     resumeLoad(newLoadTrack(now), amount, now),
   );
   return { ...track, status: "known", since: now, load: gauge(fact.load), capacity, ...resources };
@@ -144,7 +144,7 @@ export function resumeLoad(track: LoadTrack, fact: LoadFact, now: number): LoadT
  * Maps each resource, and returns the field `resources` to be spread. It is empty without input.
  * Resources that give null are left out.
  */
-export function byResource<T, R>(
+export function mapResources<T, R>(
   resources: Readonly<Record<string, T>> | undefined,
   make: (resource: T, name: string) => R | null,
 ): { readonly resources?: Readonly<Record<string, R>> } {
@@ -179,7 +179,7 @@ export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRu
     ...(draining !== track.draining && { drainFollower: reading.passedDrain?.follower }),
     ...(load.seenAt !== null && { knownAt: load.seenAt }),
     capacity: readCapacity(track, figures, at, rule),
-    ...byResource(rule.resources, (resourceRule, name) => {
+    ...mapResources(rule.resources, (resourceRule, name) => {
       const resourceFigures = {
         load: null,
         capacity: null,
@@ -211,7 +211,7 @@ export function expireLoad(track: LoadTrack, now: number, intervalMs: number): L
     Object.values(track.resources).every((resource) => expire(resource) === resource)
   )
     return next;
-  return { ...next, ...byResource(track.resources, expire) };
+  return { ...next, ...mapResources(track.resources, expire) };
 }
 
 function expireGauges(track: LoadTrack, now: number, intervalMs: number): LoadTrack {
@@ -230,7 +230,7 @@ function expireGauges(track: LoadTrack, now: number, intervalMs: number): LoadTr
 }
 
 /** Null if the load is unknown. `capacity` is that of the configuration, 0 for none. */
-export function factOf(
+export function readLoadFact(
   track: LoadTrack,
   capacity: number,
   capacities?: Readonly<Record<string, number>>,
@@ -240,12 +240,14 @@ export function factOf(
   return {
     load: value,
     capacity: capacity > 0 ? capacity : (track.capacity.value ?? 0),
-    ...byResource(track.resources, (resource, name) => factOf(resource, capacities?.[name] ?? 0)),
+    ...mapResources(track.resources, (resource, name) =>
+      readLoadFact(resource, capacities?.[name] ?? 0),
+    ),
   };
 }
 
 /** Null if the load is unknown, or has not been reported since a restart. */
-export function trendOf(track: LoadTrack): LoadTrend | null {
+export function readLoadTrend(track: LoadTrack): LoadTrend | null {
   const { value, recent, same, seenAt } = track.load;
   if (value === null || recent === undefined || same === undefined) return null;
   const least = Math.min(...recent.map((report) => report.value));
@@ -253,7 +255,7 @@ export function trendOf(track: LoadTrack): LoadTrend | null {
     latest: recent.at(-1)!.value,
     held: seenAt! - recent[0]!.at >= HELD_MS ? least : Math.min(least, value),
     isStill: same.count >= STILL_COUNT && seenAt! - same.since >= STILL_MS,
-    ...byResource(track.resources, trendOf),
+    ...mapResources(track.resources, readLoadTrend),
   };
 }
 

@@ -25,7 +25,7 @@ const HOST = /^[a-z0-9_][a-z0-9_-]*(?:\.[a-z0-9_-]+)*$/;
 const SUBJECT_MAX = 255;
 
 /** Normalizes a subject, so that it can be compared. Null if the text is no valid subject. */
-export function subjectOf(text: string): string | null {
+export function normaliseVerdictSubject(text: string): string | null {
   if (text.length > SUBJECT_MAX) return null;
   // A prefix is no endpoint.
   if (text.includes("/")) return ENDPOINT.test(text) && !isPrefix(text) ? text : null;
@@ -42,7 +42,7 @@ function normaliseHost(text: string): string | null {
 }
 
 /** The verdict that decides for a target; undefined if there is none. */
-export function verdictOn<T extends Verdict>(
+export function findDecidingVerdict<T extends Verdict>(
   { subjects = [] }: Pick<ProbeTarget, "subjects">,
   find: (subject: string) => T | undefined,
 ): T | undefined {
@@ -60,7 +60,7 @@ export const isPushed = (key: string): boolean => key.startsWith('[["push"');
  * Builds the target of a probe whose verdict comes from outside. `probedAddress` is "" for an
  * endpoint without any. A CNAME target is judged once, by its name.
  */
-export function outsideTarget(
+export function createOutsideTarget(
   probe: ProbeSettings & { readonly id?: string },
   pool: string,
   endpoint: ProbedEndpoint,
@@ -89,7 +89,9 @@ export function outsideTarget(
   const isMember = host !== undefined && address !== "" && probeAddress === null;
   const endpointSubject = isMember ? `${written}@${address}` : `${plainId(pool)}/${endpoint.id}`;
   const answered =
-    probeAddress === null ? [] : [v4, v6].map((answer) => answer && subjectOf(answer));
+    probeAddress === null
+      ? []
+      : [v4, v6].map((answer) => answer && normaliseVerdictSubject(answer));
   const subjects = [...new Set([endpointSubject, written, address, ...answered, name])].flatMap(
     (subject) => subject || [],
   );

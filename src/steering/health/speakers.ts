@@ -72,7 +72,7 @@ function containsPlace(path: string, place: string): boolean {
  * `common`. `votes` and `names` are by server, as in `Speakers`. The vote of a server with another
  * list of targets is undefined.
  */
-export function placeStatuses(
+export function computePlaceStatuses(
   speakers: readonly Speakers[],
   votes: readonly (string | undefined)[],
   names: readonly string[],

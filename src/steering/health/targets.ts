@@ -23,11 +23,11 @@ import {
   hasHeaders,
   hasTls,
   isOutside,
-  probeChoiceOf,
+  resolveProbeChoice,
 } from "../../base/common/probe.ts";
 import { plainId } from "../../base/common/staged-id.ts";
-import { probeFor } from "./endpoint-probe.ts";
-import { outsideTarget } from "./outside.ts";
+import { adaptProbeToEndpoint } from "./endpoint-probe.ts";
+import { createOutsideTarget } from "./outside.ts";
 import type {
   ProbedConfiguration,
   ProbedEndpoint,
@@ -159,7 +159,7 @@ function isHttp({ kind }: ProbeSettings): boolean {
 }
 
 /** The part of a key that has the kind of its probe, the address and the port. */
-export function askedPart(key: string): string {
+export function targetKeyPrefix(key: string): string {
   return key.slice(0, key.indexOf("]") + 1);
 }
 
@@ -220,10 +220,10 @@ function planEndpointTargets(
   if (unresolved && unresolved.status !== "up")
     return { v4: null, v6: null, whole: [], unresolved };
 
-  const choice = probeChoiceOf(pool, endpoint);
+  const choice = resolveProbeChoice(pool, endpoint);
   const settings = choice.probes
     .flatMap((id) => probes.get(id) ?? [])
-    .map((probe) => probeFor(probe, endpoint));
+    .map((probe) => adaptProbeToEndpoint(probe, endpoint));
   const observed = new Set<string>();
 
   const addTargetsFor = (text: string): readonly string[] => {
@@ -232,7 +232,7 @@ function planEndpointTargets(
     const keys = new Set<string>();
     for (const probe of settings) {
       let target = isOutside(probe.kind)
-        ? outsideTarget(probe, pool.id, endpoint, address)
+        ? createOutsideTarget(probe, pool.id, endpoint, address)
         : createNetworkTarget(probe, endpoint, address);
       if (target === null) continue;
 

@@ -32,7 +32,7 @@ export function unresolvedStatus({ host, unresolved }: ProbedEndpoint): "up" | "
 
 const warnings = new WeakMap<readonly ProbedPool[], readonly string[]>();
 
-export function unresolvedWarnings(pools: readonly ProbedPool[]): readonly string[] {
+export function listUnresolvedWarnings(pools: readonly ProbedPool[]): readonly string[] {
   if (!warnings.has(pools)) warnings.set(pools, buildWarnings(pools));
   return warnings.get(pools)!;
 }

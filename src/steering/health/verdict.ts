@@ -198,7 +198,7 @@ function findReturnTime(
 ): number | null {
   const up = healths.filter((way) => way.status === "up");
   const recoveries = up.map((way) => findLastRecovery(way.decisive, tracks));
-  return recoveries.length === 0 ? findLastRecovery(whole, tracks) : recoveries.reduce(earlier);
+  return recoveries.length === 0 ? findLastRecovery(whole, tracks) : recoveries.reduce(earlierTime);
 }
 
 /** When the last of the healthy targets came up; minus infinity if none is up. */
@@ -302,7 +302,7 @@ function bySteadiness(
   tracks: ReadonlyMap<string, Track>,
 ): number {
   const [first, second] = [findLastRecovery(a, tracks), findLastRecovery(b, tracks)];
-  if (first !== second) return earlier(first, second) === first ? -1 : 1;
+  if (first !== second) return earlierTime(first, second) === first ? -1 : 1;
   const suspects = (keys: readonly string[]) => keys.filter((key) => isSuspect(tracks.get(key)!));
   return suspects(a).length - suspects(b).length;
 }
@@ -319,7 +319,7 @@ function findLastRecovery(
 }
 
 /** The earlier of two times, where null means "since the start". */
-export function earlier(a: number | null, b: number | null): number | null {
+export function earlierTime(a: number | null, b: number | null): number | null {
   return a === null || b === null ? null : Math.min(a, b);
 }
 

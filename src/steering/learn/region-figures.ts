@@ -72,7 +72,7 @@ export class RegionFigures {
   }
 
   /**
-   * Updates the figures from the samples. `findLevel` gives the latency of all networks at a POP,
+   * Updates the figures from the samples. `findPairLatency` gives the latency of all networks at a POP,
    * or null while they are too few.
    */
   compare(findLevel: (pop: string) => number | null, evidence: Evidence, now: number): void {

@@ -95,7 +95,11 @@ export function createFieldReader(
 }
 
 /** Lists the keys of the record at an offset of the file. Empty if the record is not a map. */
-export function fieldNames(octets: Buffer, offset: number, base: number): readonly string[] {
+export function listRecordFieldNames(
+  octets: Buffer,
+  offset: number,
+  base: number,
+): readonly string[] {
   const head = { type: 0, size: 0, next: 0 };
   const readHeadAfterPointers = (from: number): void => {
     readHead(octets, from, base, head);

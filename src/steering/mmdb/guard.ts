@@ -89,7 +89,7 @@ export function createGuard(octets: Uint8Array, end: number): Guard {
  * `maxmind` does, which does not retry an octet that broke a match, because both must find the same
  * metadata.
  */
-export function metadataStart(octets: Uint8Array): number {
+export function findMetadataMarker(octets: Uint8Array): number {
   let matched = 0;
   for (let offset = octets.length - 2; offset >= 0; offset -= 1) {
     matched += octets[offset] === MARKER[MARKER_SIZE - 1 - matched] ? 1 : -matched;

@@ -20,11 +20,11 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { bad, good, type Result } from "../../base/common/result.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { cleanPart } from "../geo/location.ts";
+import { cleanPathPart } from "../geo/location.ts";
 import type { GeoRecord, WalkedDatabase } from "../geo/types.ts";
-import { createFieldReader, fieldNames } from "./fields.ts";
-import { createGuard, type Guard, isSound, MARKER_SIZE, metadataStart } from "./guard.ts";
-import { readRecord, recordPaths } from "./record.ts";
+import { createFieldReader, listRecordFieldNames } from "./fields.ts";
+import { createGuard, findMetadataMarker, type Guard, isSound, MARKER_SIZE } from "./guard.ts";
+import { extractGeoRecord, recordPaths } from "./record.ts";
 import { Corruption, type Tree, type WalkedTree, walkTree } from "./tree.ts";
 
 /** Zeros between the tree and the data section. */
@@ -59,7 +59,7 @@ function walkOrThrow(octets: Buffer, file: string): Result<WalkedDatabase> {
   if (octets[0] === 0x1f && octets[1] === 0x8b)
     throw new Corruption("it is compressed: unpack it with gzip -d");
 
-  const marker = metadataStart(octets);
+  const marker = findMetadataMarker(octets);
   if (marker < 0) throw new Corruption("it has no metadata");
   const guard = createGuard(octets, octets.length);
   if (!isSound(guard, marker + MARKER_SIZE, marker + MARKER_SIZE)) {
@@ -156,9 +156,9 @@ function decodeRecords(
         throw new Corruption(`its record at ${offset} is damaged`);
       }
       indexes.set(offset, records.length);
-      records.push(readRecord(readFields(dataStart + offset)));
+      records.push(extractGeoRecord(readFields(dataStart + offset)));
       if (records.length <= FIELD_RECORDS)
-        addFields(fields, fieldNames(octets, dataStart + offset, dataStart));
+        addFields(fields, listRecordFieldNames(octets, dataStart + offset, dataStart));
     }
   }
   return { records, indexes, fields: [...fields].sort() };
@@ -166,7 +166,7 @@ function decodeRecords(
 
 function addFields(fields: Set<string>, names: readonly string[]): void {
   for (const key of names) {
-    if (fields.size < FIELDS_MAX) fields.add(cleanPart(key).slice(0, FIELD_NAME_MAX));
+    if (fields.size < FIELDS_MAX) fields.add(cleanPathPart(key).slice(0, FIELD_NAME_MAX));
   }
 }
 

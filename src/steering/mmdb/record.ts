@@ -23,7 +23,7 @@ export const recordPaths: readonly FieldPath[] = [
   ...NAME_PATHS,
 ];
 
-export function readRecord(value: unknown): GeoRecord {
+export function extractGeoRecord(value: unknown): GeoRecord {
   const latitude = readDegrees(value, fieldPaths.latitude, 90);
   const longitude = readDegrees(value, fieldPaths.longitude, 180);
   const hasPoint = latitude !== null && longitude !== null;

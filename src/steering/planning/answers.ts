@@ -95,7 +95,7 @@ function appendStep(before: AnswerCounts["flow"], counts: Float64Array, servers:
 }
 
 /** How many times its usual queries a region has just begun to send; 1 without such a rise. */
-export function riseOf(core: SteeringCore, policy: string, region: number): number {
+export function findQueryRise(core: SteeringCore, policy: string, region: number): number {
   const flow = core.answered.get(policy)?.flow;
   const regions = core.policies.get(policy)?.structure.regions;
   if (flow === undefined || regions === undefined || flow.known < WARM_STEPS) return 1;
@@ -109,7 +109,11 @@ function measureRise(count: number, peak: number): number {
 }
 
 /** The recent queries of a region of a policy. Null while the policy has had none. */
-export function askedBy(core: SteeringCore, policy: string, region: number): number | null {
+export function countRecentQueries(
+  core: SteeringCore,
+  policy: string,
+  region: number,
+): number | null {
   const counts = core.answered.get(policy);
   const regions = core.policies.get(policy)?.structure.regions;
   if (counts === undefined || regions === undefined || !counts.isAsked) return null;
@@ -139,7 +143,7 @@ function weighRegions(regions: readonly Region[], parts: number): Float64Array {
   });
 }
 
-/** `askedBy` and `riseOf`, also for the stand-ins of merged lines. */
+/** `countRecentQueries` and `findQueryRise`, also for the stand-ins of merged lines. */
 export function createQueryCounts(
   core: SteeringCore,
   merging: Merging | null,
@@ -149,9 +153,9 @@ export function createQueryCounts(
 
   return {
     asked: (id, region) =>
-      merging?.lines.has(id) ? findSums(id).asked[region]! : askedBy(core, id, region),
+      merging?.lines.has(id) ? findSums(id).asked[region]! : countRecentQueries(core, id, region),
     rise(id, region) {
-      if (!merging?.lines.has(id)) return riseOf(core, id, region);
+      if (!merging?.lines.has(id)) return findQueryRise(core, id, region);
       const { latest, peak } = findSums(id);
       return measureRise(latest[region]!, peak[region]!);
     },

@@ -6,26 +6,26 @@
 import { RAMP_STEPS } from "../../base/layout/limits.ts";
 import type { ScorerName } from "../resource/types.ts";
 import { type Balance, balanceClients, balanceStepMs } from "../rules/balance.ts";
-import { withDoubts } from "../rules/doubt.ts";
+import { raiseDoubtedLoads } from "../rules/doubt.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
-import { findBalancedId, listBalanced, mergeLines } from "../rules/merged-lines.ts";
-import { candidatesOf, concernedOf } from "../rules/preferences.ts";
-import { relieve } from "../rules/relief.ts";
-import { type BalanceInput, rowAt, siteLoads } from "../rules/rows.ts";
-import { latenciesOf } from "../rules/score.ts";
+import { findBalancedId, listBalancedPolicies, mergeLines } from "../rules/merged-lines.ts";
+import { findBalancedPolicies, listSiteCandidates } from "../rules/preferences.ts";
+import { computeReliefSteps } from "../rules/relief.ts";
+import { type BalanceInput, computeRowSiteLoads, resolveRow } from "../rules/rows.ts";
+import { estimateLatencies } from "../rules/score.ts";
 import type { EndpointLoad } from "../rules/sites.ts";
 import { ways } from "../rules/strength.ts";
 import { createQueryCounts } from "./answers.ts";
-import { clientLatency, listMeasuredPops } from "./client-latency.ts";
-import { earlierBalanceOf } from "./learned.ts";
-import { allProbeLatencies, probedMs } from "./probe-latencies.ts";
+import { findClientLatency, listMeasuredPops } from "./client-latency.ts";
+import { findEarlierBalance } from "./learned.ts";
+import { findProbedMs, listProbeLatencies } from "./probe-latencies.ts";
 import type { PlannedWith, PolicyRecord, SteeringCore } from "./state.ts";
 
 /**
  * Returns the balance for the plans of `records`. It is computed again when reports are due, and at
  * once when plans or strengths have changed.
  */
-export function balanceOf(
+export function updateBalance(
   core: SteeringCore,
   next: PlannedWith,
   records: readonly PolicyRecord[],
@@ -39,16 +39,20 @@ export function balanceOf(
   if (before !== null && isCurrent(core, before, next, records, now)) return before;
 
   if (before !== null) core.earlierBalance = null;
-  const concerned = concernedOf({ policies: records, index: next.endpoints, loads: core.loads });
+  const concerned = findBalancedPolicies({
+    policies: records,
+    index: next.endpoints,
+    loads: core.loads,
+  });
   if (core.loads.size === 0 && !concerned.includes(true)) return null;
 
   const merging = mergeLines(records, concerned, before?.rows.merging);
-  const input = inputOf(core, next, records, merging);
-  return balanceClients(input, before, now, earlierBalanceOf(core, now), findSharedBalance(core));
+  const input = collectBalanceInput(core, next, records, merging);
+  return balanceClients(input, before, now, findEarlierBalance(core, now), findSharedBalance(core));
 }
 
-/** Whether `balanceOf` would keep this balance for the plans in force. */
-export function isBalanced(core: SteeringCore, balance: Balance, now: number): boolean {
+/** Whether `updateBalance` would keep this balance for the plans in force. */
+export function isBalanceCurrent(core: SteeringCore, balance: Balance, now: number): boolean {
   return core.planned.strengths === balance.strengths && !isDue(core, balance, now);
 }
 
@@ -92,20 +96,21 @@ function isCurrent(
 }
 
 /** Collects the inputs of load sharing. */
-export function inputOf(
+export function collectBalanceInput(
   core: SteeringCore,
   { endpoints: index, groups, strengths, balance }: PlannedWith,
   records: readonly PolicyRecord[],
   merging = balance?.rows.merging ?? null,
 ): BalanceInput {
-  const policies = merging === null ? records : listBalanced(merging, records);
+  const policies = merging === null ? records : listBalancedPolicies(merging, records);
   const { loads } = core;
   const { lastFacts: lastLoads, trends } = core.loadTable;
-  const latency: BalanceInput["latency"] = (...names) => clientLatency(core, ...names)?.ms ?? null;
+  const latency: BalanceInput["latency"] = (...names) =>
+    findClientLatency(core, ...names)?.ms ?? null;
   const { trials } = core.measured;
-  const servers = allProbeLatencies(core);
+  const servers = listProbeLatencies(core);
   const probed: BalanceInput["probed"] = ({ location }, pop) =>
-    servers.length === 0 ? null : probedMs(servers, location, pop);
+    servers.length === 0 ? null : findProbedMs(servers, location, pop);
   const scores: BalanceInput["scores"] = (...names) => core.scores.get(scoreKey(...names));
   const demand = { loads, lastLoads, trends, ...createQueryCounts(core, merging) };
 
@@ -128,7 +133,7 @@ export function inputOf(
 const LATENCY_SCORERS = new Set<ScorerName>(["rtt", "health-latency", "geo-latency-inverse"]);
 
 /** By POP: the latencies that a policy compares for a region, and the source of each. */
-export function comparedLatencies(
+export function listComparedLatencies(
   core: SteeringCore,
   policy: string,
   region: number,
@@ -140,39 +145,42 @@ export function comparedLatencies(
   if (strategy !== undefined || !LATENCY_SCORERS.has(scorer ?? "distance")) return new Map();
 
   const { rows } = balance;
-  const input = inputOf(core, core.planned, [...core.policies.values()]);
-  const loads = siteLoads(input, rows);
+  const input = collectBalanceInput(core, core.planned, [...core.policies.values()]);
+  const loads = computeRowSiteLoads(input, rows);
   const owner = findBalancedId(rows.merging, policy, record.structure.lineOf[region]!);
   const policyIndex = input.policies.findIndex(({ structure }) => structure.policy.id === owner);
   if (policyIndex < 0) return new Map();
 
-  const candidates = candidatesOf(
+  const candidates = listSiteCandidates(
     input,
     rows,
     loads,
-    rowAt(input, rows, rows.first[policyIndex]! + region),
+    resolveRow(input, rows, rows.first[policyIndex]! + region),
   );
-  const latencies = latenciesOf(candidates);
+  const latencies = estimateLatencies(candidates);
   const { name, parent } = record.structure.regions[region]!;
   return new Map(
     candidates.map(({ site, probedMs: byProbes = null }, i) => {
       const { id } = rows.sites.sites[site]!.pop;
       const estimate = byProbes === null ? "distance" : "probes";
       const latencyBy =
-        clientLatency(core, record.structure.policy.map, name, id, parent)?.by ?? estimate;
+        findClientLatency(core, record.structure.policy.map, name, id, parent)?.by ?? estimate;
       return [id, { latencyMs: Math.round(10 * latencies[i]!) / 10, latencyBy }];
     }),
   );
 }
 
 /** Returns a function that describes how full the site of a group is, for `azimuth explain`. */
-export function createFullness(core: SteeringCore) {
+export function createFullnessReader(core: SteeringCore) {
   const { balance } = core.planned;
   if (balance === null) return () => ({});
 
   const { rows, demand } = balance;
-  const input = inputOf(core, core.planned, [...core.policies.values()]);
-  const { load, capacity, limitedBy } = withDoubts(siteLoads(input, rows), demand.trust);
+  const input = collectBalanceInput(core, core.planned, [...core.policies.values()]);
+  const { load, capacity, limitedBy } = raiseDoubtedLoads(
+    computeRowSiteLoads(input, rows),
+    demand.trust,
+  );
   return (group: number) => {
     const site = rows.sites.ofGroup[group]!;
     const [ratio, resource] = [load[site]! / capacity[site]!, limitedBy[site]];
@@ -188,17 +196,19 @@ export function createFullness(core: SteeringCore) {
  * By endpoint: the steps of its weight that its load allows (relief.ts). It is computed again when
  * reports are due.
  */
-export function reliefOf(core: SteeringCore, now: number): Uint8Array | null {
+export function updateRelief(core: SteeringCore, now: number): Uint8Array | null {
   const { loads, planned } = core;
   if (loads.size === 0) return null;
   const { relief, balance, groups, endpoints } = planned;
   if (relief !== null && balance !== null && !isDue(core, balance, now)) return relief;
-  const shared = sharedRelief(core, endpoints);
-  return shared ?? relieve(groups, endpoints, loads, relief, silentLoads(core, planned));
+  const shared = findSharedRelief(core, endpoints);
+  return (
+    shared ?? computeReliefSteps(groups, endpoints, loads, relief, listSilentLoads(core, planned))
+  );
 }
 
 /** The relief from the server that estimates for the cluster. Null if there is none. */
-export function sharedRelief(
+export function findSharedRelief(
   core: SteeringCore,
   { endpoints, at }: EndpointIndex,
 ): Uint8Array | null {
@@ -209,7 +219,7 @@ export function sharedRelief(
 }
 
 /** The last reports of endpoints that still serve but whose load is no longer known. */
-export function silentLoads(
+export function listSilentLoads(
   { loads, loadTable }: SteeringCore,
   { endpoints, verdicts }: Pick<PlannedWith, "endpoints" | "verdicts">,
 ): ReadonlyMap<string, EndpointLoad> {

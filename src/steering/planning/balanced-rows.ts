@@ -6,12 +6,17 @@
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { describeRules } from "../resource/equal-policies.ts";
-import { absentAt, inTrouble, seenStrengths } from "../rules/absent.ts";
+import { applyAbsences, findAbsentGroups, markDegraded } from "../rules/absent.ts";
 import type { Balance } from "../rules/balance.ts";
-import { leaseOfPlan } from "../rules/lease.ts";
+import { computePlanLease } from "../rules/lease.ts";
 import type { PolicyStructure } from "../rules/lines.ts";
 import { findBalancedId } from "../rules/merged-lines.ts";
-import { overlayShares, overlayTrials, replaceLeft, type Sharing } from "../rules/overlay.ts";
+import {
+  overlayShares,
+  overlayTrials,
+  replaceSkippedEntries,
+  type Sharing,
+} from "../rules/overlay.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
 import { type Strength, ways } from "../rules/strength.ts";
 import type { PlannedWith, PolicyRecord } from "./state.ts";
@@ -34,7 +39,10 @@ export function createRowSharer(
     if (plan.state === planStates.ALL_DOWN) return plan;
 
     const { policy, regions } = structure;
-    const seen = seenStrengths(strengths, absentAt(regions[region]!, strengths, plan.despite));
+    const seen = applyAbsences(
+      strengths,
+      findAbsentGroups(regions[region]!, strengths, plan.despite),
+    );
     // A region for which some groups are down has a row of its own.
     const byPlan =
       seen === strengths ? getOrCompute(bySharing, sharing, () => new Map()) : new Map();
@@ -42,9 +50,9 @@ export function createRowSharer(
       const row = overlayTrials(shareRow(plan, sharing, seen), sharing, seen);
       const next = {
         ...row,
-        ...leaseOfPlan(plan.asked ?? [policy], row, seen, now, overloadedSince),
+        ...computePlanLease(plan.asked ?? [policy], row, seen, now, overloadedSince),
       };
-      return plan.despite === undefined ? next : inTrouble(policy, next);
+      return plan.despite === undefined ? next : markDegraded(policy, next);
     });
   };
 
@@ -89,7 +97,7 @@ function shareRow(plan: RegionPlan, sharing: Sharing, strengths: readonly Streng
   if (groups.every(canServe)) return overlayShares(plan, sharing, strengths);
   // A group has failed or been skipped since the shares were computed. The plain plan applies until
   // the next balance.
-  const entries = replaceLeft(plan.entries, sharing);
+  const entries = replaceSkippedEntries(plan.entries, sharing);
   const considered = [...new Set([...plan.considered, ...groups, ...sharing.missed])];
   return { ...plan, entries, considered };
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Chooses the POPs that a browser should measure. */
 
-import { ranksOf } from "../rules/lines.ts";
+import { iterateRanks } from "../rules/lines.ts";
 import { CANDIDATES_MAX } from "../rules/preferences.ts";
 import { measureWay } from "../rules/sites.ts";
 import { mayBeFaster } from "../rules/trials.ts";
-import { clientLatency } from "./client-latency.ts";
+import { findClientLatency } from "./client-latency.ts";
 import type { SteeringCore } from "./state.ts";
 
 const TARGETS_MAX = 4;
@@ -35,11 +35,11 @@ export function chooseBrowserTargets(
 
   const place = regions[region]!;
   const findMs = (pop: string): number | null => {
-    const latency = clientLatency(core, structure.policy.map, place.name, pop);
+    const latency = findClientLatency(core, structure.policy.map, place.name, pop);
     return latency?.by === "browsers" ? latency.ms : null;
   };
   const servedMs = served.pop ? findMs(served.pop.id) : null;
-  const near = ranksOf(structure, region, section)
+  const near = iterateRanks(structure, region, section)
     .take(servedMs === null ? TARGETS_MAX : CANDIDATES_MAX)
     .toArray()
     .flat()

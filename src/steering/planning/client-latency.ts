@@ -27,7 +27,7 @@ function findPairs({ measured, mapFacts }: Facts, by: Source, map: string): Pair
 }
 
 /** The first source that has measured at least `popsMin` POPs for the region. */
-export function findSource(
+export function findLatencySource(
   core: Facts,
   map: string,
   region: string,
@@ -44,14 +44,15 @@ export function findSource(
  * `parent` until it has compared two POPs itself.
  */
 function findMeasured(core: Facts, map: string, region: string, parent?: string) {
-  const comparing = findSource(core, map, region, 2);
-  const ofParent = comparing || parent === undefined ? undefined : findSource(core, map, parent, 2);
-  const by = comparing ?? ofParent ?? findSource(core, map, region, 1);
+  const comparing = findLatencySource(core, map, region, 2);
+  const ofParent =
+    comparing || parent === undefined ? undefined : findLatencySource(core, map, parent, 2);
+  const by = comparing ?? ofParent ?? findLatencySource(core, map, region, 1);
   return by && { by, region: ofParent ? parent! : region, pairs: findPairs(core, by, map)! };
 }
 
 /** Null if clients have not measured it. */
-export function clientLatency(
+export function findClientLatency(
   core: Facts,
   map: string,
   region: string,

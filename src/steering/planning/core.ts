@@ -14,7 +14,7 @@
  *   probe-what-serves  The endpoints in service are still probed while a new configuration is
  *       unpublished or refused. Otherwise failover would stop during that time.
  *   first-round  After a start, healthy targets count as unknown until all have an outcome, but no
- *       longer than `settleTime`. Otherwise all clients would go to the first one that passes.
+ *       longer than `computeSettleTime`. Otherwise all clients would go to the first one that passes.
  *   saved-table-follows  After the first round, the plans of a saved table are updated in place, by its
  *       own rules and maps. So failover works even if the configuration takes long to compile, or fails.
  */
@@ -28,8 +28,8 @@ import type { ProbeTarget } from "../health/types.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { indexEndpoints } from "../rules/endpoints.ts";
 import { countAnswers } from "./answers.ts";
-import { inheritStates } from "./delays.ts";
-import { recallTargets, replacingDown } from "./earlier.ts";
+import { inheritEndpointStates } from "./delays.ts";
+import { inheritDownTracks, recallTargets } from "./earlier.ts";
 import { noteEffect, type SteeringEffect, type TransitionNote } from "./effect.ts";
 import type {
   Forced,
@@ -39,14 +39,25 @@ import type {
   SteeringEvent,
   Wanted,
 } from "./event.ts";
-import { admitOutcome, awaitsCluster, follow, probedHere, takeFollowed } from "./following.ts";
-import { forcedTable, noteForced } from "./forced.ts";
+import {
+  admitOutcome,
+  applyFollowedHealth,
+  awaitsCluster,
+  listLocalProbeTargets,
+  takeFollowed,
+} from "./following.ts";
+import { buildForcedTable, noteForced } from "./forced.ts";
 import { recallLearned } from "./learned.ts";
-import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
+import { ageLoads, createLoadTable, reportLoads, setLoadTargets } from "./loads.ts";
 import { noteNewcomers } from "./newcomers.ts";
-import { isFirstRound, judgeAll, noteOverload, planAll, replan, retime } from "./plan.ts";
+import { isFirstRound, judgeAll, noteOverload, planAll, replan, replanRetimed } from "./plan.ts";
 import { noteStarts } from "./starts.ts";
-import { NOTHING_DESIRED, type SavedSteering, type SteeringCore, served } from "./state.ts";
+import {
+  NOTHING_DESIRED,
+  type SavedSteering,
+  type SteeringCore,
+  servingConfiguration,
+} from "./state.ts";
 
 /** Added to the length of a round: first rounds are spread over a second, and their results take time. */
 const SETTLE_SLACK_MS = 1500;
@@ -177,15 +188,15 @@ function onWanted(core: SteeringCore, event: Wanted): readonly SteeringEffect[] 
 
   // Endpoints in service may have changed their status since the last tick.
   effects.push(...noteEffect(judgeAll(core, now)));
-  if (isFirst) core.firstRoundBy = settleTime(core, now);
+  if (isFirst) core.firstRoundBy = computeSettleTime(core, now);
 
-  const forcedBefore = forcedTable(before, core.forced);
-  const forced = forcedTable(state, core.forced);
+  const forcedBefore = buildForcedTable(before, core.forced);
+  const forced = buildForcedTable(state, core.forced);
   effects.push(...noteEffect(noteForced(forcedBefore, forced, "no longer configured")));
 
   // A new structure is planned by `prepare`. A list names the policies in which only TTLs have changed.
   if (change === "structure" || change.length === 0) return effects;
-  return [...effects, ...planEffects(retime(core, now, change))];
+  return [...effects, ...planEffects(replanRetimed(core, now, change))];
 }
 
 /**
@@ -202,7 +213,7 @@ function takeWanted(
   const { desired, endpoints, targets, judged, verdicts, returns } = core;
   const next = { configuration: state, plan: planTargets(state, targets) };
   // The configuration in service comes last, and so wins: it has been probed for longer than a refused one.
-  const inherited = [...new Set([core, served(core)])].flatMap((old) => {
+  const inherited = [...new Set([core, servingConfiguration(core)])].flatMap((old) => {
     const before = { configuration: old.desired, plan: old.targets };
     return [...inheritTracks(before, core.tracks, next, now)];
   });
@@ -222,12 +233,12 @@ function takeWanted(
 
   core.desired = state;
   core.endpoints = indexEndpoints(state);
-  core.delays = inheritStates(core.delays, core.endpoints);
-  core.returns = new Map(inheritStates(core.returns, core.endpoints));
+  core.delays = inheritEndpointStates(core.delays, core.endpoints);
+  core.returns = new Map(inheritEndpointStates(core.returns, core.endpoints));
   core.targets = next.plan;
   noteStarts(core, { desired, endpoints, verdicts }, now);
   noteNewcomers(core, desired);
-  return new Map([...replacingDown(core, core.tracks, now), ...inherited]);
+  return new Map([...inheritDownTracks(core, core.tracks, now), ...inherited]);
 }
 
 /**
@@ -240,7 +251,7 @@ function updateTargets(
   initialTracks?: ReadonlyMap<string, Track>,
 ): SteeringEffect {
   const probed = new Map<string, ProbeTarget>();
-  for (const { targets } of new Set([served(core), core])) {
+  for (const { targets } of new Set([servingConfiguration(core), core])) {
     for (const target of targets.targets) probed.set(target.key, target);
   }
   core.probed = probed;
@@ -251,8 +262,8 @@ function updateTargets(
     core.tracks.set(key, track);
 
   // An endpoint has only one load. If both configurations ask for it, the new one decides how.
-  wantLoads(core.loadTable, [core.desired, served(core).desired], now);
-  return { kind: "probe", targets: probedHere(core) };
+  setLoadTargets(core.loadTable, [core.desired, servingConfiguration(core).desired], now);
+  return { kind: "probe", targets: listLocalProbeTargets(core) };
 }
 
 /** Ignores drains and phases, which change only plans and need no new table. */
@@ -285,7 +296,7 @@ function takeSaved(core: SteeringCore, saved: SavedSteering, hasOtherSteering: b
 }
 
 /** The time by which every target should have its first outcome; null without targets. */
-export function settleTime(core: SteeringCore, now: number): number | null {
+export function computeSettleTime(core: SteeringCore, now: number): number | null {
   let longest = 0;
   for (const { probe } of core.targets.targets) {
     longest = Math.max(longest, (probe.retries + 1) * (probe.timeoutMs + 150));
@@ -323,9 +334,9 @@ function onCommit(core: SteeringCore, now: number): readonly SteeringEffect[] {
 function onForced(core: SteeringCore, event: Forced): readonly SteeringEffect[] {
   const { states, why, now, unixMs } = event;
   core.unixOffsetMs = unixMs - now;
-  const before = forcedTable(core.desired, core.forced);
+  const before = buildForcedTable(core.desired, core.forced);
   core.forced = states;
-  const after = forcedTable(core.desired, states);
+  const after = buildForcedTable(core.desired, states);
   const notes = why === null ? [] : noteForced(before, after, why);
   return [...noteEffect(notes), ...onTick(core, now)];
 }
@@ -355,8 +366,8 @@ function onTick(core: SteeringCore, now: number): readonly SteeringEffect[] {
 /** The first round of a follower begins only when it gives up waiting for its cluster, and probes by itself. */
 function followCluster(core: SteeringCore, now: number): readonly SteeringEffect[] {
   const wasWaiting = awaitsCluster(core);
-  const effects = follow(core, now);
-  if (wasWaiting && !awaitsCluster(core)) core.firstRoundBy = settleTime(core, now);
+  const effects = applyFollowedHealth(core, now);
+  if (wasWaiting && !awaitsCluster(core)) core.firstRoundBy = computeSettleTime(core, now);
   return effects;
 }
 
@@ -367,7 +378,12 @@ function followCluster(core: SteeringCore, now: number): readonly SteeringEffect
 function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> | null {
   const { saved } = core;
   if (saved === null || isFirstRound(core, now) || awaitsCluster(core)) return null;
-  const { policies, planned } = planAll(core, now, served(core), (map) => saved.regions.get(map)!);
+  const { policies, planned } = planAll(
+    core,
+    now,
+    servingConfiguration(core),
+    (map) => saved.regions.get(map)!,
+  );
 
   core.saved = null;
   core.policies = policies;

@@ -11,7 +11,7 @@ import { plainId } from "../../base/common/staged-id.ts";
 import { delayVerdict, type EndpointDelays, resumeDelays } from "../health/delay.ts";
 import type { EndpointVerdict } from "../health/verdict.ts";
 import { type EndpointIndex, type IndexedEndpoint, writtenId } from "../rules/endpoints.ts";
-import { type ForcedSubject, type ForcedTable, forcedFor } from "./forced.ts";
+import { type ForcedSubject, type ForcedTable, findForcedState } from "./forced.ts";
 import type { Judged } from "./state.ts";
 
 export type Delays = Judged["delays"];
@@ -20,7 +20,7 @@ export type Delays = Judged["delays"];
  * Applies the delays to the verdicts of the probes, by endpoint index. Forced states are applied to
  * the result later.
  */
-export function delayVerdicts(
+export function applyPoolDelays(
   { endpoints, pools }: EndpointIndex,
   byProbes: readonly EndpointVerdict[],
   before: Delays,
@@ -40,7 +40,7 @@ export function delayVerdicts(
     if (rule === null) return byProbes[i]!;
 
     const old = before.get(endpoint.id);
-    const state = forcedFor(forced, endpoint)?.state ?? null;
+    const state = findForcedState(forced, endpoint)?.state ?? null;
     const next = delayVerdict(
       byProbes[i]!,
       old ?? inheritHostDelay(endpoint, before),
@@ -71,7 +71,7 @@ function inheritHostDelay(member: IndexedEndpoint, before: Delays): EndpointDela
  * Lists the endpoints of a command's subject that are healthy again but still wait for their
  * failback.
  */
-export function waitingOf(
+export function listWaitingEndpoints(
   { endpoints, delays }: Pick<Judged, "endpoints" | "delays">,
   { scope, id }: ForcedSubject,
 ): readonly string[] {
@@ -97,7 +97,7 @@ export function waitingOf(
  * inherits the state of its twin in force, and the other way round when the revision comes into
  * force.
  */
-export function inheritStates<T>(
+export function inheritEndpointStates<T>(
   before: ReadonlyMap<string, T>,
   { endpoints }: Pick<EndpointIndex, "endpoints">,
 ): ReadonlyMap<string, T> {

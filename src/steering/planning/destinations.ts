@@ -13,13 +13,13 @@ import { endpointFlags } from "../../base/layout/table.ts";
 import type { Region } from "../geo/types.ts";
 import { isBranch, wayOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
-import { type Absent, absentAt, seenStrengths } from "../rules/absent.ts";
+import { type Absent, applyAbsences, findAbsentGroups } from "../rules/absent.ts";
 import type { IndexedEndpoint } from "../rules/endpoints.ts";
-import { partsOfBranches } from "../rules/forks.ts";
+import { computeBranchParts } from "../rules/forks.ts";
 import type { PolicyStructure } from "../rules/lines.ts";
 import type { RegionBranch, RegionPlan } from "../rules/region-plan.ts";
 import type { Strength } from "../rules/strength.ts";
-import { popsNearTarget } from "./endpoint-summary.ts";
+import { findPopsNearTarget } from "./endpoint-summary.ts";
 import {
   describeDrainedEntries,
   describePassedPool,
@@ -55,16 +55,19 @@ export interface RegionGroups {
  * Lists the destinations of a policy in force, that with the most regions first. Null if there is
  * no such policy.
  */
-export function destinationsOf(core: SteeringCore, policy: string): readonly Destination[] | null {
-  const grouped = groupRegions(core, policy);
-  return grouped && withTraffic(grouped, null);
+export function listPolicyDestinations(
+  core: SteeringCore,
+  policy: string,
+): readonly Destination[] | null {
+  const grouped = groupRegionsByDestination(core, policy);
+  return grouped && addDestinationTraffic(grouped, null);
 }
 
 /**
  * Turns grouped regions into destinations, with the busiest regions first. `rates` are queries per
  * second by region.
  */
-export function withTraffic(
+export function addDestinationTraffic(
   { regions, groups }: RegionGroups,
   rates: Float64Array | null,
 ): readonly Destination[] {
@@ -87,7 +90,7 @@ export function withTraffic(
 }
 
 /** Groups the regions of a policy by their destination. Null if there is no such policy. */
-export function groupRegions(core: SteeringCore, policy: string): RegionGroups | null {
+export function groupRegionsByDestination(core: SteeringCore, policy: string): RegionGroups | null {
   const record = core.policies.get(policy);
   if (record === undefined || isBranch(policy)) return null;
 
@@ -96,7 +99,7 @@ export function groupRegions(core: SteeringCore, policy: string): RegionGroups |
   const keyByRow = new Map<RegionPlan, string>();
   const destinations = new Map<string, RegionGroups["groups"][number]>();
   const { structure, plans } = record;
-  const rows = rowsInForce(core.policies, record);
+  const rows = listRowsInForce(core.policies, record);
   /**
    * By the facts that a destination follows from. Thousands of plans have only a few different
    * ones.
@@ -107,7 +110,7 @@ export function groupRegions(core: SteeringCore, policy: string): RegionGroups |
     const row = rows[region]!;
     const isShared = row !== plans[region];
     const context = `${structure.lineOf[region]} ${structure.regions[region]!.latitude === null}`;
-    const signature = `${context} ${isShared ? textOf(plans[region]!) : ""} ${textOf(row)}`;
+    const signature = `${context} ${isShared ? planToKey(plans[region]!) : ""} ${planToKey(row)}`;
     const cached = keyBySignature.get(signature);
     if (cached !== undefined) return cached;
 
@@ -131,8 +134,12 @@ export function groupRegions(core: SteeringCore, policy: string): RegionGroups |
 }
 
 /** The destination of one region, also within a branch. */
-export function destinationAt(core: SteeringCore, record: PolicyRecord, region: number) {
-  const row = rowsInForce(core.policies, record)[region]!;
+export function describeRegionDestination(
+  core: SteeringCore,
+  record: PolicyRecord,
+  region: number,
+) {
+  const row = listRowsInForce(core.policies, record)[region]!;
   return describeDestination(
     core,
     record,
@@ -149,7 +156,7 @@ type IsFull = (pop: string) => boolean;
 function createIsFull(core: SteeringCore): IsFull {
   let near: ReadonlyMap<string, unknown> | undefined;
   return (pop) => {
-    near ??= popsNearTarget(core);
+    near ??= findPopsNearTarget(core);
     return near.has(pop);
   };
 }
@@ -179,11 +186,12 @@ function describeDestination(
  * A cache key that is equal for plans which give clients the same answers and operators the same
  * reasons.
  */
-export function textOf({ state, entries, considered, gates, branches }: RegionPlan): string {
+export function planToKey({ state, entries, considered, gates, branches }: RegionPlan): string {
   if (branches !== undefined) {
     return branches
       .map(
-        (branch) => `${branch.state}.${branch.families}.${branch.weight}(${textOf(branch.plan)})`,
+        (branch) =>
+          `${branch.state}.${branch.families}.${branch.weight}(${planToKey(branch.plan)})`,
       )
       .join();
   }
@@ -201,14 +209,14 @@ const FAMILIES = [
  * sums of each group are cached.
  */
 export function createPopWeights(core: Pick<SteeringCore, "planned">) {
-  return createWeights(core, ({ pop }) => pop.id);
+  return createPlanWeights(core, ({ pop }) => pop.id);
 }
 
 /**
  * Like `createPopWeights`, for any partition of the endpoints. `setOf` names the set of an
  * endpoint.
  */
-export function createWeights(
+export function createPlanWeights(
   { planned }: Pick<SteeringCore, "planned">,
   setOf: (endpoint: IndexedEndpoint) => string,
 ) {
@@ -238,7 +246,7 @@ export function createWeights(
   ): ReadonlyMap<string, number> => {
     const parts = new Map<string, number>();
     if (branches !== undefined) {
-      partsOfBranches(branches, flag).forEach((part, i) => {
+      computeBranchParts(branches, flag).forEach((part, i) => {
         const branchWeights = part === 0 ? [] : [...weighPlan(branches[i]!.plan, flag)];
         const sum = branchWeights.reduce((total, [, weight]) => total + weight, 0);
         for (const [pop, weight] of branchWeights)
@@ -262,14 +270,14 @@ export function createWeights(
  * The rows of a policy, in which each branch has its own rows as its plan, and so includes what
  * load sharing has changed.
  */
-export function rowsInForce(
+export function listRowsInForce(
   policies: ReadonlyMap<string, PolicyRecord>,
   { structure, rows }: PolicyRecord,
 ): readonly RegionPlan[] {
   if (structure.branches === undefined) return rows;
 
   const ids = [...structure.branches.keys()];
-  const inner = new Map(ids.map((id) => [id, rowsInForce(policies, policies.get(id)!)]));
+  const inner = new Map(ids.map((id) => [id, listRowsInForce(policies, policies.get(id)!)]));
   if (ids.every((id) => inner.get(id) === policies.get(id)!.plans)) return rows;
 
   return rows.map((row, region) => {
@@ -333,10 +341,11 @@ function findReason(
 
   const policy = row.by ?? structure.policy;
   const isShared = row.entries !== plans[region]!.entries;
-  if (isShared && sharedBy(policy) !== "load") return { why: "wish", detail: sharedBy(policy) };
+  if (isShared && describeSharingMethod(policy) !== "load")
+    return { why: "wish", detail: describeSharingMethod(policy) };
 
-  const absent = absentAt(regions[region]!, planned.strengths, row.despite);
-  const seen = { ...planned, strengths: seenStrengths(planned.strengths, absent) };
+  const absent = findAbsentGroups(regions[region]!, planned.strengths, row.despite);
+  const seen = { ...planned, strengths: applyAbsences(planned.strengths, absent) };
   const passed = [
     ...describePassedOver(structure, region, seen, plans[region]!, absent),
     ...describeDrained(plans[region]!, planned),
@@ -453,7 +462,7 @@ function findReasonForShares(
   }
 
   const isByLoad = shared.every(
-    ({ plan }) => plan.by === undefined || sharedBy(plan.by) === "load",
+    ({ plan }) => plan.by === undefined || describeSharingMethod(plan.by) === "load",
   );
   const full = isByLoad ? describeFull() : [];
   if (full.length > 0) return joinClauses("load", full);
@@ -476,7 +485,7 @@ export const ALL_DOWN: Readonly<Record<Policy["allDown"], string>> = {
  * Names what decides how a policy shares clients among POPs, beyond their order: load, a scorer or
  * a strategy.
  */
-export function sharedBy({ strategy, scorer, allocator }: Policy): string {
+export function describeSharingMethod({ strategy, scorer, allocator }: Policy): string {
   const [score, share] = [scorer ?? "distance", allocator ?? "water-fill"];
   if (strategy !== undefined) return `strategy ${strategy}`;
 

@@ -17,7 +17,7 @@
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { AgreedTrack } from "../health/agree.ts";
 import type { PlaceStatuses } from "../health/speakers.ts";
-import { askedPart } from "../health/targets.ts";
+import { targetKeyPrefix } from "../health/targets.ts";
 import { newTrack, type Track } from "../health/track.ts";
 import { describeMachine } from "./newcomers.ts";
 import type { SteeringCore } from "./state.ts";
@@ -41,7 +41,7 @@ export interface EarlierTarget {
 const RETURN_MS_MAX = 86_400_000;
 
 /** Lists what the next server process should know about the targets, in their order. */
-export function targetsToRemember(core: SteeringCore, now: number): readonly EarlierTarget[] {
+export function listTargetsToRemember(core: SteeringCore, now: number): readonly EarlierTarget[] {
   const { tracks, agreed, following, earlierPlaces } = core;
   const rows: EarlierTarget[] = [];
   const starts = new Map(
@@ -127,7 +127,7 @@ export function recallTargets(
   for (const { target, down, recoveredAt } of earlier) {
     tracks.set(target, { ...(down ? createDownTrack(reason, now) : newTrack(now)), recoveredAt });
   }
-  return new Map([...tracks, ...replacingDown(core, tracks, now)]);
+  return new Map([...tracks, ...inheritDownTracks(core, tracks, now)]);
 }
 
 function createDownTrack(reason: string, now: number): Track {
@@ -146,7 +146,7 @@ function createDownTrack(reason: string, now: number): Track {
  * Returns "down" tracks for new targets that replace a removed one which was down at the same
  * address and port (E1).
  */
-export function replacingDown(
+export function inheritDownTracks(
   { targets: { targets } }: SteeringCore,
   known: ReadonlyMap<string, Track>,
   now: number,
@@ -155,11 +155,13 @@ export function replacingDown(
   if (down.size === 0) return down;
 
   for (const { key } of targets) down.delete(key);
-  const reasons = new Map(down.entries().map(([key, { reason }]) => [askedPart(key), reason]));
+  const reasons = new Map(
+    down.entries().map(([key, { reason }]) => [targetKeyPrefix(key), reason]),
+  );
 
   const tracks = new Map<string, Track>();
   for (const { key } of reasons.size === 0 ? [] : targets) {
-    const reason = known.has(key) ? undefined : reasons.get(askedPart(key));
+    const reason = known.has(key) ? undefined : reasons.get(targetKeyPrefix(key));
     if (reason !== undefined) tracks.set(key, createDownTrack(reason, now));
   }
   return tracks;
@@ -169,7 +171,7 @@ export function replacingDown(
  * The last agreement, with the regional statuses from before the start. If this server is cut off
  * from the others, they are dropped for targets that it finds up (E2).
  */
-export function agreedBefore(
+export function restoreAgreedPlaces(
   { agreed, earlierPlaces, tracks }: Pick<SteeringCore, "agreed" | "earlierPlaces" | "tracks">,
   isCutOff: boolean,
 ): SteeringCore["agreed"] {

@@ -6,7 +6,7 @@
 
 import type { IndexedEndpoint } from "../rules/endpoints.ts";
 import type { EndpointCounts } from "./report-shapes.ts";
-import { type SteeringCore, served } from "./state.ts";
+import { type SteeringCore, servingConfiguration } from "./state.ts";
 
 export interface EndpointSummary {
   readonly endpoints: EndpointCounts;
@@ -18,8 +18,11 @@ export interface EndpointSummary {
  * `indices` refer to the endpoints of the configuration in service. A host endpoint counts once,
  * not for each address.
  */
-export function summaryOf(core: SteeringCore, indices: readonly number[]): EndpointSummary {
-  const { endpoints: index, verdicts } = served(core);
+export function summarizeEndpoints(
+  core: SteeringCore,
+  indices: readonly number[],
+): EndpointSummary {
+  const { endpoints: index, verdicts } = servingConfiguration(core);
   const counted = indices.filter((i) => index.endpoints[i]!.parent === undefined);
   const counts = { up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 };
   /** By resource; "" is the load itself. */
@@ -62,7 +65,7 @@ interface PoolLoad {
  * Finds the POPs that may be called full. For each it gives the fullest of its pools that are near
  * their target.
  */
-export function popsNearTarget(core: SteeringCore): ReadonlyMap<string, PoolLoad> {
+export function findPopsNearTarget(core: SteeringCore): ReadonlyMap<string, PoolLoad> {
   const fullest = new Map<string, PoolLoad>();
   if (core.loads.size === 0) return fullest;
 

@@ -6,7 +6,7 @@
 import { RAMP_STEPS } from "../../base/layout/limits.ts";
 import type { Balance } from "../rules/balance.ts";
 import type { Trust } from "../rules/demand.ts";
-import { learnedOf } from "../rules/learned.ts";
+import { exportLearnedBalance } from "../rules/learned.ts";
 import type { PolicyStructure } from "../rules/lines.ts";
 import { SHARED_ROWS_MAX } from "../rules/merged-lines.ts";
 import type { SharedEstimate, SteeringCore } from "./state.ts";
@@ -27,7 +27,7 @@ function canShare({ rowCount, structures, shares, rows }: Balance): boolean {
 }
 
 /** The estimate to send to the other servers. Null if there is none to share. */
-export function estimateOf(core: SteeringCore, server: string): SharedEstimate | null {
+export function buildSharedEstimate(core: SteeringCore, server: string): SharedEstimate | null {
   const { balance, relief, endpoints } = core.planned;
   if (balance === null || core.loads.size === 0 || !canShare(balance)) return null;
 
@@ -35,14 +35,17 @@ export function estimateOf(core: SteeringCore, server: string): SharedEstimate |
     steps < RAMP_STEPS ? [[endpoints.endpoints[i]!.id, steps] as const] : [],
   );
   const servers = 1 + (core.gathered?.servers ?? 0);
-  return { server, servers, balance: learnedOf(balance), relief: relieved };
+  return { server, servers, balance: exportLearnedBalance(balance), relief: relieved };
 }
 
 /**
  * By policy with load sharing: the answers of this server in the last step, for each counter of
  * adjacent regions.
  */
-export function ownAnswers({ answered, planned }: SteeringCore): ReadonlyMap<string, Float32Array> {
+export function listLocalAnswerCounts({
+  answered,
+  planned,
+}: SteeringCore): ReadonlyMap<string, Float32Array> {
   const byPolicy = new Map<string, Float32Array>();
   const { balance } = planned;
   balance?.structures.forEach(({ policy }, i) => {
@@ -69,7 +72,7 @@ export interface DoubtedSite {
 }
 
 /** Lists the sites whose reports are doubted, by `pool@pop`. */
-export function doubtedSites({
+export function listDoubtedSites({
   planned: { balance },
 }: SteeringCore): ReadonlyMap<string, DoubtedSite> {
   const doubted = new Map<string, DoubtedSite>();
@@ -81,7 +84,7 @@ export function doubtedSites({
   return doubted;
 }
 
-export function doubtText({ pop, cause, estimate }: DoubtedSite): string {
+export function describeDoubt({ pop, cause, estimate }: DoubtedSite): string {
   const report =
     cause === "low"
       ? "reports almost no load, but gets many of the answers"

@@ -38,7 +38,7 @@ export interface Wanted extends Restored {
   readonly kind: "wanted";
   readonly now: number;
   readonly state: DesiredState;
-  /** By endpoint: when it goes out of service by its schedule (plannedEnds of src/steering/resource/periods.ts). */
+  /** By endpoint: when it goes out of service by its schedule (listPlannedEnds of src/steering/resource/periods.ts). */
   readonly ends: ReadonlyMap<string, number>;
   /**
    * `structure` if the change needs a new table. Otherwise the policies in which only TTLs have

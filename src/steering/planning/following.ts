@@ -26,23 +26,23 @@
  */
 
 import { isOutside } from "../../base/common/probe.ts";
-import { type AgreedTrack, listTargets, targetList } from "../health/agree.ts";
+import { type AgreedTrack, findTargetList, listTargets } from "../health/agree.ts";
 import { type Beliefs, unpackLoads } from "../health/beliefs.ts";
-import { byResource, type LoadFact } from "../health/load.ts";
+import { type LoadFact, mapResources } from "../health/load.ts";
 import { isPushed } from "../health/outside.ts";
 import { rememberList } from "../health/recent-lists.ts";
 import { doubtTargets, type GuardedWay } from "../health/shrink-guard.ts";
 import type { Track } from "../health/track.ts";
 import type { Outcome, ProbeTarget } from "../health/types.ts";
 import type { SteeringEffect, TransitionNote } from "./effect.ts";
-import { forcedFor, forcedTable } from "./forced.ts";
+import { buildForcedTable, findForcedState } from "./forced.ts";
 import { forgetAskedLoads } from "./loads.ts";
 import {
   type Followed,
   type FollowedRegions,
   type Following,
   type SteeringCore,
-  served,
+  servingConfiguration,
 } from "./state.ts";
 
 const NOTHING_FOLLOWED: Following = {
@@ -103,13 +103,13 @@ export function agreeWithFollowed(core: SteeringCore): void {
  * Lists the targets that this server probes. A follower with current tables probes only those in
  * doubt (W4, W5).
  */
-export function probedHere(core: SteeringCore): readonly ProbeTarget[] {
+export function listLocalProbeTargets(core: SteeringCore): readonly ProbeTarget[] {
   const { following, loadTable, probed } = core;
   const targets = [...probed.values()];
   if (following?.alone === null) return targets.filter(({ key }) => following.doubted.has(key));
 
   const loads = [...loadTable.plan.targets.values()];
-  const observed = following === null ? served(core).targets.observed : [];
+  const observed = following === null ? servingConfiguration(core).targets.observed : [];
   return [...targets, ...observed, ...loads.filter(({ load }) => load?.format !== "push")];
 }
 
@@ -145,7 +145,7 @@ export function admitOutcome(core: SteeringCore, outcome: Outcome): boolean {
 }
 
 /** Applies a new table and checks its age. Returns effects if the targets to probe have changed. */
-export function follow(core: SteeringCore, now: number): SteeringEffect[] {
+export function applyFollowedHealth(core: SteeringCore, now: number): SteeringEffect[] {
   if (core.following === null) return [];
   const notes = [
     ...(applyLatestTable(core, now) ? [createDoubtNote(core)] : []),
@@ -153,7 +153,7 @@ export function follow(core: SteeringCore, now: number): SteeringEffect[] {
   ];
   if (notes.length === 0) return [];
   return [
-    { kind: "probe", targets: probedHere(core) },
+    { kind: "probe", targets: listLocalProbeTargets(core) },
     { kind: "note", notes },
   ];
 }
@@ -284,7 +284,7 @@ function readRegionalStatuses(
  * configuration. Null if none matches.
  */
 function findTargetKeys(core: SteeringCore, digest: string): readonly string[] | null {
-  rememberList(core.recentLists, targetList(core.probed));
+  rememberList(core.recentLists, findTargetList(core.probed));
   const recent = core.recentLists.get(digest);
   if (recent !== undefined) return recent;
 
@@ -338,12 +338,12 @@ function findDoubtedFailures(
  * (W3).
  */
 function listGuardedWays(core: SteeringCore): readonly GuardedWay[] {
-  const { desired, endpoints, targets, drains } = served(core);
-  const forced = forcedTable(desired, core.forced, drains);
+  const { desired, endpoints, targets, drains } = servingConfiguration(core);
+  const forced = buildForcedTable(desired, core.forced, drains);
 
   return endpoints.endpoints.flatMap((endpoint): readonly GuardedWay[] => {
     const endpointTargets = targets.endpoints.get(endpoint.id);
-    if (endpointTargets === undefined || forcedFor(forced, endpoint) !== null) return [];
+    if (endpointTargets === undefined || findForcedState(forced, endpoint) !== null) return [];
 
     const { v4, v6, whole, upMin, addresses } = endpointTargets;
     const way = (family: string, keys: readonly string[] | null): readonly GuardedWay[] => {
@@ -426,6 +426,6 @@ function takeLoads(core: SteeringCore, { beliefs, at }: Followed, now: number): 
   // As the loads fade, the weights of the configuration take over again, which is the goal.
   const fade = ({ load, capacity }: LoadFact): LoadFact => ({ load: load * weight, capacity });
   for (const [id, fact] of followedLoads.facts) {
-    if (isTaken(id)) facts.set(id, { ...fade(fact), ...byResource(fact.resources, fade) });
+    if (isTaken(id)) facts.set(id, { ...fade(fact), ...mapResources(fact.resources, fade) });
   }
 }

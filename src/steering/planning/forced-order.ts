@@ -13,7 +13,7 @@ import { isStagedId, plainId } from "../../base/common/staged-id.ts";
 import type { ForcedState, Leaving } from "../health/verdict.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { DesiredState } from "../resource/types.ts";
-import { configuredDrains, type ForcedSubject, SERVER, subjectText } from "./forced.ts";
+import { type ForcedSubject, listConfiguredDrains, SERVER, subjectText } from "./forced.ts";
 import { findEndpointsAt } from "./machines.ts";
 
 /**
@@ -187,7 +187,7 @@ const MACHINES_NAMED = 5;
  * Lists all subjects that can be forced. Those of a staged revision are included under their final
  * names.
  */
-export function configuredSubjects({
+export function listConfiguredSubjects({
   pops,
   pools,
 }: Pick<DesiredState, "pops" | "pools">): readonly ForcedSubject[] {
@@ -263,7 +263,7 @@ export function decideForced(
   }
 
   const isEnding = action === "undrain" || action === "auto";
-  const configured = configuredSubjects(desired);
+  const configured = listConfiguredSubjects(desired);
   const names = new Set(configured.map(subjectText));
   // The state of a subject that has left the configuration can still be ended (forced.ts X2).
   const orphaned = states.filter((state) => !names.has(subjectText(state)));
@@ -419,7 +419,7 @@ function describeOtherDrain(
   name: string,
   isByAgent: boolean,
 ): string | null {
-  const configured = configuredDrains(desired).find((drain) => subjectText(drain) === name);
+  const configured = listConfiguredDrains(desired).find((drain) => subjectText(drain) === name);
   const forceUp = `run \`azimuth force up ${name}\``;
   if (configured?.source === "discovery") return `its source. To overrule that, ${forceUp}`;
   if (configured !== undefined) return "the configuration. To end that, remove `drain: true` there";

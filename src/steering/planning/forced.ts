@@ -67,20 +67,20 @@ export function subjectText({ scope, id }: ForcedSubject): string {
  * configuration, and that over an agent. `drains` are the endpoints whose agents want no new
  * clients.
  */
-export function forcedTable(
+export function buildForcedTable(
   desired: DesiredState,
   states: readonly ForcedState[],
   drains: Iterable<string> = [],
 ): ForcedTable {
   const reported = [...drains].map((id) => createDrain("endpoint", id, "agent"));
-  const all = [...reported, ...configuredDrains(desired), ...states];
+  const all = [...reported, ...listConfiguredDrains(desired), ...states];
   return new Map(all.map((state) => [subjectText(state), state]));
 }
 
 /**
  * The state that decides for an endpoint, by the precedence in the head. Null if the probes decide.
  */
-export function forcedFor(table: ForcedTable, endpoint: IndexedEndpoint) {
+export function findForcedState(table: ForcedTable, endpoint: IndexedEndpoint) {
   const { id, pool, pop, parent } = endpoint;
   const ofHost = parent === undefined ? undefined : lookUpState(table, writtenId(endpoint));
   const ofPool = lookUpState(table, subjectText({ scope: "pool", id: pool }));
@@ -103,7 +103,7 @@ function lookUpState(table: ForcedTable, subject: string): ForcedState | undefin
 }
 
 /** The forced states that `drain: true` in the configuration or from discovery implies. */
-export const configuredDrains = remembered(
+export const listConfiguredDrains = remembered(
   ({ pops, pools }: DesiredState): readonly ForcedState[] => {
     const drain = (scope: ForcedState["scope"], id: string) =>
       createDrain(scope, id, "configuration");
@@ -151,7 +151,7 @@ export function overlayForced(
   const isNamed = findNamed(index, table);
   return judged.map((verdict, i) => {
     const endpoint = index.endpoints[i]!;
-    const forced = isNamed[i] ? forcedFor(table, endpoint) : null;
+    const forced = isNamed[i] ? findForcedState(table, endpoint) : null;
     if (forced === null) return verdict;
 
     const { phase } = endpoint.endpoint;
@@ -259,7 +259,7 @@ export function forceVerdicts(
   clock: ForcedClock,
 ): readonly EndpointVerdict[] {
   const { now } = clock;
-  const table = forcedTable(desired, forcedStates, drains);
+  const table = buildForcedTable(desired, forcedStates, drains);
   const verdicts = overlayForced(endpoints, judged, table, clock);
 
   for (const id of returns.keys()) if (!endpoints.at.has(id)) returns.delete(id);
@@ -305,7 +305,7 @@ function stayedMs(leaving: Leaving | undefined, now: number): number {
 export const LOCAL_FORCED_MAX = 20;
 
 /** States by which this server answers differently from the rest of its cluster; the widest first. */
-export function localForcedOf(states: readonly ForcedState[]): readonly LocalForced[] {
+export function listLocalForced(states: readonly ForcedState[]): readonly LocalForced[] {
   const local = states.filter(({ shared, scope }) => shared !== true && scope !== "server");
   return local
     .toSorted((a, b) => Number(a.scope === "endpoint") - Number(b.scope === "endpoint"))
@@ -415,7 +415,7 @@ function findNamed(index: EndpointIndex, table: ForcedTable): readonly boolean[]
   const last = lastNamed.get(index);
   if (last?.subjects === subjects) return last.isNamed;
 
-  const isNamed = index.endpoints.map((endpoint) => forcedFor(table, endpoint) !== null);
+  const isNamed = index.endpoints.map((endpoint) => findForcedState(table, endpoint) !== null);
   lastNamed.set(index, { subjects, isNamed });
   return isNamed;
 }

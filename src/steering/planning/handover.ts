@@ -61,7 +61,7 @@ const hasLeaving = remembered((verdicts: readonly EndpointVerdict[]) =>
  * Lets leaving endpoints linger while a replacement awaits its verdict (leaving-hands-over).
  * `verdicts` include the forced states.
  */
-export function handOver(
+export function lingerUntilReplaced(
   { endpoints: { endpoints }, judged }: Judged,
   verdicts: readonly EndpointVerdict[],
 ): readonly EndpointVerdict[] {

@@ -9,13 +9,18 @@ import { isHidden } from "../../base/common/alias-id.ts";
 import { remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
-import { policiesIn } from "../resource/steered-names.ts";
+import { listSteeredPolicyIds } from "../resource/steered-names.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { IndexedEndpoint } from "../rules/endpoints.ts";
 import { ALL_FAMILIES } from "../rules/overlay.ts";
 import type { RegionEntry, RegionPlan } from "../rules/region-plan.ts";
 import { ways } from "../rules/strength.ts";
-import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
+import {
+  type PlannedWith,
+  type PolicyRecord,
+  type SteeringCore,
+  servingConfiguration,
+} from "./state.ts";
 
 type Planned = Pick<PlannedWith, "groups" | "strengths">;
 
@@ -114,13 +119,13 @@ export function describePassedPool({ endpoints, groups }: PlannedWith, group: nu
 export const findSteeringPolicies = remembered((zones: DesiredState["zones"]) => {
   const ids = new Set<string>();
   for (const { steered } of zones)
-    if (steered.length > 0) for (const id of policiesIn(steered)) ids.add(id);
+    if (steered.length > 0) for (const id of listSteeredPolicyIds(steered)) ids.add(id);
   return ids;
 });
 
 /** The policies that some name refers to. The plans of the others reach no client. */
 export function listAskedPolicies(core: Readonly<SteeringCore>): PolicyRecord[] {
-  const ids = [...findSteeringPolicies(served(core).desired.zones)];
+  const ids = [...findSteeringPolicies(servingConfiguration(core).desired.zones)];
   return ids.flatMap((id) => (isHidden(id) ? [] : (core.policies.get(id) ?? [])));
 }
 

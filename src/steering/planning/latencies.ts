@@ -29,7 +29,7 @@ import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { distanceKm } from "../geo/distance.ts";
 import type { clientSources } from "../geo/latency.ts";
 import type { Region } from "../geo/types.ts";
-import { leastMs } from "../rules/score.ts";
+import { findLightSpeedMs } from "../rules/score.ts";
 import type { LatencyDocument } from "./report-shapes.ts";
 import type { MapFacts, MeasuredLatencies, SteeringCore } from "./state.ts";
 
@@ -144,7 +144,7 @@ const indexRegions = remembered(
 );
 
 /** Whether a report has a round trip that is faster than light allows (Y5). */
-export function isImpossible(
+export function isFasterThanLight(
   { maps, desired }: CompiledMaps,
   { map, region }: Pick<LatencyPair, "map" | "region">,
   report: readonly { readonly pop: string; readonly ms: number }[],
@@ -164,7 +164,9 @@ export function isImpossible(
     if (measuredPop === undefined) return false;
     return (
       ms <
-      leastMs(distanceKm(latitude, longitude, measuredPop.latitude, measuredPop.longitude) - wideKm)
+      findLightSpeedMs(
+        distanceKm(latitude, longitude, measuredPop.latitude, measuredPop.longitude) - wideKm,
+      )
     );
   });
 }
@@ -240,7 +242,10 @@ export function dropLatencies(
 }
 
 /** Lists every measured pair, with the number of its recent networks. */
-export function measuredPairs({ pairs }: LatencyTable, now: number): readonly LatencyDocument[] {
+export function listMeasuredPairs(
+  { pairs }: LatencyTable,
+  now: number,
+): readonly LatencyDocument[] {
   return Array.from(pairs.values(), ({ map, region, pop, source, ms, times }) => {
     const networks = times.filter((at) => at > now - LATENCY_MAX_AGE_MS).length;
     return { map, region, pop, source, ms, networks };
@@ -248,19 +253,19 @@ export function measuredPairs({ pairs }: LatencyTable, now: number): readonly La
 }
 
 /** Lists the pairs that have a figure. */
-export function knownLatencies({ pairs }: LatencyTable): readonly MeasuredLatency[] {
+export function listKnownLatencies({ pairs }: LatencyTable): readonly MeasuredLatency[] {
   return Array.from(pairs.values()).flatMap(({ map, region, pop, source, ms, at }) =>
     ms === null ? [] : [{ map, region, pop, source, ms, at }],
   );
 }
 
 /** The figure of one pair; null while it has none. */
-export function findLevel({ pairs }: LatencyTable, pair: LatencyPair): number | null {
+export function findPairLatency({ pairs }: LatencyTable, pair: LatencyPair): number | null {
   return pairs.get(formatPairKey(pair))?.ms ?? null;
 }
 
 /** Figures in the form that steering reads. */
-export function latencyMatrices(
+export function buildLatencyMatrices(
   figures: readonly MeasuredLatency[],
 ): Pick<MeasuredLatencies, "browsers" | "agents"> {
   const matrices = {

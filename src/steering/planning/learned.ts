@@ -18,10 +18,10 @@
 
 import type { Track } from "../health/track.ts";
 import type { PlacedLatencies } from "../health/types.ts";
-import { type LearnedBalance, learnedOf } from "../rules/learned.ts";
+import { exportLearnedBalance, type LearnedBalance } from "../rules/learned.ts";
 import type { EarlierTarget } from "./earlier.ts";
-import { type LearnedLoad, learnedLoads, recallLoads } from "./loads.ts";
-import { type SteeringCore, served } from "./state.ts";
+import { type LearnedLoad, listLearnedLoads, recallLoads } from "./loads.ts";
+import { type SteeringCore, servingConfiguration } from "./state.ts";
 
 /** After a longer gap, restored statuses are provisional (R1). */
 const GAP_MS_MAX = 30_000;
@@ -63,7 +63,7 @@ export interface Recalled {
   readonly ageMs: number;
 }
 
-export function learnedBy(core: SteeringCore, now: number): Learned {
+export function snapshotLearned(core: SteeringCore, now: number): Learned {
   const { balance } = core.planned;
   // A server that follows a cluster keeps the table of the cluster instead.
   const tracks = core.following === null ? [...core.tracks] : [];
@@ -72,14 +72,14 @@ export function learnedBy(core: SteeringCore, now: number): Learned {
     tracks: tracks.flatMap(([target, { status, against, since, falls, rttMs, reason }]) =>
       status === "unknown" ? [] : [{ target, status, against, since, falls, rttMs, reason }],
     ),
-    returns: [...served(core).returns].map(([endpoint, { at, leaving }]) => {
+    returns: [...servingConfiguration(core).returns].map(([endpoint, { at, leaving }]) => {
       if (leaving === undefined) return { endpoint, at, leaving: null };
       const from = Number.isFinite(leaving.from) ? leaving.from : null;
       return { endpoint, at, leaving: { from, ms: leaving.ms } };
     }),
-    loads: learnedLoads(core.loadTable),
+    loads: listLearnedLoads(core.loadTable),
     draining: [...core.loadTable.draining],
-    balance: balance === null ? earlierBalanceOf(core, now) : learnedOf(balance),
+    balance: balance === null ? findEarlierBalance(core, now) : exportLearnedBalance(balance),
     answers: [...core.answered].flatMap(([policy, { recent, isAsked }]) =>
       isAsked ? [[policy, [...recent]] as const] : [],
     ),
@@ -89,7 +89,7 @@ export function learnedBy(core: SteeringCore, now: number): Learned {
 }
 
 /** The balance from before the restart, until this server has its own or it is too old. */
-export function earlierBalanceOf(core: SteeringCore, now: number): LearnedBalance | null {
+export function findEarlierBalance(core: SteeringCore, now: number): LearnedBalance | null {
   const { earlierBalance: earlier } = core;
   return earlier !== null && now < earlier.until ? earlier.balance : null;
 }
@@ -122,7 +122,7 @@ export function recallLearned(
   for (const { endpoint, at, leaving } of learned.returns) {
     const from = shift(leaving?.from ?? Number.NEGATIVE_INFINITY);
     const shiftedLeaving = leaving === null ? undefined : { from, ms: leaving.ms };
-    for (const { returns } of [core, served(core)]) {
+    for (const { returns } of [core, servingConfiguration(core)]) {
       returns.set(endpoint, { at: at === null ? null : shift(at), leaving: shiftedLeaving });
     }
   }

@@ -14,17 +14,17 @@
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import {
-  byResource,
   expireLoad,
-  factOf,
   type LoadFact,
   type LoadRefusal,
   type LoadTrack,
   type LoadTrend,
+  mapResources,
   newLoadTrack,
   observeLoad,
+  readLoadFact,
+  readLoadTrend,
   resumeLoad,
-  trendOf,
 } from "../health/load.ts";
 import { type LoadPlan, planLoads } from "../health/load-targets.ts";
 import type { LoadReading, ProbedConfiguration } from "../health/types.ts";
@@ -79,7 +79,7 @@ export function createLoadTable(): LoadTable {
  * The load of an endpoint for status output, and why a report was refused. Null if it is not
  * polled.
  */
-export function loadOf(
+export function describeEndpointLoad(
   { plan, tracks, facts }: LoadTable,
   id: string,
 ): { readonly fact: LoadFact | null; readonly refusal: LoadRefusal | null } | null {
@@ -99,7 +99,7 @@ export function findDrainFollower({ plan, tracks }: LoadTable, id: string): stri
 }
 
 /** Lists the further resources of an endpoint, including those whose use is unknown. */
-export function resourcesOf({ plan, tracks, facts }: LoadTable, id: string) {
+export function listEndpointResources({ plan, tracks, facts }: LoadTable, id: string) {
   const key = plan.endpoints.get(id)?.key ?? "";
   return Object.keys(plan.targets.get(key)?.load?.resources ?? {}).map((name) => {
     const fact = facts.get(id)?.resources?.[name] ?? null;
@@ -114,7 +114,7 @@ const NO_ADDRESS: LoadRefusal = {
 };
 
 /** Sets the targets to those of these configurations, and forgets what was known of all others. */
-export function wantLoads(
+export function setLoadTargets(
   table: LoadTable,
   configurations: readonly ProbedConfiguration[],
   now: number,
@@ -173,7 +173,7 @@ export interface LearnedLoad extends LoadFact {
   readonly target: string | null;
 }
 
-export function learnedLoads(table: LoadTable): readonly LearnedLoad[] {
+export function listLearnedLoads(table: LoadTable): readonly LearnedLoad[] {
   const { plan, tracks, facts, lastFacts } = table;
   return [...new Map([...lastFacts, ...facts])].map(([endpoint, fact]) => {
     const key = plan.endpoints.get(endpoint)?.key ?? "";
@@ -211,7 +211,7 @@ export function recallLoads(
     const reported = {
       load: fact.load,
       capacity: use.capacity > 0 ? 0 : fact.capacity,
-      ...byResource(fact.resources, (amount, name) =>
+      ...mapResources(fact.resources, (amount, name) =>
         use.capacities?.[name] ? { ...amount, capacity: 0 } : amount,
       ),
     };
@@ -291,14 +291,14 @@ function putTrack(
 
 function putFacts(table: LoadTable, key: string, track: LoadTrack): void {
   const { plan, users, facts, trends, draining } = table;
-  const trend = trendOf(track);
+  const trend = readLoadTrend(track);
   for (const id of users.get(key)!) {
     if (trend === null) trends.delete(id);
     else trends.set(id, trend);
     if (track.draining) draining.add(id);
     else draining.delete(id);
     const { capacity, capacities } = plan.endpoints.get(id)!;
-    const fact = factOf(track, capacity, capacities);
+    const fact = readLoadFact(track, capacity, capacities);
     if (fact === null) facts.delete(id);
     else facts.set(id, fact);
   }

@@ -21,19 +21,19 @@ import { planTargets, type TargetPlan } from "../health/targets.ts";
 import { newTrack, type Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
 import { createEndpointJudge, type ForcedState, type JudgedStatus } from "../health/verdict.ts";
-import { findChangedPolicies, reachOf } from "../resource/chain.ts";
-import { createPolicyFinder, resourceOf, zoneChanges } from "../resource/changes.ts";
+import { collectPolicyReach, findChangedPolicies } from "../resource/chain.ts";
+import { createPolicyFinder, diffZones, findResource } from "../resource/changes.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import { isPacked, type NameSample, sampleNames } from "../resource/steered-names.ts";
 import type { DesiredState, Policy, SteeredName, Steering, Zone } from "../resource/types.ts";
-import { structuresOf } from "../rules/compose.ts";
+import { buildPolicyStructures } from "../rules/compose.ts";
 import { indexEndpoints } from "../rules/endpoints.ts";
 import { createGroups } from "../rules/groups.ts";
 import { createPlanner } from "../rules/planner.ts";
-import { type Strength, strengthOf } from "../rules/strength.ts";
-import { forcedTable, overlayForced } from "./forced.ts";
+import { computeGroupStrength, type Strength } from "../rules/strength.ts";
+import { buildForcedTable, overlayForced } from "./forced.ts";
 import { believedTracks } from "./plan.ts";
-import { service, serviceIn } from "./served.ts";
+import { findFamilyServiceLevel, serviceLevels } from "./served.ts";
 import type { SteeringCore } from "./state.ts";
 
 export type AddressType = "A" | "AAAA";
@@ -58,14 +58,14 @@ export interface PresentHealth {
   readonly targets?: TargetPlan;
 }
 
-export function presentHealth(
+export function readPresentHealth(
   core: Pick<
     SteeringCore,
     "agreed" | "tracks" | "vantages" | "desired" | "forced" | "drains" | "targets"
   >,
 ): PresentHealth {
   const tracks = believedTracks(core);
-  const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
+  const forced = [...buildForcedTable(core.desired, core.forced, core.drains).values()];
   return {
     targets: core.targets,
     statusOf: ({ key }) => tracks.get(key)?.status ?? "unknown",
@@ -83,7 +83,7 @@ export interface AddressLoss {
  * Returns one loss for all names that lose the same. `others` are further names to compare, beside
  * the steered ones.
  */
-export function lostAddresses(
+export function findLostAddresses(
   before: Version,
   after: Version,
   health: PresentHealth,
@@ -114,7 +114,7 @@ function sampleEndangeredNames(before: DesiredState, after: DesiredState): NameS
   const mayLose = (steering: Steering): boolean =>
     isPartial(steering) || steering.some(({ policy }) => changed.has(policy));
   // A new policy has answered no name before, so it takes nothing away from the names that stay.
-  const isAnyInUse = changed.values().some((id) => resourceOf(before.policies, id) !== undefined);
+  const isAnyInUse = changed.values().some((id) => findResource(before.policies, id) !== undefined);
   if (isAnyInUse) return sampleNames(before.zones, after.zones, LISTED_MAX, mayLose);
 
   const [olds, news] = listChangedZones(before, after);
@@ -154,7 +154,7 @@ const isNever = (): boolean => false;
 
 /** The old and the new versions of the zones that have come, gone or changed. */
 function listChangedZones(before: DesiredState, after: DesiredState) {
-  return [zoneChanges(after, before).put, zoneChanges(before, after).put] as const;
+  return [diffZones(after, before).put, diffZones(before, after).put] as const;
 }
 
 /** A set of names that are answered alike: the first few of them, and their number. */
@@ -164,10 +164,10 @@ interface Names {
 }
 
 /**
- * Like `lostAddresses`, for names that need not be steered themselves. The states have their
+ * Like `findLostAddresses`, for names that need not be steered themselves. The states have their
  * schedules applied.
  */
-export function lostAnswers<T extends Names>(
+export function findLostAnswers<T extends Names>(
   [before, after]: readonly [DesiredState, DesiredState],
   health: PresentHealth,
   groups: Iterable<T>,
@@ -228,7 +228,7 @@ function findAnswer(
  * Lists the names with an address type that only one of the two versions steers. `answerOf` is
  * called for these.
  */
-export function unevenlySteered(before: DesiredState, after: DesiredState): readonly string[] {
+export function listUnevenlySteered(before: DesiredState, after: DesiredState): readonly string[] {
   const { names } = sampleNames(...listChangedZones(before, after), 1, isNever, isNever);
   const [old, next] = [indexSteeredTypes(names[0]), indexSteeredTypes(names[1])];
   return [...new Set([...old.keys(), ...next.keys()])].filter((owner) =>
@@ -272,7 +272,7 @@ function compareSources(
     locations.map(createSampleRegion),
   );
   const newLevels = to.levels(regions);
-  if (newLevels.every((level) => level === service.HEALTHY)) return [];
+  if (newLevels.every((level) => level === serviceLevels.HEALTHY)) return [];
 
   const oldLevels = from.levels(regions);
   const losing = [...locations.keys()].filter((index) => newLevels[index]! < oldLevels[index]!);
@@ -285,8 +285,11 @@ function compareSources(
   return [...Map.groupBy(losing, (index) => newLevels[index]!)].map(([level, indices]) => {
     const rows = listFirstFew(indices.map((index) => locations[index]!));
     const clients = indices.length === locations.length ? "all clients" : `the clients of ${rows}`;
-    const [text, isEmpty] = [`${clients} get ${remainderByLevel[level]}`, level === service.NONE];
-    const isPartialDenial = isEmpty && newLevels.some((other) => other !== service.NONE);
+    const [text, isEmpty] = [
+      `${clients} get ${remainderByLevel[level]}`,
+      level === serviceLevels.NONE,
+    ];
+    const isPartialDenial = isEmpty && newLevels.some((other) => other !== serviceLevels.NONE);
     return { text: isPartialDenial ? `${text}. ${SHARED_DENIAL}. ${POOL_ADVICE}` : text, isEmpty };
   });
 }
@@ -312,7 +315,7 @@ function createSourceFinder(state: DesiredState, health: PresentHealth) {
     // In a dry run, the policy may not exist yet.
     if (policy === undefined) return { ...NO_RECORDS, key: "", isPending: true };
 
-    const reach = () => reachOf(policy, policies);
+    const reach = () => collectPolicyReach(policy, policies);
     return {
       key: `${asked}:${getOrCompute(firstIds, describeRules(policy), () => id)}`,
       isPending: policy.isPending,
@@ -339,7 +342,8 @@ function plainSource(hasRecords: boolean): Source {
     key: String(hasRecords),
     locations: () => [],
     inputs: () => [],
-    levels: (regions) => regions.map(() => (hasRecords ? service.HEALTHY : service.NONE)),
+    levels: (regions) =>
+      regions.map(() => (hasRecords ? serviceLevels.HEALTHY : serviceLevels.NONE)),
   };
 }
 
@@ -354,14 +358,16 @@ function createLevelFinder(state: DesiredState, health: PresentHealth) {
   return (policies: readonly Policy[], regions: readonly Region[], family: number): number[] => {
     judged ??= judgeEndpoints(state, health);
     const { table, verdicts } = judged;
-    const structure = structuresOf(policies, () => regions, table)[0]!;
+    const structure = buildPolicyStructures(policies, () => regions, table)[0]!;
     if (strengths.length < table.groups.length)
       strengths = table.groups.map(
-        (group, i) => strengths[i] ?? strengthOf(group, table.index, verdicts, 0),
+        (group, i) => strengths[i] ?? computeGroupStrength(group, table.index, verdicts, 0),
       );
 
     const planOf = createPlanner(structure, strengths, 0);
-    return regions.map((_, region) => serviceIn(family, structure, planOf(region), strengths));
+    return regions.map((_, region) =>
+      findFamilyServiceLevel(family, structure, planOf(region), strengths),
+    );
   };
 }
 
@@ -381,7 +387,7 @@ function judgeEndpoints(state: DesiredState, { statusOf, forced, targets }: Pres
   const tracks = new Map(plan.targets.map((target) => [target.key, findTrack(statusOf(target))]));
 
   const judged = index.endpoints.map(({ id }) => judgeEndpoint(plan.endpoints.get(id)!, tracks));
-  const verdicts = overlayForced(index, judged, forcedTable(state, forced), null);
+  const verdicts = overlayForced(index, judged, buildForcedTable(state, forced), null);
   return { table: createGroups(index), verdicts };
 }
 

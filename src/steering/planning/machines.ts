@@ -10,8 +10,8 @@ import { isHidden } from "../../base/common/alias-id.ts";
 import { firstLines, listText } from "../../base/common/list-text.ts";
 import { plainId } from "../../base/common/staged-id.ts";
 import type { DesiredState, Endpoint } from "../resource/types.ts";
-import { type EndpointIndex, shownEndpoints } from "../rules/endpoints.ts";
-import { type ForcedTable, forcedFor } from "./forced.ts";
+import { type EndpointIndex, listVisibleEndpoints } from "../rules/endpoints.ts";
+import { type ForcedTable, findForcedState } from "./forced.ts";
 
 const NAMED_MAX = 5;
 
@@ -40,7 +40,7 @@ export function warnOfOtherEndpoints(
   ids: ReadonlySet<string>,
   verb: string,
 ): string[] {
-  const visible = shownEndpoints(index);
+  const visible = listVisibleEndpoints(index);
   const addresses = new Set(
     visible.filter(({ id }) => ids.has(id)).flatMap(({ endpoint }) => listAddresses(endpoint)),
   );
@@ -48,7 +48,7 @@ export function warnOfOtherEndpoints(
   const lines = [...addresses].flatMap((address) => {
     const serving = visible
       .filter(({ endpoint }) => endpoint.v4 === address || endpoint.v6 === address)
-      .filter((other) => (forcedFor(table, other)?.state ?? "up") === "up");
+      .filter((other) => (findForcedState(table, other)?.state ?? "up") === "up");
     if (serving.length === 0) return [];
 
     const names = listText([...new Set(serving.map(({ id }) => plainId(id)))], NAMED_MAX);
@@ -67,10 +67,10 @@ export function warnOfOtherFamily(
   ids: ReadonlySet<string>,
   verb: string,
 ): string[] {
-  const single = shownEndpoints(index).filter(
+  const single = listVisibleEndpoints(index).filter(
     ({ endpoint }) => listAddresses(endpoint).length === 1,
   );
-  const serving = single.filter((other) => (forcedFor(table, other)?.state ?? "up") === "up");
+  const serving = single.filter((other) => (findForcedState(table, other)?.state ?? "up") === "up");
 
   const addresses = single
     .filter(({ id }) => ids.has(id))

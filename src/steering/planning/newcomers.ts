@@ -11,7 +11,7 @@
  *       the first one of ten new machines would get the clients of all ten.
  */
 import type { EndpointVerdict } from "../health/verdict.ts";
-import { resourceOf } from "../resource/changes.ts";
+import { findResource } from "../resource/changes.ts";
 import type { DesiredState, Endpoint, Pool } from "../resource/types.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
 import type { SteeringCore } from "./state.ts";
@@ -26,7 +26,7 @@ export function describeMachine(pool: string, { id, host, target, v4, v6 }: Endp
 /** The machines that `after` adds to pools of `before`, as `describeMachine` gives them. */
 export function listNewcomers(before: Pools, after: Pools): string[] {
   return after.pools.flatMap((pool) => {
-    const old = resourceOf(before.pools, pool.id);
+    const old = findResource(before.pools, pool.id);
     if (old === undefined || old.endpoints === pool.endpoints) return [];
 
     const [known, wanted] = [listWrittenMachines(old), listWrittenMachines(pool)];

@@ -17,7 +17,7 @@
 
 import { endpointFlags } from "../../base/layout/table.ts";
 import { type AgreedTrack, isCutOff } from "../health/agree.ts";
-import { downForOf, downForText } from "../health/endpoint-status.ts";
+import { downForText, listRegionalOutages } from "../health/endpoint-status.ts";
 import {
   ELSEWHERE,
   listSpeakers,
@@ -33,7 +33,7 @@ import {
   judgeEndpoint,
   type PlaceDown,
 } from "../health/verdict.ts";
-import { familiesOf } from "../rules/endpoints.ts";
+import { findEndpointFamilies } from "../rules/endpoints.ts";
 import type { Judged, SteeringCore } from "./state.ts";
 
 type Agreed = ReadonlyMap<string, AgreedTrack>;
@@ -65,7 +65,7 @@ export function judgePlaces(
     for (const { endpoints } of [...service, ...standby]) {
       if (!endpoints.some(differsByPlace)) continue;
       const site = endpoints.map((endpoint): Member => {
-        const families = familiesOf(index.endpoints[endpoint]!.endpoint);
+        const families = findEndpointFamilies(index.endpoints[endpoint]!.endpoint);
         return { families, targets: targetsOf(endpoint)!, common: verdicts[endpoint]! };
       });
       judgeSite(site, agreed, places).forEach((verdict, i) => {
@@ -135,7 +135,7 @@ function judgeMember(
   if (Object.values(downFor).every((outage) => outage.families === 0)) return base;
 
   const status = base.status === "up" ? "degraded" : base.status;
-  return { ...base, status, reason: downForText(downForOf({ downFor })), downFor };
+  return { ...base, status, reason: downForText(listRegionalOutages({ downFor })), downFor };
 }
 
 /** The servers that find the target down in a place. */
@@ -189,7 +189,7 @@ function keepFamilies(
 }
 
 /** Warns of places for which only one server reports, which is too few to decide anything. */
-export function placeWarnings({ vantages }: Pick<SteeringCore, "vantages">): readonly string[] {
+export function listPlaceWarnings({ vantages }: Pick<SteeringCore, "vantages">): readonly string[] {
   if (vantages === null || isCutOff(vantages)) return [];
   return listSpeakers(vantages).flatMap(({ place, servers }) =>
     servers.length > 1 || place === ELSEWHERE

@@ -11,17 +11,17 @@ import { allDownRules, MACHINES_SHIFT, pickers } from "../../base/layout/plan.ts
 import { MACHINES_DEFAULT } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { bundleRings } from "../rules/bundles.ts";
-import { familiesOf } from "../rules/endpoints.ts";
+import { findEndpointFamilies } from "../rules/endpoints.ts";
 import type { Group } from "../rules/groups.ts";
 import type { PlanRule } from "../rules/row-values.ts";
 import type { GroupContent, PlansChange, PolicyPlans, RowContent } from "./effect.ts";
 import type { PlannedWith, PlanSet, PolicyRecord } from "./state.ts";
 
-export function plansOf({ planned, policies }: PlanSet): PlansChange {
-  return { groups: groupContents(planned), policies: policyPlans(policies) };
+export function buildPlansChange({ planned, policies }: PlanSet): PlansChange {
+  return { groups: listGroupContents(planned), policies: listPolicyPlans(policies) };
 }
 
-export function groupContents({
+export function listGroupContents({
   endpoints,
   groups,
   strengths,
@@ -32,7 +32,7 @@ export function groupContents({
     const members = configured.map((endpoint, n) => ({
       endpoint: group.endpoints[n]!,
       weight: Math.max(1, endpoint.weight),
-      own: familiesOf(endpoint),
+      own: findEndpointFamilies(endpoint),
       next: rings[n]!,
     }));
 
@@ -49,7 +49,7 @@ function seedOf({ pool, pop }: Group): number {
 }
 
 /** How many endpoints an answer has, and how they are picked. */
-export function answerRule(
+export function buildAnswerRule(
   policy: Policy,
   hasBranches = false,
 ): Pick<PlanRule, "picker" | "answers"> {
@@ -63,7 +63,9 @@ export function answerRule(
   return { picker: pickers[picker.toUpperCase() as keyof typeof pickers], answers };
 }
 
-export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readonly PolicyPlans[] {
+export function listPolicyPlans(
+  policies: ReadonlyMap<string, PolicyRecord>,
+): readonly PolicyPlans[] {
   return Array.from(policies.values(), (record) => findPolicyPlans(record));
 }
 
@@ -77,7 +79,7 @@ const plainRules = new Map<string, PolicyPlans["rule"]>();
 const findPolicyPlans = remembered(({ structure, rows }: PolicyRecord): PolicyPlans => {
   const { id: policy, allDown, isPending, staged, copyOf } = structure.policy;
   const plain = {
-    ...answerRule(structure.policy),
+    ...buildAnswerRule(structure.policy),
     allDown: allDownRules[allDown.toUpperCase() as keyof typeof allDownRules],
     ...(isPending && { isPending }),
   };

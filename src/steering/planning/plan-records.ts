@@ -9,14 +9,14 @@ import { sameValue } from "../../base/common/same-value.ts";
 import type { Region } from "../geo/types.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import type { Policy } from "../resource/types.ts";
-import { withItsBranches } from "../rules/branches.ts";
+import { listWithBranches } from "../rules/branches.ts";
 import { createStructureMaker } from "../rules/compose.ts";
 import { markWithheld } from "../rules/denials.ts";
 import type { Group, GroupTable } from "../rules/groups.ts";
 import type { PolicyStructure } from "../rules/lines.ts";
 import { createPlanners } from "../rules/planner.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
-import { regionsOfPolicy } from "../rules/site-region.ts";
+import { listPolicyRegions } from "../rules/site-region.ts";
 import type { Strength } from "../rules/strength.ts";
 import type { PlannedWith, PolicyRecord } from "./state.ts";
 
@@ -88,7 +88,7 @@ export function matchRecords(
 
   for (const policy of policies) {
     const before = inForce.get(policy.id);
-    const regions = regionsOfPolicy(policy, regionsOf(policy.map));
+    const regions = listPolicyRegions(policy, regionsOf(policy.map));
     if (before !== undefined && hasSameRules(before.structure, { policy, regions })) {
       const model = getOrCompute(models, before.structure.lines, () => makeStructure(policy));
       matches.push({ policy, model, before });
@@ -96,7 +96,7 @@ export function matchRecords(
     }
 
     // Chains and shares always come here, since their rules include the policies that they name.
-    for (const model of withItsBranches(makeStructure(policy))) {
+    for (const model of listWithBranches(makeStructure(policy))) {
       const record = inForce.get(model.policy.id);
       const isSame = record !== undefined && hasSameRules(record.structure, model);
       matches.push({ policy: model.policy, model, before: isSame ? record : undefined });

@@ -11,25 +11,36 @@ import { nameWithFollower } from "../../base/common/follower-text.ts";
 import { remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Region } from "../geo/types.ts";
-import { agreeOnTracks, listAgreedTracks, speakersOf, targetList } from "../health/agree.ts";
-import { downForOf, isRoutine, regionText } from "../health/endpoint-status.ts";
+import {
+  agreeOnTracks,
+  findActiveSpeakers,
+  findTargetList,
+  listAgreedTracks,
+} from "../health/agree.ts";
+import { isRoutineChange, listRegionalOutages, regionText } from "../health/endpoint-status.ts";
 import { alignReports, rememberList } from "../health/recent-lists.ts";
 import { computeRoundPeriod, expireTrack, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../health/verdict.ts";
 import type { Policy } from "../resource/types.ts";
 import { createGroups, type Group } from "../rules/groups.ts";
-import { relieve } from "../rules/relief.ts";
-import { type Strength, strengthOf } from "../rules/strength.ts";
-import { balanceOf, isBalanced, reliefOf, sharedRelief, silentLoads } from "./balance.ts";
+import { computeReliefSteps } from "../rules/relief.ts";
+import { computeGroupStrength, type Strength } from "../rules/strength.ts";
+import {
+  findSharedRelief,
+  isBalanceCurrent,
+  listSilentLoads,
+  updateBalance,
+  updateRelief,
+} from "./balance.ts";
 import { createRowSharer } from "./balanced-rows.ts";
-import { delayVerdicts } from "./delays.ts";
-import { agreedBefore, forgetEarlierPlaces } from "./earlier.ts";
+import { applyPoolDelays } from "./delays.ts";
+import { forgetEarlierPlaces, restoreAgreedPlaces } from "./earlier.ts";
 import type { GroupChange, RowChange, TransitionNote } from "./effect.ts";
 import { followOtherFamily } from "./families.ts";
 import { agreeWithFollowed } from "./following.ts";
-import { forcedTable, forceVerdicts } from "./forced.ts";
-import { handOver } from "./handover.ts";
+import { buildForcedTable, forceVerdicts } from "./forced.ts";
+import { lingerUntilReplaced } from "./handover.ts";
 import { findDrainFollower, type LoadTable } from "./loads.ts";
 import { markNewcomers } from "./newcomers.ts";
 import { judgePlaces } from "./places.ts";
@@ -47,7 +58,7 @@ import {
   type PlanSet,
   type PolicyRecord,
   type SteeringCore,
-  served,
+  servingConfiguration,
 } from "./state.ts";
 import { judgeUnreached } from "./unreached.ts";
 
@@ -130,10 +141,10 @@ function combineTracks(core: SteeringCore, now: number): ReadonlyMap<string, Tra
     return tracks;
   }
 
-  const list = rememberList(recentLists, targetList(core.probed));
+  const list = rememberList(recentLists, findTargetList(core.probed));
   const vantages = alignReports(core.vantages, list, recentLists);
-  const speakers = speakersOf(list, vantages);
-  const before = agreedBefore(core, speakers === null);
+  const speakers = findActiveSpeakers(list, vantages);
+  const before = restoreAgreedPlaces(core, speakers === null);
   core.agreed = agreeOnTracks(list, tracks, vantages, before, now);
   if (speakers !== null) {
     core.places = speakers.map(({ place }) => place);
@@ -166,8 +177,8 @@ function judgeConfiguration(
   const placed = judgePlaces(configuration, core.agreed, core.places, common);
   configuration.byProbes = judgeStarts(configuration.endpoints, core.starts, placed, now);
 
-  const forced = forcedTable(configuration.desired, core.forced, configuration.drains);
-  const delayed = delayVerdicts(
+  const forced = buildForcedTable(configuration.desired, core.forced, configuration.drains);
+  const delayed = applyPoolDelays(
     configuration.endpoints,
     configuration.byProbes,
     configuration.delays,
@@ -180,7 +191,7 @@ function judgeConfiguration(
   const clock = { now, unixOffsetMs: core.unixOffsetMs };
   const after = addScheduledEnds(
     configuration,
-    handOver(configuration, forceVerdicts(configuration, core.forced, clock)),
+    lingerUntilReplaced(configuration, forceVerdicts(configuration, core.forced, clock)),
   );
   configuration.verdicts = markNewcomers(configuration.endpoints, core.newcomers, after);
   return noteTransitions(configuration, before, core.loadTable);
@@ -206,7 +217,7 @@ function noteTransitions(
       from === "down" && status === "down" && lingersAfter < lingers ? "out of service" : status;
 
     // Discovered endpoints come and go by the hundred, and would push everything else out of the history.
-    if (from === to || (endpoint.from && isRoutine(before[i]!, after[i]!))) return;
+    if (from === to || (endpoint.from && isRoutineChange(before[i]!, after[i]!))) return;
 
     const [wasByAgent, isByAgent] = [before, after].map(
       (verdicts) => verdicts[i]!.forced?.source === "agent",
@@ -226,7 +237,7 @@ function noteTransitions(
 
 /** The status for the log, such as `up` or `down for EU`. */
 function statusText(verdict: EndpointVerdict): string {
-  const regions = downForOf(verdict).map(({ region }) => regionText(region));
+  const regions = listRegionalOutages(verdict).map(({ region }) => regionText(region));
   return regions.length === 0 ? verdict.status : `down for ${regions.join(", ")}`;
 }
 
@@ -269,14 +280,14 @@ function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): 
 function popText(endpoints: readonly EndpointVerdict[]): string {
   const [text, ...others] = new Set(endpoints.map(statusText));
   const isDownRegionally = others.length === 0 && endpoints[0]!.downFor !== undefined;
-  return isDownRegionally ? text! : popStatus(endpoints.map(({ status }) => status));
+  return isDownRegionally ? text! : computePopStatus(endpoints.map(({ status }) => status));
 }
 
 /**
  * A POP with serving endpoints is up, or degraded if any is down, degraded or draining. Without
  * serving ones it is unknown, down or draining, in this order.
  */
-export function popStatus(endpoints: readonly HealthStatus[]): HealthStatus {
+export function computePopStatus(endpoints: readonly HealthStatus[]): HealthStatus {
   const has = (status: HealthStatus): boolean => endpoints.includes(status);
   const isOut = has("down") || has("draining");
   if (has("up") || has("degraded")) return isOut || has("degraded") ? "degraded" : "up";
@@ -299,12 +310,15 @@ export function planAll(
   const { groups } = table;
 
   const verdicts = settledVerdicts(core, endpoints, judged, now);
-  const silent = silentLoads(core, { endpoints, verdicts });
+  const silent = listSilentLoads(core, { endpoints, verdicts });
   const relief =
     core.loads.size === 0
       ? null
-      : (sharedRelief(core, endpoints) ?? relieve(groups, endpoints, core.loads, null, silent));
-  const strengths = groups.map((group) => strengthOf(group, endpoints, verdicts, now, relief));
+      : (findSharedRelief(core, endpoints) ??
+        computeReliefSteps(groups, endpoints, core.loads, null, silent));
+  const strengths = groups.map((group) =>
+    computeGroupStrength(group, endpoints, verdicts, now, relief),
+  );
 
   const { overloadedSince } = core;
   const state = { relief, balance: null, overloadedSince };
@@ -320,7 +334,7 @@ export function planAll(
   // New policies come last, so that they find the plans of all others.
   const records = existing.map((record, i) => record ?? update(matches[i]!.model));
 
-  const balanced = { ...planned, balance: balanceOf(core, planned, records, now) };
+  const balanced = { ...planned, balance: updateBalance(core, planned, records, now) };
   const policies = new Map<string, PolicyRecord>();
   const shareRows = createRowSharer(balanced, now, false);
   matches.forEach(({ policy, before }, i) => {
@@ -333,7 +347,7 @@ export function planAll(
 /** The verdicts, indexed as in the published plans. A removed endpoint keeps its last verdict. */
 function plannedVerdicts(core: SteeringCore): readonly EndpointVerdict[] {
   const { endpoints, verdicts } = core.planned;
-  const serving = served(core);
+  const serving = servingConfiguration(core);
   if (endpoints === serving.endpoints) return serving.verdicts;
 
   return endpoints.endpoints.map(({ id }, i) => {
@@ -377,7 +391,7 @@ function updateStrengths(
   const verdicts = settledVerdicts(core, endpoints, plannedVerdicts(core), now);
   const hasNewVerdict = (i: number): boolean =>
     !sameVerdict(core.planned.verdicts[i], verdicts[i]!);
-  const relief = reliefOf(core, now);
+  const relief = updateRelief(core, now);
   const isRelieved = (i: number): boolean => relief?.[i] !== core.planned.relief?.[i];
   const hasSameFacts = verdicts === core.planned.verdicts && relief === core.planned.relief;
   const isDue = (group: Group, strength: Strength): boolean =>
@@ -390,7 +404,7 @@ function updateStrengths(
   const strengths = groups.map((group, i) => {
     const old = before[i]!;
     if (!isDue(group, old)) return old;
-    const next = strengthOf(group, endpoints, verdicts, now, relief);
+    const next = computeGroupStrength(group, endpoints, verdicts, now, relief);
     changed[i] = classifyChange(old, next);
     if (!sameShares(old, next)) changes.push({ group: i, shares: next.shares });
     return next;
@@ -455,7 +469,7 @@ export function replan(
 
   const present = [...core.policies.values()];
   const records = present.map((record) => update(record.structure, record));
-  const balance = balanceOf(core, core.planned, records, now);
+  const balance = updateBalance(core, core.planned, records, now);
   const affectsAll = hasChanges || balance !== core.planned.balance;
   core.planned = { ...core.planned, balance, overloadedSince };
   const due = affectsAll ? records : records.filter((record, i) => record !== present[i]);
@@ -465,7 +479,7 @@ export function replan(
 /** True if no timer is due and load sharing is steady. Most ticks end here, without visiting a policy. */
 function isAtRest(core: SteeringCore, now: number): boolean {
   const { balance, nextChangeAt } = core.planned;
-  if (balance === null ? core.loads.size > 0 : !isBalanced(core, balance, now)) return false;
+  if (balance === null ? core.loads.size > 0 : !isBalanceCurrent(core, balance, now)) return false;
   if (nextChangeAt !== undefined) return now < nextChangeAt;
 
   let next = Number.POSITIVE_INFINITY;
@@ -475,7 +489,7 @@ function isAtRest(core: SteeringCore, now: number): boolean {
 }
 
 /** Recomputes the plans of the policies whose TTLs have changed (retime.ts). */
-export function retime(
+export function replanRetimed(
   core: SteeringCore,
   now: number,
   retimed: readonly Policy[],

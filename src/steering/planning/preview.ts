@@ -16,24 +16,35 @@ import { getOrCompute, indexById } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { SHARED_DENIAL } from "../../base/common/scope-text.ts";
 import type { EndpointVerdict, ForcedState } from "../health/verdict.ts";
-import { innerPolicies, reachOf } from "../resource/chain.ts";
+import { collectPolicyReach, findInnerPolicies } from "../resource/chain.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import { isBranch } from "../resource/shares.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
-import { learnedOf } from "../rules/learned.ts";
+import { exportLearnedBalance } from "../rules/learned.ts";
 import { createPlanners } from "../rules/planner.ts";
 import { isScored } from "../rules/preferences.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
-import { type Strength, strengthOf } from "../rules/strength.ts";
-import { type Delays, delayVerdicts } from "./delays.ts";
-import { rowsInForce } from "./destinations.ts";
-import { type ForcedTable, forcedTable, overlayForced } from "./forced.ts";
+import { computeGroupStrength, type Strength } from "../rules/strength.ts";
+import { applyPoolDelays, type Delays } from "./delays.ts";
+import { listRowsInForce } from "./destinations.ts";
+import { buildForcedTable, type ForcedTable, overlayForced } from "./forced.ts";
 import { warnOfDeadDestinations, warnOfThinPools } from "./move-warnings.ts";
 import { markNewcomers } from "./newcomers.ts";
 import { planAll } from "./plan.ts";
 import { classifyChange } from "./plan-records.ts";
-import { createServedFinder, type Loss, lossesOf, type Served, service } from "./served.ts";
-import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
+import {
+  createServedFinder,
+  type Loss,
+  listServiceLosses,
+  type Served,
+  serviceLevels,
+} from "./served.ts";
+import {
+  type PlannedWith,
+  type PolicyRecord,
+  type SteeringCore,
+  servingConfiguration,
+} from "./state.ts";
 
 export interface Preview {
   /** By policy, the largest move first. */
@@ -69,19 +80,19 @@ export function previewForced(
   core: SteeringCore,
   forced: readonly ForcedState[],
   now: number,
-  delays: Delays = served(core).delays,
+  delays: Delays = servingConfiguration(core).delays,
 ): Preview {
-  const { desired, endpoints, byProbes, drains, delays: delaysNow } = served(core);
+  const { desired, endpoints, byProbes, drains, delays: delaysNow } = servingConfiguration(core);
   const verdictsWith = (table: ForcedTable, delayStates: Delays) => {
-    const { judged } = delayVerdicts(endpoints, byProbes, delayStates, table, now);
+    const { judged } = applyPoolDelays(endpoints, byProbes, delayStates, table, now);
     const verdicts = overlayForced(endpoints, judged, table, null);
     return markNewcomers(endpoints, new Set(core.newcomers), verdicts);
   };
 
   // Judge the endpoints and their groups before and after the change.
   const versions = [
-    verdictsWith(forcedTable(desired, core.forced, drains), delaysNow),
-    verdictsWith(forcedTable(desired, forced, drains), delays),
+    verdictsWith(buildForcedTable(desired, core.forced, drains), delaysNow),
+    verdictsWith(buildForcedTable(desired, forced, drains), delays),
   ].map((verdicts) => verdicts.map(settleVerdict));
   const [before, after] = versions.map((verdicts) =>
     computeSettledStrengths(core.planned, endpoints, verdicts, now),
@@ -89,7 +100,7 @@ export function previewForced(
 
   // For `popsOutMax`, drains by agents do not count.
   const createIsOut = (states: readonly ForcedState[]): IsOut => {
-    const verdicts = verdictsWith(forcedTable(desired, states), delaysNow);
+    const verdicts = verdictsWith(buildForcedTable(desired, states), delaysNow);
     return (endpoint) => ["down", "draining"].includes(verdicts[endpoint]!.status);
   };
   const [outBefore, outAfter] = [createIsOut(core.forced), createIsOut(forced)];
@@ -105,7 +116,7 @@ export function previewForced(
     ...(warnings.length > 0 && { warnings }),
     lastLiving: [
       ...changes.flatMap(({ losses, policy }) => losses.map((why) => ({ policy, why }))),
-      ...checkPopsOutMax(served(core), outBefore, outAfter),
+      ...checkPopsOutMax(servingConfiguration(core), outBefore, outAfter),
     ],
   };
 }
@@ -117,7 +128,7 @@ function comparePolicies(
   strengthsBySide: readonly (readonly Strength[])[],
   now: number,
 ) {
-  const inner = innerPolicies(served(core).desired);
+  const inner = findInnerPolicies(servingConfiguration(core).desired);
   const sides = strengthsBySide.map((strengths) =>
     createSide(core.planned.endpoints, strengths, now),
   );
@@ -152,7 +163,7 @@ function checkPopsOutMax(
     const { popsOutMax } = policy;
     if (popsOutMax === undefined || isHidden(policy.id)) return [];
 
-    const { pools } = reachOf(policy, policies);
+    const { pools } = collectPolicyReach(policy, policies);
     const [popsBefore, popsAfter] = getOrCompute(outByPools, [...pools].join(), () =>
       [outBefore, outAfter].map((isOut) => listPopsOut(endpoints, pools, isOut)),
     );
@@ -212,7 +223,7 @@ function computeSettledStrengths(
   const facts = planned.endpoints.endpoints.map(
     ({ id }, i) => verdicts[endpoints.at.get(id) ?? -1] ?? settleVerdict(planned.verdicts[i]!),
   );
-  return planned.groups.map((group) => strengthOf(group, planned.endpoints, facts, now));
+  return planned.groups.map((group) => computeGroupStrength(group, planned.endpoints, facts, now));
 }
 
 /** The verdict as it will be when its slow start is over. */
@@ -242,7 +253,7 @@ function compareScored(
 
   const reached = examples
     .values()
-    .flatMap(({ structure }) => reachOf(structure.policy, byId).policies);
+    .flatMap(({ structure }) => collectPolicyReach(structure.policy, byId).policies);
   const ids = new Set(reached.map(({ id }) => id));
   const desired = {
     ...core.desired,
@@ -253,7 +264,7 @@ function compareScored(
     const findServed = createServedFinder(planned.endpoints, planned.strengths);
     return ({ policy }) => {
       const record = policies.get(policy.id)!;
-      const rows = rowsInForce(policies, record);
+      const rows = listRowsInForce(policies, record);
       return (region) => findServed(record.structure, rows[region]!);
     };
   });
@@ -270,7 +281,9 @@ function compareScored(
  * that `moveMaxRatio` delays no move.
  */
 function forkBalance(core: SteeringCore): SteeringCore {
-  const { sites = [], rows = [] } = core.planned.balance ? learnedOf(core.planned.balance) : {};
+  const { sites = [], rows = [] } = core.planned.balance
+    ? exportLearnedBalance(core.planned.balance)
+    : {};
   const demand = rows.map(({ policy, region, asked }) => ({ policy, region, asked, shares: [] }));
   return {
     ...core,
@@ -343,9 +356,9 @@ function compareSides(
     const [old, next] = [servedBefore!(region), servedAfter!(region)];
     if (sameValue(old, next)) return;
 
-    for (const loss of lossesOf(old, next)) {
+    for (const loss of listServiceLosses(old, next)) {
       const words = describeRemainder(loss);
-      if (loss.level === service.NONE) denials.add(words);
+      if (loss.level === serviceLevels.NONE) denials.add(words);
       const losing = losersByWords.get(words) ?? [];
       losersByWords.set(words, losing);
       losing.push(region);
@@ -368,7 +381,9 @@ function compareSides(
 
 function describeRemainder({ level, family }: Loss): string {
   if (family === null) return LEFT_WORDS[level]!;
-  return level === service.NONE ? `no ${family} address` : `${LEFT_WORDS[level]} for ${family}`;
+  return level === serviceLevels.NONE
+    ? `no ${family} address`
+    : `${LEFT_WORDS[level]} for ${family}`;
 }
 
 /**

@@ -13,7 +13,7 @@ import type { SteeringCore } from "./state.ts";
  * The round trip from this server to each POP. It is rounded to milliseconds, because every change
  * is sent to other servers.
  */
-export function probeLatencies(
+export function measureProbeLatencies(
   { desired, targets, tracks }: Pick<SteeringCore, "desired" | "targets" | "tracks">,
   location: string,
 ): PlacedLatencies {
@@ -40,7 +40,7 @@ type Measured = Pick<SteeringCore, "measured" | "vantages" | "following">;
  * Lists the latencies of this server, of those that share their probe results with it, and of a
  * cluster that it follows.
  */
-export function allProbeLatencies({
+export function listProbeLatencies({
   measured,
   vantages,
   following,
@@ -55,7 +55,7 @@ export function allProbeLatencies({
 /**
  * The lowest round trip to a POP from a server in or around a region. Null if no server is there.
  */
-export function probedMs(
+export function findProbedMs(
   servers: readonly PlacedLatencies[],
   region: string,
   pop: string,
@@ -72,17 +72,17 @@ function isBelow(path: string, other: string): boolean {
 }
 
 /** Lists the latencies of probes for the API. */
-export function probeDocuments(
+export function listProbeLatencyDocuments(
   core: Measured & Pick<SteeringCore, "desired">,
 ): readonly LatencyDocument[] {
-  const servers = allProbeLatencies(core);
+  const servers = listProbeLatencies(core);
   const places = new Set(servers.map(({ location }) => location));
   const maps = core.desired.maps.filter(({ id }) => !isHidden(id));
   return maps.flatMap(({ id: map }) =>
     [...places].flatMap((region) =>
       core.desired.pops.flatMap(({ id: pop }): LatencyDocument[] => {
         const serversHere = servers.filter(({ location }) => location === region);
-        const ms = probedMs(serversHere, region, pop);
+        const ms = findProbedMs(serversHere, region, pop);
         return ms === null ? [] : [{ map, region, pop, source: "probes", ms, networks: 0 }];
       }),
     ),

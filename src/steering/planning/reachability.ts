@@ -116,7 +116,7 @@ export function countSample(
 }
 
 /** The recent results of all pairs. Forgets the pairs that have none. */
-export function summarize(
+export function summarizeTallies(
   tallies: Tallies,
   now: number,
   windowMsOf: (map: string) => number,
@@ -149,7 +149,7 @@ const SAMPLES = Array.from(DIGITS, (_, results) => Math.max(0, 31 - Math.clz32(r
 const FAILURES = Array.from(DIGITS, (_, results) => results.toString(2).split("1").length - 2);
 
 /** Keys of the regions in which some networks fail to reach a destination, the worst first. */
-export function suspectRegions(summaries: readonly PairSummary[]): readonly string[] {
+export function listSuspectRegions(summaries: readonly PairSummary[]): readonly string[] {
   const suspects = summaries.flatMap((summary) => {
     // Most pairs have no failure: 2, 4 and 8 are runs of successes.
     if (!/[^0248]/.test(summary.slots)) return [];
@@ -164,7 +164,7 @@ export function suspectRegions(summaries: readonly PairSummary[]): readonly stri
 }
 
 /** The summaries of these regions, in their order, as far as there is room. */
-export function summariesOf(
+export function selectRegionSummaries(
   summaries: readonly PairSummary[],
   regions: Iterable<string>,
 ): readonly PairSummary[] {
@@ -204,7 +204,7 @@ function computeFigures(summaries: readonly PairSummary[]): Figures {
  * Decides which pairs of one map are left out. `before` are those that are left out now, and
  * `regions` is the number of regions in the map.
  */
-export function decide(
+export function decideReachability(
   figures: readonly Figures[],
   before: readonly Pair[],
   rule: Reachability,

@@ -14,7 +14,7 @@
  *   V3  Memory has a bound: NAMES_MAX names, and USERS_MAX networks of users of each of
  *       RESOLVERS_MAX resolvers. For users, checksums and locations are stored, but no addresses.
  */
-import { sharedPath, USERS_MIN } from "../geo/resolvers.ts";
+import { findMajorityPath, USERS_MIN } from "../geo/resolvers.ts";
 
 const USERS_MAX = 64;
 const RESOLVERS_MAX = 10_000;
@@ -51,7 +51,12 @@ export function createResolvers(): ResolverTable {
  * Records that a resolver in `network` has queried a unique name. Only the first query counts,
  * since others may repeat it.
  */
-export function noteName({ names }: ResolverTable, name: string, network: string, now: number) {
+export function noteResolverQuery(
+  { names }: ResolverTable,
+  name: string,
+  network: string,
+  now: number,
+) {
   if (names.has(name)) return;
   names.set(name, { network, at: now });
   for (const [old, { at }] of names) {
@@ -64,7 +69,7 @@ export function noteName({ names }: ResolverTable, name: string, network: string
  * Records the report of the browser that looked up `name`. `user` is the checksum of its network,
  * and `places` its location in each map.
  */
-export function noteUser(
+export function noteResolverUser(
   { names, resolvers }: ResolverTable,
   name: string,
   user: number,
@@ -91,10 +96,10 @@ export function noteUser(
 }
 
 /** Lists the resolvers whose users have a common location (V1). */
-export function resolverPlaces({ resolvers }: ResolverTable, now: number): ResolverPlace[] {
+export function listResolverPlaces({ resolvers }: ResolverTable, now: number): ResolverPlace[] {
   return [...resolvers.values()].flatMap(({ map, network, users }) => {
     const fresh = [...users.values()].filter(({ at }) => at > now - MAX_AGE_MS);
-    const path = fresh.length < USERS_MIN ? null : sharedPath(fresh.map((user) => user.path));
+    const path = fresh.length < USERS_MIN ? null : findMajorityPath(fresh.map((user) => user.path));
     return path === null ? [] : [{ map, network, path }];
   });
 }

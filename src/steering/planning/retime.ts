@@ -7,20 +7,23 @@
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
-import { policyChanges } from "../resource/changes.ts";
+import { diffPolicies } from "../resource/changes.ts";
 import { RETIMING_OPTIONS } from "../resource/gen/policy-options.ts";
 import type { DesiredState, Policy } from "../resource/types.ts";
 import type { SteeringCore } from "./state.ts";
 
 /** The policies of `state` with other TTLs than those in force; null if anything else of steering differs. */
-export function retimedPolicies(core: SteeringCore, state: DesiredState): readonly Policy[] | null {
+export function findRetimedPolicies(
+  core: SteeringCore,
+  state: DesiredState,
+): readonly Policy[] | null {
   const { desired, policies } = core;
   if (core.serving !== null || core.saved !== null) return null;
 
   const parts = ["pops", "pools", "maps"] as const;
   if (!parts.every((part) => sameValue(desired[part], state[part], "drain", "phase"))) return null;
 
-  const { removed, put } = policyChanges(desired, state);
+  const { removed, put } = diffPolicies(desired, state);
   const inForce = ({ id }: Policy): Policy | undefined => policies.get(id)?.structure.policy;
   const changed = put.filter((policy) => !sameValue(inForce(policy), policy));
   const isRetimed = (policy: Policy): boolean =>

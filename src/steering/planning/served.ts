@@ -7,13 +7,13 @@ import { getOrCompute } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
-import { only } from "../rules/overlay.ts";
+import { restrictToFamilies } from "../rules/overlay.ts";
 import type { RegionEntry, RegionPlan } from "../rules/region-plan.ts";
 import { type Strength, ways } from "../rules/strength.ts";
 import type { PolicyRecord } from "./state.ts";
 
 /** The levels of service that clients can get, the worst first. */
-export const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
+export const serviceLevels = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
 
 const FAMILIES = [
   { flag: endpointFlags.V4, name: "IPv4" },
@@ -41,7 +41,7 @@ export interface Served {
   readonly pools: readonly string[];
   /** The plan leaves out its best POPs (`skip`), so it is for a second name. */
   readonly isSecond: boolean;
-  /** One of `service`. */
+  /** One of `serviceLevels`. */
   readonly level: number;
   /** The same for each of FAMILIES. */
   readonly levels: readonly number[];
@@ -59,22 +59,22 @@ function describeServed(
   const level = findServiceLevel(plan, entries, strengths);
   const levels = FAMILIES.map(({ flag }) =>
     ((plan.failed ?? 0) & flag) === 0
-      ? findServiceLevel(plan, only(entries, flag), strengths)
-      : service.DOWN,
+      ? findServiceLevel(plan, restrictToFamilies(entries, flag), strengths)
+      : serviceLevels.DOWN,
   );
   const isSecond = plan.left !== undefined;
   return { ...listServingPlaces(structure, entries, strengths, index), level, levels, isSecond };
 }
 
 export interface Loss {
-  /** What is left: one of `service`. */
+  /** What is left: one of `serviceLevels`. */
   readonly level: number;
   /** Null: in all answers. */
   readonly family: "IPv4" | "IPv6" | null;
 }
 
 /** Lists the ways in which `next` is worse than `old`: overall, or in one address family. */
-export function lossesOf(old: Served, next: Served): readonly Loss[] {
+export function listServiceLosses(old: Served, next: Served): readonly Loss[] {
   // Clients of a second name still have the first one, with the POP that is left out here.
   if (next.isSecond) return [];
   if (next.level < old.level) return [{ level: next.level, family: null }];
@@ -102,17 +102,17 @@ function findServiceLevel(
   entries: readonly RegionEntry[],
   strengths: readonly Strength[],
 ): number {
-  if (entries.length === 0) return service.NONE;
-  if (state === planStates.ALL_DOWN) return service.DOWN;
+  if (entries.length === 0) return serviceLevels.NONE;
+  if (state === planStates.ALL_DOWN) return serviceLevels.DOWN;
   const isHealthy = entries.some(({ group, families }) => {
     const { serves } = strengths[group]!;
     return ((serves[ways.up]! | serves[ways.unknown]!) & families) !== 0;
   });
-  return isHealthy ? service.HEALTHY : service.DRAINING;
+  return isHealthy ? serviceLevels.HEALTHY : serviceLevels.DRAINING;
 }
 
-/** The level of `service` that a plan gives in one family of endpointFlags. */
-export function serviceIn(
+/** The level of `serviceLevels` that a plan gives in one family of endpointFlags. */
+export function findFamilyServiceLevel(
   family: number,
   structure: PolicyRecord["structure"],
   plan: RegionPlan,
@@ -124,9 +124,9 @@ export function serviceIn(
   const servesAs = (way: number): boolean =>
     entries.some(({ group }) => (strengths[group]!.serves[way]! & family) !== 0);
 
-  if (servesAs(ways.up) || servesAs(ways.unknown)) return service.HEALTHY;
-  if (servesAs(ways.draining)) return service.DRAINING;
-  return entries.length === 0 ? service.NONE : service.DOWN;
+  if (servesAs(ways.up) || servesAs(ways.unknown)) return serviceLevels.HEALTHY;
+  if (servesAs(ways.draining)) return serviceLevels.DRAINING;
+  return entries.length === 0 ? serviceLevels.NONE : serviceLevels.DOWN;
 }
 
 /** POPs and pools of the endpoints that answer, and whether one of them is a name. */

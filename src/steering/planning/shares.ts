@@ -22,7 +22,7 @@ import { endpointFlags } from "../../base/layout/table.ts";
 import { isBranch, policyOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
-import { createPopWeights, rowsInForce } from "./destinations.ts";
+import { createPopWeights, listRowsInForce } from "./destinations.ts";
 import type { PolicyRecord, SteeringCore } from "./state.ts";
 
 /**
@@ -99,7 +99,7 @@ export function watchShares(
     const old = watch.get(policy);
     const hasSamePops = old !== undefined && sameValue(old.pops, pops);
     const hasSameCells = hasSamePops && old.cells.length === counts.length;
-    const rows = record === undefined ? [] : rowsInForce(core.policies, record);
+    const rows = record === undefined ? [] : listRowsInForce(core.policies, record);
     if (hasSameCells && old.rows === rows && old.strengths === strengths) {
       addAnswers(old, counts);
       return;
@@ -252,7 +252,7 @@ function isEqual(a: Float64Array | null, b: Float64Array | null): boolean {
  * Compares the shares for all policies that divide clients among POPs and have had queries
  * recently.
  */
-export function popShares(
+export function comparePopShares(
   { policies }: Pick<SteeringCore, "policies">,
   watch: ReadonlyMap<string, Watched>,
 ): readonly PopShare[] {

@@ -13,7 +13,7 @@
  *       that has failed as a whole gets its clients back slowly.
  */
 import type { EndpointVerdict } from "../health/verdict.ts";
-import { resourceOf } from "../resource/changes.ts";
+import { findResource } from "../resource/changes.ts";
 import { type EndpointIndex, type IndexedEndpoint, writtenId } from "../rules/endpoints.ts";
 import type { Judged, SteeringCore } from "./state.ts";
 
@@ -34,7 +34,7 @@ export function noteStarts(core: SteeringCore, before: Before, now: number): voi
     const oldIndex = before.endpoints.at.get(endpoint.id);
     if (oldIndex === undefined) {
       // The first list from a source does not show which of its machines are new.
-      const pool = resourceOf(before.desired.pools, endpoint.pool);
+      const pool = findResource(before.desired.pools, endpoint.pool);
       return pool?.discover !== undefined && !pool.isPending;
     }
 

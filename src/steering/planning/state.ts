@@ -212,14 +212,14 @@ export const NOTHING_DESIRED: PlainState = {
 export const RULE_PARTS = ["pops", "pools", "probes", "loads", "maps", "policies"] as const;
 
 /** The part of a state that health and plans depend on. */
-export function steeringRules(state: DesiredState): PlainState {
+export function extractSteeringRules(state: DesiredState): PlainState {
   const { pops, pools, probes, loads = [], maps, policies, sources, allowAddresses } = state;
   const outside = { ...(sources && { sources }), ...(allowAddresses && { allowAddresses }) };
   return { ...NOTHING_DESIRED, pops, pools, probes, loads, maps, policies, ...outside };
 }
 
 /** The configuration in service, with the verdicts on its endpoints. */
-export function served(core: SteeringCore): Judged {
+export function servingConfiguration(core: SteeringCore): Judged {
   return core.serving ?? core;
 }
 

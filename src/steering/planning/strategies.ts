@@ -5,9 +5,9 @@
  */
 import { policyOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
-import { candidatesOf, nearSitesByPool } from "../rules/preferences.ts";
-import { rowAt, siteLoads } from "../rules/rows.ts";
-import { inputOf, scoreKey } from "./balance.ts";
+import { listSiteCandidates, nearSitesByPool } from "../rules/preferences.ts";
+import { computeRowSiteLoads, resolveRow } from "../rules/rows.ts";
+import { collectBalanceInput, scoreKey } from "./balance.ts";
 import type { SteeringCore } from "./state.ts";
 
 /** One region of one policy, with the sites of one pool. Fits a StrategyInput of src/steering/plugins. */
@@ -27,13 +27,13 @@ export interface StrategyQuestion {
   readonly isOverflow: boolean;
 }
 
-export function strategyQuestions(core: SteeringCore): readonly StrategyQuestion[] {
+export function listStrategyQuestions(core: SteeringCore): readonly StrategyQuestion[] {
   const { balance } = core.planned;
   if (balance === null) return [];
 
   const { rows } = balance;
-  const input = inputOf(core, core.planned, [...core.policies.values()]);
-  const loads = siteLoads(input, rows);
+  const input = collectBalanceInput(core, core.planned, [...core.policies.values()]);
+  const loads = computeRowSiteLoads(input, rows);
 
   return input.policies.flatMap(({ structure, plans }, policy) => {
     const { strategy, allocator = "water-fill" } = structure.policy;
@@ -42,13 +42,13 @@ export function strategyQuestions(core: SteeringCore): readonly StrategyQuestion
 
     return plans.flatMap((plan, region) => {
       if (plan.entries.length === 0 || plan.branches !== undefined) return [];
-      const row = rowAt(input, rows, rows.first[policy]! + region);
+      const row = resolveRow(input, rows, rows.first[policy]! + region);
       const [first, ...later] = nearSitesByPool(input, rows, row);
       if (first === undefined) return [];
 
       const { name } = structure.regions[region]!;
       return [first, ...(allocator === "water-fill" ? later : [])].map((near) => {
-        const candidates = candidatesOf(input, rows, loads, row, near);
+        const candidates = listSiteCandidates(input, rows, loads, row, near);
         const sites = candidates.map(({ site, km, rttMs, health, utilisation }) => {
           const { pool, pop } = rows.sites.sites[site]!;
           const facts = { distanceKm: Math.round(km), rttMs, health, utilisation };
@@ -66,7 +66,7 @@ type Scores = SteeringCore["scores"];
  * Builds the scores by `scoreKey`, with null for a site that is filtered out. A question without a
  * result keeps its scores of `before`.
  */
-export function scoreTable(
+export function buildScoreTable(
   questions: readonly StrategyQuestion[],
   scores: readonly (readonly (number | null)[] | null)[],
   before: Scores = new Map(),
@@ -90,7 +90,7 @@ export function mergeScores(
 ): Scores {
   const asked = new Set(questions.map(({ region }) => region.policy));
   const others = [...core.scores].filter(([key]) => !asked.has(policyOf(key)));
-  return new Map([...others, ...scoreTable(questions, scores, core.scores)]);
+  return new Map([...others, ...buildScoreTable(questions, scores, core.scores)]);
 }
 
 /** The scores of the policies that have one of these strategies. */
@@ -102,7 +102,7 @@ export function keepScores(core: SteeringCore, isKept: (strategy: string) => boo
   return new Map([...core.scores].filter(([key]) => kept.has(policyOf(key))));
 }
 
-export function wantedStrategies(core: SteeringCore): ReadonlySet<string> {
+export function listWantedStrategies(core: SteeringCore): ReadonlySet<string> {
   return new Set(listStrategyPolicies(core).map(({ strategy }) => strategy!));
 }
 

@@ -25,7 +25,10 @@ export interface Traffic {
 }
 
 /** The answers of branches, and of the copies that ALIAS records use, count for their policy. */
-export function trafficOf({ policies }: Pick<SteeringCore, "policies">, rates: RunRates): Traffic {
+export function createTrafficReader(
+  { policies }: Pick<SteeringCore, "policies">,
+  rates: RunRates,
+): Traffic {
   const byPolicy = Map.groupBy(rates, ([id, { copyOf = id }]) => policyOfBranch(copyOf));
   const listsOf = (policy: string): readonly Float64Array[] => {
     const count = policies.get(policy)?.structure.regions.length;

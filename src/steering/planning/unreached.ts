@@ -11,7 +11,7 @@
  */
 import { plainId } from "../../base/common/staged-id.ts";
 import { PLAN_FAMILIES } from "../../base/layout/limits.ts";
-import { downForOf, downForText } from "../health/endpoint-status.ts";
+import { downForText, listRegionalOutages } from "../health/endpoint-status.ts";
 import { browsersPlace, type EndpointVerdict, type PlaceDown } from "../health/verdict.ts";
 import { type EndpointIndex, type IndexedEndpoint } from "../rules/endpoints.ts";
 import type { Pair } from "./reachability.ts";
@@ -88,7 +88,7 @@ export function judgeUnreached(
     judged[i] = {
       ...verdict,
       status: verdict.status === "up" ? "degraded" : verdict.status,
-      reason: hasNoOtherFault ? downForText(downForOf({ downFor })) : verdict.reason,
+      reason: hasNoOtherFault ? downForText(listRegionalOutages({ downFor })) : verdict.reason,
       downFor,
     };
   }
@@ -99,7 +99,7 @@ export function judgeUnreached(
  * Lists the unreached destinations that stay in service anyway, because they share each of their
  * groups with a reached endpoint (U2).
  */
-export function inseparable(
+export function listInseparablePairs(
   index: EndpointIndex,
   unreached: readonly Unreached[],
 ): readonly Pair[] {

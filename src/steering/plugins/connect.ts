@@ -94,7 +94,7 @@ export function certificateName({ address, probe: { host, sni } }: ProbeTarget):
  * as written, or else the address with any non-default port. No port is added to a configured host,
  * because the port that clients use need not be the probed one.
  */
-export function authorityOf({ address, port, family, probe }: ProbeTarget): string {
+export function buildProbeAuthority({ address, port, family, probe }: ProbeTarget): string {
   if (probe.host !== "") return probe.host;
   const host = family === 6 ? `[${address}]` : address;
   return port === (hasTls(probe.kind) ? 443 : 80) ? host : `${host}:${port}`;

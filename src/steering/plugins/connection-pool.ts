@@ -17,7 +17,13 @@
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
 import type { ProbeTarget } from "../health/types.ts";
 import { type Connection, openConnection } from "./connect.ts";
-import { attempt, blocked, type ProbeRunner, type ProbeTools, type Settle } from "./probe.ts";
+import {
+  blockedResult,
+  type ProbeRunner,
+  type ProbeTools,
+  runProbeAttempt,
+  type Settle,
+} from "./probe.ts";
 
 /**
  * The limit for one protocol. Each connection takes a file descriptor, with TLS about 60 KiB, and
@@ -78,7 +84,7 @@ export function startPooledProbes<L extends ReusedConnection>(
 ): ProbeRunner {
   const pool = createConnectionPool<{ line: L; connection: Connection } & ReusedConnection>();
   const request = (target: ProbeTarget, headers: RequestHeaders) =>
-    attempt(target.probe.timeoutMs, (settle) => {
+    runProbeAttempt(target.probe.timeoutMs, (settle) => {
       let current = pool.take(target);
       let isOver = false;
       let abortConnecting = () => {};
@@ -124,7 +130,7 @@ export function startPooledProbes<L extends ReusedConnection>(
 
   const run = (target: ProbeTarget) => {
     const headers = resolveHeaders(target, tools);
-    if (headers instanceof Error) return Promise.resolve(blocked(headers.message));
+    if (headers instanceof Error) return Promise.resolve(blockedResult(headers.message));
     return request(target, headers);
   };
   return { run, retain: pool.retain };

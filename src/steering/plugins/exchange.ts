@@ -72,7 +72,7 @@ export function exchangeDatagrams(
 }
 
 /** Returns the octets of `send`, and those that the reply must contain. Each may be empty. */
-export function dialogueOf({ sendHex = "", expectHex, expect }: ProbeSettings) {
+export function readProbeDialogue({ sendHex = "", expectHex, expect }: ProbeSettings) {
   const expected = expectHex === undefined ? Buffer.from(expect) : Buffer.from(expectHex, "hex");
   return { request: Buffer.from(sendHex, "hex"), expected };
 }

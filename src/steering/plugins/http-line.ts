@@ -9,7 +9,7 @@
  *       sends anything in between. So an old response cannot be mistaken for that of the next request.
  */
 import type { ProbeTarget } from "../health/types.ts";
-import { authorityOf } from "./connect.ts";
+import { buildProbeAuthority } from "./connect.ts";
 import type { RequestHeaders, ReusedConnection } from "./connection-pool.ts";
 import type { Settle } from "./probe.ts";
 
@@ -59,7 +59,7 @@ export function isCompressed(head: ResponseHead): boolean {
 export const HEAD_SIZE_MAX = 256 * 1024;
 
 export function completeHeaders({ target, headers }: HttpRequest): RequestHeaders {
-  return { host: authorityOf(target), "user-agent": "azimuth-probe", ...headers };
+  return { host: buildProbeAuthority(target), "user-agent": "azimuth-probe", ...headers };
 }
 
 /** Whether the response has `Connection: close` (RFC 9112 §9.3). */

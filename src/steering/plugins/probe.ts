@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Defines the interface of probe plug-ins, and `attempt`, with which each of them runs one check of
+ * Defines the interface of probe plug-ins, and `runProbeAttempt`, with which each of them runs one check of
  * one target.
  *
  * An attempt has one deadline for connecting and answering together: an endpoint that accepts a
@@ -126,7 +126,7 @@ export interface Settle {
  * or, if the attempt passed, may keep it. The cleanup is called exactly once, however the attempt
  * ends. Late calls of `settle` are ignored.
  */
-export function attempt(
+export function runProbeAttempt(
   timeoutMs: number,
   begin: (settle: Settle) => (passed: boolean) => void,
 ): Promise<ProbeResult> {
@@ -196,7 +196,7 @@ export function attempt(
 }
 
 /** The result of an attempt that cannot be made until the operator acts. */
-export function blocked(reason: string): ProbeResult {
+export function blockedResult(reason: string): ProbeResult {
   const emptyResult = {
     passed: false,
     rttMs: 0,
@@ -211,7 +211,7 @@ export function blocked(reason: string): ProbeResult {
  * Creates a runner whose code is loaded just before its first attempt. For plug-ins that keep no
  * connections.
  */
-export function lazyRunner(load: () => Promise<ProbeRunner["run"]>): ProbeRunner {
+export function createLazyRunner(load: () => Promise<ProbeRunner["run"]>): ProbeRunner {
   let loading: Promise<ProbeRunner["run"]> | undefined;
   return {
     run(target) {
@@ -220,7 +220,9 @@ export function lazyRunner(load: () => Promise<ProbeRunner["run"]>): ProbeRunner
         (run) => run(target),
         (error) => {
           loading = undefined;
-          return blocked(`the ${target.probe.kind} probe cannot be loaded: ${reasonOf(error)}`);
+          return blockedResult(
+            `the ${target.probe.kind} probe cannot be loaded: ${reasonOf(error)}`,
+          );
         },
       );
     },

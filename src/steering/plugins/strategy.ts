@@ -60,7 +60,7 @@ export interface StrategyAnswer {
 }
 
 /** Validates the default export of a module, and returns the strategy or an error. */
-export function strategyIn(
+export function extractStrategy(
   module: unknown,
   fileName: string,
 ): Strategy | { readonly error: string } {

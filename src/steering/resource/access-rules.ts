@@ -7,7 +7,7 @@ import { addressFromText } from "../../base/common/address.ts";
 import type { AccessRule } from "./types.ts";
 
 /** Lists the rules that are not fully covered by a single rule of `others`. */
-export function listUncovered(
+export function listUncoveredRules(
   rules: readonly AccessRule[],
   others: readonly AccessRule[],
 ): AccessRule[] {

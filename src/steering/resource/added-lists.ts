@@ -25,7 +25,7 @@ const findListsWithDefaults = (settings: Lists) =>
   LISTS.filter((name) => settings[name]?.includes(DEFAULTS));
 
 /** Replaces DEFAULTS in each list by the entries of `defaults`, or by nothing if there are none. */
-export function withDefaults<T extends Lists>(settings: T, defaults: Lists = {}): T {
+export function expandDefaultEntries<T extends Lists>(settings: T, defaults: Lists = {}): T {
   const lists = findListsWithDefaults(settings).map((name) => {
     const zoneEntries = settings[name]!.filter((entry) => entry !== DEFAULTS);
     return [name, [...new Set([...zoneEntries, ...(defaults[name] ?? [])])]];
@@ -46,7 +46,7 @@ export function packLists<T extends Row>(row: T): T {
   const settings = row.settings ?? {};
   const lists = findListsWithDefaults(settings).map((name) => [name, settings[name]]);
   if (lists.length === 0) return row;
-  return { ...row, settings: withDefaults(settings), added: Object.fromEntries(lists) };
+  return { ...row, settings: expandDefaultEntries(settings), added: Object.fromEntries(lists) };
 }
 
 /** Reverses `packLists`, for each list that was not changed in the meantime (L1). */
@@ -55,7 +55,7 @@ export function unpackLists<T extends Row>({ added, ...row }: T): T {
   if (added === undefined || settings === null) return row as T;
 
   const kept = findListsWithDefaults(added).filter((name) =>
-    sameValue(withDefaults(added)[name], settings[name]),
+    sameValue(expandDefaultEntries(added)[name], settings[name]),
   );
   const lists = Object.fromEntries(kept.map((name) => [name, added[name]]));
   return { ...row, settings: { ...settings, ...lists } } as T;

@@ -14,14 +14,14 @@ export const EXPORTED_REMOTES = "at-";
  * Returns `192.0.2.1:53` or `192.0.2.1:53 key`; null if `text` is not an address. No id of a row
  * has a colon.
  */
-export function addressId(text: string, key: string | undefined): string | null {
+export function addressToRemoteId(text: string, key: string | undefined): string | null {
   const server = parseServer(text, 53);
   if (typeof server === "string") return null;
   return key === undefined ? printServer(server) : `${printServer(server)} ${key}`;
 }
 
 /** Builds the remote that such an id encodes. Undefined for any other id. */
-export function remoteAt(id: string): Remote | undefined {
+export function remoteFromAddressId(id: string): Remote | undefined {
   const [address = "", key = null] = id.split(" ");
   const server = address.includes(":") ? parseServer(address, 53) : "";
   if (typeof server === "string") return undefined;

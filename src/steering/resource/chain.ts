@@ -7,32 +7,36 @@
 
 import { indexById, remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { changesOf } from "../../base/common/sorted-list.ts";
+import { diffSortedLists } from "../../base/common/sorted-list.ts";
 import { createPolicyFilter, createPolicyFinder, type PolicyFinder } from "./changes.ts";
-import { steeringIn } from "./steered-names.ts";
+import { listSteeringRows } from "./steered-names.ts";
 import type { DesiredState, GeoMatch, Policy } from "./types.ts";
 
 const PREFIX = "policy:";
 
 /** Returns the id of the policy that an entry refers to, or null if the entry is a pool. */
-export function namedPolicy(entry: string): string | null {
+export function policyIdFromEntry(entry: string): string | null {
   return entry.startsWith(PREFIX) ? entry.slice(PREFIX.length) : null;
 }
 
 /** Undefined for a pool, and for a policy that does not exist. */
 export function findNamedPolicy(entry: string, byId: PolicyFinder): Policy | undefined {
-  const id = namedPolicy(entry);
+  const id = policyIdFromEntry(entry);
   return id === null ? undefined : byId.get(id);
 }
 
 /** Lists the ids of the policies that a policy refers to directly, each once. */
-export const namedBy = remembered(({ match }: Policy): readonly string[] => {
-  const named = match.flatMap((row) => row.pools.flatMap((entry) => namedPolicy(entry) ?? []));
+export const listReferencedPolicyIds = remembered(({ match }: Policy): readonly string[] => {
+  const named = match.flatMap((row) =>
+    row.pools.flatMap((entry) => policyIdFromEntry(entry) ?? []),
+  );
   return [...new Set(named)];
 });
 
 /** Lists the policies that refer to others. */
-export const listOuterPolicies = createPolicyFilter((policy) => namedBy(policy).length > 0);
+export const listOuterPolicies = createPolicyFilter(
+  (policy) => listReferencedPolicyIds(policy).length > 0,
+);
 
 export interface Reach {
   /** The policy itself, and all that it refers to, directly or indirectly. */
@@ -42,7 +46,7 @@ export interface Reach {
 }
 
 /** Collects all policies and pools that may answer for a policy. */
-export function reachOf(policy: Policy, byId: PolicyFinder): Reach {
+export function collectPolicyReach(policy: Policy, byId: PolicyFinder): Reach {
   const policies = new Set([policy]);
   const pools = new Set<string>();
   // The loop also visits the policies that are added to the set meanwhile.
@@ -74,9 +78,9 @@ export function findChangedPolicies(
     if (match.some((row) => row.pools.some((pool) => pools.has(pool)))) policies.add(id);
   }
   for (const policy of listOuterPolicies(after.policies)) {
-    const named = [...reachOf(policy, createPolicyFinder(after.policies)).policies].flatMap(
-      namedBy,
-    );
+    const named = [
+      ...collectPolicyReach(policy, createPolicyFinder(after.policies)).policies,
+    ].flatMap(listReferencedPolicyIds);
     if (named.some((id) => policies.has(id))) policies.add(policy.id);
   }
   return policies;
@@ -86,8 +90,8 @@ function findChangedRows<T extends { readonly id: string }>(
   before: readonly T[],
   after: readonly T[],
 ): Set<string> {
-  const { removed, put } = changesOf(before, after, ({ id }) => id);
-  const replaced = indexById(changesOf(after, before, ({ id }) => id).put);
+  const { removed, put } = diffSortedLists(before, after, ({ id }) => id);
+  const replaced = indexById(diffSortedLists(after, before, ({ id }) => id).put);
   const changed = put.filter((row) => !sameValue(replaced.get(row.id), row));
   return new Set([...changed.map(({ id }) => id), ...removed]);
 }
@@ -96,14 +100,14 @@ function findChangedRows<T extends { readonly id: string }>(
  * Returns the ids of the policies that other policies refer to, but that no steered name uses
  * directly.
  */
-export function innerPolicies({
+export function findInnerPolicies({
   policies,
   zones,
 }: Pick<DesiredState, "policies" | "zones">): ReadonlySet<string> {
-  const inner = new Set(listOuterPolicies(policies).flatMap(namedBy));
+  const inner = new Set(listOuterPolicies(policies).flatMap(listReferencedPolicyIds));
   if (inner.size === 0) return inner;
   for (const { steered } of zones)
-    for (const { policy } of steeringIn(steered)) inner.delete(policy);
+    for (const { policy } of listSteeringRows(steered)) inner.delete(policy);
   return inner;
 }
 
@@ -111,7 +115,7 @@ export function innerPolicies({
  * Lists the pools that may serve any client, those of the default row first. Rows for a network or
  * an AS are left out.
  */
-export function sharedPools(match: readonly GeoMatch[]): string[] {
+export function listSharedPools(match: readonly GeoMatch[]): string[] {
   const rows = match.filter(({ location }) => !/^(net|asn)\//.test(location));
   const isDefault = ({ location }: GeoMatch): boolean => location === "default";
   return [...rows.filter(isDefault), ...rows].flatMap(({ pools }) => pools);

@@ -9,8 +9,8 @@
 import { indexById, remembered } from "../../base/common/remembered.ts";
 import {
   arrayWithChanges,
-  changesOf,
   createFilter,
+  diffSortedLists,
   findRow,
   type ListChanges,
   withChanges,
@@ -29,12 +29,12 @@ type Policies = Pick<DesiredState, "policies">;
 export const apexOf = ({ apex }: { readonly apex: string }): string => apex;
 const idOf = ({ id }: { readonly id: string }): string => id;
 
-export function zoneChanges(before: Zones, after: Zones): ListChanges<Zone> {
-  return changesOf(before.zones, after.zones, apexOf);
+export function diffZones(before: Zones, after: Zones): ListChanges<Zone> {
+  return diffSortedLists(before.zones, after.zones, apexOf);
 }
 
-export function policyChanges(before: Policies, after: Policies): ListChanges<Policy> {
-  return changesOf(before.policies, after.policies, idOf);
+export function diffPolicies(before: Policies, after: Policies): ListChanges<Policy> {
+  return diffSortedLists(before.policies, after.policies, idOf);
 }
 
 /**
@@ -54,16 +54,16 @@ export function createPolicyFilter(
  * Returns the changes of zones, policies and written rows. Null if anything else is not the same
  * object as before.
  */
-export function stateChanges(before: DesiredState, after: DesiredState): StateChanges | null {
+export function diffStates(before: DesiredState, after: DesiredState): StateChanges | null {
   const { zones: _zones, policies: _policies, written = [], ...others } = after;
   const isRestUnchanged = Object.entries(others).every(([name, list]) => {
     return list === before[name as keyof typeof others];
   });
   if (!isRestUnchanged) return null;
 
-  const changes = { zones: zoneChanges(before, after), policies: policyChanges(before, after) };
+  const changes = { zones: diffZones(before, after), policies: diffPolicies(before, after) };
   if (before.written === after.written) return changes;
-  return { ...changes, written: changesOf(before.written ?? [], written, idOf) };
+  return { ...changes, written: diffSortedLists(before.written ?? [], written, idOf) };
 }
 
 /** Applies changes. Returns the same object if there are none. */
@@ -87,12 +87,12 @@ export const plainState = (state: DesiredState): PlainState => ({
   zones: [...state.zones],
 });
 
-export function zoneAt({ zones }: Zones, apex: string): Zone | undefined {
+export function findZoneByApex({ zones }: Zones, apex: string): Zone | undefined {
   return findRow(zones, apex, apexOf);
 }
 
 /** Finds a policy, a pool or any other resource by its id, in a sorted list. */
-export function resourceOf<T extends { readonly id: string }>(
+export function findResource<T extends { readonly id: string }>(
   list: readonly T[],
   id: string,
 ): T | undefined {
@@ -106,12 +106,18 @@ export type PolicyFinder = Pick<ReadonlyMap<string, Policy>, "get">;
  * unsorted.
  */
 export function createPolicyFinder(policies: readonly Policy[]): PolicyFinder {
-  return { get: (id) => resourceOf(policies, id) ?? indexById(policies).get(id) };
+  return { get: (id) => findResource(policies, id) ?? indexById(policies).get(id) };
 }
 
 /** Finds the closest zone that contains a name. */
-export function zoneAbove(state: Pick<DesiredState, "zones">, name: string): Zone | undefined {
-  return zoneAt(state, name) ?? (name === "." ? undefined : zoneAbove(state, parentOf(name)));
+export function findEnclosingZone(
+  state: Pick<DesiredState, "zones">,
+  name: string,
+): Zone | undefined {
+  return (
+    findZoneByApex(state, name) ??
+    (name === "." ? undefined : findEnclosingZone(state, parentOf(name)))
+  );
 }
 
 /** Removes the first label of a name. The parent of the root is the root. */

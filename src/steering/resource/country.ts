@@ -72,18 +72,18 @@ const PRIVATE = /^(?:AA|Q[M-Z]|X[A-Z]|ZZ)$/;
 const TYPO_KM_MAX = 2000;
 
 /** The country of a code that is in use without being in ISO 3166-1; null for any other code. */
-export function replacementOf(code: string, hint: CountryHint = {}): string | null {
+export function findReplacementCountry(code: string, hint: CountryHint = {}): string | null {
   const successors = replacedCodes.get(code) ?? [];
   const onContinent = successors.filter((successor) => isOnContinent(successor, hint));
   return sortByDistance(onContinent.length > 0 ? onContinent : successors, hint)[0]?.code ?? null;
 }
 
 /** The code that was probably meant by `written`: a wrong code, or a name. Null if it is unclear. */
-export function meantCountry(written: string, hint: CountryHint = {}): string | null {
+export function guessIntendedCountry(written: string, hint: CountryHint = {}): string | null {
   const code = written.trim().toUpperCase();
   if (countries.has(code)) return code;
 
-  const replacement = replacementOf(code, hint);
+  const replacement = findReplacementCountry(code, hint);
   if (replacement !== null || continents.has(code) || PRIVATE.test(code)) return replacement;
 
   if (code.length > 3) {
@@ -100,8 +100,8 @@ export function meantCountry(written: string, hint: CountryHint = {}): string | 
 }
 
 /** Builds the message for an unknown country of a POP, with a suggestion if there is one. */
-export function countryRefusal(pop: string, written: string, hint: CountryHint): string {
-  const meant = meantCountry(written, hint);
+export function describeUnknownCountry(pop: string, written: string, hint: CountryHint): string {
+  const meant = guessIntendedCountry(written, hint);
   const refusal = `pops.${pop}.country: ${JSON.stringify(written)} is not a country code`;
   return meant === null ? `${refusal} such as DE` : `${refusal}; did you mean ${meant}?`;
 }

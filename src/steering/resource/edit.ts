@@ -9,8 +9,8 @@
 
 import { sameValue } from "../../base/common/same-value.ts";
 import { findRow, type ListChanges } from "../../base/common/sorted-list.ts";
-import { namedBy } from "./chain.ts";
-import { resourceOf, zoneAt } from "./changes.ts";
+import { listReferencedPolicyIds } from "./chain.ts";
+import { findResource, findZoneByApex } from "./changes.ts";
 import { checkRows } from "./check/check.ts";
 import { type Decoded, type DecodeOptions, decodeState } from "./decode/decode.ts";
 import { canonicalName } from "./decode/decode-rows.ts";
@@ -18,7 +18,7 @@ import type { FoundZone } from "./decode/decode-zones.ts";
 import { CROSS_CHECKED_OPTIONS } from "./gen/policy-options.ts";
 import { placeNowhere, valueAt } from "./place.ts";
 import { hasShares } from "./shares.ts";
-import { policiesIn, steeringIn } from "./steered-names.ts";
+import { listSteeredPolicyIds, listSteeringRows } from "./steered-names.ts";
 import type { PlainState, Policy, Zone } from "./types.ts";
 
 /** Rows as they are written, by their keys. */
@@ -64,7 +64,7 @@ export function editPolicies(
   if (decoded === null || !passChecks(state, decoded, raw)) return null;
 
   const put = decoded.state.policies.map((policy) => {
-    const { site } = resourceOf(state.policies, policy.id)!;
+    const { site } = findResource(state.policies, policy.id)!;
     return site === undefined ? policy : { ...policy, site };
   });
   return { removed: [], put };
@@ -83,7 +83,7 @@ export function editZones(
   const hadRow = new Set(Object.keys(before).map(canonicalName));
   const names = [...Object.keys(after), ...[...files.removed, ...files.put].map(files.zoneOf)];
   const apexes = new Set([...hadRow, ...names.map(canonicalName)]);
-  const oldZones = [...apexes].flatMap((apex) => zoneAt(state, apex) ?? []);
+  const oldZones = [...apexes].flatMap((apex) => findZoneByApex(state, apex) ?? []);
   // Give up if a catalog, or a row outside the edit, also defines one of these zones.
   if (state.catalogs?.some(({ apex }) => apexes.has(apex))) return null;
   if (oldZones.some(({ apex, isFromFolder }) => !isFromFolder && !hadRow.has(apex))) return null;
@@ -107,9 +107,9 @@ export function editZones(
   if ([...oldZones, ...zones].some(({ aliases }) => aliases !== undefined)) return null;
   return {
     removed: oldZones.flatMap(({ apex }) =>
-      zoneAt(decoded.state, apex) === undefined ? apex : [],
+      findZoneByApex(decoded.state, apex) === undefined ? apex : [],
     ),
-    put: zones.filter((zone) => !sameValue(zone, zoneAt(state, zone.apex))),
+    put: zones.filter((zone) => !sameValue(zone, findZoneByApex(state, zone.apex))),
   };
 }
 
@@ -141,7 +141,8 @@ function passChecks(state: PlainState, decoded: Decoded, raw: Rows): boolean {
     ...editedPolicies,
     ...findAllById(state.policies, listUsedPolicyIds(decoded.state.zones)),
   ];
-  if (policies.some((policy) => namedBy(policy).length > 0 || hasShares(policy))) return false;
+  if (policies.some((policy) => listReferencedPolicyIds(policy).length > 0 || hasShares(policy)))
+    return false;
 
   const rows = policies.flatMap(({ match }) => match);
   const pools = findAllById(state.pools, new Set(rows.flatMap((row) => row.pools)));
@@ -164,7 +165,8 @@ function areSamePoliciesUsed(
   const edited = new Set(before);
   const isUsedElsewhere = (id: string): boolean =>
     zones.some(
-      (zone) => steeringIn(zone.steered).some(({ policy }) => policy === id) && !edited.has(zone),
+      (zone) =>
+        listSteeringRows(zone.steered).some(({ policy }) => policy === id) && !edited.has(zone),
     );
   return [...usedBefore, ...usedAfter].every(
     (id) => usedBefore.has(id) === usedAfter.has(id) || isUsedElsewhere(id),
@@ -172,12 +174,12 @@ function areSamePoliciesUsed(
 }
 
 function listUsedPolicyIds(zones: readonly Zone[]): ReadonlySet<string> {
-  return new Set(zones.flatMap(({ steered }) => policiesIn(steered)));
+  return new Set(zones.flatMap(({ steered }) => listSteeredPolicyIds(steered)));
 }
 
 function findAllById<T extends { readonly id: string }>(
   list: readonly T[],
   ids: Iterable<string>,
 ): T[] {
-  return [...ids].flatMap((id) => resourceOf(list, id) ?? []);
+  return [...ids].flatMap((id) => findResource(list, id) ?? []);
 }

@@ -5,7 +5,7 @@
  */
 import { remembered } from "../../base/common/remembered.ts";
 import { createKindCounter, type Kind } from "../../base/common/sorted-list.ts";
-import { namedBy } from "./chain.ts";
+import { listReferencedPolicyIds } from "./chain.ts";
 import { hasShares } from "./shares.ts";
 import type { Policy } from "./types.ts";
 
@@ -19,7 +19,7 @@ export const describeOptions = remembered(
  * because its plans name it.
  */
 export const describeRules = remembered((policy: Policy): string => {
-  if (hasShares(policy) || namedBy(policy).length > 0) return policy.id;
+  if (hasShares(policy) || listReferencedPolicyIds(policy).length > 0) return policy.id;
   return describeOptions(policy) + JSON.stringify(policy.match);
 });
 
@@ -63,7 +63,10 @@ const LARGE_POLICIES_MIN = 32;
  * their load estimated together. Smaller ones would gain little, and after a rollback a release
  * before 0.5.0 could not start from their saved table.
  */
-export function isLarge<T>(policies: readonly T[], countRegions: (policy: T) => number): boolean {
+export function isLargeConfiguration<T>(
+  policies: readonly T[],
+  countRegions: (policy: T) => number,
+): boolean {
   return (
     policies.length >= LARGE_POLICIES_MIN && countPlanRows(policies, countRegions) >= LARGE_ROWS_MIN
   );

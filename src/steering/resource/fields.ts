@@ -130,7 +130,7 @@ export function momentField(doc: string) {
 export function weeklyField(doc: string) {
   const spans = z.string().check((context) => {
     const spans = parseWeekly(context.value);
-    if (typeof spans === "string") push(context, "CONFIG_VALUE", spans);
+    if (typeof spans === "string") pushFieldIssue(context, "CONFIG_VALUE", spans);
   });
   return z.union([spans, z.array(spans).min(1).max(20)]).register(z.globalRegistry, {
     description: doc,
@@ -152,7 +152,7 @@ export function timeZoneField(doc: string) {
     .string()
     .check((context) => {
       const refusal = timeZoneRefusal(context.value);
-      if (refusal !== null) push(context, "CONFIG_VALUE", refusal);
+      if (refusal !== null) pushFieldIssue(context, "CONFIG_VALUE", refusal);
     })
     .register(z.globalRegistry, { description: doc, "x-type": "time zone" });
 }
@@ -195,7 +195,7 @@ export const prefixField = z
   .string()
   .check((context) => {
     const prefix = parsePrefix(context.value);
-    if (typeof prefix === "string") push(context, "CONFIG_PREFIX", prefix);
+    if (typeof prefix === "string") pushFieldIssue(context, "CONFIG_PREFIX", prefix);
   })
   .register(z.globalRegistry, { description: "Network such as 192.0.2.0/24.", "x-type": "prefix" });
 
@@ -204,7 +204,7 @@ export const networkField = z
   .string()
   .check((context) => {
     const prefix = parseNetwork(context.value);
-    if (typeof prefix === "string") push(context, "CONFIG_PREFIX", prefix);
+    if (typeof prefix === "string") pushFieldIssue(context, "CONFIG_PREFIX", prefix);
   })
   .register(z.globalRegistry, {
     description: "Address, or network such as 192.0.2.0/24.",
@@ -237,13 +237,13 @@ export const STEERED_TYPES_MAX = 64;
 export const recordTypeField = z
   .string()
   .check((context) => {
-    const refusal = typeRefusal(context.value);
-    if (refusal !== null) push(context, "CONFIG_VALUE", refusal);
+    const refusal = findSteeredTypeRefusal(context.value);
+    if (refusal !== null) pushFieldIssue(context, "CONFIG_VALUE", refusal);
   })
   .register(z.globalRegistry, { description: "Record type such as TXT.", "x-type": "record type" });
 
 /** Returns why a policy cannot answer this type, or null if it can. */
-export function typeRefusal(text: string): string | null {
+export function findSteeredTypeRefusal(text: string): string | null {
   const type = typeNumber(text);
   if (type < 0) return `not a record type${suggestionText(text.toUpperCase(), TYPE_WORDS)}`;
   return isSteerable(type) ? null : "this type cannot be steered";
@@ -270,7 +270,7 @@ export interface CheckContext {
 }
 
 /** Adds a zod issue that issues.ts turns into the fault `key`. */
-export function push(context: CheckContext, key: FaultKey, message: string): void {
+export function pushFieldIssue(context: CheckContext, key: FaultKey, message: string): void {
   context.issues.push({
     code: "custom",
     input: context.value,
@@ -281,6 +281,6 @@ export function push(context: CheckContext, key: FaultKey, message: string): voi
 
 function checkThat(key: FaultKey, isValid: (value: string) => boolean, message: string) {
   return (context: CheckContext): void => {
-    if (!isValid(context.value)) push(context, key, message);
+    if (!isValid(context.value)) pushFieldIssue(context, key, message);
   };
 }

@@ -11,9 +11,9 @@
 import type * as z from "zod";
 import { type Fault, type FaultKey, fault, faults } from "../../base/common/faults.ts";
 import { type Path, type PlaceOf, pathText, valueAt } from "./place.ts";
-import { shownKey, shownPath, shownValue } from "./secrets.ts";
-import { meantBy } from "./slips.ts";
-import { hasMistyped, suggestionText } from "./suggest.ts";
+import { redactKey, redactPath, redactValue } from "./secrets.ts";
+import { suggestValueFix } from "./slips.ts";
+import { hasMistypedKey, suggestionText } from "./suggest.ts";
 
 type Issue = z.core.$ZodIssue;
 
@@ -38,7 +38,7 @@ let parseCount = 0;
  * Validates `raw`. Returns the value with defaults filled in, or null and at least one fault.
  * `explain` may give a better fault for an issue than the general one.
  */
-export function check<S extends z.ZodType>(
+export function checkWithSchema<S extends z.ZodType>(
   schema: S,
   raw: unknown,
   base: Path,
@@ -59,7 +59,7 @@ export function check<S extends z.ZodType>(
  * mapping such as `endpoints` or `steer`. Null if something else is wrong. Use the result only to
  * look for further faults.
  */
-export function salvage<S extends z.ZodType>(
+export function salvageValidPart<S extends z.ZodType>(
   schema: S,
   raw: unknown,
   issues: readonly Issue[],
@@ -133,19 +133,19 @@ function findExpectedLists(issue: Issue, base: Path): Path[] {
 export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
   const path = issue.path.map((step) => (typeof step === "symbol" ? String(step) : step));
   const fullPath = [...context.base, ...path];
-  const value = shownValue(fullPath, valueAt(context.raw, path));
+  const value = redactValue(fullPath, valueAt(context.raw, path));
   const faultsWith = (key: FaultKey, detail: string) => [
     fault(key, context.placeOf(fullPath), detail),
   ];
-  const name = pathText(shownPath(fullPath));
+  const name = pathText(redactPath(fullPath));
 
   if (value === undefined && isMistyped(path, context)) return [];
   switch (issue.code) {
     case "unrecognized_keys": {
-      const known = keysAt(context.schema, path);
+      const known = listSchemaKeysAt(context.schema, path);
       return issue.keys.map((key) => {
         const place = context.placeOf([...fullPath, key], "key");
-        const detail = `${pathText([...fullPath, shownKey(fullPath, key)])} is unknown${suggestionText(key, known)}`;
+        const detail = `${pathText([...fullPath, redactKey(fullPath, key)])} is unknown${suggestionText(key, known)}`;
         return fault("CONFIG_KEY_UNKNOWN", place, detail);
       });
     }
@@ -153,7 +153,7 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
       if (value === undefined) return faultsWith("CONFIG_KEY_MISSING", `${name} is missing`);
       return faultsWith(
         "CONFIG_TYPE",
-        `${name} is ${describe(value)}, but must be ${describeType(issue.expected)}${buildTypeHint(value, issue.expected, findSchemaAt(context.schema, path))}`,
+        `${name} is ${describeConfigValue(value)}, but must be ${describeType(issue.expected)}${buildTypeHint(value, issue.expected, findSchemaAt(context.schema, path))}`,
       );
     case "too_small":
     case "too_big":
@@ -165,12 +165,12 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
       const words = issue.values.map(String);
       const suggestion = typeof value === "string" ? suggestionText(value, words) : "";
       if (value === undefined) return faultsWith("CONFIG_KEY_MISSING", `${name} is missing`);
-      const detail = `${name} is ${describe(value)}, but must be ${joinWithOr(words)}${suggestion}`;
+      const detail = `${name} is ${describeConfigValue(value)}, but must be ${joinWithOr(words)}${suggestion}`;
       return faultsWith(typeof value === "string" ? "CONFIG_VALUE" : "CONFIG_TYPE", detail);
     }
     case "invalid_key": {
       const place = context.placeOf(fullPath, "key");
-      const key = shownKey(fullPath, String(path.at(-1)));
+      const key = redactKey(fullPath, String(path.at(-1)));
       const detail = `${JSON.stringify(key)} is not an id: use letters, digits, dot, hyphen and underscore`;
       return [fault("CONFIG_VALUE", place, detail)];
     }
@@ -179,13 +179,16 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
     case "custom":
       return faultsWith(
         readFaultKey(issue.params),
-        `${name} is ${describe(value)}: ${issue.message}`,
+        `${name} is ${describeConfigValue(value)}: ${issue.message}`,
       );
     case "invalid_format":
       // The message comes from `pattern` in fields.ts, and explains what to write.
-      return faultsWith("CONFIG_VALUE", `${name} is ${describe(value)}: ${issue.message}`);
+      return faultsWith(
+        "CONFIG_VALUE",
+        `${name} is ${describeConfigValue(value)}: ${issue.message}`,
+      );
     default:
-      return faultsWith("CONFIG_VALUE", `${name} is ${describe(value)}`);
+      return faultsWith("CONFIG_VALUE", `${name} is ${describeConfigValue(value)}`);
   }
 }
 
@@ -197,7 +200,7 @@ function buildTypeHint(value: unknown, expected: string, schema: z.ZodType | nul
   const isScalar = typeof value === "number" || typeof value === "boolean";
   const asText = expected === "string" && isScalar ? schema?.safeParse(`${value}`) : undefined;
   const refusal = asText?.error?.issues.find(({ code }) => code === "custom");
-  return refusal === undefined ? meantBy(value, expected) : `: ${refusal.message}`;
+  return refusal === undefined ? suggestValueFix(value, expected) : `: ${refusal.message}`;
 }
 
 /**
@@ -205,8 +208,8 @@ function buildTypeHint(value: unknown, expected: string, schema: z.ZodType | nul
  */
 function isMistyped(path: Path, { raw, schema }: IssueContext): boolean {
   const parentPath = path.slice(0, -1);
-  const known = path.length === 0 ? [] : keysAt(schema, parentPath);
-  return hasMistyped(valueAt(raw, parentPath), [String(path.at(-1))], known);
+  const known = path.length === 0 ? [] : listSchemaKeysAt(schema, parentPath);
+  return hasMistypedKey(valueAt(raw, parentPath), [String(path.at(-1))], known);
 }
 
 /**
@@ -231,7 +234,7 @@ function unionFaults(
     const expected = issue.errors.flatMap((branch) =>
       branch.flatMap((i) => (i.code === "invalid_type" ? [describeType(i.expected)] : [])),
     );
-    const detail = `${pathText(fullPath)} is ${describe(value)}, but must be ${joinWithOr(expected)}`;
+    const detail = `${pathText(fullPath)} is ${describeConfigValue(value)}, but must be ${joinWithOr(expected)}`;
     return [fault("CONFIG_TYPE", place, detail)];
   }
 
@@ -272,7 +275,7 @@ function readFaultKey(params: Record<string, unknown> | undefined): FaultKey {
 }
 
 /** Describes a value for a message: a text in quotes, a collection by its kind. */
-export function describe(value: unknown): string {
+export function describeConfigValue(value: unknown): string {
   if (value === null) return "empty";
   if (Array.isArray(value)) return "a list";
   if (typeof value === "object") return "a mapping";
@@ -283,7 +286,7 @@ export function describe(value: unknown): string {
 function describeSize(value: unknown): string {
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (typeof value === "string" && value.length > 0) return `${value.length} characters`;
-  return describe(value);
+  return describeConfigValue(value);
 }
 
 function describeBound(issue: Extract<Issue, { code: "too_small" | "too_big" }>): string {
@@ -329,17 +332,17 @@ function definitionOf(schema: z.ZodType): Definition {
 }
 
 /** Lists the keys that the schema of a mapping allows. */
-export function keysOf(schema: z.ZodType): string[] {
-  return keysAt(schema, []);
+export function listSchemaKeys(schema: z.ZodType): string[] {
+  return listSchemaKeysAt(schema, []);
 }
 
 /** Keys that the mapping at `path` may have. */
-export function keysAt(schema: z.ZodType, path: Path): string[] {
+export function listSchemaKeysAt(schema: z.ZodType, path: Path): string[] {
   const subschema = findSchemaAt(schema, path);
   if (subschema === null) return [];
   const definition = definitionOf(subschema);
   if (definition.shape !== undefined) return Object.keys(definition.shape);
-  return (definition.options ?? []).flatMap((option) => keysAt(option, []));
+  return (definition.options ?? []).flatMap((option) => listSchemaKeysAt(option, []));
 }
 
 /** Finds the schema at `path`, without wrappers such as `default` and `optional`. */

@@ -2,8 +2,8 @@
 /**
  * Finds which TSIG keys of a configuration are used by a zone, and which a follower server needs.
  */
-import { remoteAt } from "./address-remote.ts";
-import { resourceOf } from "./changes.ts";
+import { remoteFromAddressId } from "./address-remote.ts";
+import { findResource } from "./changes.ts";
 import type { DesiredState, ZoneTransfer } from "./types.ts";
 
 export type KeyUsers = Pick<DesiredState, "zones" | "remotes" | "catalogs">;
@@ -44,7 +44,7 @@ function listSettings(transfer: ZoneTransfer): ZoneTransfer[] {
 function listTransferKeys(transfer: ZoneTransfer, state: KeyUsers): string[] {
   const { primaries, notify, allowTransfer, allowNotify, allowQuery = [] } = transfer;
   const remotes = [...primaries, ...notify].flatMap(
-    (id) => resourceOf(state.remotes, id) ?? remoteAt(id) ?? [],
+    (id) => findResource(state.remotes, id) ?? remoteFromAddressId(id) ?? [],
   );
   const forwarding = (primaries.length > 0 && transfer.allowUpdateForwarding) || [];
   return [...remotes, ...allowTransfer, ...allowNotify, ...allowQuery, ...forwarding].flatMap(

@@ -7,7 +7,7 @@
  */
 import { continentOf, continents, countries } from "../../base/common/countries.ts";
 import { parseLocation } from "../geo/location.ts";
-import { meantCountry, replacementOf } from "./country.ts";
+import { findReplacementCountry, guessIntendedCountry } from "./country.ts";
 import { suggestionText } from "./suggest.ts";
 
 export { parseLocation };
@@ -31,7 +31,7 @@ function explainContinent(written: string): string {
   const upper = written.toUpperCase();
   if (continents.has(upper)) return `continents are written in upper case; did you mean ${upper}?`;
 
-  const country = findCountryByName(written) ?? replacementOf(upper) ?? upper;
+  const country = findCountryByName(written) ?? findReplacementCountry(upper) ?? upper;
   const continent = continentOf(country);
   if (continent !== null) {
     return `a country is written after its continent; did you mean ${continent}/${country}?`;
@@ -49,7 +49,7 @@ function explainCountry(continent: string, written: string, rest: readonly strin
     return `countries are written in upper case; did you mean ${intended}?`;
   }
 
-  const country = meantCountry(written, { continent });
+  const country = guessIntendedCountry(written, { continent });
   const refusal = `${JSON.stringify(written)} is not an ISO 3166-1 country`;
   if (country === null) return refusal;
 

@@ -5,7 +5,7 @@
  * may be in different zones. Other orders of day and month are refused: 03/04 is ambiguous.
  * Fractions of a second, as in logs and `azimuth transitions`, are dropped.
  */
-import { daysTo, momentAt } from "./time-zone.ts";
+import { daysSinceEpoch, wallTimeToUnix } from "./time-zone.ts";
 
 const MOMENT =
   /^(\d{4})-(\d{2})-(\d{2})(?:[Tt ](\d{2}):(\d{2})(?::(\d{2})(?:[.,]\d+)?)? ?(?:([Zz]|UTC)|([+-])(\d{2}):?(\d{2}))?)?$/;
@@ -28,9 +28,9 @@ export function parseMoment(text: string, timeZone = "UTC"): number | null {
   if (day! < 1 || day! > daysInMonth || hour! > 23 || minute! > 59 || second! > 59) return null;
 
   const wallClockMs =
-    (daysTo(year!, month!, day!) * 86_400 + hour! * 3600 + minute! * 60 + second!) * 1000;
+    (daysSinceEpoch(year!, month!, day!) * 86_400 + hour! * 3600 + minute! * 60 + second!) * 1000;
   const [utc, sign, hours, minutes] = match.slice(7);
-  if (utc === undefined && sign === undefined) return momentAt(wallClockMs, timeZone);
+  if (utc === undefined && sign === undefined) return wallTimeToUnix(wallClockMs, timeZone);
   const offsetMs = (Number(hours ?? 0) * 60 + Number(minutes ?? 0)) * 60_000;
   return sign === "-" ? wallClockMs + offsetMs : wallClockMs - offsetMs;
 }

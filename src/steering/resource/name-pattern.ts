@@ -22,7 +22,7 @@ export interface NamePattern {
 
 const LABEL = /(?:\\.|[^.\\])+/gs;
 
-export function labelsOf(name: Uint8Array): Labels {
+export function nameToLabels(name: Uint8Array): Labels {
   const lower = lowerName(name);
   const labels: string[] = [];
   for (let offset = 0; lower[offset]! > 0; offset += 1 + lower[offset]!) {
@@ -32,12 +32,12 @@ export function labelsOf(name: Uint8Array): Labels {
 }
 
 /** Returns the pattern, or an error message. `@` has no labels, and so matches the apex. */
-export function parsePattern(text: string): NamePattern | string {
+export function parseNamePattern(text: string): NamePattern | string {
   if (text === "@" || text === ".") return { parts: [], isAbsolute: text === "." };
   const name = nameFromText(text);
   if (name === null) return "not a domain name";
 
-  const labels = labelsOf(name);
+  const labels = nameToLabels(name);
   const written = text.match(LABEL)!;
   const parts: NamePattern["parts"][number][] = [];
   for (const [i, label] of written.entries()) {
@@ -54,7 +54,7 @@ export function parsePattern(text: string): NamePattern | string {
  * A glob match that backtracks only to the last `**`. Its time is at most the product of both
  * lengths.
  */
-export function matches({ parts }: NamePattern, labels: Labels): boolean {
+export function matchesNamePattern({ parts }: NamePattern, labels: Labels): boolean {
   let part = 0;
   let label = 0;
   let retry: { readonly part: number; label: number } | null = null;
@@ -81,7 +81,10 @@ export function matches({ parts }: NamePattern, labels: Labels): boolean {
  */
 export function matchesInZone(pattern: NamePattern, labels: Labels, apex: Labels): boolean {
   const isFullName = pattern.isAbsolute || endsWithZone(pattern, apex);
-  return matches(pattern, isFullName ? labels : labels.slice(0, labels.length - apex.length));
+  return matchesNamePattern(
+    pattern,
+    isFullName ? labels : labels.slice(0, labels.length - apex.length),
+  );
 }
 
 /**
@@ -101,11 +104,11 @@ const cachedTests = new WeakMap<readonly string[], (zone: Labels) => boolean>();
  * Returns a test for whether one of these valid patterns matches a zone. Patterns without wildcards
  * cost one lookup in all.
  */
-export function zoneTest(texts: readonly string[]): (zone: Labels) => boolean {
+export function createZoneTest(texts: readonly string[]): (zone: Labels) => boolean {
   const cached = cachedTests.get(texts);
   if (cached !== undefined) return cached;
 
-  const patterns = texts.map((text) => parsePattern(text) as NamePattern);
+  const patterns = texts.map((text) => parseNamePattern(text) as NamePattern);
   const isPlain = ({ parts }: NamePattern): boolean =>
     parts.every((part) => typeof part === "string");
   const plain = new Set(patterns.filter(isPlain).map(({ parts }) => keyOf(parts)));
@@ -113,7 +116,7 @@ export function zoneTest(texts: readonly string[]): (zone: Labels) => boolean {
 
   const test = (zone: Labels): boolean =>
     (plain.size > 0 && plain.has(keyOf(zone))) ||
-    wildcards.some((pattern) => matches(pattern, zone));
+    wildcards.some((pattern) => matchesNamePattern(pattern, zone));
   cachedTests.set(texts, test);
   return test;
 }

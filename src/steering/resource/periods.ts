@@ -7,7 +7,7 @@
  */
 import { remembered } from "../../base/common/remembered.ts";
 import type { DesiredState, Period } from "./types.ts";
-import { weeklyAt } from "./weekly.ts";
+import { evaluateWeeklyAt } from "./weekly.ts";
 
 interface Row {
   readonly active?: Period;
@@ -24,7 +24,7 @@ export function applyPeriods(
 ): { readonly state: DesiredState; readonly nextAt: number } {
   let nextAt = Number.POSITIVE_INFINITY;
   let hasChanged = false;
-  const evaluatePeriod = periodsAt(unixMs);
+  const evaluatePeriod = createPeriodEvaluator(unixMs);
 
   const applyPeriod = <T extends Row>(row: T): T => {
     if (row.active === undefined) return row;
@@ -62,12 +62,12 @@ const hasPeriods = remembered((rows: readonly Row[]) =>
  * that of its pool or POP. The times are on the clock of `now`, which is the same moment as
  * `unixMs`.
  */
-export function plannedEnds(
+export function listPlannedEnds(
   { pops, pools }: DesiredState,
   unixMs: number,
   now: number,
 ): ReadonlyMap<string, number> {
-  const evaluatePeriod = periodsAt(unixMs);
+  const evaluatePeriod = createPeriodEvaluator(unixMs);
   const findEnd = ({ active }: Row): number => {
     const status = active === undefined ? null : evaluatePeriod(active);
     return status?.isActive === true ? status.nextAt : Number.POSITIVE_INFINITY;
@@ -86,14 +86,16 @@ export function plannedEnds(
 }
 
 /**
- * Returns `periodAt` for one moment, with a cache: the resources of a POP often share a schedule,
+ * Returns `evaluatePeriodAt` for one moment, with a cache: the resources of a POP often share a schedule,
  * and evaluating it is slow.
  */
-export function periodsAt(unixMs: number): (period: Period) => ReturnType<typeof periodAt> {
-  const cache = new Map<string, ReturnType<typeof periodAt>>();
+export function createPeriodEvaluator(
+  unixMs: number,
+): (period: Period) => ReturnType<typeof evaluatePeriodAt> {
+  const cache = new Map<string, ReturnType<typeof evaluatePeriodAt>>();
   return (period) => {
     const key = JSON.stringify(period);
-    const status = cache.get(key) ?? periodAt(period, unixMs);
+    const status = cache.get(key) ?? evaluatePeriodAt(period, unixMs);
     cache.set(key, status);
     return status;
   };
@@ -103,7 +105,7 @@ export function periodsAt(unixMs: number): (period: Period) => ReturnType<typeof
  * Returns whether the period is active, and when to evaluate it again (infinity if it never
  * changes).
  */
-export function periodAt(
+export function evaluatePeriodAt(
   { fromMs, untilMs, weekly }: Period,
   unixMs: number,
 ): { readonly isActive: boolean; readonly nextAt: number } {
@@ -113,7 +115,7 @@ export function periodAt(
   const from = Math.max(unixMs, fromMs ?? unixMs);
   const endsAt = untilMs ?? Number.POSITIVE_INFINITY;
   const earliest =
-    weekly === undefined ? { isActive: true, nextAt: endsAt } : weeklyAt(weekly, from);
+    weekly === undefined ? { isActive: true, nextAt: endsAt } : evaluateWeeklyAt(weekly, from);
   if (from === unixMs && earliest.isActive) {
     return { isActive: true, nextAt: Math.min(earliest.nextAt, endsAt) };
   }

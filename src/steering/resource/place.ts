@@ -20,7 +20,7 @@ export type Path = readonly (string | number)[];
 export type PlaceOf = (path: Path, part?: "key") => Place;
 
 /** A `PlaceOf` that is created only when the first place is needed. */
-export function placesWhenAsked(make: () => PlaceOf): PlaceOf {
+export function createLazyPlaceOf(make: () => PlaceOf): PlaceOf {
   let placeOf: PlaceOf | null = null;
   return (path, part) => (placeOf ??= make())(path, part);
 }

@@ -21,7 +21,7 @@ import { awaitsHints, rdataNames, rdataToText, writeRdata } from "../../dns/prot
 import { rdataFromText } from "../../dns/protocol/rdata-text.ts";
 import { createSink } from "../../dns/protocol/sink.ts";
 import { createTokenList, TOKEN_QUOTED } from "../../dns/protocol/tokens.ts";
-import { STEERED_TYPES_MAX, typeRefusal } from "./fields.ts";
+import { findSteeredTypeRefusal, STEERED_TYPES_MAX } from "./fields.ts";
 import type { Path, PlaceOf } from "./place.ts";
 import type { EndpointRecords } from "./types.ts";
 
@@ -55,7 +55,7 @@ export function decodeRecords(
     const data = new Set<string>();
     let size = 0;
     for (const [i, text] of texts.entries()) {
-      const rdata = readRecord(typeCode, text);
+      const rdata = parseEndpointRecord(typeCode, text);
       if (typeof rdata === "string") {
         faults.push(fault("CONFIG_RECORD", placeOf([...typePath, i]), `${type}: ${rdata}`));
         continue;
@@ -77,7 +77,7 @@ export function decodeRecords(
 }
 
 function findKeyRefusal(key: string, byType: ReadonlyMap<string, EndpointRecords>): string | null {
-  const refusal = typeRefusal(key);
+  const refusal = findSteeredTypeRefusal(key);
   if (refusal !== null) return refusal;
 
   const type = typeText(typeNumber(key));
@@ -88,7 +88,7 @@ function findKeyRefusal(key: string, byType: ReadonlyMap<string, EndpointRecords
 }
 
 /** Parses the data of one record. A returned string is the error message. */
-export function readRecord(type: number, text: string): Uint8Array | string {
+export function parseEndpointRecord(type: number, text: string): Uint8Array | string {
   const isText = type === Type.TXT || type === Type.SPF;
   if (isText && !text.trimStart().startsWith('"')) return encodePlainText(type, text.trimEnd());
 

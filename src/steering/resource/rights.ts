@@ -11,12 +11,12 @@
 import { Type, typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import {
+  createZoneTest,
   type Labels,
-  labelsOf,
   matchesInZone,
   type NamePattern,
-  parsePattern,
-  zoneTest,
+  nameToLabels,
+  parseNamePattern,
 } from "./name-pattern.ts";
 import type { Rights, RightsRule } from "./types.ts";
 
@@ -41,9 +41,9 @@ export interface ZoneRights {
 type TypesOf = (owner: Uint8Array) => readonly number[];
 
 /** Evaluates `rights` for one zone. `apex` and the names of targets may be in any case. */
-export function rightsIn(rights: Rights, apex: Uint8Array): ZoneRights {
-  const zone = labelsOf(apex);
-  const rules = rights.filter(({ zones }) => zoneTest(zones)(zone));
+export function evaluateZoneRights(rights: Rights, apex: Uint8Array): ZoneRights {
+  const zone = nameToLabels(apex);
+  const rules = rights.filter(({ zones }) => createZoneTest(zones)(zone));
   const coversWholeZone = (rule: RightsRule): boolean =>
     rule.names === undefined && isUntyped(rule);
   // Any allowing rule permits reading, unless an earlier rule denies the whole zone.
@@ -55,7 +55,7 @@ export function rightsIn(rights: Rights, apex: Uint8Array): ZoneRights {
     firstDenied(targets, typesOf) {
       for (const target of targets) {
         const owner = lowerName(target.owner);
-        const labels = labelsOf(owner);
+        const labels = nameToLabels(owner);
         const matchingRules = rules.filter((rule) => hasName(rule, labels, zone));
         const denied = findDeniedType(
           matchingRules,
@@ -101,7 +101,7 @@ const patterns = new WeakMap<readonly string[], readonly NamePattern[]>();
 
 function hasName({ names }: RightsRule, labels: Labels, zone: Labels): boolean {
   if (names === undefined) return true;
-  const parsed = patterns.get(names) ?? names.map((text) => parsePattern(text) as NamePattern);
+  const parsed = patterns.get(names) ?? names.map((text) => parseNamePattern(text) as NamePattern);
   patterns.set(names, parsed);
   return parsed.some((pattern) => matchesInZone(pattern, labels, zone));
 }

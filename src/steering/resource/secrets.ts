@@ -36,7 +36,7 @@ function isSecretPlace(path: Path): boolean {
  * Removes possible secrets from a message of the YAML parser, which quotes the text at an error in
  * any section.
  */
-export function shownMessage(message: string): string {
+export function redactParserMessage(message: string): string {
   return message.replace(/\S+/g, (word) => {
     const isName = /^[*&!]?[a-z_.-]+:?$/i.test(word);
     return word.length > SHOWN_MAX && !isName ? NOT_SHOWN : word;
@@ -44,7 +44,7 @@ export function shownMessage(message: string): string {
 }
 
 /** Returns the value at `path`, or a placeholder if it may be a secret. */
-export function shownValue(path: Path, value: unknown): unknown {
+export function redactValue(path: Path, value: unknown): unknown {
   // A secret of the wrong type is still a secret.
   if (path.at(-1) === "secret" || path.at(-2) === "secrets") return NOT_SHOWN;
   const isLong = typeof value === "string" && value.length > SHOWN_MAX;
@@ -52,7 +52,7 @@ export function shownValue(path: Path, value: unknown): unknown {
 }
 
 /** Returns the quotable part of an unknown or invalid key of the mapping at `path`. */
-export function shownKey(path: Path, key: string): string {
+export function redactKey(path: Path, key: string): string {
   if (!isSecretPlace(path)) return key;
   const [word, rest] = key.split(/[\s:=]/, 2) as [string, string?];
   if (word.length > SHOWN_MAX) return NOT_SHOWN;
@@ -63,8 +63,8 @@ export function shownKey(path: Path, key: string): string {
  * Returns a path that may be quoted. If the colon after an id is missing, the id includes the text
  * that follows.
  */
-export function shownPath(path: Path): Path {
+export function redactPath(path: Path): Path {
   return path.map((step) =>
-    typeof step === "string" && /[\s:=]/.test(step) ? shownKey(path, step) : step,
+    typeof step === "string" && /[\s:=]/.test(step) ? redactKey(path, step) : step,
   );
 }

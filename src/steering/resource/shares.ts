@@ -14,7 +14,7 @@
  *       hash seed comes from the id, so a change of weights or of sibling branches moves no more
  *       clients than necessary.
  */
-import { findNamedPolicy, namedBy } from "./chain.ts";
+import { findNamedPolicy, listReferencedPolicyIds } from "./chain.ts";
 import { createPolicyFilter, createPolicyFinder, type PolicyFinder } from "./changes.ts";
 import type { GeoMatch, Policy } from "./types.ts";
 
@@ -36,7 +36,10 @@ export interface WeightedEntry {
  * Lists the steps of a row in failover order. Each is a single entry, or a list of entries that
  * share the clients.
  */
-export function stepsOf({ pools, shares = [] }: GeoMatch): (string | readonly WeightedEntry[])[] {
+export function listRuleSteps({
+  pools,
+  shares = [],
+}: GeoMatch): (string | readonly WeightedEntry[])[] {
   const steps: (string | readonly WeightedEntry[])[] = [];
   for (let i = 0; i < pools.length; ) {
     const weights = shares.find(({ at }) => at === i)?.weights;
@@ -51,7 +54,7 @@ export function hasShares({ match }: Policy): boolean {
 }
 
 /** The policies that have shares. */
-export const listSharing = createPolicyFilter(hasShares);
+export const listPoliciesWithShares = createPolicyFilter(hasShares);
 
 export function branchId(parent: string, entry: string): string {
   return `${parent}${BRANCH_SEPARATOR}${entry}`;
@@ -80,7 +83,7 @@ type Way = readonly string[];
  * Returns a function that lists all ways through the shares of a policy. It stops at BRANCHES_MAX +
  * 1.
  */
-export function createWays(byId: PolicyFinder): (policy: Policy) => readonly Way[] {
+export function createWayLister(byId: PolicyFinder): (policy: Policy) => readonly Way[] {
   const cache = new Map<Policy, readonly Way[]>();
   const dedupeAndLimit = (ways: readonly Way[]): readonly Way[] =>
     [...new Map(ways.map((way) => [way.join(BRANCH_SEPARATOR), way])).values()].slice(
@@ -95,7 +98,7 @@ export function createWays(byId: PolicyFinder): (policy: Policy) => readonly Way
 
   const listRowWays = (row: GeoMatch): readonly Way[] => {
     let ways: readonly Way[] = [[]];
-    for (const step of stepsOf(row)) {
+    for (const step of listRuleSteps(row)) {
       const stepWays =
         typeof step === "string"
           ? listEntryWays(step)
@@ -122,7 +125,7 @@ export function createWays(byId: PolicyFinder): (policy: Policy) => readonly Way
 }
 
 /** Lists the ids of the branches on these ways, each before its own branches. */
-export function branchIds(policy: string, ways: readonly Way[]): readonly string[] {
+export function listBranchIds(policy: string, ways: readonly Way[]): readonly string[] {
   const ids = ways.flatMap((way) =>
     way.map((_, i) => way.slice(0, i + 1).reduce(branchId, policy)),
   );
@@ -136,15 +139,15 @@ export function withBranches(policies: readonly Policy[]): readonly Policy[] {
   const cached = expanded.get(policies);
   if (cached !== undefined) return cached;
 
-  const all = listSharing(policies).length > 0 ? expand(policies) : policies;
+  const all = listPoliciesWithShares(policies).length > 0 ? expand(policies) : policies;
   expanded.set(policies, all);
   return all;
 }
 
 function expand(policies: readonly Policy[]): readonly Policy[] {
-  const listWays = createWays(createPolicyFinder(policies));
+  const listWays = createWayLister(createPolicyFinder(policies));
   return policies.flatMap((policy) => {
-    if (!hasShares(policy) && namedBy(policy).length === 0) return policy;
+    if (!hasShares(policy) && listReferencedPolicyIds(policy).length === 0) return policy;
 
     // A staged version is chosen before the branch, so branches have no `staged`.
     const { staged: _staged, ...options } = policy;
@@ -152,6 +155,6 @@ function expand(policies: readonly Policy[]): readonly Policy[] {
       const copyOf = policy.copyOf && branchId(policy.copyOf, wayOfBranch(id));
       return { ...options, id, ...(copyOf && { copyOf }) };
     };
-    return [policy, ...branchIds(policy.id, listWays(policy)).map(branch)];
+    return [policy, ...listBranchIds(policy.id, listWays(policy)).map(branch)];
   });
 }

@@ -39,7 +39,7 @@ export type Dnssec = Pick<Zone, "dnssec">;
 
 const NONE: Dnssec = {};
 
-export function dnssecOf({ dnssec }: Dnssec): Dnssec {
+export function pickDnssec({ dnssec }: Dnssec): Dnssec {
   return dnssec === undefined ? NONE : { dnssec };
 }
 

@@ -23,7 +23,7 @@ export interface Slip {
 }
 
 /** Looks for a slip in a line or key that is known to be wrong. Null if it finds none. */
-export function slipIn(line: string): Slip | null {
+export function findSlip(line: string): Slip | null {
   const code = line.replace(QUOTED, (text) => "_".repeat(text.length)).replace(/(?:^|\s)#.*$/, "");
 
   const space = ODD_SPACE.exec(code);
@@ -53,26 +53,26 @@ export function slipIn(line: string): Slip | null {
  * Looks for a slip in a key; null for most keys. `isAlone` means that neither a colon nor a value
  * follows.
  */
-export function keySlip(key: string, isAlone: boolean): Slip | null {
+export function findMisspeltKey(key: string, isAlone: boolean): Slip | null {
   // If a key contains a colon, the text after it was probably meant as its value.
   const isOdd = ODD_SPACE.test(key) || /:[[{]/.test(key) || (isAlone && key.includes(":"));
-  return isOdd ? slipIn(key) : null;
+  return isOdd ? findSlip(key) : null;
 }
 
 /** Detects a decimal comma: in a flow mapping, `50,11` is the value 50 followed by the key 11. */
-export function commaSlip(before: string, key: string): string | null {
+export function findCommaSlip(before: string, key: string): string | null {
   if (!/^[-+]?\d+$/.test(before) || !/^\d+$/.test(key)) return null;
   return `a number has a decimal point and no comma: write ${before}.${key}`;
 }
 
 /** Returns a hint to append to the message about a value of the wrong type; "" if there is none. */
-export function meantBy(value: unknown, expected: string): string {
+export function suggestValueFix(value: unknown, expected: string): string {
   const isScalar = typeof value === "number" || typeof value === "boolean";
   if (expected === "string" && isScalar) return "; write it in quotes";
   if (typeof value !== "string") return "";
 
   const comma = /^([-+]?\d+),(\d+)$/.exec(value);
   if (expected === "number" && comma !== null) return `; write ${comma[1]}.${comma[2]}`;
-  const slip = /^(?:number|int|object|record|boolean)$/.test(expected) ? slipIn(value) : null;
+  const slip = /^(?:number|int|object|record|boolean)$/.test(expected) ? findSlip(value) : null;
   return slip === null ? "" : `; ${slip.text}`;
 }

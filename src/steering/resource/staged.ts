@@ -19,7 +19,7 @@
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import { stagedId } from "../../base/common/staged-id.ts";
-import { namedPolicy } from "./chain.ts";
+import { policyIdFromEntry } from "./chain.ts";
 import type { DesiredState, GeoMap, Policy, Pool } from "./types.ts";
 import type { DiscoverySource } from "./types-sources.ts";
 
@@ -136,7 +136,7 @@ function createStagedSections(before: DesiredState, state: DesiredState, revisio
     match: policy.match.map((row) => ({ ...row, pools: row.pools.map(takePoolOrPolicy) })),
   }));
   const takePoolOrPolicy = (entry: string): string => {
-    const policyId = namedPolicy(entry);
+    const policyId = policyIdFromEntry(entry);
     return policyId === null ? pools.take(entry) : `policy:${policies.take(policyId)}`;
   };
 

@@ -38,7 +38,7 @@ export function isPacked(names: SteeredNames): names is PackedMap<Steering> {
   return names.length > 0 && "keys" in names[0]!;
 }
 
-export function packedNames(names: SteeredNames): PackedMap<Steering> {
+export function toPackedNames(names: SteeredNames): PackedMap<Steering> {
   if (isPacked(names)) return names;
   return packEntries<Steering>(
     (add) => {
@@ -51,15 +51,15 @@ export function packedNames(names: SteeredNames): PackedMap<Steering> {
 /** Converts the names to the form that suits their number. Rows must be sorted by owner. */
 export function compactNames(names: SteeredNames): SteeredNames {
   if (!isPacked(names) && names.length <= PLAIN_MAX) return names;
-  const packed = packedNames(names);
-  return sizeOf(packed) <= PLAIN_MAX ? [...namesIn(packed)] : packed;
+  const packed = toPackedNames(names);
+  return sizeOf(packed) <= PLAIN_MAX ? [...iterateSteeredNames(packed)] : packed;
 }
 
 /**
  * Converts all names to plain rows, which earlier releases can read. Null if there are too many for
  * that.
  */
-export function unpackedZones(zones: readonly Zone[]): readonly Zone[] | null {
+export function unpackZoneNames(zones: readonly Zone[]): readonly Zone[] | null {
   const count = zones.reduce(
     (sum, { steered }) => sum + (isPacked(steered) ? sizeOf(steered) : 0),
     0,
@@ -69,27 +69,29 @@ export function unpackedZones(zones: readonly Zone[]): readonly Zone[] | null {
   return count === 0
     ? zones
     : zones.map((zone) =>
-        isPacked(zone.steered) ? { ...zone, steered: [...namesIn(zone.steered)] } : zone,
+        isPacked(zone.steered)
+          ? { ...zone, steered: [...iterateSteeredNames(zone.steered)] }
+          : zone,
       );
 }
 
-export function packedZones(zones: readonly Zone[]): readonly Zone[] {
+export function packZoneNames(zones: readonly Zone[]): readonly Zone[] {
   return zones.map((zone) => {
     const steered = compactNames(zone.steered);
     return steered === zone.steered ? zone : { ...zone, steered };
   });
 }
 
-export const rowsOf = (owner: string, steering: Steering = []): SteeredName[] =>
+export const steeringToRows = (owner: string, steering: Steering = []): SteeredName[] =>
   steering.map((row) => ({ owner, ...row }));
 
-export function* namesIn(names: SteeredNames): Generator<SteeredName> {
+export function* iterateSteeredNames(names: SteeredNames): Generator<SteeredName> {
   if (!isPacked(names)) yield* names;
-  else for (const [owner, steering] of entriesOf(names)) yield* rowsOf(owner, steering);
+  else for (const [owner, steering] of entriesOf(names)) yield* steeringToRows(owner, steering);
 }
 
-export function namesAt(names: SteeredNames, owner: string): readonly SteeredName[] {
-  if (isPacked(names)) return rowsOf(owner, lookUp(names, owner));
+export function findSteeredRows(names: SteeredNames, owner: string): readonly SteeredName[] {
+  if (isPacked(names)) return steeringToRows(owner, lookUp(names, owner));
   return names.filter((row) => row.owner === owner);
 }
 
@@ -97,9 +99,9 @@ export function namesAt(names: SteeredNames, owner: string): readonly SteeredNam
  * Lists the owners that end in `.${name}`: all below the name, and any that have an escaped dot
  * there.
  */
-export function ownersBelow(names: SteeredNames, name: string): readonly string[] {
+export function listOwnersBelow(names: SteeredNames, name: string): readonly string[] {
   const suffix = name === "." ? name : `.${name}`;
-  return packedNames(names)
+  return toPackedNames(names)
     .filter(({ keys }) => keys.includes(`${suffix}\n`))
     .flatMap((page) => keysOfPage(page).filter((owner) => owner.endsWith(suffix)));
 }
@@ -116,11 +118,11 @@ export function countNames(names: SteeredNames): number {
 }
 
 /** Lists each combination of types and policy that occurs, at least once. */
-export function steeringIn(names: SteeredNames): Steering {
+export function listSteeringRows(names: SteeredNames): Steering {
   return isPacked(names) ? [...valuesOf(names)].flat() : names;
 }
 
-export function policiesIn(names: SteeredNames): readonly string[] {
+export function listSteeredPolicyIds(names: SteeredNames): readonly string[] {
   if (!isPacked(names)) return [...new Set(names.map(({ policy }) => policy))];
 
   const ids = new Set<string>();
@@ -138,17 +140,17 @@ const answersAlike = (a: Steering, b: Steering): boolean => sameValue(a, b, "isF
  * Lists the owners that are answered differently. Whether a name comes from the API or a file is
  * ignored.
  */
-export function changedNames(
+export function diffSteeredNames(
   before: SteeredNames,
   after: SteeredNames,
 ): IteratorObject<Difference<Steering>> {
   if (before === after) return [].values();
-  return differences(packedNames(before), packedNames(after), answersAlike);
+  return differences(toPackedNames(before), toPackedNames(after), answersAlike);
 }
 
 export function sameNames(a: SteeredNames, b: SteeredNames): boolean {
   if (!isPacked(a) && !isPacked(b)) return answersAlike(a, b);
-  return changedNames(a, b).next().done === true;
+  return diffSteeredNames(a, b).next().done === true;
 }
 
 /** Replaces all rows of the owners in `changes`. An owner without rows is removed. */
@@ -163,7 +165,7 @@ export function withNames(
     });
     entries.set(owner, rows.length === 0 ? undefined : steering);
   }
-  return entries.size === 0 ? names : compactNames(withEntries(packedNames(names), entries));
+  return entries.size === 0 ? names : compactNames(withEntries(toPackedNames(names), entries));
 }
 
 /** A representative sample of the steered names of two versions of a configuration. */
@@ -199,10 +201,10 @@ export function sampleNames(
   const more = new Map<string, number>();
   for (const apex of [...new Set([...oldByApex!.keys(), ...newByApex!.keys()])].sort()) {
     const old = oldByApex!.get(apex) ?? [];
-    const sampled = [...changedNames(old, newByApex!.get(apex) ?? [])];
+    const sampled = [...diffSteeredNames(old, newByApex!.get(apex) ?? [])];
     const changed = new Set(sampled.map(([owner]) => owner));
 
-    const pages = packedNames(old).filter((page) => hasWanted(page));
+    const pages = toPackedNames(old).filter((page) => hasWanted(page));
     for (const { value: steering, keys: owners, count } of groupKeys(pages, alikeMax, changed)) {
       if (!isWanted(steering)) continue;
 
@@ -211,8 +213,8 @@ export function sampleNames(
     }
 
     for (const [owner, oldSteering, newSteering] of sampled.sort(([a], [b]) => (a < b ? -1 : 1))) {
-      names[0].push(...rowsOf(owner, oldSteering));
-      names[1].push(...rowsOf(owner, newSteering));
+      names[0].push(...steeringToRows(owner, oldSteering));
+      names[1].push(...steeringToRows(owner, newSteering));
     }
   }
   return { names, more };

@@ -53,7 +53,7 @@ export function suggestionText(word: string, known: Iterable<string>): string {
  * Whether a mapping has a misspelt form of one of the keys `wanted`. The typo is a fault of its
  * own, so the key need not also be reported as missing.
  */
-export function hasMistyped(
+export function hasMistypedKey(
   mapping: unknown,
   wanted: readonly string[],
   known: readonly string[],

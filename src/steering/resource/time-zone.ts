@@ -70,7 +70,7 @@ function suggestZone(name: string): string | null {
 }
 
 /** Returns the local time at a moment, in milliseconds as if it were UTC. */
-export function wallTime(unixMs: number, timeZone: string): number {
+export function unixToWallTime(unixMs: number, timeZone: string): number {
   if (timeZone === "UTC") return unixMs;
 
   const parts = new Map(
@@ -84,12 +84,12 @@ export function wallTime(unixMs: number, timeZone: string): number {
   );
 
   const secs = hour! * 3600 + minute! * 60 + second!;
-  return daysTo(year!, month!, day!) * DAY_MS + secs * 1000 + (unixMs % 1000);
+  return daysSinceEpoch(year!, month!, day!) * DAY_MS + secs * 1000 + (unixMs % 1000);
 }
 
 /** Returns the UNIX time at which the local time is `wallMs`. */
-export function momentAt(wallMs: number, timeZone: string): number {
-  const offsetAt = (unixMs: number): number => wallTime(unixMs, timeZone) - unixMs;
+export function wallTimeToUnix(wallMs: number, timeZone: string): number {
+  const offsetAt = (unixMs: number): number => unixToWallTime(unixMs, timeZone) - unixMs;
   // The offset is assumed to change at most once within two days.
   const [before, after] = [offsetAt(wallMs - DAY_MS), offsetAt(wallMs + DAY_MS)];
   for (const offset of [before, after]) {
@@ -107,7 +107,7 @@ export function momentAt(wallMs: number, timeZone: string): number {
 }
 
 /** Days since 1970. Years begin in March here, so that the leap day is the last day of a year. */
-export function daysTo(year: number, month: number, day: number): number {
+export function daysSinceEpoch(year: number, month: number, day: number): number {
   const marchYear = month > 2 ? year : year - 1;
   const monthDays = Math.floor((153 * ((month + 9) % 12) + 2) / 5);
   const leapDays =

@@ -5,7 +5,7 @@
  *
  * A span belongs to the day on which it begins: `Fri 22:00-04:00` ends on Saturday.
  */
-import { momentAt, wallTime } from "./time-zone.ts";
+import { unixToWallTime, wallTimeToUnix } from "./time-zone.ts";
 import type { Weekly } from "./types.ts";
 
 type Span = Weekly["spans"][number];
@@ -75,11 +75,11 @@ function parseTimes(text: string): Pick<Span, "from" | "until"> | string {
 }
 
 /** Returns whether a moment is in one of the spans, and when that changes next. */
-export function weeklyAt(
+export function evaluateWeeklyAt(
   { timeZone, spans, except = [] }: Weekly,
   unixMs: number,
 ): { readonly isActive: boolean; readonly nextAt: number } {
-  const today = Math.floor(wallTime(unixMs, timeZone) / DAY_MS);
+  const today = Math.floor(unixToWallTime(unixMs, timeZone) / DAY_MS);
   const intervals: [number, number][] = [];
   // Collect the intervals from yesterday to eight days ahead, and further if exceptions hide the
   // next one.
@@ -94,7 +94,7 @@ export function weeklyAt(
     for (const { days, from, until } of spans) {
       if (!days.includes(weekday)) continue;
       const [start, end] = [from, until].map((minutes) =>
-        momentAt(day * DAY_MS + minutes * MINUTE_MS, timeZone),
+        wallTimeToUnix(day * DAY_MS + minutes * MINUTE_MS, timeZone),
       );
       intervals.push([start!, end!]);
     }

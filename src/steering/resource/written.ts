@@ -4,20 +4,20 @@
  * such values. The API shows and changes this form, and decoded values cannot be turned back into
  * it. Resources are kept as JSON text, which takes little memory.
  */
-import { byCode } from "./decode/decode-rows.ts";
+import { compareByCodeUnits } from "./decode/decode-rows.ts";
 import type { WrittenRow } from "./types.ts";
 
 export const writtenSections = ["pops", "probes", "maps", "pools", "policies"] as const;
 export type WrittenSection = (typeof writtenSections)[number];
 
 /** Extracts the rows of a valid configuration, or of a part of one, sorted by id. */
-export function writtenRows(raw: Readonly<Record<string, unknown>>): readonly WrittenRow[] {
+export function extractWrittenRows(raw: Readonly<Record<string, unknown>>): readonly WrittenRow[] {
   const rows = writtenSections.flatMap((section) =>
     Object.entries(raw[section] ?? {}).map(([id, value]) => {
       return { id: `${section}/${id}`, text: JSON.stringify(value) };
     }),
   );
-  return rows.sort((a, b) => byCode(a.id, b.id));
+  return rows.sort((a, b) => compareByCodeUnits(a.id, b.id));
 }
 
 const texts = new WeakMap<object, string>();
@@ -33,7 +33,7 @@ export function canonicalText(value: unknown): string {
 
 function sortKeys(_key: string, value: unknown): unknown {
   if (!isMapping(value)) return value;
-  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => byCode(a, b)));
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => compareByCodeUnits(a, b)));
 }
 
 export type Written = Readonly<Record<string, unknown>>;

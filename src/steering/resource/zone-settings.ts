@@ -5,7 +5,7 @@
  * by address.
  */
 import type { Fault } from "../../base/common/faults.ts";
-import { addressId } from "./address-remote.ts";
+import { addressToRemoteId } from "./address-remote.ts";
 import { decodeDefaults, decodeTransfer, type TransferContext } from "./decode/decode-transfer.ts";
 import type { ZoneDefaultsFields } from "./schema/schema-transfer.ts";
 import { type Dnssec, readDnssec } from "./signing.ts";
@@ -37,7 +37,10 @@ export const TEMPLATE_TTL_SECS = 3600;
 
 export const hasPrimaries = ({ primaries = [] }: ZoneSettings): boolean => primaries.length > 0;
 
-export function decodeSettings(settings: ZoneSettings, basis: SettingsBasis): DecodedSettings {
+export function decodeApiZoneSettings(
+  settings: ZoneSettings,
+  basis: SettingsBasis,
+): DecodedSettings {
   const defaults: ZoneDefaultsFields = basis.zoneDefaults ?? {};
   const remotes = new Map(basis.remotes.map((remote) => [remote.id, remote]));
   const remoteIds = new Set(remotes.keys());
@@ -55,7 +58,7 @@ export function decodeSettings(settings: ZoneSettings, basis: SettingsBasis): De
 
   const { key } = settings;
   const toRemoteId = (text: string): string => {
-    const id = remotes.has(text) ? null : addressId(text, key);
+    const id = remotes.has(text) ? null : addressToRemoteId(text, key);
     if (id !== null) remoteIds.add(id);
     return id ?? text;
   };

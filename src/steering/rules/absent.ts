@@ -20,7 +20,7 @@
 
 import { PLAN_FAMILIES } from "../../base/layout/limits.ts";
 import { planStates } from "../../base/layout/plan.ts";
-import { matchNames } from "../geo/location.ts";
+import { listRegionMatchNames } from "../geo/location.ts";
 import type { Region } from "../geo/types.ts";
 import { browsersPlace } from "../health/verdict.ts";
 import type { Policy } from "../resource/types.ts";
@@ -41,7 +41,7 @@ const views = new WeakMap<
 /**
  * Returns the strengths as a region sees them: its absent groups are down. The result is cached.
  */
-export function seenStrengths(
+export function applyAbsences(
   strengths: readonly Strength[],
   absent: Absent | undefined,
 ): readonly Strength[] {
@@ -73,7 +73,7 @@ interface Division {
   readonly places: ReadonlySet<string>;
   /** The places that apply to each region (A1). */
   readonly placesOf: Map<Region, readonly string[]>;
-  /** Cached results of `absentAt`, by the families of `despite` and the places. */
+  /** Cached results of `findAbsentGroups`, by the families of `despite` and the places. */
   readonly absent: Map<string, Absent>;
 }
 
@@ -91,7 +91,7 @@ function findDivision(strengths: readonly Strength[]): Division {
 }
 
 /** Whether any group is absent for some region. */
-export function isDivided(strengths: readonly Strength[]): boolean {
+export function hasAbsentGroups(strengths: readonly Strength[]): boolean {
   return findDivision(strengths).groups.length > 0;
 }
 
@@ -100,7 +100,7 @@ export function isDivided(strengths: readonly Strength[]): boolean {
  * the families that the region gets from such groups anyway (A2, `RegionPlan.despite`); they are
  * not reported.
  */
-export function absentAt(
+export function findAbsentGroups(
   region: Region,
   strengths: readonly Strength[],
   despite = 0,
@@ -110,7 +110,7 @@ export function absentAt(
 
   let regionPlaces = placesOf.get(region);
   if (regionPlaces === undefined) {
-    const lists = [matchNames(region), [browsersPlace(region.parent ?? region.name)]];
+    const lists = [listRegionMatchNames(region), [browsersPlace(region.parent ?? region.name)]];
     regionPlaces = lists.flatMap((names) => names.find((name) => places.has(name)) ?? []);
     placesOf.set(region, regionPlaces);
   }
@@ -137,7 +137,7 @@ type MakePlan = (seen: readonly Strength[], left: LeftOut) => RegionPlan;
  * new plan loses an address family, planning is repeated with the absent groups allowed for that
  * family (A2).
  */
-export function planWithout(
+export function planWithoutAbsent(
   structure: PolicyStructure,
   region: number,
   strengths: readonly Strength[],
@@ -148,7 +148,7 @@ export function planWithout(
   if (!common.considered.some((group) => strengths[group]!.absent !== undefined)) return common;
 
   const absentDespite = (despite: number): Absent =>
-    absentAt(structure.regions[region]!, strengths, despite) ?? NOTHING;
+    findAbsentGroups(structure.regions[region]!, strengths, despite) ?? NOTHING;
   const absent = absentDespite(0);
   const wholePoolGroups = listPartlyAbsentPools(structure, region, absent);
   const isConcerned = (group: number): boolean =>
@@ -164,7 +164,7 @@ export function planWithout(
     const seen = absentDespite(despite);
     if (seen.size === 0) break;
     const left = { ...leaveNone(), groups: new Set(wholePoolGroups) };
-    const next = makePlan(seenStrengths(strengths, seen), left);
+    const next = makePlan(applyAbsences(strengths, seen), left);
     tried.push(next);
 
     const lostFamilies =
@@ -177,13 +177,13 @@ export function planWithout(
         ...uniteDependencies(tried),
         ...(despite !== 0 && { despite }),
       };
-      return despite !== 0 || isShared ? inTrouble(structure.policy, regionPlan) : regionPlan;
+      return despite !== 0 || isShared ? markDegraded(structure.policy, regionPlan) : regionPlan;
     }
     despite |= lostFamilies;
   }
 
   const fallback = { ...common, ...uniteDependencies(tried), despite: 2 ** PLAN_FAMILIES - 1 };
-  return inTrouble(structure.policy, fallback);
+  return markDegraded(structure.policy, fallback);
 }
 
 const NOTHING: Absent = new Map();
@@ -191,7 +191,10 @@ const NOTHING: Absent = new Map();
 /**
  * Marks a plan as degraded and gives it the degraded TTL, even if its serving groups are healthy.
  */
-export function inTrouble<T extends Lease & Pick<RegionPlan, "asked">>(policy: Policy, plan: T): T {
+export function markDegraded<T extends Lease & Pick<RegionPlan, "asked">>(
+  policy: Policy,
+  plan: T,
+): T {
   const ttlSecs = Math.min(plan.ttlSecs, ...(plan.asked ?? [policy]).map(degradedTtl));
   return { ...plan, ttlSecs, state: planStates.DEGRADED };
 }

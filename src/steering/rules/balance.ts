@@ -25,46 +25,51 @@
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { PLAN_PART_ALL } from "../../base/layout/limits.ts";
-import { absentAt } from "./absent.ts";
+import { findAbsentGroups } from "./absent.ts";
 import { createDemand, type Demand } from "./demand.ts";
-import { withDoubts } from "./doubt.ts";
+import { raiseDoubtedLoads } from "./doubt.ts";
 import {
+  applyLearnedBalance,
+  divideMergedDemand,
+  exportLearnedBalance,
   hasSameNames,
   type LearnedBalance,
-  learnedOf,
-  passToHeirs,
-  takeLearned,
 } from "./learned.ts";
 import { newWalk, nextRank, type PolicyStructure } from "./lines.ts";
-import { createMissed } from "./missed.ts";
-import { observe } from "./observe.ts";
-import { familiesOf, only, type Sharing, shareEntries } from "./overlay.ts";
-import { movedPart, moveShares } from "./pace.ts";
+import { createMissedSitesFinder } from "./missed.ts";
+import { updateDemandEstimate } from "./observe.ts";
+import {
+  restrictToFamilies,
+  type Sharing,
+  sharesToEntries,
+  uniteEntryFamilies,
+} from "./overlay.ts";
+import { measureMovedPart, moveShares } from "./pace.ts";
 import { planRegion } from "./plans.ts";
 import {
-  concernedOf,
+  computePreferences,
   createIsLeftOut,
+  findBalancedPolicies,
   isBalanced,
   isScored,
-  preferencesOf,
   preferredRanks,
   scoreSites,
 } from "./preferences.ts";
 import type { RegionEntry } from "./region-plan.ts";
 import {
   type BalanceInput,
+  buildBalanceRows,
+  computeRowSiteLoads,
+  findRowStrengths,
   type Row,
   type Rows,
-  rowAt,
-  rowsOf,
-  siteLoads,
-  strengthsAt,
+  resolveRow,
 } from "./rows.ts";
 import { kmTo, type SiteLoads } from "./sites.ts";
 import { leaveOutPops } from "./skips.ts";
 import { fillGroups, type Share } from "./spill.ts";
 import { type Strength, ways } from "./strength.ts";
-import { withAnticipated } from "./surge.ts";
+import { raiseToAnticipated } from "./surge.ts";
 import { chooseTrials } from "./trials.ts";
 
 /** Shortest interval between two evaluations of the load reports. */
@@ -140,12 +145,13 @@ export function balanceClients(
     return null;
 
   // Find the rows, the load of each site, and where each row would send its clients without limits.
-  const rows = before !== null && hasSameStructures(before, input) ? before.rows : rowsOf(input);
-  const reported = withCapacitiesOf(shared, rows, siteLoads(input, rows));
+  const rows =
+    before !== null && hasSameStructures(before, input) ? before.rows : buildBalanceRows(input);
+  const reported = withCapacitiesOf(shared, rows, computeRowSiteLoads(input, rows));
   const hasSameLayout = before !== null && hasSameNames(before, rows, policies);
-  const loads = hasSameLayout ? withDoubts(reported, before.demand.trust) : reported;
-  const concerned = concernedOf(input);
-  const preferences = preferencesOf(input, rows, loads, concerned);
+  const loads = hasSameLayout ? raiseDoubtedLoads(reported, before.demand.trust) : reported;
+  const concerned = findBalancedPolicies(input);
+  const preferences = computePreferences(input, rows, loads, concerned);
 
   // Start from the previous balance, or from the estimate of another server.
   const local =
@@ -159,10 +165,11 @@ export function balanceClients(
   const sinceMs = now - previous.observedAt;
   const stepMs = balanceStepMs(rowCount);
   const isDue = shared === null && sinceMs >= stepMs;
-  if (isDue) observe(input, previous, reported, concerned, Math.min(sinceMs, 4 * stepMs));
+  if (isDue)
+    updateDemandEstimate(input, previous, reported, concerned, Math.min(sinceMs, 4 * stepMs));
 
   // Fill the sites, and move each row towards the result as fast as its policy allows.
-  const filled = fillSites(input, rows, loads, preferences, withAnticipated(demand));
+  const filled = fillSites(input, rows, loads, preferences, raiseToAnticipated(demand));
   const sinceMoveMs = Math.min(now - previous.movedAt, BALANCE_STEP_MS);
   const round: Round = { input, rows, loads };
   const shares = preferences.map((preference, row) => {
@@ -195,7 +202,7 @@ function paceRow(
 ): readonly Share[] {
   if (isNear(present, wanted)) return present;
 
-  const rowInfo = rowAt(round.input, round.rows, row);
+  const rowInfo = resolveRow(round.input, round.rows, row);
   const { moveMaxRatio } = rowInfo.by;
   if (present.length * wanted.length === 0) return wanted;
   if (moveMaxRatio === undefined && shared === null) return wanted;
@@ -206,7 +213,7 @@ function paceRow(
       ? wanted
       : moveShares(present, wanted, (moveMaxRatio * sinceMoveMs) / 60_000, canServe);
   const prefersPresent = shared !== null && present.every(({ group }) => canServe(group));
-  return prefersPresent && movedPart(present, next) < SHARED_STEP ? present : next;
+  return prefersPresent && measureMovedPart(present, next) < SHARED_STEP ? present : next;
 }
 
 /** Returns a test of whether a site has capacity, and is neither left out nor down for the row. */
@@ -214,7 +221,7 @@ function createCanServe({ input, rows, loads }: Round, rowInfo: Row): (site: num
   const { policy, region, structure } = rowInfo;
   const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
   const { despite } = input.policies[policy]!.plans[region]!;
-  const absent = absentAt(structure.regions[region]!, input.strengths, despite);
+  const absent = findAbsentGroups(structure.regions[region]!, input.strengths, despite);
   const isAbsent = (site: number) => absent?.has(rows.groupAt[policy]![site]!) === true;
   return (site) => loads.capacity[site]! > 0 && !isLeftOut(site) && !isAbsent(site);
 }
@@ -222,7 +229,7 @@ function createCanServe({ input, rows, loads }: Round, rowInfo: Row): (site: num
 /** Returns the balance with the demand and shares that another server has estimated (B5). */
 function adoptSharedEstimate(local: Balance, shared: LearnedBalance, now: number): Balance {
   const next = { ...local, shares: [...local.shares], observedAt: now };
-  takeLearned(next, shared);
+  applyLearnedBalance(next, shared);
   // Equal shares stay the same objects, so that their plans are not made again.
   next.shares = next.shares.map((shares, row) =>
     sameValue(shares, local.shares[row]) ? local.shares[row]! : shares,
@@ -270,7 +277,7 @@ function fillSites(
   demand: Demand,
 ): ReadonlyMap<number, readonly Share[]> {
   const ranks = function* (row: number): Generator<readonly number[]> {
-    const rowInfo = rowAt(input, rows, row);
+    const rowInfo = resolveRow(input, rows, row);
     if (!usesWaterFill(rowInfo)) return;
     const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
     for (const rank of preferredRanks(input, rows, loads, rowInfo)) {
@@ -280,7 +287,7 @@ function fillSites(
   };
 
   const harm = (row: number): number => {
-    const rowInfo = rowAt(input, rows, row);
+    const rowInfo = resolveRow(input, rows, row);
     // Its clients cannot be moved, so the others have to go.
     if (!usesWaterFill(rowInfo)) return Number.POSITIVE_INFINITY;
     if (Number.isNaN(rows.harm[row]!)) rows.harm[row] = measureDetourKm(rows, rowInfo);
@@ -350,7 +357,7 @@ function createLimits(
 
   preferences.forEach((shares, row) => {
     if (shares.length === 0) return;
-    const { structure, region } = rowAt(input, rows, row);
+    const { structure, region } = resolveRow(input, rows, row);
     const lastSection = structure.lines[structure.lineOf[region]!]!.own.findLast(
       (section) => !section.standby,
     );
@@ -405,8 +412,9 @@ function startBalance(
   const guess = structures.flatMap(({ regions }) => regions.map(({ addresses = 1 }) => addresses));
   const demand = createDemand(guess, preferences, rows.sites.sites.length);
   const learner = { rows, structures, demand, shares: [...preferences] };
-  const learned = before === null ? earlier : passToHeirs(learnedOf(before), before.rows, rows);
-  if (learned !== null) takeLearned(learner, learned);
+  const learned =
+    before === null ? earlier : divideMergedDemand(exportLearnedBalance(before), before.rows, rows);
+  if (learned !== null) applyLearnedBalance(learner, learned);
 
   // The downtime of a restart does not count as elapsed time, because the reports also resume where
   // they ended.
@@ -442,7 +450,7 @@ function collectMovedRegions(
   shares.forEach((rowShares, row) => {
     if (rowShares.length === 0) return;
 
-    const rowInfo = rowAt(round.input, round.rows, row);
+    const rowInfo = resolveRow(round.input, round.rows, row);
     const { id } = rowInfo.structure.policy;
     const before =
       rowShares === old.shares[row] ? old.moved.get(id)?.get(rowInfo.region) : undefined;
@@ -463,7 +471,7 @@ function collectMovedRegions(
  */
 function createSharingFinder(round: Round) {
   const { input, rows, loads } = round;
-  const missedBy = createMissed(input, rows);
+  const missedBy = createMissedSitesFinder(input, rows);
   // Equal sharings are one object, so that their plans are made once.
   const known = new Map<string, Sharing>();
   const intern = (sharing: Sharing) => getOrCompute(known, JSON.stringify(sharing), () => sharing);
@@ -548,17 +556,20 @@ function findFamilySubstitutes(
   shares: readonly Share[],
 ): readonly RegionEntry[] {
   const { policies } = input;
-  const strengths = strengthsAt(input, rowInfo);
+  const strengths = findRowStrengths(input, rowInfo);
   const { policy, region, structure, by } = rowInfo;
   const { families } = structure.lines[structure.lineOf[region]!]!;
   const wantedFamilies =
-    by.families === "together" ? familiesOf(policies[policy]!.plans[region]!.entries) : families;
+    by.families === "together"
+      ? uniteEntryFamilies(policies[policy]!.plans[region]!.entries)
+      : families;
   const groupOf = (site: number): number => rows.groupAt[policy]![site]!;
   const lacks = (group: number): number => wantedFamilies & ~strengths[group]!.serves[ways.up]!;
   if (shares.every(({ group: site }) => lacks(groupOf(site)) === 0)) return [];
 
   const byGroup = shares.map(({ group, part }) => ({ group: groupOf(group), part }));
-  let missing = wantedFamilies & ~familiesOf(shareEntries(byGroup, wantedFamilies, strengths));
+  let missing =
+    wantedFamilies & ~uniteEntryFamilies(sharesToEntries(byGroup, wantedFamilies, strengths));
   if (missing === 0) return [];
 
   const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
@@ -576,5 +587,5 @@ function findFamilySubstitutes(
   const pops = new Set(sites.filter((_, site) => isLeftOut(site)).map(({ pop }) => pop));
   const left = leaveOutPops(structure, region, pops);
   const planned = planRegion(structure, region, strengths, 0, null, left).entries;
-  return [...entries, ...only(planned, missing)];
+  return [...entries, ...restrictToFamilies(planned, missing)];
 }

@@ -9,18 +9,18 @@
 import { branchId, isBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import {
+  buildLineFromSteps,
   isFork,
   type Line,
-  lineOfSteps,
+  listSections,
   mapSections,
   type PolicyStructure,
-  sectionsIn,
 } from "./lines.ts";
 
 /**
  * Adds the structures of its branches to that of a policy. `branches` lists them at every depth.
  */
-export function branchOut(
+export function addBranchStructures(
   root: PolicyStructure,
   branches: readonly Policy[] | undefined,
 ): PolicyStructure {
@@ -41,8 +41,8 @@ export function branchOut(
 }
 
 /** Lists a structure, followed by those of its branches at every depth. */
-export function withItsBranches(structure: PolicyStructure): readonly PolicyStructure[] {
-  return [structure, ...[...(structure.branches?.values() ?? [])].flatMap(withItsBranches)];
+export function listWithBranches(structure: PolicyStructure): readonly PolicyStructure[] {
+  return [structure, ...[...(structure.branches?.values() ?? [])].flatMap(listWithBranches)];
 }
 
 /**
@@ -54,7 +54,7 @@ function buildBranchLine(line: Line, entry: string, by: Policy): Line {
   const forkIndex = steps.findIndex(isFork);
   const branches = steps.find(isFork)?.branches ?? [];
   const branch = branches.find((candidate) => candidate.entry === entry);
-  if (branch === undefined) return lineOfSteps(location, [], []);
+  if (branch === undefined) return buildLineFromSteps(location, [], []);
 
   const own = mapSections(steps.toSpliced(forkIndex, 1, ...branch.steps), (section) => ({
     by,
@@ -65,6 +65,6 @@ function buildBranchLine(line: Line, entry: string, by: Policy): Line {
   // If an earlier step precedes the shares, they do not affect clients while that step serves.
   const neighbours =
     forkIndex > 0 ? [] : branches.filter((other) => other !== branch && other.weight > 0);
-  const wholes = neighbours.flatMap((neighbour) => sectionsIn(neighbour.steps)[0]?.whole ?? []);
-  return { ...lineOfSteps(location, own, last), beside: [...beside, ...wholes] };
+  const wholes = neighbours.flatMap((neighbour) => listSections(neighbour.steps)[0]?.whole ?? []);
+  return { ...buildLineFromSteps(location, own, last), beside: [...beside, ...wholes] };
 }

@@ -15,11 +15,11 @@ import { hashText, mixHash } from "../../base/common/hash.ts";
 import { indexById } from "../../base/common/remembered.ts";
 import { ANSWERS_MAX } from "../../base/layout/limits.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
-import { reachOf } from "../resource/chain.ts";
+import { collectPolicyReach } from "../resource/chain.ts";
 import { createPolicyFinder } from "../resource/changes.ts";
 import { listPolicyKinds } from "../resource/equal-policies.ts";
 import type { DesiredState, Endpoint, Policy, Pool } from "../resource/types.ts";
-import { familiesOf } from "./endpoints.ts";
+import { findEndpointFamilies } from "./endpoints.ts";
 
 /**
  * A policy is not bundled while it has at most this many possible answers for each endpoint. A full
@@ -64,7 +64,7 @@ export function indexPolicies({
       return indexById(policies);
     },
     candidatesOf(policy) {
-      const reach = reachOf(policy, finder);
+      const reach = collectPolicyReach(policy, finder);
       // A plan has the picker of one policy, but may serve a family from the pools of another.
       const answers = Math.max(...[...reach.policies].map(countMaxAnswers));
       const ids = [...reach.pools].sort();
@@ -89,7 +89,7 @@ export function indexPolicies({
  * Returns a function that gives `Candidates.bundled` of a policy. It costs nothing if all answers
  * have one endpoint, as is usual.
  */
-export function bundledFamilies(
+export function createBundledFamiliesFinder(
   state: Pick<DesiredState, "pools" | "policies">,
 ): (policy: Policy) => number {
   if (!mayBundle(state.policies)) return () => 0;
@@ -145,11 +145,11 @@ export function subsetCount(n: number, k: number): number {
  * govern only the first endpoint of an answer. Ties are broken by a hash, since endpoints with
  * adjacent names tend to fail together.
  */
-export function bundlesOf(members: readonly Endpoint[]): number[][] {
+export function splitIntoBundles(members: readonly Endpoint[]): number[][] {
   const order = [...members.keys()];
   if (members.length <= ANSWERS_MAX) return [order];
 
-  const families = members.map(familiesOf);
+  const families = members.map(findEndpointFamilies);
   const hashes = members.map(({ id }) => mixHash(hashText(0, id)));
   order.sort(
     (a, b) =>
@@ -169,7 +169,7 @@ export function bundlesOf(members: readonly Endpoint[]): number[][] {
 /** For each member of a group the next one of its bundle; the last leads to the first. */
 export function bundleRings(members: readonly Endpoint[]): number[] {
   const next = new Array<number>(members.length);
-  for (const bundle of bundlesOf(members)) {
+  for (const bundle of splitIntoBundles(members)) {
     bundle.forEach((member, i) => {
       next[member] = bundle[(i + 1) % bundle.length]!;
     });
@@ -181,11 +181,13 @@ export function bundleRings(members: readonly Endpoint[]): number[] {
  * The bundles of all groups that a pool can have (groups.ts). Whether a plan names the group of one
  * POP or that of all depends on the map and on health too, so both count.
  */
-export function bundlesOfPool({ endpoints }: Pool): Endpoint[][] {
+export function listPoolBundles({ endpoints }: Pool): Endpoint[][] {
   const sections = Map.groupBy(endpoints, ({ weight }) => weight > 0).values();
   const groups = [...sections].flatMap((whole) => {
     const sites = [...Map.groupBy(whole, ({ pop }) => pop).values()];
     return sites.length === 1 ? sites : [whole, ...sites];
   });
-  return groups.flatMap((group) => bundlesOf(group).map((bundle) => bundle.map((i) => group[i]!)));
+  return groups.flatMap((group) =>
+    splitIntoBundles(group).map((bundle) => bundle.map((i) => group[i]!)),
+  );
 }

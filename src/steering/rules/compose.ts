@@ -16,30 +16,36 @@
 import { assert } from "../../base/common/assert.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { Region } from "../geo/types.ts";
-import { namedBy, namedPolicy, sharedPools } from "../resource/chain.ts";
+import { listReferencedPolicyIds, listSharedPools, policyIdFromEntry } from "../resource/chain.ts";
 import { createPolicyFinder } from "../resource/changes.ts";
-import { hasShares, isBranch, policyOfBranch, stepsOf, withBranches } from "../resource/shares.ts";
-import type { Policy } from "../resource/types.ts";
-import { branchOut } from "./branches.ts";
-import { type GroupTable, type Section, sectionOf } from "./groups.ts";
 import {
+  hasShares,
+  isBranch,
+  listRuleSteps,
+  policyOfBranch,
+  withBranches,
+} from "../resource/shares.ts";
+import type { Policy } from "../resource/types.ts";
+import { addBranchStructures } from "./branches.ts";
+import { type GroupTable, getOrCreateSection, type Section } from "./groups.ts";
+import {
+  buildLineFromSteps,
+  buildPolicyStructure,
   type Line,
-  lineOfSteps,
+  listSections,
   mapSections,
+  markSkippingPolicy,
   type PolicyStructure,
   type Step,
-  sectionsIn,
-  skippedBy,
   slowStartOf,
-  structureOf,
 } from "./lines.ts";
-import { regionsOfPolicy } from "./site-region.ts";
+import { listPolicyRegions } from "./site-region.ts";
 
 /**
  * Builds the structures of all policies, in their order. `check-chains.ts` ensures that no policy
  * refers to itself through others.
  */
-export function structuresOf(
+export function buildPolicyStructures(
   policies: readonly Policy[],
   regionsOf: (map: string) => readonly Region[],
   table: GroupTable,
@@ -62,7 +68,8 @@ export function createStructureMaker(
   // A referenced policy is built for the regions of the referring one, which may have one region
   // more.
   const make = (policy: Policy, regions: readonly Region[]): PolicyStructure => {
-    if (!hasShares(policy) && namedBy(policy).length === 0) return findPlain(policy, regions);
+    if (!hasShares(policy) && listReferencedPolicyIds(policy).length === 0)
+      return findPlain(policy, regions);
 
     const key = `${policy.id} ${regions.length}`;
     const cached = made.get(key);
@@ -70,7 +77,7 @@ export function createStructureMaker(
 
     const plain = findPlain(policy, regions);
     const parts = new Map(
-      namedBy(policy).map((id) => {
+      listReferencedPolicyIds(policy).map((id) => {
         const part = byId.get(id);
         assert(part?.map === policy.map, `policy ${policy.id} names ${id}, which has another map`);
         return [id, make(part, regions)];
@@ -87,8 +94,8 @@ export function createStructureMaker(
     ({ id }) => policyOfBranch(id),
   );
   return (policy) =>
-    branchOut(
-      make(policy, regionsOfPolicy(policy, regionsOf(policy.map))),
+    addBranchStructures(
+      make(policy, listPolicyRegions(policy, regionsOf(policy.map))),
       branches.get(policy.id),
     );
 }
@@ -101,14 +108,14 @@ const describeLines = remembered((policy: Policy): string =>
   policy.skip ? policy.id : JSON.stringify([policy.match, policy.fence, slowStartOf(policy)]),
 );
 
-/** `structureOf`, but policies with equal rows share their lines: thousands of customers have few different ones. */
+/** `buildPolicyStructure`, but policies with equal rows share their lines: thousands of customers have few different ones. */
 function createStructureFinder(table: GroupTable) {
   const findKnown = remembered((_: readonly Region[]) => new Map<string, PolicyStructure>());
   return (policy: Policy, regions: readonly Region[]): PolicyStructure => {
     const { lines, lineOf, nearest, groups } = getOrCompute(
       findKnown(regions),
       describeLines(policy),
-      () => structureOf(policy, regions, table),
+      () => buildPolicyStructure(policy, regions, table),
     );
     return { policy, regions, lines, lineOf, nearest, groups };
   };
@@ -155,7 +162,7 @@ function composeLine(
   const slowStartMs = slowStartOf(policy);
 
   const poolSections = (id: string, standby: boolean): readonly Section[] =>
-    [sectionOf(table, id, standby, slowStartMs) ?? []].flat();
+    [getOrCreateSection(table, id, standby, slowStartMs) ?? []].flat();
   const stepsFromPolicy = (
     id: string,
     selectSteps: (line: Line) => readonly Step[],
@@ -170,13 +177,15 @@ function composeLine(
     entry: string,
     selectSteps = (line: Line) => line.steps ?? line.own,
   ): readonly Step[] => {
-    const named = namedPolicy(entry);
+    const named = policyIdFromEntry(entry);
     return named === null ? poolSections(entry, false) : stepsFromPolicy(named, selectSteps);
   };
   const standbys = (entries: readonly string[]): readonly Section[] =>
-    entries.flatMap((entry) => (namedPolicy(entry) === null ? poolSections(entry, true) : []));
+    entries.flatMap((entry) =>
+      policyIdFromEntry(entry) === null ? poolSections(entry, true) : [],
+    );
 
-  const steps = stepsOf(policy.match[row]!).flatMap((step): readonly Step[] => {
+  const steps = listRuleSteps(policy.match[row]!).flatMap((step): readonly Step[] => {
     if (typeof step === "string") return stepsOfEntry(step);
     return [
       {
@@ -186,9 +195,9 @@ function composeLine(
     ];
   });
 
-  const shared = policy.fence ? [] : sharedPools(policy.match);
-  const named = pools.flatMap((entry) => namedPolicy(entry) ?? []);
-  const lastResort = sectionsIn([
+  const shared = policy.fence ? [] : listSharedPools(policy.match);
+  const named = pools.flatMap((entry) => policyIdFromEntry(entry) ?? []);
+  const lastResort = listSections([
     ...named.flatMap((id) => stepsFromPolicy(id, (line) => line.others)),
     ...shared.flatMap((entry) => stepsOfEntry(entry, (line) => [...line.own, ...line.others])),
     ...standbys(shared),
@@ -196,7 +205,7 @@ function composeLine(
 
   const own = mapSections(
     [...steps, ...standbys(pools)],
-    (section) => skippedBy(policy, [section])[0]!,
+    (section) => markSkippingPolicy(policy, [section])[0]!,
   );
-  return lineOfSteps(location, own, skippedBy(policy, lastResort));
+  return buildLineFromSteps(location, own, markSkippingPolicy(policy, lastResort));
 }

@@ -265,7 +265,7 @@ function estimateNewRegions({ guess, asked, present }: Demand, load: Float64Arra
 }
 
 /** By group: the load that it should report, according to the estimate. */
-export function expectedLoad({ asked, present, trim }: Demand): Float64Array {
+export function computeExpectedLoad({ asked, present, trim }: Demand): Float64Array {
   const sum = new Float64Array(trim.length);
   present.forEach((groups, region) => {
     for (const { group, part } of groups) sum[group] = sum[group]! + part * asked[region]!;
@@ -275,7 +275,7 @@ export function expectedLoad({ asked, present, trim }: Demand): Float64Array {
 
 /** Reported ÷ expected by group, bounded; NaN where one of them is not known. */
 function computeLoadRatios(demand: Demand, load: Float64Array): Float64Array {
-  return expectedLoad(demand).map((expected, group) => {
+  return computeExpectedLoad(demand).map((expected, group) => {
     const maxGrowth = demand.lead[group]! > 0 ? SURGE_GROWTH_MAX : GROWTH_MAX;
     return expected > 0
       ? Math.max(1 / GROWTH_MAX, Math.min(maxGrowth, load[group]! / expected))

@@ -9,7 +9,7 @@ import { SHARED_DENIAL } from "../../base/common/scope-text.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { sampleEndpoints } from "../resource/sample-endpoints.ts";
 import type { Pool } from "../resource/types.ts";
-import { withItsBranches } from "./branches.ts";
+import { listWithBranches } from "./branches.ts";
 import type { Section } from "./groups.ts";
 import type { Line, PolicyStructure } from "./lines.ts";
 
@@ -56,7 +56,7 @@ function describeMissingIpv6(structure: PolicyStructure, pools: Pools): string |
 
   // Unless the families stay together, the other branches answer AAAA for one that has no IPv6.
   const isTogether = sections.some(({ by = structure.policy }) => by.families === "together");
-  const lines = (isTogether ? withItsBranches(structure) : [structure]).flatMap(listUsedLines);
+  const lines = (isTogether ? listWithBranches(structure) : [structure]).flatMap(listUsedLines);
   const line = lines.find(({ own }) => own.length > 0 && !own.some(hasIpv6));
   if (line === undefined) return null;
 

@@ -9,7 +9,7 @@
 import { remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import type { Policy } from "../resource/types.ts";
-import { ALL_FAMILIES, familiesOf } from "./overlay.ts";
+import { ALL_FAMILIES, uniteEntryFamilies } from "./overlay.ts";
 import type { RegionPlan } from "./region-plan.ts";
 
 /**
@@ -31,7 +31,7 @@ export function markWithheld(policy: Policy, plans: readonly RegionPlan[]): read
 
 /** endpointFlags that some clients of the plan get. */
 function findGiven({ allDown }: Policy, { state, entries }: RegionPlan): number {
-  return state === planStates.ALL_DOWN && allDown !== "all" ? 0 : familiesOf(entries);
+  return state === planStates.ALL_DOWN && allDown !== "all" ? 0 : uniteEntryFamilies(entries);
 }
 
 /** endpointFlags that some clients of the plan do not get. */

@@ -121,7 +121,7 @@ export function judgeReports(demand: Demand, { sites, loads, answers, stepMs }: 
 }
 
 /** Raises each doubted report to its estimate. It lowers none, because an attack is real load (D1). */
-export function withDoubts(loads: SiteLoads, trust: readonly Trust[]): SiteLoads {
+export function raiseDoubtedLoads(loads: SiteLoads, trust: readonly Trust[]): SiteLoads {
   const hasDoubts = trust.some(({ cause }) => cause !== null);
   if (!hasDoubts) return loads;
 

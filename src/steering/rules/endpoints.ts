@@ -110,7 +110,7 @@ export function writtenId({ id, pool, endpoint: { from } }: IndexedEndpoint): st
  * Lists the endpoints that the operator sees. The hidden ones of ALIAS records sort last, so the
  * indices stay valid.
  */
-export function shownEndpoints({ endpoints }: EndpointIndex): readonly IndexedEndpoint[] {
+export function listVisibleEndpoints({ endpoints }: EndpointIndex): readonly IndexedEndpoint[] {
   const end = endpoints.findLastIndex(({ id }) => !isHidden(id)) + 1;
   return end === endpoints.length ? endpoints : endpoints.slice(0, end);
 }
@@ -124,7 +124,7 @@ function buildDelayRule(pool: Pool): DelayRule | null {
 }
 
 /** What an endpoint can answer with: V4, V6 and OTHER of endpointFlags. */
-export function familiesOf({ v4, v6, target, records }: Endpoint): number {
+export function findEndpointFamilies({ v4, v6, target, records }: Endpoint): number {
   return (
     (v4 === null ? 0 : endpointFlags.V4) |
     (v6 === null ? 0 : endpointFlags.V6) |

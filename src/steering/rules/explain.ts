@@ -5,9 +5,9 @@
  */
 
 import { policyOfBranch } from "../resource/shares.ts";
-import { type PolicyStructure, ranksOf } from "./lines.ts";
+import { iterateRanks, type PolicyStructure } from "./lines.ts";
 import type { MemberShare } from "./members.ts";
-import { wayKm } from "./reach.ts";
+import { measurePathKm } from "./reach.ts";
 import type { Strength } from "./strength.ts";
 
 export interface ExplainedSite {
@@ -50,7 +50,7 @@ export function explainSites(
   const sites: ExplainedSite[] = [];
   let rank = 0;
   for (const section of [...line.own, ...line.others]) {
-    for (const groups of ranksOf(structure, region, section)) {
+    for (const groups of iterateRanks(structure, region, section)) {
       for (const group of groups) {
         const { pop, endpoints } = structure.groups[group]!;
         const { order } = section.by ?? structure.policy;
@@ -64,7 +64,7 @@ export function explainSites(
           rank,
           distanceKm:
             hasDistance && latitude !== null && longitude !== null
-              ? Math.round(wayKm(structure.regions[region]!, pop))
+              ? Math.round(measurePathKm(structure.regions[region]!, pop))
               : null,
           standby: section.standby,
           otherRow: !line.own.includes(section),

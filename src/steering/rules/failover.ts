@@ -19,11 +19,11 @@ import { continentOf } from "../../base/common/countries.ts";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { getOrCompute, indexById, remembered } from "../../base/common/remembered.ts";
 import type { Region } from "../geo/types.ts";
-import { innerPolicies } from "../resource/chain.ts";
+import { findInnerPolicies } from "../resource/chain.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import type { DesiredState, Policy, Pool, Pop } from "../resource/types.ts";
-import { structuresOf } from "./compose.ts";
+import { buildPolicyStructures } from "./compose.ts";
 import { findDenialFaults } from "./denial-faults.ts";
 import { indexEndpoints } from "./endpoints.ts";
 import { createGroups, type GroupTable, type Section } from "./groups.ts";
@@ -70,7 +70,7 @@ type Marks = readonly { readonly pop: number; readonly mark: number }[];
 type Homes = ReadonlyMap<string, readonly number[]>;
 
 /** Warnings STEER_ONE_POP and STEER_POP_PASSED, and those of denial-faults.ts. Pure. */
-export function failoverFaults(input: FailoverInput): readonly Fault[] {
+export function findFailoverFaults(input: FailoverInput): readonly Fault[] {
   const { state, regions } = input;
   const table = createGroups(indexEndpoints(state));
   const { pops, endpoints } = table.index;
@@ -82,9 +82,9 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
   const examine = createExaminer(table, unplacedPools, homes);
   const records = new Map<string, PolicyRecord>();
   const mappedPolicies = state.policies.filter(({ map }) => regions.has(map));
-  const structures = structuresOf(mappedPolicies, (map) => regions.get(map)!, table);
+  const structures = buildPolicyStructures(mappedPolicies, (map) => regions.get(map)!, table);
   // A policy that others refer to is not checked, because the outer policies provide its failover.
-  const inner = innerPolicies(state);
+  const inner = findInnerPolicies(state);
 
   return structures.flatMap((structure) => {
     const { policy } = structure;

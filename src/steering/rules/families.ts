@@ -8,11 +8,11 @@
  */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
-import { namedPolicy, reachOf } from "../resource/chain.ts";
+import { collectPolicyReach, policyIdFromEntry } from "../resource/chain.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { sampleEndpoints } from "../resource/sample-endpoints.ts";
-import { stepsOf } from "../resource/shares.ts";
-import { steeringIn } from "../resource/steered-names.ts";
+import { listRuleSteps } from "../resource/shares.ts";
+import { listSteeringRows } from "../resource/steered-names.ts";
 import type { DesiredState, GeoMatch, Policy, Pool } from "../resource/types.ts";
 
 const FAMILIES = [
@@ -22,15 +22,15 @@ const FAMILIES = [
 type Family = (typeof FAMILIES)[number];
 
 /** Warnings STEER_FAMILY, at most one for each policy. Pure. */
-export function familyFaults(
+export function findFamilyFaults(
   state: Pick<DesiredState, "pools" | "policies" | "zones">,
   placeOf: PlaceOf,
 ): readonly Fault[] {
   const policies = new Map(state.policies.map((policy) => [policy.id, policy]));
   const pools = new Map(state.pools.map((pool) => [pool.id, pool]));
   const poolsOf = (entry: string): readonly Pool[] => {
-    const named = policies.get(namedPolicy(entry) ?? "");
-    const ids = named === undefined ? [entry] : [...reachOf(named, policies).pools];
+    const named = policies.get(policyIdFromEntry(entry) ?? "");
+    const ids = named === undefined ? [entry] : [...collectPolicyReach(named, policies).pools];
     return ids.flatMap((id) => pools.get(id) ?? []);
   };
 
@@ -38,7 +38,7 @@ export function familyFaults(
   return state.policies.flatMap((policy) => {
     // The option `families` of the policy that names the pool applies.
     const isApart = (entry: string): boolean =>
-      (policies.get(namedPolicy(entry) ?? "") ?? policy).families === "apart";
+      (policies.get(policyIdFromEntry(entry) ?? "") ?? policy).families === "apart";
     for (const row of policy.match) {
       for (const family of FAMILIES) {
         const diversion = findDiversion(row, family, poolsOf);
@@ -72,7 +72,7 @@ function findDiversion(
 ): Diversion | null {
   if (row.pools.length < 2) return null;
 
-  const [step = []] = stepsOf(row);
+  const [step = []] = listRuleSteps(row);
   const first =
     typeof step === "string"
       ? [step]
@@ -99,11 +99,11 @@ function listDualStackPolicies(
 ): ReadonlySet<string> {
   const ids = new Set<string>();
   for (const { steered } of zones) {
-    for (const { policy: policyId, types } of steeringIn(steered)) {
+    for (const { policy: policyId, types } of listSteeringRows(steered)) {
       const steeringPolicy = policies.get(policyId);
       if (!steeringPolicy || ids.has(policyId) || !types.includes("A") || !types.includes("AAAA"))
         continue;
-      for (const { id } of reachOf(steeringPolicy, policies).policies) ids.add(id);
+      for (const { id } of collectPolicyReach(steeringPolicy, policies).policies) ids.add(id);
     }
   }
   return ids;
@@ -120,6 +120,6 @@ function describeDiversion(
   return (
     `policy ${policy.id}, rule ${row.location}: ${lacking} has no ${family.name} address, so its clients get ` +
     `${family.type} from ${taking}${condition}. Write \`families: together\` in policy ` +
-    `${namedPolicy(lacking) ?? policy.id}, or give ${lacking} ${family.name} addresses`
+    `${policyIdFromEntry(lacking) ?? policy.id}, or give ${lacking} ${family.name} addresses`
   );
 }

@@ -14,7 +14,7 @@ import { plainId } from "../../base/common/staged-id.ts";
 import { typeNumber } from "../../dns/protocol/iana.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { rdatasFromText } from "../../dns/protocol/rdata-text.ts";
-import { namedPolicy, reachOf } from "../resource/chain.ts";
+import { collectPolicyReach, policyIdFromEntry } from "../resource/chain.ts";
 import type { DesiredState, Endpoint, GeoMatch, Policy, Pool, Zone } from "../resource/types.ts";
 import { isFixed } from "./bundles.ts";
 import { NO_ORDERS, type Orders } from "./orders.ts";
@@ -53,7 +53,7 @@ interface Sources {
   readonly orders: Orders;
 }
 
-export function choiceOf(
+export function createFlattenedChoice(
   { pools, orders = NO_ORDERS }: Steering,
   policies: ReadonlyMap<string, Policy>,
   id: string,
@@ -69,7 +69,7 @@ export function choiceOf(
     return createFixedChoice(endpoints, policy.ttlSecs);
   }
 
-  const reached = [...reachOf(policy, policies).policies];
+  const reached = [...collectPolicyReach(policy, policies).policies];
   const written = reached.flatMap(({ match }) => match.filter(isPublic).map((row) => row.location));
   const locations = [...new Set(["default", ...written])];
   const listPools = (): Pool[] => [
@@ -119,7 +119,7 @@ function findRule({ match }: Policy, location: string): GeoMatch {
 
 function listRulePools(sources: Sources, policy: Policy, location: string): Pool[] {
   return findRule(policy, location).pools.flatMap((entry) => {
-    const named = sources.policies.get(namedPolicy(entry) ?? "");
+    const named = sources.policies.get(policyIdFromEntry(entry) ?? "");
     return named ? listRulePools(sources, named, location) : (findPool(sources, entry) ?? []);
   });
 }
@@ -158,7 +158,7 @@ function chooseAt(search: Search, policy: Policy, location: string): Endpoint[] 
   const types = isTogether ? ["A", "AAAA"] : [type];
 
   const chooseOfEntry = (entry: string): readonly Endpoint[] => {
-    const named = search.policies.get(namedPolicy(entry) ?? "");
+    const named = search.policies.get(policyIdFromEntry(entry) ?? "");
     if (named !== undefined) return chooseAt(search, named, location);
 
     const pool = findPool(search, entry);
@@ -209,7 +209,7 @@ export function hasType({ v4, v6, target, records = [] }: Endpoint, type: string
 }
 
 /** The records of a type, by its mnemonic; there may be none. */
-export function flattenedRdatas(type: string, endpoints: readonly Endpoint[]): Uint8Array[] {
+export function listFlattenedRdatas(type: string, endpoints: readonly Endpoint[]): Uint8Array[] {
   if (type === "CNAME") {
     const target = endpoints.find((endpoint) => endpoint.target !== null)?.target ?? null;
     return target === null ? [] : [nameFromText(target)!];

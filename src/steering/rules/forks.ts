@@ -21,7 +21,7 @@ import { BRANCH_WEIGHT_MAX, planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import { branchId } from "../resource/shares.ts";
 import type { Section } from "./groups.ts";
-import { type Fork, isFork, type Line, type PolicyStructure, sectionsIn } from "./lines.ts";
+import { type Fork, isFork, type Line, listSections, type PolicyStructure } from "./lines.ts";
 import type { RegionBranch, RegionPlan } from "./region-plan.ts";
 import { type Strength, ways } from "./strength.ts";
 
@@ -79,10 +79,10 @@ export function createForkPlanner(
     const cached = known.get(key);
     if (cached !== undefined) return cached;
 
-    const before = sectionsIn(steps.slice(0, steps.indexOf(fork)));
+    const before = listSections(steps.slice(0, steps.indexOf(fork)));
     const sum = fork.branches.reduce((total, { weight }) => total + weight, 0);
     const options = fork.branches.map(({ weight, steps: branchSteps }, i) => {
-      const sections = sectionsIn(branchSteps).filter(({ standby }) => !standby);
+      const sections = listSections(branchSteps).filter(({ standby }) => !standby);
       return { id: ids[i]!, share: weight / sum, plan: plans[i]!, sections, before };
     });
     const plan = { ...planFork(structure, line, options, strengths), by: fork.by };
@@ -307,7 +307,7 @@ function combineBranchPlans(
  * The part of the clients that each branch gets in the family `flag`. The parts add up to 1, or are
  * all 0.
  */
-export function partsOfBranches(
+export function computeBranchParts(
   branches: readonly RegionBranch[],
   flag: number,
 ): readonly number[] {

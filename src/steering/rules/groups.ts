@@ -8,7 +8,7 @@
  * and whether they are in service or on standby (weight 0).
  */
 import type { Policy, Pop } from "../resource/types.ts";
-import { type EndpointIndex, familiesOf, type PoolSite } from "./endpoints.ts";
+import { type EndpointIndex, findEndpointFamilies, type PoolSite } from "./endpoints.ts";
 
 export interface Group {
   readonly pool: string;
@@ -63,7 +63,7 @@ export function createGroups(index: EndpointIndex): GroupTable {
  * Returns the section of a pool, which is made on first use. Null if the pool has no such
  * endpoints.
  */
-export function sectionOf(
+export function getOrCreateSection(
   table: GroupTable,
   pool: string,
   standby: boolean,
@@ -89,7 +89,7 @@ function makeSection(
   const { index, groups } = table;
   const addGroup = (pop: Pop | null, endpoints: readonly number[]): number => {
     const families = endpoints.reduce(
-      (all, endpoint) => all | familiesOf(index.endpoints[endpoint]!.endpoint),
+      (all, endpoint) => all | findEndpointFamilies(index.endpoints[endpoint]!.endpoint),
       0,
     );
     groups.push({ pool, pop, endpoints, families, slowStartMs });

@@ -72,7 +72,9 @@ export function hasSameNames(
   );
 }
 
-export function learnedOf(balance: Learner<readonly (readonly Share[])[]>): LearnedBalance {
+export function exportLearnedBalance(
+  balance: Learner<readonly (readonly Share[])[]>,
+): LearnedBalance {
   const { rows, structures, demand } = balance;
   return {
     sites: rows.sites.sites.map(({ pool, pop }, i) => ({
@@ -110,7 +112,7 @@ export function learnedOf(balance: Learner<readonly (readonly Share[])[]>): Lear
  * When merged lines (merged-lines.ts) are separated, divides their demand equally among the
  * members.
  */
-export function passToHeirs(
+export function divideMergedDemand(
   learned: LearnedBalance,
   { merging: before }: Rows,
   { merging }: Rows,
@@ -146,7 +148,10 @@ export function passToHeirs(
 }
 
 /** Writes the learned values into a new balance, for the regions and sites that still exist. */
-export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: LearnedBalance): void {
+export function applyLearnedBalance(
+  balance: Learner<(readonly Share[])[]>,
+  learned: LearnedBalance,
+): void {
   const { rows, structures } = balance;
   const siteOf = takeLearnedSites(balance, learned);
 

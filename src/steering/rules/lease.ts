@@ -64,7 +64,7 @@ interface PlanGroups {
  * notice when the preferred one is back. `nextChangeAt` also covers the next step of a slow start
  * or drain in its groups.
  */
-export function leaseOfPlan(
+export function computePlanLease(
   policies: readonly Policy[],
   { considered, entries, trials }: PlanGroups,
   strengths: readonly Strength[],
@@ -92,7 +92,7 @@ export function leaseOfPlan(
 
   const prospect = { steadySince, endsAt, overloadedSince };
   const leases = policies.map((policy) =>
-    leaseOf(policy, troubled, recoveredBy, Math.floor(now), prospect),
+    computeLease(policy, troubled, recoveredBy, Math.floor(now), prospect),
   );
   const ttlLimitSecs = Math.max(hostTtlSecs, Math.min(...policies.map(leastTtl)));
   return {
@@ -108,7 +108,7 @@ export function leaseOfPlan(
  * Computes the lease under one policy. `recoveredBy` is when the last slow start ends or ended;
  * minus infinity if there never was one.
  */
-export function leaseOf(
+export function computeLease(
   policy: Policy,
   troubled: boolean,
   recoveredBy: number,

@@ -18,14 +18,14 @@
  */
 import { assert } from "../../base/common/assert.ts";
 import { remembered } from "../../base/common/remembered.ts";
-import { matchNames } from "../geo/location.ts";
+import { listRegionMatchNames } from "../geo/location.ts";
 import type { Region } from "../geo/types.ts";
-import { sharedPools } from "../resource/chain.ts";
+import { listSharedPools } from "../resource/chain.ts";
 import { policyOfBranch, type WeightedEntry } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
-import { type Group, type GroupTable, type Section, sectionOf } from "./groups.ts";
-import { type NearestPops, nearestPops, popAt } from "./nearest.ts";
-import { equalKm, reachKm } from "./reach.ts";
+import { type Group, type GroupTable, getOrCreateSection, type Section } from "./groups.ts";
+import { createNearestPops, findNearestPop, type NearestPops } from "./nearest.ts";
+import { findEqualUpToKm, reachKm } from "./reach.ts";
 
 export interface Line {
   /** Location of the row. */
@@ -59,9 +59,9 @@ export function isFork(step: Step): step is Fork {
 }
 
 /** All sections of these steps, in their order. */
-export function sectionsIn(steps: readonly Step[]): readonly Section[] {
+export function listSections(steps: readonly Step[]): readonly Section[] {
   return steps.flatMap((step) =>
-    isFork(step) ? step.branches.flatMap((branch) => sectionsIn(branch.steps)) : [step],
+    isFork(step) ? step.branches.flatMap((branch) => listSections(branch.steps)) : [step],
   );
 }
 
@@ -81,7 +81,7 @@ export function mapSections(
 }
 
 /** The line whose own pools are these steps. A pool that is named twice is tried where it comes first. */
-export function lineOfSteps(
+export function buildLineFromSteps(
   location: string,
   steps: readonly Step[],
   last: readonly Section[],
@@ -91,7 +91,7 @@ export function lineOfSteps(
     return [...alike.values()].map(([first]) => first!);
   };
 
-  const own = unique(sectionsIn(steps));
+  const own = unique(listSections(steps));
   const others = unique([...own, ...last]).slice(own.length);
   const families = own.reduce((all, section) => all | section.families, 0);
   return { location, own, others, families, ...(steps.some(isFork) && { steps }) };
@@ -115,7 +115,7 @@ export interface PolicyStructure {
   readonly branches?: ReadonlyMap<string, PolicyStructure>;
 }
 
-export function structureOf(
+export function buildPolicyStructure(
   policy: Policy,
   regions: readonly Region[],
   table: GroupTable,
@@ -123,20 +123,20 @@ export function structureOf(
   const slowStartMs = slowStartOf(policy);
   const sectionsOf = (pools: Iterable<string>): Section[] =>
     [false, true].flatMap((standby) =>
-      [...pools].flatMap((pool) => sectionOf(table, pool, standby, slowStartMs) ?? []),
+      [...pools].flatMap((pool) => getOrCreateSection(table, pool, standby, slowStartMs) ?? []),
     );
 
-  const shared = policy.fence ? [] : sharedPools(policy.match);
+  const shared = policy.fence ? [] : listSharedPools(policy.match);
   const lines = policy.match.map((row): Line => {
-    const own = skippedBy(policy, sectionsOf(new Set(row.pools)));
+    const own = markSkippingPolicy(policy, sectionsOf(new Set(row.pools)));
     const lastResort = shared.filter((pool) => !row.pools.includes(pool));
-    const others = skippedBy(policy, sectionsOf(new Set(lastResort)));
+    const others = markSkippingPolicy(policy, sectionsOf(new Set(lastResort)));
     const families = own.reduce((all, section) => all | section.families, 0);
     return { location: row.location, own, others, families };
   });
 
   const lineOf = matchRegions(policy, regions);
-  const nearest = nearestPops(regions, table.index.pops);
+  const nearest = createNearestPops(regions, table.index.pops);
   return { policy, regions, lines, lineOf, nearest, groups: table.groups };
 }
 
@@ -164,7 +164,9 @@ const matched = new WeakMap<readonly Region[], Map<string, Uint16Array>>();
  * Cached, because each dynamic record with subnets has other locations, so a map is matched a
  * thousand times.
  */
-const listMatchNames = remembered((regions: readonly Region[]) => regions.map(matchNames));
+const listMatchNames = remembered((regions: readonly Region[]) =>
+  regions.map(listRegionMatchNames),
+);
 
 /**
  * Finds the row that matches each region. The result depends only on the regions and the rows'
@@ -221,13 +223,13 @@ export function nextRank(
   let rank: number[] | null = null;
   let untilKm = 0;
   for (; walk.passed < pops.length && walk.met < section.sites; walk.passed += 1) {
-    const pop = popAt(nearest, region, walk.passed);
+    const pop = findNearestPop(nearest, region, walk.passed);
     const group = section.atPop[pop]!;
     if (group < 0) continue;
     const km = reachKm(regions[region]!, pops[pop]!);
     if (rank === null) {
       rank = [group];
-      untilKm = equalKm(regions[region]!, km, policy.toleranceRatio);
+      untilKm = findEqualUpToKm(regions[region]!, km, policy.toleranceRatio);
     } else {
       if (km > untilKm && walk.met >= policy.spread) return rank;
       rank.push(group);
@@ -238,7 +240,7 @@ export function nextRank(
 }
 
 /** All ranks of a section, the best first. */
-export function* ranksOf(
+export function* iterateRanks(
   structure: PolicyStructure,
   region: number,
   section: Section,
@@ -251,7 +253,10 @@ export function* ranksOf(
 }
 
 /** If the policy has `skip`, adds it to `skipping` of each section. */
-export function skippedBy(policy: Policy, sections: readonly Section[]): readonly Section[] {
+export function markSkippingPolicy(
+  policy: Policy,
+  sections: readonly Section[],
+): readonly Section[] {
   if ((policy.skip ?? 0) === 0) return sections;
   return sections.map((section) => ({
     ...section,

@@ -8,7 +8,11 @@
 import { hashText } from "../../base/common/hash.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
-import { countPlanRows, describeOptions, isLarge } from "../resource/equal-policies.ts";
+import {
+  countPlanRows,
+  describeOptions,
+  isLargeConfiguration,
+} from "../resource/equal-policies.ts";
 import type { Policy } from "../resource/types.ts";
 import { isSelfContained, type PolicyStructure } from "./lines.ts";
 import type { RegionPlan } from "./region-plan.ts";
@@ -57,7 +61,7 @@ export function mergeLines(
   before?: Merging | null,
 ): Merging | null {
   const countRegions = ({ plans }: BalancedPolicy): number => plans.length;
-  if (!isLarge(policies, countRegions)) return null;
+  if (!isLargeConfiguration(policies, countRegions)) return null;
 
   const sources = policies.map(({ structure }) => structure);
   const areFew =
@@ -131,7 +135,7 @@ const NO_CLIENTS: RegionPlan = {
 };
 
 /** The policies that are not merged, and then the stand-ins. */
-export function listBalanced(
+export function listBalancedPolicies(
   { ids, lines }: Merging,
   policies: readonly BalancedPolicy[],
 ): readonly BalancedPolicy[] {

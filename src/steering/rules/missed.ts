@@ -12,11 +12,24 @@
 import { PLAN_PART_ALL } from "../../base/layout/limits.ts";
 import { allocators } from "./allocate.ts";
 import { largestShares } from "./overlay.ts";
-import { candidatesOf, isScored, nearSites, preferredRanks, scoreSites } from "./preferences.ts";
-import { type BalanceInput, type Row, type Rows, rowAt, siteLoads, strengthsAt } from "./rows.ts";
+import {
+  isScored,
+  listNearSites,
+  listSiteCandidates,
+  preferredRanks,
+  scoreSites,
+} from "./preferences.ts";
+import {
+  type BalanceInput,
+  computeRowSiteLoads,
+  findRowStrengths,
+  type Row,
+  type Rows,
+  resolveRow,
+} from "./rows.ts";
 import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
-import { type EndpointFact, type Strength, strengthOf } from "./strength.ts";
+import { computeGroupStrength, type EndpointFact, type Strength } from "./strength.ts";
 
 const HEALTHY: EndpointFact = {
   status: "up",
@@ -31,7 +44,7 @@ const HEALTHY: EndpointFact = {
 const NONE: readonly number[] = [];
 
 /** Returns a function that lists the missed sites of a row, given its present shares by site. */
-export function createMissed(
+export function createMissedSitesFinder(
   input: BalanceInput,
   rows: Rows,
 ): (row: number, shares: readonly Share[]) => readonly number[] {
@@ -41,14 +54,14 @@ export function createMissed(
   const healthyInput = assumeAllHealthy(input);
   const loads = findLoadsOrIdle(healthyInput, rows);
   return (row, shares) => {
-    const rowInfo = rowAt(input, rows, row);
-    const seen = strengthsAt(input, rowInfo);
+    const rowInfo = resolveRow(input, rows, row);
+    const seen = findRowStrengths(input, rowInfo);
     const isSiteHealthy = (site: number): boolean =>
       isHealthy(seen[rows.sites.sites[site]!.group]!);
     const { structure, region } = rowInfo;
     const { own } = structure.lines[structure.lineOf[region]!]!;
     if (own.every(({ whole }) => isHealthyEverywhere(strengths[whole]!))) return NONE;
-    if (isScored(rowInfo.by) && nearSites(healthyInput, rows, rowInfo).every(isSiteHealthy))
+    if (isScored(rowInfo.by) && listNearSites(healthyInput, rows, rowInfo).every(isSiteHealthy))
       return NONE;
 
     const served = new Set(listSignificantSites(shares));
@@ -79,14 +92,16 @@ function assumeAllHealthy(input: BalanceInput): BalanceInput {
   const { index, groups, strengths } = input;
   const facts = index.endpoints.map(() => HEALTHY);
   const healthy = strengths.map((strength, group) =>
-    isHealthyEverywhere(strength) ? strength : strengthOf(groups[group]!, index, facts, 0),
+    isHealthyEverywhere(strength)
+      ? strength
+      : computeGroupStrength(groups[group]!, index, facts, 0),
   );
   return { ...input, strengths: healthy };
 }
 
 /** The loads of the sites, with 0 for those without a report. */
 function findLoadsOrIdle(input: BalanceInput, rows: Rows): SiteLoads {
-  const loads = siteLoads(input, rows);
+  const loads = computeRowSiteLoads(input, rows);
   return { ...loads, load: loads.load.map((load) => (Number.isNaN(load) ? 0 : load)) };
 }
 
@@ -103,7 +118,7 @@ function* preferredSites(
 ): Generator<number> {
   const { allocator = "water-fill", strategy } = rowInfo.by;
   if (strategy !== undefined) {
-    for (const { site } of candidatesOf(healthyInput, rows, loads, rowInfo)) yield site;
+    for (const { site } of listSiteCandidates(healthyInput, rows, loads, rowInfo)) yield site;
   } else if (allocator !== "water-fill") {
     const scored = scoreSites(healthyInput, rows, loads, rowInfo);
     for (const { site } of scored.slice(0, rowInfo.skip)) yield site;

@@ -10,10 +10,10 @@
  * most plans. If more are needed, because POPs have failed or a pool is at few of them, more are
  * sorted, and finally all.
  */
-import { indexPlaces, nearestKeys, type PlaceIndex } from "../geo/geohash.ts";
+import { findNearestKeys, indexPlaces, type PlaceIndex } from "../geo/geohash.ts";
 import type { Region } from "../geo/types.ts";
 import type { Pop } from "../resource/types.ts";
-import { factorOf, REACH_KM_MAX, reachKm } from "./reach.ts";
+import { biasFactorOf, REACH_KM_MAX, reachKm } from "./reach.ts";
 
 export interface NearestPops {
   readonly pops: readonly Pop[];
@@ -42,7 +42,7 @@ const cacheByRegions = new WeakMap<readonly Region[], NearestPops>();
  * Returns the cached order for these regions and POPs, or an empty one. `pops` must be sorted by
  * id, which breaks ties.
  */
-export function nearestPops(regions: readonly Region[], pops: readonly Pop[]): NearestPops {
+export function createNearestPops(regions: readonly Region[], pops: readonly Pop[]): NearestPops {
   const cached = cacheByRegions.get(regions);
   if (cached?.pops === pops) return cached;
   if (cached !== undefined && samePlaces(cached.pops, pops)) {
@@ -53,7 +53,7 @@ export function nearestPops(regions: readonly Region[], pops: readonly Pop[]): N
   const places = indexPlaces(
     pops.map((pop) => {
       const { latitude, longitude, costKm = 0 } = pop;
-      return { latitude, longitude, factor: factorOf(pop), extraKm: costKm };
+      return { latitude, longitude, factor: biasFactorOf(pop), extraKm: costKm };
     }),
   );
   const order = new Uint16Array(regions.length * pops.length);
@@ -66,7 +66,7 @@ export function nearestPops(regions: readonly Region[], pops: readonly Pop[]): N
  * The index into `pops` of the POP that is nearest (rank 0), second nearest, and so on. The region
  * must have coordinates.
  */
-export function popAt(nearest: NearestPops, region: number, rank: number): number {
+export function findNearestPop(nearest: NearestPops, region: number, rank: number): number {
   const { pops, order, sorted } = nearest;
   while (rank >= sorted[region]!) sortMore(nearest, region);
   return order[region * pops.length + rank]!;
@@ -86,7 +86,13 @@ function sortMore({ pops, regions, places, order, sorted }: NearestPops, region:
   const wanted = Math.max(FIRST_COUNT, GROWTH_FACTOR * sorted[region]!);
   const isFew = wanted * GROWTH_FACTOR <= length;
   const keys = isFew
-    ? nearestKeys(places, { latitude, longitude }, wanted, keyOf, (km) => km * stepsPerKm * length)
+    ? findNearestKeys(
+        places,
+        { latitude, longitude },
+        wanted,
+        keyOf,
+        (km) => km * stepsPerKm * length,
+      )
     : Float64Array.from(pops, (_, pop) => keyOf(pop)).sort();
   keys.forEach((key, rank) => {
     order[region * length + rank] = key % length;

@@ -4,12 +4,12 @@
  * and demand.ts, in the right order.
  */
 import { type Demand, observeLoad } from "./demand.ts";
-import { judgeReports, withDoubts } from "./doubt.ts";
-import { plannedShares } from "./preferences.ts";
-import { type BalanceInput, type Rows, rowAt } from "./rows.ts";
+import { judgeReports, raiseDoubtedLoads } from "./doubt.ts";
+import { computePlannedShares } from "./preferences.ts";
+import { type BalanceInput, type Rows, resolveRow } from "./rows.ts";
 import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
-import { anticipate, leadLoads } from "./surge.ts";
+import { addSurgeLoads, anticipateDemand } from "./surge.ts";
 
 /**
  * How far reports lag behind the real load, including their smoothing over the last half minute.
@@ -26,7 +26,7 @@ interface Observed {
 /**
  * Updates `old.demand` in place. `concerned` says for each policy whether load or scores affect it.
  */
-export function observe(
+export function updateDemandEstimate(
   input: BalanceInput,
   old: Observed,
   loads: SiteLoads,
@@ -41,7 +41,7 @@ export function observe(
 
   const shares = old.shares.map((rowShares, row) => {
     if (!concerned[rows.policyOf[row]!]) return rowShares;
-    const rowInfo = rowAt(input, rows, row);
+    const rowInfo = resolveRow(input, rows, row);
     const { policy } = rowInfo.structure;
     const plan = input.policies[rowInfo.policy]!.plans[rowInfo.region]!;
 
@@ -61,11 +61,11 @@ export function observe(
 
     // While no site is known to be up there are no shares, and clients go where the plan sends
     // them.
-    return rowShares.length > 0 ? rowShares : plannedShares(input, rows, rowInfo);
+    return rowShares.length > 0 ? rowShares : computePlannedShares(input, rows, rowInfo);
   });
 
-  anticipate(demand, rise);
+  anticipateDemand(demand, rise);
   judgeReports(demand, { sites: rows.sites.sites, loads, answers: queries, stepMs });
-  const load = leadLoads(demand, withDoubts(loads, demand.trust), shares, stepMs);
+  const load = addSurgeLoads(demand, raiseDoubtedLoads(loads, demand.trust), shares, stepMs);
   observeLoad(demand, { guess: queries, load, shares, stepMs, ttlMs, delayMs: REPORT_DELAY_MS });
 }

@@ -62,7 +62,7 @@ export function largestShares(shares: readonly Share[]): readonly Share[] {
  * Converts shares to entries of a plan. Each entry serves those of `families` in which its group is
  * up.
  */
-export function shareEntries(
+export function sharesToEntries(
   shares: readonly Share[],
   families: number,
   strengths: readonly Strength[],
@@ -92,17 +92,17 @@ export function overlayShares(
 ): RegionPlan {
   const { shares, missed, scored } = sharing;
   const families = scored ? ALL_FAMILIES : plan.entries[0]!.families;
-  const entries = shareEntries(shares, families, strengths);
+  const entries = sharesToEntries(shares, families, strengths);
 
   // A family that none of the shares has is served as planned.
-  const unserved = families & ~familiesOf(entries);
+  const unserved = families & ~uniteEntryFamilies(entries);
   const planned = plan.entries.flatMap((entry) => {
     if (!scored && entry.families !== families) return [entry];
     return (entry.families & unserved) === 0
       ? []
       : [{ ...entry, families: entry.families & unserved }];
   });
-  const kept = replaceLeft(planned, sharing, unserved);
+  const kept = replaceSkippedEntries(planned, sharing, unserved);
 
   const isPlanned = !scored || kept.some((entry) => planned.includes(entry));
   const plannedGroups = isPlanned ? plan.considered : [];
@@ -115,18 +115,21 @@ export function overlayShares(
  * Drops the entries that the policy skips. For `families`, the substitutes chosen by score replace
  * the planned ones.
  */
-export function replaceLeft(
+export function replaceSkippedEntries(
   planned: readonly RegionEntry[],
   { left, instead }: Sharing,
   families = ALL_FAMILIES,
 ): readonly RegionEntry[] {
-  const better = only(instead, families);
+  const better = restrictToFamilies(instead, families);
   const kept = planned.filter(({ group }) => !left.includes(group));
-  return [...better, ...only(kept, ~familiesOf(better))];
+  return [...better, ...restrictToFamilies(kept, ~uniteEntryFamilies(better))];
 }
 
 /** Restricts the entries to these address families, and drops those that have none of them. */
-export function only(entries: readonly RegionEntry[], families: number): readonly RegionEntry[] {
+export function restrictToFamilies(
+  entries: readonly RegionEntry[],
+  families: number,
+): readonly RegionEntry[] {
   return entries.flatMap((entry) => {
     const common = entry.families & families;
     if (common === 0) return [];
@@ -134,6 +137,6 @@ export function only(entries: readonly RegionEntry[], families: number): readonl
   });
 }
 
-export function familiesOf(entries: readonly RegionEntry[]): number {
+export function uniteEntryFamilies(entries: readonly RegionEntry[]): number {
   return entries.reduce((all, { families }) => all | families, 0);
 }

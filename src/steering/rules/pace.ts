@@ -39,7 +39,7 @@ export function moveShares(
 }
 
 /** The fraction of the clients that change their site between two sets of shares. */
-export function movedPart(from: readonly Share[], to: readonly Share[]): number {
+export function measureMovedPart(from: readonly Share[], to: readonly Share[]): number {
   const partOf = (site: number): number => from.find(({ group }) => group === site)?.part ?? 0;
   return to.reduce((sum, { group, part }) => sum + Math.max(0, part - partOf(group)), 0);
 }

@@ -12,7 +12,7 @@
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { SPREAD_MAX } from "../../base/layout/limits.ts";
 import { describeOptions } from "../resource/equal-policies.ts";
-import { isDivided, planWithout } from "./absent.ts";
+import { hasAbsentGroups, planWithoutAbsent } from "./absent.ts";
 import { createForkPlanner } from "./forks.ts";
 import type { Section } from "./groups.ts";
 import { isSelfContained, type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
@@ -87,10 +87,10 @@ export function createPlanners(
       plans.byRegion[region] ??= planByRank(structure, region, plans);
       return plans.byRegion[region];
     };
-    if (!isDivided(strengths)) return planCommon;
+    if (!hasAbsentGroups(strengths)) return planCommon;
 
     return (region) =>
-      planWithout(structure, region, strengths, planCommon(region), (seen, left) =>
+      planWithoutAbsent(structure, region, strengths, planCommon(region), (seen, left) =>
         planRegion(structure, region, seen, now, overloadedSince, left),
       );
   };

@@ -44,10 +44,16 @@ import { endpointFlags } from "../../base/layout/table.ts";
 import type { Policy } from "../resource/types.ts";
 import { textHash } from "./endpoints.ts";
 import type { Section } from "./groups.ts";
-import { degradedTtl, leaseOfPlan } from "./lease.ts";
-import { type Line, newWalk, nextRank, type PolicyStructure, ranksOf } from "./lines.ts";
+import { computePlanLease, degradedTtl } from "./lease.ts";
+import { iterateRanks, type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
 import type { RegionEntry, RegionPlan } from "./region-plan.ts";
-import { type LeftOut, leaveNone, leaveOutRank, openGroups, skipsOf } from "./skips.ts";
+import {
+  countSkippedRanks,
+  type LeftOut,
+  leaveNone,
+  leaveOutRank,
+  listOpenGroups,
+} from "./skips.ts";
 import { type Strength, ways } from "./strength.ts";
 
 /** The state of the search for one plan. */
@@ -125,7 +131,7 @@ export function planRegion(
     (steady === 0 || thin ? search.considered : search.gates).push(whole);
   }
 
-  const lease = leaseOfPlan([...search.asked], search, strengths, now, overloadedSince);
+  const lease = computePlanLease([...search.asked], search, strengths, now, overloadedSince);
   const plan = { ...lease, ...collectSearchResult(search) };
   return failed === 0 ? plan : { ...plan, failed };
 }
@@ -176,7 +182,7 @@ function collectSearchResult({
   asked,
   left,
 }: Search) {
-  const skip = first === null ? 0 : skipsOf(first);
+  const skip = first === null ? 0 : countSkippedRanks(first);
   const skipped = left.ranks.size === 0 ? {} : { skip, left: left.groups };
   const result = { entries, considered, gates, ...skipped };
   if (structure.named === undefined) return result;
@@ -222,7 +228,7 @@ function serveFromSections(
  * depends on it.
  */
 function examineSection(search: Search, section: Section, way: number): number {
-  const usableGroups = openGroups(search.left, search.structure, section, [section.whole]);
+  const usableGroups = listOpenGroups(search.left, search.structure, section, [section.whole]);
   const available = search.wanted & findServedFamilies(search, usableGroups, way);
   if (available !== search.wanted) search.gates.push(section.whole);
   // If a pool should serve a family and cannot, its trouble counts for the TTL although none of
@@ -252,7 +258,7 @@ function yieldsToCompletePool(
   search.considered.push(section.whole);
   search.asked.add(section.by ?? structure.policy);
   return later.some((laterSection) => {
-    const groups = openGroups(left, structure, laterSection, [laterSection.whole]);
+    const groups = listOpenGroups(left, structure, laterSection, [laterSection.whole]);
     const isEligible = laterSection.skipping === undefined && !strengths[laterSection.whole]!.thin;
     return isEligible && (findServedFamilies(search, groups, ways.up) & wanted) === wanted;
   });
@@ -270,7 +276,7 @@ function listUsableGroups(
   way: number,
 ): readonly number[] {
   const { left, structure, strengths } = search;
-  const groups = openGroups(left, structure, section, rank);
+  const groups = listOpenGroups(left, structure, section, rank);
   if (section.skipping === undefined) return groups;
 
   const living = groups.filter((group) => (strengths[group]!.serves[way]! & wanted) !== 0);
@@ -312,7 +318,7 @@ function serveApart(search: Search, section: Section, way: number, families: num
 /** Serves `families` from one rank: the best that has them all, or else the best that has any. */
 function serveTogether(search: Search, section: Section, way: number, families: number): void {
   let chosen: readonly number[] | null = null;
-  for (const rank of ranksOf(search.structure, search.region, section)) {
+  for (const rank of iterateRanks(search.structure, search.region, section)) {
     search.considered.push(...rank);
     const groups = listUsableGroups(search, section, rank, families, way);
     const served = families & findServedFamilies(search, groups, way);
@@ -417,8 +423,8 @@ function findHelpers(
 
   let isPastRank = false;
   for (const candidateSection of [section, ...later]) {
-    for (const candidateRank of ranksOf(structure, region, candidateSection)) {
-      const next = openGroups(search.left, structure, candidateSection, candidateRank);
+    for (const candidateRank of iterateRanks(structure, region, candidateSection)) {
+      const next = listOpenGroups(search.left, structure, candidateSection, candidateRank);
       if (isPastRank) {
         considered.push(...next);
         const able = next.filter(

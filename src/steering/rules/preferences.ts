@@ -10,7 +10,7 @@ import type { Policy, Pop } from "../resource/types.ts";
 import { allocators, type Scored } from "./allocate.ts";
 import type { Line } from "./lines.ts";
 import type { RegionPlan } from "./region-plan.ts";
-import { type BalanceInput, type Row, type Rows, rowAt, siteRanks } from "./rows.ts";
+import { type BalanceInput, type Row, type Rows, resolveRow, siteRanks } from "./rows.ts";
 import { type Candidate, scorers, type Way } from "./score.ts";
 import type { SiteLoads } from "./sites.ts";
 import { measureWay } from "./sites.ts";
@@ -40,7 +40,7 @@ export function isBalanced(policy: Policy): boolean {
  * By policy: whether load or scores affect it. The other policies are not modelled, and do not
  * affect any site.
  */
-export function concernedOf({
+export function findBalancedPolicies({
   policies,
   index,
   loads,
@@ -56,11 +56,11 @@ export function concernedOf({
 }
 
 /** By row: the preferred shares by site. Empty if load and scores do not affect the row. */
-export function preferencesOf(
+export function computePreferences(
   input: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
-  concerned = concernedOf(input),
+  concerned = findBalancedPolicies(input),
 ): readonly (readonly Share[])[] {
   return input.policies.flatMap(({ plans }, policy) => {
     if (!concerned[policy]) return plans.map(() => NO_SHARES);
@@ -70,8 +70,10 @@ export function preferencesOf(
       const cached = sharesByPlan.get(plan);
       if (cached !== undefined) return cached;
 
-      const row = rowAt(input, rows, rows.first[policy]! + region);
-      const planned = isUp(plan, input.strengths) ? plannedShares(input, rows, row) : NO_SHARES;
+      const row = resolveRow(input, rows, rows.first[policy]! + region);
+      const planned = isUp(plan, input.strengths)
+        ? computePlannedShares(input, rows, row)
+        : NO_SHARES;
       if (planned.length === 0) return NO_SHARES;
       if (isScored(row.by)) return shareByScore(input, rows, loads, row);
 
@@ -100,7 +102,7 @@ function isUp(plan: RegionPlan, strengths: readonly Strength[]): boolean {
  * The shares by site that the plan alone gives, whether the sites are up or not. Empty if it uses a
  * site that the policy's own rows do not have in service.
  */
-export function plannedShares(
+export function computePlannedShares(
   { policies, strengths }: BalanceInput,
   { sites, groupAt }: Rows,
   { policy, region, by }: Row,
@@ -204,7 +206,7 @@ export function* nearSitesByPool(
 }
 
 /** The nearest sites of the pool that serves the region. */
-export function nearSites(input: BalanceInput, rows: Rows, row: Row): readonly number[] {
+export function listNearSites(input: BalanceInput, rows: Rows, row: Row): readonly number[] {
   const [first = []] = nearSitesByPool(input, rows, row);
   return first;
 }
@@ -228,12 +230,12 @@ export function* preferredRanks(
  * Describes the sites `near` for the scorers, the nearest first. By default they are those of the
  * pool that serves the region.
  */
-export function candidatesOf(
+export function listSiteCandidates(
   input: BalanceInput,
   rows: Rows,
   { load, capacity }: SiteLoads,
   row: Row,
-  near = nearSites(input, rows, row),
+  near = listNearSites(input, rows, row),
 ): readonly Candidate[] {
   const { sites } = rows.sites;
   const { policy, regions } = row.structure;
@@ -281,10 +283,10 @@ export function scoreSites(
   rows: Rows,
   loads: SiteLoads,
   row: Row,
-  near = nearSites(input, rows, row),
+  near = listNearSites(input, rows, row),
   isOverflow = false,
 ): readonly Scored[] {
-  const candidates = candidatesOf(input, rows, loads, row, near);
+  const candidates = listSiteCandidates(input, rows, loads, row, near);
   const policy = row.by;
 
   const strategyScores =

@@ -10,7 +10,7 @@
 import { RAMP_STEPS } from "../../base/layout/limits.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
-import { fullestOf } from "./resources.ts";
+import { findHighestUtilisation } from "./resources.ts";
 import type { EndpointLoad } from "./sites.ts";
 
 /**
@@ -27,7 +27,7 @@ const RESOURCE_RATIO_MIN = 0.25;
  * last reports of serving endpoints that have stopped reporting; they count as being as full as the
  * others.
  */
-export function relieve(
+export function computeReliefSteps(
   groups: readonly Group[],
   index: EndpointIndex,
   loads: ReadonlyMap<string, EndpointLoad>,
@@ -76,7 +76,7 @@ export function relieve(
  * unless that resource is still nearly unused.
  */
 function findUsableCapacity(capacity: number, fact: EndpointLoad | undefined): number {
-  const fullest = fact?.resources === undefined ? 0 : (fullestOf(fact) ?? 0);
+  const fullest = fact?.resources === undefined ? 0 : (findHighestUtilisation(fact) ?? 0);
   if (fullest < RESOURCE_RATIO_MIN || fact!.load === 0) return capacity;
   return Math.min(capacity || Number.POSITIVE_INFINITY, fact!.load / fullest);
 }

@@ -20,7 +20,11 @@ export interface Amounts {
 const USUAL_PART = 0.05;
 
 /** By site: the load at which the resource is used up; Infinity if it never is. `pools` is by site. */
-export function limitsBy(resource: Amounts, main: Amounts, pools: readonly string[]): Float64Array {
+export function computeResourceLimits(
+  resource: Amounts,
+  main: Amounts,
+  pools: readonly string[],
+): Float64Array {
   const findUsualMix = (sites: readonly number[]) => {
     const reporting = sites.filter((site) => main.load[site]! > 0 && resource.load[site]! >= 0);
     const mixes = reporting
@@ -56,7 +60,11 @@ export function limitsBy(resource: Amounts, main: Amounts, pools: readonly strin
 }
 
 /** Load ÷ capacity of the fullest resource of an endpoint. Null if no capacity is known. */
-export function fullestOf({ load, capacity, resources = {} }: LoadFact): number | null {
+export function findHighestUtilisation({
+  load,
+  capacity,
+  resources = {},
+}: LoadFact): number | null {
   const ratios = [{ load, capacity }, ...Object.values(resources)].flatMap((resource) =>
     resource.capacity > 0 ? [resource.load / resource.capacity] : [],
   );

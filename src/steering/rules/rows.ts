@@ -9,12 +9,18 @@ import type { Region } from "../geo/types.ts";
 import type { LoadTrend } from "../health/load.ts";
 import { type WantedTrials } from "../learn/comparisons.ts";
 import type { Policy } from "../resource/types.ts";
-import { absentAt, seenStrengths } from "./absent.ts";
+import { applyAbsences, findAbsentGroups } from "./absent.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
-import { type PolicyStructure, ranksOf } from "./lines.ts";
+import { iterateRanks, type PolicyStructure } from "./lines.ts";
 import { type BalancedPolicy, type Merging } from "./merged-lines.ts";
-import { type EndpointLoad, loadsOf, type SiteLoads, type Sites, sitesOf } from "./sites.ts";
+import {
+  computeSiteLoads,
+  type EndpointLoad,
+  indexSites,
+  type SiteLoads,
+  type Sites,
+} from "./sites.ts";
 import { type Strength, ways } from "./strength.ts";
 
 export interface BalanceInput {
@@ -74,8 +80,8 @@ export interface Rows {
   readonly harm: Float64Array;
 }
 
-export function rowsOf({ policies, groups, index, merging = null }: BalanceInput): Rows {
-  const sites = sitesOf(groups, index);
+export function buildBalanceRows({ policies, groups, index, merging = null }: BalanceInput): Rows {
+  const sites = indexSites(groups, index);
   const first = new Uint32Array(policies.length + 1);
   policies.forEach(({ plans }, i) => {
     first[i + 1] = first[i]! + plans.length;
@@ -99,9 +105,9 @@ export function rowsOf({ policies, groups, index, merging = null }: BalanceInput
   return { merging, sites, groups, first, policyOf, groupAt, harm };
 }
 
-export function siteLoads(input: BalanceInput, { sites }: Rows): SiteLoads {
+export function computeRowSiteLoads(input: BalanceInput, { sites }: Rows): SiteLoads {
   const { groups, index, strengths, loads, lastLoads, trends } = input;
-  return loadsOf(sites, groups, index, strengths, loads, lastLoads, trends);
+  return computeSiteLoads(sites, groups, index, strengths, loads, lastLoads, trends);
 }
 
 export interface Row {
@@ -114,7 +120,11 @@ export interface Row {
   readonly skip: number;
 }
 
-export function rowAt({ policies }: BalanceInput, { first, policyOf }: Rows, row: number): Row {
+export function resolveRow(
+  { policies }: BalanceInput,
+  { first, policyOf }: Rows,
+  row: number,
+): Row {
   const policy = policyOf[row]!;
   const region = row - first[policy]!;
   const { structure, plans } = policies[policy]!;
@@ -123,12 +133,12 @@ export function rowAt({ policies }: BalanceInput, { first, policyOf }: Rows, row
 }
 
 /** The strengths as the region of a row sees them. */
-export function strengthsAt(
+export function findRowStrengths(
   { policies, strengths }: BalanceInput,
   { policy, region, structure }: Pick<Row, "policy" | "region" | "structure">,
 ): readonly Strength[] {
   const { despite } = policies[policy]!.plans[region]!;
-  return seenStrengths(strengths, absentAt(structure.regions[region]!, strengths, despite));
+  return applyAbsences(strengths, findAbsentGroups(structure.regions[region]!, strengths, despite));
 }
 
 /**
@@ -141,7 +151,7 @@ export function* siteRanks(
   row: Row,
 ): Generator<readonly number[]> {
   const { policy, region, structure, by } = row;
-  const strengths = strengthsAt(input, row);
+  const strengths = findRowStrengths(input, row);
   const { families, group: served } = input.policies[policy]!.plans[region]!.entries[0]!;
 
   // Unless the families stay together, a site without IPv6 can still take IPv4 clients.
@@ -157,7 +167,7 @@ export function* siteRanks(
     const isThin = strengths[section.whole]!.thin;
     if (isThin && section.pool !== input.groups[served]!.pool) continue;
 
-    for (const rank of ranksOf(structure, region, section)) {
+    for (const rank of iterateRanks(structure, region, section)) {
       const able = rank.filter(canServe).map((group) => sites.ofGroup[group]!);
       const rankSites = able.filter((site) => site >= 0);
       if (rankSites.length > 0) yield rankSites;

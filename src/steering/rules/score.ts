@@ -92,7 +92,7 @@ const REGION_KM = 1000;
  * The least round trip that light needs for this distance. A lower measurement has not reached the
  * POP, but something nearby that answers for it.
  */
-export function leastMs(km: number): number {
+export function findLightSpeedMs(km: number): number {
   return (km - REGION_KM) / KM_PER_MS;
 }
 
@@ -104,14 +104,14 @@ export function findCostMs({ costKm = 0 }: Way): number {
 }
 
 function listCosts(all: readonly Candidate[]): readonly number[] {
-  return latenciesOf(all, true).map((ms) => Math.max(TINY, ms));
+  return estimateLatencies(all, true).map((ms) => Math.max(TINY, ms));
 }
 
 /**
  * The latency of each site in milliseconds: measured if possible, otherwise estimated as the head
  * describes.
  */
-export function latenciesOf(
+export function estimateLatencies(
   candidates: readonly Candidate[],
   withCosts = false,
 ): readonly number[] {
@@ -120,7 +120,7 @@ export function latenciesOf(
     const costMs = withCosts ? findCostMs(site) : 0;
     const byDistance = ((withCosts ? km : km - costKm) * CABLE_FACTOR) / KM_PER_MS;
     const wayMs =
-      probedMs === null ? byDistance : Math.max(probedMs, leastMs(km - costKm)) + costMs;
+      probedMs === null ? byDistance : Math.max(probedMs, findLightSpeedMs(km - costKm)) + costMs;
     return { guess: NEAR_MS + wayMs, ms: rttMs === null ? null : rttMs + costMs };
   });
 

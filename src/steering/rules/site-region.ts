@@ -24,7 +24,7 @@ interface Extended {
 const known = new WeakMap<readonly Region[], Extended>();
 
 /** The regions of a policy: the rows of its plans, in their order. */
-export function regionsOfPolicy(
+export function listPolicyRegions(
   { client, site = NOWHERE }: Pick<Policy, "client" | "site">,
   regions: readonly Region[],
 ): readonly Region[] {

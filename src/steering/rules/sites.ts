@@ -19,8 +19,8 @@ import type { Pop } from "../resource/types.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
 import { servedFlags } from "./members.ts";
-import { reachKm, wayKm } from "./reach.ts";
-import { limitsBy } from "./resources.ts";
+import { measurePathKm, reachKm } from "./reach.ts";
+import { computeResourceLimits } from "./resources.ts";
 import { type Strength, ways } from "./strength.ts";
 
 /** What an endpoint has reported. */
@@ -39,7 +39,7 @@ export interface Sites {
   readonly ofGroup: Int32Array;
 }
 
-export function sitesOf(groups: readonly Group[], index: EndpointIndex): Sites {
+export function indexSites(groups: readonly Group[], index: EndpointIndex): Sites {
   const sites: PoolAtPop[] = [];
   const siteByKey = new Map<string, number>();
   const ofGroup = Int32Array.from(groups, ({ pool, pop, endpoints }, group) => {
@@ -78,7 +78,7 @@ export interface SiteLoads {
  * Computes the load and capacity of each site. `last` has the last report of each endpoint, however
  * old.
  */
-export function loadsOf(
+export function computeSiteLoads(
   { sites }: Sites,
   groups: readonly Group[],
   index: EndpointIndex,
@@ -97,7 +97,8 @@ export function loadsOf(
 
       const fact = amountOf(loads.get(id), resource);
       const lastFact = amountOf(last.get(id), resource);
-      const room = capacityOf(configured, resource) || ((fact ?? lastFact)?.capacity ?? 0);
+      const room =
+        findConfiguredCapacity(configured, resource) || ((fact ?? lastFact)?.capacity ?? 0);
       const endpointTrend = fact && trends?.get(id);
       const trend = resource === null ? endpointTrend : endpointTrend?.resources?.[resource];
       const { weight } = configured;
@@ -116,7 +117,7 @@ export function loadsOf(
   const pools = sites.map(({ pool }) => pool);
   for (const name of names) {
     const amounts = sumSites(sites, strengths, membersOf(name), name);
-    limitsBy(amounts, main, pools).forEach((limit, site) => {
+    computeResourceLimits(amounts, main, pools).forEach((limit, site) => {
       if (limit >= main.capacity[site]!) return;
       main.capacity[site] = limit;
       limitedBy[site] = name;
@@ -134,7 +135,7 @@ function amountOf(fact: EndpointLoad | undefined, resource: string | null) {
  * The configured capacity of an endpoint or POP for a resource, or for the load itself if that is
  * null. 0 if it is not set.
  */
-export function capacityOf(
+export function findConfiguredCapacity(
   owner: Pick<Pop, "capacity" | "capacities">,
   resource: string | null,
 ): number {
@@ -177,7 +178,7 @@ function sumSites(
   // The pools of a POP share its capacity in proportion to their usage.
   sites.forEach(({ pop }, site) => {
     const total = usageByPop.get(pop);
-    const popCapacity = capacityOf(pop, resource);
+    const popCapacity = findConfiguredCapacity(pop, resource);
     if (popCapacity === 0 || total === undefined || Number.isNaN(usage[site]!)) return;
     const part = total === 0 ? 1 : usage[site]! / total;
     capacity[site] = Math.min(capacity[site]!, popCapacity * part);
@@ -249,6 +250,6 @@ export function measureWay(region: Region, pop: Pop) {
   if (latitude === null || longitude === null) return { km: 0 };
 
   const km = reachKm(region, pop);
-  const costKm = pop.bias || pop.costKm ? km - wayKm(region, pop) : 0;
+  const costKm = pop.bias || pop.costKm ? km - measurePathKm(region, pop) : 0;
   return { km, costKm, directKm: distanceKm(latitude, longitude, pop.latitude, pop.longitude) };
 }

@@ -38,7 +38,7 @@ interface SearchContext {
 }
 
 /** How many of the best ranks are left out of a section, by all policies that lead to it. */
-export function skipsOf({ skipping = [] }: Section): number {
+export function countSkippedRanks({ skipping = [] }: Section): number {
   return skipping.reduce((sum, { skip = 0 }) => sum + skip, 0);
 }
 
@@ -77,7 +77,7 @@ function excludePops(
  * The groups of a rank that are not left out. An excluded whole-pool group is replaced by those of
  * its remaining POPs.
  */
-export function openGroups(
+export function listOpenGroups(
   { groups }: LeftOut,
   { groups: allGroups }: PolicyStructure,
   section: Section,

@@ -20,7 +20,7 @@
 
 import { PLAN_FAMILIES, RAMP_STEPS } from "../../base/layout/limits.ts";
 import type { HealthStatus } from "../health/types.ts";
-import { type EndpointIndex, familiesOf } from "./endpoints.ts";
+import { type EndpointIndex, findEndpointFamilies } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
 import { divideWeights, type MemberShare, servedFlags } from "./members.ts";
 
@@ -131,7 +131,7 @@ export interface Strength {
 }
 
 /** Computes the strength of a group. `facts` and `relief` (relief.ts) are by endpoint index. */
-export function strengthOf(
+export function computeGroupStrength(
   group: Group,
   index: EndpointIndex,
   facts: readonly EndpointFact[],
@@ -189,7 +189,7 @@ function findMemberWay(
   endpoint: number,
   kind: number,
 ): number {
-  const hasFamily = ((familiesOf(index.endpoints[endpoint]!.endpoint) >> kind) & 1) !== 0;
+  const hasFamily = ((findEndpointFamilies(index.endpoints[endpoint]!.endpoint) >> kind) & 1) !== 0;
   if (!hasFamily) return -1;
 
   const { v4, v6, forced, lingers = 0 } = fact;

@@ -17,7 +17,7 @@
  * proportionally more load. Anybody can send queries, so this lasts only while the rise is new, and
  * only reports change the estimate.
  */
-import { type Demand, expectedLoad } from "./demand.ts";
+import { computeExpectedLoad, type Demand } from "./demand.ts";
 import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 
@@ -45,7 +45,7 @@ const SMOOTHING_MS = 31_000;
  * Predicts the demand of regions whose queries rise. `rise` is by region: the multiple of its usual
  * queries, or 1.
  */
-export function anticipate({ asked, ahead, onset }: Demand, rise: readonly number[]): void {
+export function anticipateDemand({ asked, ahead, onset }: Demand, rise: readonly number[]): void {
   rise.forEach((factor, region) => {
     onset[region] = factor > 1 ? onset[region]! || asked[region]! : 0;
     ahead[region] = onset[region]! * factor;
@@ -53,7 +53,7 @@ export function anticipate({ asked, ahead, onset }: Demand, rise: readonly numbe
 }
 
 /** The demand that sites are filled with: the estimate, or the prediction where that is higher. */
-export function withAnticipated(demand: Demand): Demand {
+export function raiseToAnticipated(demand: Demand): Demand {
   const { asked, ahead } = demand;
   if (ahead.every((predicted) => predicted === 0)) return demand;
   return {
@@ -63,7 +63,7 @@ export function withAnticipated(demand: Demand): Demand {
 }
 
 /** Updates `demand.lead`, and returns the loads with the leads added. `shares` are those in force. */
-export function leadLoads(
+export function addSurgeLoads(
   demand: Demand,
   loads: SiteLoads,
   shares: readonly (readonly Share[])[],
@@ -99,7 +99,8 @@ function raiseLeads(
   const { load, held, capacity } = loads;
 
   // Clients that are being moved may be at either site, and some keep an answer beyond its TTL.
-  const expectWith = (present: typeof shares) => expectedLoad({ ...demand, present: [...present] });
+  const expectWith = (present: typeof shares) =>
+    computeExpectedLoad({ ...demand, present: [...present] });
   const byReports = expectWith(demand.present);
   const bySettling = expectWith(demand.settling);
   const byPlan = expectWith(shares);

@@ -8,9 +8,9 @@
 import { TRIAL_BUCKETS, TRIALS_MAX } from "../../base/layout/limits.ts";
 import { CLEAR_GAIN_MS } from "../learn/figure.ts";
 import type { Trial } from "./overlay.ts";
-import { candidatesOf, nearSites } from "./preferences.ts";
+import { listNearSites, listSiteCandidates } from "./preferences.ts";
 import type { BalanceInput, Row, Rows } from "./rows.ts";
-import { type Candidate, findCostMs, leastMs } from "./score.ts";
+import { type Candidate, findCostMs, findLightSpeedMs } from "./score.ts";
 import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 
@@ -43,7 +43,7 @@ export function chooseTrials(
   const settled = trials.settled[key];
   if (settled === undefined) return NO_TRIALS;
 
-  const candidates = candidatesOf(input, rows, loads, row, nearSites(input, rows, row));
+  const candidates = listSiteCandidates(input, rows, loads, row, listNearSites(input, rows, row));
   const serving = candidates.filter(({ site }) => shares.some(({ group }) => group === site));
   const measured = serving.flatMap((site) =>
     site.rttMs === null ? [] : site.rttMs + findCostMs(site),
@@ -79,5 +79,5 @@ export function findTrialBucket(round: number, index: number): number {
 
 /** Whether the speed of light lets a POP beat this time clearly. `rank` is 0 for the nearest POP. */
 export function mayBeFaster(rank: number, km: number, toBeatMs: number): boolean {
-  return leastMs(km) + (rank < NEAR_POPS ? CLEAR_GAIN_MS : FAR_GAIN_MS) < toBeatMs;
+  return findLightSpeedMs(km) + (rank < NEAR_POPS ? CLEAR_GAIN_MS : FAR_GAIN_MS) < toBeatMs;
 }

@@ -5,8 +5,8 @@
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
-import { matchNames } from "../geo/location.ts";
-import { stateCode } from "../geo/states.ts";
+import { listRegionMatchNames } from "../geo/location.ts";
+import { findStateCode } from "../geo/states.ts";
 import type { Region } from "../geo/types.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { suggestionText } from "../resource/suggest.ts";
@@ -43,14 +43,14 @@ function suggestRemedy(
  * Warnings STEER_ROW_UNUSED. Rules that are finer than all regions of the map are left to the check
  * of the configuration.
  */
-export function unusedRowFaults(
+export function findUnusedRowFaults(
   policies: readonly Policy[],
   regions: ReadonlyMap<string, readonly Region[]>,
   placeOf: PlaceOf,
 ): Fault[] {
   const byMap = new Map<string, { readonly names: ReadonlySet<string>; readonly depth: number }>();
   const placesOf = (map: string) => {
-    const names = byMap.get(map)?.names ?? new Set(regions.get(map)?.flatMap(matchNames));
+    const names = byMap.get(map)?.names ?? new Set(regions.get(map)?.flatMap(listRegionMatchNames));
     const depth =
       byMap.get(map)?.depth ??
       names.values().reduce((deepest, path) => Math.max(deepest, depthOf(path)), 0);
@@ -65,7 +65,7 @@ export function unusedRowFaults(
       if (names.has(location) || depthOf(location) > depth) return [];
 
       const [continent, country, state] = location.split("/");
-      const coded = `${continent}/${country}/${stateCode(country!, state!)}`;
+      const coded = `${continent}/${country}/${findStateCode(country!, state!)}`;
       const inCountry = names
         .values()
         .filter((path) => path.startsWith(`${continent}/${country}/`));

@@ -171,36 +171,38 @@ export interface ImportedPop {
 export type Check = { readonly name: string; readonly probe: Readonly<object> } | string;
 
 /** A member with one record, whose data is written as in a zone file with complete names. */
-export function memberOf(type: string, data: string): Member {
+export function memberFromRecord(type: string, data: string): Member {
   if (type === "A") return { v4: data };
   if (type === "AAAA") return { v6: data };
   return type === "CNAME" ? { target: data } : { records: { [type]: [data] } };
 }
 
 /** A set that answers with all of these records. */
-export function setOf(type: string, data: readonly string[]): RecordSet {
+export function recordSetFromData(type: string, data: readonly string[]): RecordSet {
   const members = ["A", "AAAA", "CNAME"].includes(type)
-    ? [...new Set(data)].map((text) => memberOf(type, text))
+    ? [...new Set(data)].map((text) => memberFromRecord(type, text))
     : [{ records: { [type]: [...new Set(data)] } }];
   return { members, choice: "all" };
 }
 
 /** A route that treats all clients alike. */
-export const routeOf = (tiers: readonly Tier[]): Route => ({ rows: new Map([["default", tiers]]) });
+export const routeFromTiers = (tiers: readonly Tier[]): Route => ({
+  rows: new Map([["default", tiers]]),
+});
 
 /** Collects a tier and all tiers nested in it, each once. */
-export function tiersIn(tier: Tier, found = new Set<Tier>()): ReadonlySet<Tier> {
+export function collectTiers(tier: Tier, found = new Set<Tier>()): ReadonlySet<Tier> {
   if (found.has(tier)) return found;
   found.add(tier);
   if ("members" in tier) return found;
 
   const lists = "rows" in tier ? [...tier.rows.values()] : tier.branches.map(({ tiers }) => tiers);
-  for (const inner of lists.flat()) tiersIn(inner, found);
+  for (const inner of lists.flat()) collectTiers(inner, found);
   return found;
 }
 
-export const setsIn = (tier: Tier): readonly RecordSet[] =>
-  [...tiersIn(tier)].filter((inner) => "members" in inner);
+export const listRecordSets = (tier: Tier): readonly RecordSet[] =>
+  [...collectTiers(tier)].filter((inner) => "members" in inner);
 
 export const hasChecks = ({ members, checks = [] }: RecordSet): boolean =>
   members.some((member) => (member.checks ?? checks).length > 0);
@@ -209,7 +211,7 @@ export const hasChecks = ({ members, checks = [] }: RecordSet): boolean =>
  * Builds a tier whose branches share the clients: one weighted set if each branch is a single
  * record, else `Shares`.
  */
-export function weightedOf(branches: readonly Branch[], choice: Shares["choice"]): Tier {
+export function createWeightedTier(branches: readonly Branch[], choice: Shares["choice"]): Tier {
   const sets = branches.flatMap(({ tiers }) =>
     tiers.length === 1 && "members" in tiers[0]! ? tiers[0] : [],
   );

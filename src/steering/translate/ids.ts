@@ -17,7 +17,7 @@ export type PutRow = (section: keyof Sections, wanted: readonly string[], fields
 /** The ids of the rows written so far, by section and content. */
 const writtenIds = new WeakMap<Sections, Map<string, string>>();
 
-export function rowWriter(sections: Sections): PutRow {
+export function createRowWriter(sections: Sections): PutRow {
   const ids = writtenIds.get(sections) ?? new Map<string, string>();
   writtenIds.set(sections, ids);
 
@@ -27,7 +27,7 @@ export function rowWriter(sections: Sections): PutRow {
     const rows = sections[section];
     const id =
       ids.get(key) ??
-      freeId(wanted.find((candidate) => !rows.has(candidate)) ?? wanted.at(-1)!, rows);
+      chooseFreeId(wanted.find((candidate) => !rows.has(candidate)) ?? wanted.at(-1)!, rows);
 
     if (!ids.has(key)) rows.set(id, fields);
     ids.set(key, id);
@@ -36,7 +36,7 @@ export function rowWriter(sections: Sections): PutRow {
 }
 
 /** Returns the id of the POP that was written for a site without coordinates, if there is one. */
-export function writtenPop(sections: Sections, name: string): string | undefined {
+export function findWrittenPop(sections: Sections, name: string): string | undefined {
   return writtenIds.get(sections)?.get(JSON.stringify(["pops", [popName(name)], NOWHERE]));
 }
 
@@ -57,7 +57,7 @@ export const popName = (name: string): string =>
  * Turns `wanted` into a valid id (letters, digits, dot, hyphen, underscore), and adds a number if
  * it is taken.
  */
-export function freeId(wanted: string, taken: { has(id: string): boolean }): string {
+export function chooseFreeId(wanted: string, taken: { has(id: string): boolean }): string {
   const plain = wanted
     .replace(/[^A-Za-z0-9._-]+/g, "-")
     .replace(/^[._-]+|-+$/g, "")
@@ -71,7 +71,7 @@ export function freeId(wanted: string, taken: { has(id: string): boolean }): str
 }
 
 /** Removes the fields that are undefined or equal to their default. */
-export function without(defaults: Readonly<Record<string, unknown>>, fields: object): object {
+export function omitDefaults(defaults: Readonly<Record<string, unknown>>, fields: object): object {
   const isNeeded = ([key, value]: [string, unknown]): boolean =>
     value !== undefined && JSON.stringify(value) !== JSON.stringify(defaults[key]);
   return Object.fromEntries(Object.entries(fields).filter(isNeeded));

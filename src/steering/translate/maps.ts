@@ -5,10 +5,10 @@
  */
 import { continents } from "../../base/common/countries.ts";
 import { parsePrefix, printPrefix } from "../geo/prefix.ts";
-import { type Geography, type Route, setsIn, tiersIn } from "./form.ts";
-import { without } from "./ids.ts";
+import { collectTiers, type Geography, listRecordSets, type Route } from "./form.ts";
+import { omitDefaults } from "./ids.ts";
 import type { PolicyTarget } from "./policies.ts";
-import { isPlace, mapRows } from "./rows.ts";
+import { isPlace, mapRouteRows } from "./rows.ts";
 
 /** Maps distinguish IPv6 clients by this many bits. */
 export const V6_LENGTH_MAX = 64;
@@ -20,20 +20,20 @@ type Target = Omit<PolicyTarget, "map">;
 /** Returns the id of the map, and the route without the rows for networks that the map lacks. */
 export function writeMap(target: Target, geography: Geography, route: Route) {
   const locations = new Set(
-    [...tiersIn(route)].flatMap((tier) => ("rows" in tier ? [...tier.rows.keys()] : [])),
+    [...collectTiers(route)].flatMap((tier) => ("rows" in tier ? [...tier.rows.keys()] : [])),
   );
   const networks = selectRules(locations, "net", geography.networks, (text) =>
     normalizePrefix(target, text),
   );
   const asns = selectRules(locations, "asn", geography.asns, (asn) => asn);
-  const isNearest = setsIn(route).some((set) => set.isNearest);
+  const isNearest = listRecordSets(route).some((set) => set.isNearest);
   const locationSettings = chooseLocationSettings(
     geography,
     [...locations].filter(isPlace),
     isNearest,
   );
 
-  const fields = without(
+  const fields = omitDefaults(
     { networks: {}, asns: {} },
     {
       ...locationSettings,
@@ -53,7 +53,7 @@ export function writeMap(target: Target, geography: Geography, route: Route) {
     location === "default" ||
     isPlace(location) ||
     (location.startsWith("net/") ? networks : asns).has(location.slice(4));
-  const fitted = mapRows(route, (rows) => {
+  const fitted = mapRouteRows(route, (rows) => {
     const kept = new Map([...rows].filter(([location]) => exists(location)));
     // If unknown clients are placed on the island, it needs the row `default`, not that of its
     // continent.

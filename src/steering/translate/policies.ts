@@ -13,17 +13,17 @@
 import { ANSWERS_MAX } from "../../base/layout/limits.ts";
 import {
   hasChecks,
+  listRecordSets,
   type Member,
   type RecordSet,
   type Route,
-  routeOf,
+  routeFromTiers,
   type Shares,
   type SteeredName,
-  setsIn,
   type Tier,
 } from "./form.ts";
-import { type PutRow, without } from "./ids.ts";
-import { poolOf, scaled } from "./pools.ts";
+import { omitDefaults, type PutRow } from "./ids.ts";
+import { scaleWeights, writePool } from "./pools.ts";
 
 export interface PolicyTarget {
   readonly put: PutRow;
@@ -48,7 +48,12 @@ interface WriteContext extends PolicyTarget {
 /** Writes the policy of a name, and returns its id. */
 export function writePolicy(target: PolicyTarget, name: Steered): string {
   const { route, allDown, byResolver, negativeTtlSecs } = name;
-  const context = { ...target, name, canFail: setsIn(route).some(hasChecks), done: new Map() };
+  const context = {
+    ...target,
+    name,
+    canFail: listRecordSets(route).some(hasChecks),
+    done: new Map(),
+  };
 
   const client = byResolver ? "resolver" : undefined;
   const negativeTtl = negativeTtlSecs === undefined ? undefined : clampTtl(negativeTtlSecs);
@@ -107,7 +112,7 @@ function writeRoute(
     ...buildOptions(context, route, style, sets),
     ...nameOptions,
   };
-  return context.put("policies", ids, without(DEFAULTS, fields));
+  return context.put("policies", ids, omitDefaults(DEFAULTS, fields));
 }
 
 /**
@@ -301,11 +306,11 @@ function writeTier({ writing, route, style }: Outer, tier: Tier, hint: string): 
     if (answerCount > ANSWERS_MAX) {
       writing.differs(`answers have at most ${ANSWERS_MAX} of its ${answerCount} addresses`);
     }
-    return poolOf(writing.put, listWantedIds(writing, tier, hint), tier);
+    return writePool(writing.put, listWantedIds(writing, tier, hint), tier);
   }
 
   const ids = "policyId" in tier ? [tier.policyId!] : listWantedIds(writing, tier, innerHint);
-  const wrapperRoute = { ...routeOf([tier]), ids, isTogether: route.isTogether === true };
+  const wrapperRoute = { ...routeFromTiers([tier]), ids, isTogether: route.isTogether === true };
   return `policy:${writeRoute(writing, wrapperRoute, innerHint)}`;
 }
 
@@ -327,11 +332,17 @@ function writeShares(outer: Outer, shares: Shares, hint: string): Entry {
   for (const [i, branch] of branches.entries()) {
     const tiers = simplifyTiers(branch.tiers);
     const [branchHint] = listWantedIds(outer.writing, branch, `${baseId}-${i + 1}`);
-    const id = writeTier(outer, tiers.length === 1 ? tiers[0]! : routeOf(tiers), branchHint!);
+    const id = writeTier(
+      outer,
+      tiers.length === 1 ? tiers[0]! : routeFromTiers(tiers),
+      branchHint!,
+    );
     weights.set(id, (weights.get(id) ?? 0) + (areAllZero ? 1 : branch.weight));
   }
 
   const ids = [...weights.keys()];
   if (ids.length === 1) return ids[0]!;
-  return Object.fromEntries(scaled([...weights.values()]).map((weight, i) => [ids[i]!, weight]));
+  return Object.fromEntries(
+    scaleWeights([...weights.values()]).map((weight, i) => [ids[i]!, weight]),
+  );
 }

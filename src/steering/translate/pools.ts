@@ -5,14 +5,14 @@
  */
 import { WEIGHT_MAX } from "../../base/layout/limits.ts";
 import type { Check, ImportedPop, Member, RecordSet } from "./form.ts";
-import { freeId, NOWHERE, type PutRow, popName, without } from "./ids.ts";
+import { chooseFreeId, NOWHERE, omitDefaults, type PutRow, popName } from "./ids.ts";
 
 /** Returns the id of the pool. `wanted` has the preferred ids. */
-export function poolOf(put: PutRow, wanted: readonly string[], set: RecordSet): string {
+export function writePool(put: PutRow, wanted: readonly string[], set: RecordSet): string {
   const { members, minUpRatio } = set;
   const probes = members.map(({ checks = set.checks ?? [] }) => writeProbes(put, checks));
   const haveSameProbes = new Set(probes.map(String)).size === 1;
-  const weights = scaled(members.map(({ weight = 1 }) => weight));
+  const weights = scaleWeights(members.map(({ weight = 1 }) => weight));
   const haveSameWeight = new Set(weights).size === 1;
 
   const endpoints = new Map<string, object>();
@@ -39,7 +39,7 @@ export function poolOf(put: PutRow, wanted: readonly string[], set: RecordSet): 
       probesUpMin: probes[i]!.length,
       probeAddress: defaultProbeAddress,
     };
-    endpoints.set(chooseEndpointId(member, i, endpoints), without(defaults, fields));
+    endpoints.set(chooseEndpointId(member, i, endpoints), omitDefaults(defaults, fields));
   }
 
   const fields = {
@@ -47,7 +47,7 @@ export function poolOf(put: PutRow, wanted: readonly string[], set: RecordSet): 
     minUpRatio,
     endpoints: Object.fromEntries(endpoints),
   };
-  return put("pools", wanted, without({ probes: [] }, fields));
+  return put("pools", wanted, omitDefaults({ probes: [] }, fields));
 }
 
 const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
@@ -59,13 +59,16 @@ function chooseEndpointId(
 ): string {
   const { id, v4, v6, host, target } = member;
   if (id !== undefined && ID.test(id) && !taken.has(id)) return id;
-  return freeId(id ?? v4 ?? v6 ?? (host ?? target)?.replace(/\.$/, "") ?? `${index + 1}`, taken);
+  return chooseFreeId(
+    id ?? v4 ?? v6 ?? (host ?? target)?.replace(/\.$/, "") ?? `${index + 1}`,
+    taken,
+  );
 }
 
 /**
  * Converts weights to whole numbers up to WEIGHT_MAX, keeping their proportions as far as possible.
  */
-export function scaled(weights: readonly number[]): readonly number[] {
+export function scaleWeights(weights: readonly number[]): readonly number[] {
   const heaviest = weights.reduce((most, weight) => Math.max(most, weight), 0);
   if (heaviest <= WEIGHT_MAX && weights.every(Number.isInteger)) return weights;
   const ratio = WEIGHT_MAX / heaviest;
@@ -73,15 +76,17 @@ export function scaled(weights: readonly number[]): readonly number[] {
 }
 
 function writePop(put: PutRow, { name, ...place }: ImportedPop = { name: "anywhere" }): string {
-  return put("pops", [popName(name)], { ...NOWHERE, ...without({ bias: 0 }, place) });
+  return put("pops", [popName(name)], { ...NOWHERE, ...omitDefaults({ bias: 0 }, place) });
 }
 
 function writeProbes(put: PutRow, checks: readonly Check[]): readonly string[] {
   const writeProbe = (check: Check): string => {
     if (typeof check === "string") return check;
     const { host = "" } = check.probe as { readonly host?: string };
-    const wanted = [check.name, `${check.name}-${host}`].map((name) => freeId(name, new Set()));
-    return put("probes", wanted, plainProbe(check.probe));
+    const wanted = [check.name, `${check.name}-${host}`].map((name) =>
+      chooseFreeId(name, new Set()),
+    );
+    return put("probes", wanted, omitProbeDefaults(check.probe));
   };
   return [...new Set(checks.map(writeProbe))];
 }
@@ -105,8 +110,8 @@ const PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
  * Removes the keys that have their default from a row of `probes`. The kinds with verdicts from
  * outside have other defaults, and are left unchanged.
  */
-export function plainProbe(probe: object): object {
+export function omitProbeDefaults(probe: object): object {
   const { kind } = probe as { readonly kind: string };
   if (["file", "push", "command"].includes(kind)) return probe;
-  return without({ ...PROBE_DEFAULTS, port: PORTS[kind] }, probe);
+  return omitDefaults({ ...PROBE_DEFAULTS, port: PORTS[kind] }, probe);
 }

@@ -3,13 +3,13 @@
  * Transforms the rows of an imported route (form.ts). `withoutInherited` drops those that equal the
  * row of the surrounding location, so an importer may simply give a row for every place.
  */
-import { ancestors } from "../geo/location.ts";
+import { listPathAncestors } from "../geo/location.ts";
 import type { Route, Tier } from "./form.ts";
 
 type Rows = Route["rows"];
 
 /** Applies `change` to the rows of a route, and to those of all routes nested in it. */
-export function mapRows(route: Route, change: (rows: Rows) => Rows): Route {
+export function mapRouteRows(route: Route, change: (rows: Rows) => Rows): Route {
   const results = new Map<Tier, Tier>();
   const mapTier = (tier: Tier): Tier => {
     if ("members" in tier) return tier;
@@ -46,7 +46,7 @@ export function withoutInherited(rows: Rows): Rows {
     // A network may be in any place or in another network, so its row is dropped only if all rows
     // are equal.
     if (!isPlace(location)) return location === "default" || !areAllEqual;
-    const parent = ancestors(location).find((path) => path !== location && rows.has(path));
+    const parent = listPathAncestors(location).find((path) => path !== location && rows.has(path));
     return (
       contents.get(location) !== (parent === undefined ? defaultContent : contents.get(parent))
     );

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Client, credentials, Metadata, status } from "@grpc/grpc-js";
 import { parse, stringify } from "yaml";
-import { protoFile } from "../../../src/app/api/grpc/proto.ts";
+import { buildProtoFile } from "../../../src/app/api/grpc/proto.ts";
 import type { RouteRow } from "../../../src/runtime/http/route.ts";
 import { createGuarded, type Guarded, writeFile } from "../../support/cluster/guarded.ts";
 import { until, zoneText } from "../../support/daemon.ts";
@@ -97,7 +97,7 @@ async function sweepGrpc({ servers, tokens }: Guarded): Promise<void> {
         );
       });
 
-    for (const { name, row } of protoFile().methods) {
+    for (const { name, row } of buildProtoFile().methods) {
       // An empty message names no zone, so only the role and the kind of route count.
       const route = { role: row.role, path: row.path.replace("/zones/:", "/zones/") };
       for (const caller of callers) {

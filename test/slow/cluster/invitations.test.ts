@@ -6,7 +6,7 @@ import { userInfo } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { askVoter } from "../../../src/cluster/identity/caller.ts";
-import { makeKey, publicKeyOf } from "../../../src/cluster/identity/certificates.ts";
+import { derivePublicKey, makeKey } from "../../../src/cluster/identity/certificates.ts";
 import { decodeRow, INVITATIONS_SCOPE } from "../../../src/state/store/member-rows.ts";
 import { openStoreReader } from "../../../src/state/store/reader.ts";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
@@ -27,7 +27,7 @@ test("invitations are listed, revoked singly and used once, and the audit log na
     untilPasses(`the audit log has ${operation}`, async () =>
       assert.deepEqual(await readAudit(operation), wanted),
     );
-  const askToJoin = (name: string, token: string, key = publicKeyOf(makeKey())) => {
+  const askToJoin = (name: string, token: string, key = derivePublicKey(makeKey())) => {
     const port = Number(voter.address.split(":")[1]);
     const to = { host: "127.0.0.1", port, ca: voter.read("state/identity/ca.pem") };
     const secret = token.split(".")[2]!;
@@ -42,7 +42,7 @@ test("invitations are listed, revoked singly and used once, and the audit log na
 
     for (const name of ["other", "edge"])
       await assert.rejects(askToJoin(name, token), /for one server, and edge has used it/);
-    const publicKey = publicKeyOf(edge.read("state/identity/server.key"));
+    const publicKey = derivePublicKey(edge.read("state/identity/server.key"));
     await assert.rejects(askToJoin("edge", token, publicKey), /edge has used it/);
     assert.doesNotMatch(await voter.run("invite --list"), new RegExp(id));
 

@@ -9,7 +9,11 @@ import { suite, type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, createServer as createTlsServer } from "node:tls";
 import { askVoter } from "../../../src/cluster/identity/caller.ts";
-import { issue, makeKey, publicKeyOf } from "../../../src/cluster/identity/certificates.ts";
+import {
+  derivePublicKey,
+  issueServerCertificate,
+  makeKey,
+} from "../../../src/cluster/identity/certificates.ts";
 import { encodeFrame, receiveFrames } from "../../../src/runtime/net/frames.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses, zoneText } from "../../support/daemon.ts";
@@ -262,10 +266,10 @@ suite("setting up", { concurrency: 3 }, () => {
     for (const each of [three, edge])
       await until(`${each.name} is refused`, async () => (await follow(each)) === null);
     const key = makeKey();
-    const cert = await issue(authorityOf(three), {
+    const cert = await issueServerCertificate(authorityOf(three), {
       name: "ns2",
       role: "voter",
-      key: publicKeyOf(key),
+      key: derivePublicKey(key),
     });
     assert.equal(await greet(one, { ca, cert, key }, { kind: "hello", name: "ns2" }), "stranger");
     const impostor = await passOn(t, one, { ca, cert, key });
@@ -312,9 +316,13 @@ suite("setting up", { concurrency: 3 }, () => {
       const member = {
         name: each.name,
         role: each === edge ? "follower" : "voter",
-        key: publicKeyOf(identity(each, "server.key")),
+        key: derivePublicKey(identity(each, "server.key")),
       };
-      const expired = await issue(authorityOf(one), member, Date.now() - 400 * DAY_MS);
+      const expired = await issueServerCertificate(
+        authorityOf(one),
+        member,
+        Date.now() - 400 * DAY_MS,
+      );
       writeFileSync(join(each.state, "identity/server.pem"), expired);
     }
     for (const each of all) each.serve();

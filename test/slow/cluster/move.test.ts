@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { askCluster } from "../../../src/cluster/client.ts";
-import { serverIn } from "../../../src/runtime/threads/claim.ts";
+import { findServerPid } from "../../../src/runtime/threads/claim.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses } from "../../support/daemon.ts";
 import { longTest } from "../../support/long.ts";
@@ -126,14 +126,14 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
 
   await t.test("join waits for a server that stalls at its start", async () => {
     const joined = two.call(await makeJoinLine(one, "voter", two));
-    const pid = await until("it starts", () => serverIn(two.state));
+    const pid = await until("it starts", () => findServerPid(two.state));
     process.kill(pid, "SIGSTOP");
     await pause(STALL_MS);
     process.kill(pid, "SIGCONT");
 
     const { code, err } = await joined;
     assert.equal(code, 0, err);
-    assert.equal(serverIn(two.state), pid);
+    assert.equal(findServerPid(two.state), pid);
   });
 
   await t.test("one of two voters moves, although there is no majority without it", async () => {

@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { nextConfigOf } from "../../../src/features/cluster/control/changed-zones.ts";
+import { loadNextConfig } from "../../../src/features/cluster/control/changed-zones.ts";
 import { readNextConfig } from "../../../src/reconciler/compile/revision-files.ts";
-import { namesAt } from "../../../src/steering/resource/steered-names.ts";
+import { findSteeredRows } from "../../../src/steering/resource/steered-names.ts";
 
 function jobOf(count: number) {
   const rows = (row: (i: number) => string) => Array.from({ length: count }, (_, i) => row(i));
@@ -35,12 +35,15 @@ test("a large configuration is read in a thread, with the same result", async (t
   };
   const entries = { compiler: new URL("../../../workers/compiler.ts", import.meta.url) };
   const [small, large] = [jobOf(2), jobOf(3000)];
-  assert.equal((await nextConfigOf(threadless, small)).next.paths.size, 3);
-  await assert.rejects(nextConfigOf(threadless, large), /compiler/);
-  const { next } = await nextConfigOf({ ...threadless, entries }, large);
+  assert.equal((await loadNextConfig(threadless, small)).next.paths.size, 3);
+  await assert.rejects(loadNextConfig(threadless, large), /compiler/);
+  const { next } = await loadNextConfig({ ...threadless, entries }, large);
   const { next: here } = await readNextConfig({ ...large, stateFolder });
   assert.deepEqual([next.state, next.paths], [here.state, here.paths]);
   assert.equal(JSON.stringify(next.raw), JSON.stringify(here.raw));
   assert.equal(next.paths.get("z2999.example."), "z2999.zone");
-  assert.equal(namesAt(next.state.zones[0].steered, "name2999.a.example.")[0].policy, "www");
+  assert.equal(
+    findSteeredRows(next.state.zones[0].steered, "name2999.a.example.")[0].policy,
+    "www",
+  );
 });

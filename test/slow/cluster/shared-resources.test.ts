@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { LATE_MS } from "../../../src/cluster/publish/progress-board.ts";
-import { conditionOf } from "../../../src/state/revision/progress.ts";
+import { assessClusterCondition } from "../../../src/state/revision/progress.ts";
 import { memberId } from "../../../src/state/store/catalog-rows.ts";
 import { type Etcd, skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, untilFollowing } from "../../support/cluster/follow.ts";
@@ -48,7 +48,9 @@ async function start(t: TestContext, etcd: Etcd | null) {
       cluster.until("ns2", (fleet) => {
         const stores = [...fleet.members, ...(fleet.subscribers ?? [])].map(({ store }) => store);
         const count = new Set(stores.map((one) => JSON.stringify(one))).size;
-        return stores.length === ALL.length && count === 1 && conditionOf(fleet) === "sound";
+        return (
+          stores.length === ALL.length && count === 1 && assessClusterCondition(fleet) === "sound"
+        );
       }),
   };
 }

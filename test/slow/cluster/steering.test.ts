@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseDocument, stringify } from "yaml";
-import { loadedNumbers, SHARED_LOADED } from "../../../src/state/revision/revision.ts";
+import { parseStampNumbers, SHARED_LOADED } from "../../../src/state/revision/revision.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
@@ -193,7 +193,7 @@ test("a rollback past an export is previewed, reaches a follower, and can go to 
     ask({ host: "127.0.0.1", port: cluster.port(name) }, "www.shop.example.");
   const isStamped = (name: string): boolean =>
     "restores" in
-    loadedNumbers(readFileSync(join(stateFolder(cluster, name), SHARED_LOADED), "utf8"));
+    parseStampNumbers(readFileSync(join(stateFolder(cluster, name), SHARED_LOADED), "utf8"));
   /** The files then have another endpoint for IPv6, and lack the zone. */
   const exportAndEdit = async (folder: string): Promise<void> => {
     await run(`export ${folder}`);

@@ -11,7 +11,7 @@ import { stringify } from "yaml";
 import { readRegular } from "../../../src/base/system/file.ts";
 import { createEtcdClient } from "../../../src/cluster/etcd/client.ts";
 import { askVoter } from "../../../src/cluster/identity/caller.ts";
-import { makeKey, publicKeyOf } from "../../../src/cluster/identity/certificates.ts";
+import { derivePublicKey, makeKey } from "../../../src/cluster/identity/certificates.ts";
 import { composeQuery } from "../../../src/dns/protocol/compose.ts";
 import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../../src/dns/protocol/names.ts";
@@ -243,7 +243,7 @@ test("a stolen follower and voter with issued certificates are locked out", { sk
       const joinWithNewKey = () => {
         const to = { host: "127.0.0.1", port: Number(ns1.address.split(":")[1]) };
         const secret = invitation.split(".")[2]!;
-        const question = { name: "edge17", key: publicKeyOf(makeKey()), secret, address: "" };
+        const question = { name: "edge17", key: derivePublicKey(makeKey()), secret, address: "" };
         return askVoter(
           { ...to, ca: edge.read("state/identity/ca.pem") },
           { kind: "join", ...question },

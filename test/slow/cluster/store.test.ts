@@ -11,7 +11,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import type { SavedCluster } from "../../../src/state/revision/changes.ts";
-import { conditionOf } from "../../../src/state/revision/progress.ts";
+import { assessClusterCondition } from "../../../src/state/revision/progress.ts";
 import { compactedUpTo, useClusterStore } from "../../support/cluster/store.ts";
 import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, httpRequest, until, zoneText } from "../../support/daemon.ts";
@@ -59,7 +59,7 @@ async function prepare(t: TestContext) {
     async allServe(): Promise<void> {
       await cluster.until("ns1", (fleet) => {
         const stores = new Set(fleet.members.map(({ store }) => JSON.stringify(store)));
-        return isWhole(fleet) && stores.size === 1 && conditionOf(fleet) === "sound";
+        return isWhole(fleet) && stores.size === 1 && assessClusterCondition(fleet) === "sound";
       });
       for (const name of NAMES) {
         const server = { host: "127.0.0.1", port: cluster.port(name) };

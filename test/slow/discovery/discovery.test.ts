@@ -8,7 +8,10 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
 import type { SourceStatus } from "../../../src/features/discovery/schemas.ts";
-import { findSteering, statesOf } from "../../../src/reconciler/service-host/saved-steering.ts";
+import {
+  findSteering,
+  listCandidateStates,
+} from "../../../src/reconciler/service-host/saved-steering.ts";
 import { createMemory } from "../../../src/runtime/dataplane/memory.ts";
 import { createPublisher } from "../../../src/runtime/dataplane/publisher.ts";
 import { readTableFile } from "../../../src/runtime/dataplane/saved/read-table.ts";
@@ -69,7 +72,7 @@ function isSteeringKnown({ path, configFile }: Site): boolean {
     memory,
     readTableFile(memory, path("state/table.azimuth"), Date.now() / 1000).header!,
   );
-  const states = statesOf(stateOf(), path("state"), configFile);
+  const states = listCandidateStates(stateOf(), path("state"), configFile);
   return findSteering(createPublisher(memory).image, states) !== null;
 }
 

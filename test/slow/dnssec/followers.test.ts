@@ -7,7 +7,7 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } fr
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { conditionOf } from "../../../src/state/revision/progress.ts";
+import { assessClusterCondition } from "../../../src/state/revision/progress.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
@@ -131,7 +131,9 @@ test("followers, a relay and a server without the secret serve a signed zone", a
     cluster.until("signer1", (fleet) => {
       const servers = [...fleet.members, ...(fleet.subscribers ?? [])];
       const digests = new Set(servers.map(({ report }) => report?.digest?.zones));
-      return conditionOf(fleet) === "sound" && servers.length === 5 && digests.size === 1;
+      return (
+        assessClusterCondition(fleet) === "sound" && servers.length === 5 && digests.size === 1
+      );
     });
 
   await t.test("a new follower is ready when it has the signatures", async () => {
@@ -457,7 +459,7 @@ test("a zone that gets no keys fails `apply`, and a follower serves it as its si
     return found.length > 0 && found;
   });
   assert.equal(validate(await world.ask("edge", "www", "A"), keys), null);
-  await cluster.until("signer", (fleet) => conditionOf(fleet) === "sound");
+  await cluster.until("signer", (fleet) => assessClusterCondition(fleet) === "sound");
 });
 
 longTest(

@@ -8,11 +8,11 @@ import { Type } from "../../../src/dns/protocol/iana.ts";
 import { rdatasFromText } from "../../../src/dns/protocol/rdata-text.ts";
 import { serialAdd, serialNewer } from "../../../src/dns/zone/serial.ts";
 import {
+  chooseSerialOffset,
   type Destination,
-  offsetAbove,
   planImport,
 } from "../../../src/features/dnssec/import/plan.ts";
-import { plannedRollover } from "../../../src/serving/sign/key-rollovers.ts";
+import { planNextRollover } from "../../../src/serving/sign/key-rollovers.ts";
 import { DEFAULT_SIGNING } from "../../../src/steering/resource/signing.ts";
 import { createSite, zoneText } from "../../support/daemon.ts";
 import { findDaemon } from "../../support/peers/peers.ts";
@@ -69,7 +69,7 @@ async function rolesOf(
 ) {
   const plan = await planImport({ records, privateKeys }, to);
   if (typeof plan === "string") assert.fail(plan);
-  assert.equal(plannedRollover(plan.state), null);
+  assert.equal(planNextRollover(plan.state), null);
   assert.equal(plan.state.keys.filter(({ isPublished }) => isPublished).length, keys.length);
   return keys.map((name) => {
     const key = plan.state.keys.find(({ tag }) => tag === Number(name.slice(-5)))!;
@@ -148,8 +148,8 @@ test("the serial exceeds that of the former signer, whatever the source's serial
   for (const former of serials) {
     for (const source of serials) {
       const isAbove = (offset: number) => serialNewer(serialAdd(source, offset), former);
-      assert.ok(isAbove(offsetAbove(former, source)!), `${former} ${source}`);
-      const guess = offsetAbove(former, null);
+      assert.ok(isAbove(chooseSerialOffset(former, source)!), `${former} ${source}`);
+      const guess = chooseSerialOffset(former, null);
       if (guess !== null && source <= 2_026_122_601)
         assert.ok(isAbove(guess), `${former} ${source}`);
     }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { fault } from "../../../src/base/common/faults.ts";
 import type { OfferPage, ZonesQuestion } from "../../../src/cluster/signed/messages.ts";
-import { policyVersion } from "../../../src/serving/sign/variants.ts";
+import { computePolicyVersion } from "../../../src/serving/sign/variants.ts";
 import { zoneText } from "../../support/daemon.ts";
 import {
   APEX,
@@ -71,7 +71,9 @@ test("new steering waits for its signatures, and comes with them if the version 
   edge.connect(signer.answer);
   await same();
   assert.equal(edge.loop.last.publications, publications + 1);
-  assert.deepEqual(signing.factsOf(APEX)!.versions["web"], [policyVersion(core.desired, "web")]);
+  assert.deepEqual(signing.factsOf(APEX)!.versions["web"], [
+    computePolicyVersion(core.desired, "web"),
+  ]);
 });
 
 test("steering whose signatures do not come is refused with the reason, until they do", async (t) => {

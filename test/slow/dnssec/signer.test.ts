@@ -13,7 +13,7 @@ import { createCompilers } from "../../../src/reconciler/compile/compilers.ts";
 import { generateKey } from "../../../src/runtime/keys/key-pair.ts";
 import { createSigner } from "../../../src/runtime/keys/signer.ts";
 import { FLAGS_KSK, FLAGS_ZSK } from "../../../src/serving/sign/key-records.ts";
-import { nextRenewal } from "../../../src/serving/sign/windows.ts";
+import { computeNextRenewal } from "../../../src/serving/sign/windows.ts";
 import {
   ALL_KINDS,
   APEX,
@@ -124,7 +124,7 @@ for (const denial of ["nsec", "nsec3"] as const) {
     const first = await inPool(table, { source });
     assert.equal(first.signing!.source, source);
     assert.equal(first.shards.verified, true);
-    const nowSecs = nextRenewal(spec, name(APEX), source.ownerCount, NOW);
+    const nowSecs = computeNextRenewal(spec, name(APEX), source.ownerCount, NOW);
     const renewed = await inPool(table, { nowSecs });
     assert.ok(Math.abs(renewed.signing!.made! / first.signing!.made! - 0.5) < 0.05);
     assert.ok(writtenShards(renewed) <= writtenShards(first) / 2 + 1);

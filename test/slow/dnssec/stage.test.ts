@@ -7,9 +7,9 @@ import { fault } from "../../../src/base/common/faults.ts";
 import { mixHash } from "../../../src/base/common/hash.ts";
 import { runSignJob } from "../../../src/reconciler/compile/sign-job.ts";
 import { isBusy } from "../../../src/reconciler/core/publication.ts";
-import { signedTable } from "../../../src/reconciler/jobs/table-zones.ts";
-import { policyVersion } from "../../../src/serving/sign/variants.ts";
-import { served } from "../../../src/steering/planning/state.ts";
+import { createSignedTable } from "../../../src/reconciler/jobs/table-zones.ts";
+import { computePolicyVersion } from "../../../src/serving/sign/variants.ts";
+import { servingConfiguration } from "../../../src/steering/planning/state.ts";
 import { createFolder } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
 import {
@@ -51,13 +51,13 @@ test("a job that ends after the steering has changed is not served as it is", as
   const { server, core, signing } = await startSigner(t);
   const states = [core.desired];
   await server.configure(configText(3));
-  const inForce = signedTable(() => server.loop.publisher.image).zoneOf(APEX);
+  const inForce = createSignedTable(() => server.loop.publisher.image).zoneOf(APEX);
   const built = runSignJob({ ...signOrder(KEY), inForce, source: null, states }).value;
   const seen = new Set<string>();
   signing.onServed(() => seen.add(`${signing.factsOf(APEX)!.versions["web"]}`));
   server.loop.feed({ kind: "zone-signed", now: performance.now(), apex: APEX, built, fault: null });
   await server.change(server.order);
-  assert.deepEqual([...seen], [policyVersion(core.desired, "web")]);
+  assert.deepEqual([...seen], [computePolicyVersion(core.desired, "web")]);
 });
 
 test("a version that cannot be signed does not block new steering for the zone in force", async (t) => {
@@ -69,7 +69,9 @@ test("a version that cannot be signed does not block new steering for the zone i
   await server.configure(configText(3));
   await server.idle();
   assert.deepEqual([refusals, core.refusal, core.serving], [[], [], null]);
-  assert.deepEqual(signing.factsOf(APEX)!.versions["web"], [policyVersion(core.desired, "web")]);
+  assert.deepEqual(signing.factsOf(APEX)!.versions["web"], [
+    computePolicyVersion(core.desired, "web"),
+  ]);
   assert.equal(signing.faultOf(APEX)?.key, "DNSSEC_SOURCE_SIGNED");
 });
 
@@ -128,7 +130,7 @@ test("changes at random moments never serve steering without its signatures, and
   let seed = Number(process.env["SEED"] ?? 1);
   const below = (n: number): number => mixHash(seed++) % n;
   let [serial, days, uncovered] = [1, 0, 0];
-  const inForce = (): string => policyVersion(served(core).desired, "web");
+  const inForce = (): string => computePolicyVersion(servingConfiguration(core).desired, "web");
   signing.onServed(() => {
     if (!signing.factsOf(APEX)!.versions["web"]!.includes(inForce())) uncovered += 1;
   });
@@ -160,7 +162,7 @@ test("changes at random moments never serve steering without its signatures, and
   const { source, facts } = server.header()!.signing!;
   assert.deepEqual(
     [uncovered, source.serial, facts.versions["web"], core.refusal, loop.signing.faultOf(APEX)],
-    [0, serial, [policyVersion(core.desired, "web")], [], null],
+    [0, serial, [computePolicyVersion(core.desired, "web")], [], null],
   );
   assert.ok(facts.windows[0]!.expiration > START + (days + 10) * DAY);
 });

@@ -7,7 +7,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { serverIn, untilReleased } from "../../../src/runtime/threads/claim.ts";
+import { findServerPid, untilReleased } from "../../../src/runtime/threads/claim.ts";
 import { createSite, PATIENCE_MS, runAzimuth, zoneText } from "../../support/daemon.ts";
 import { xdpReason } from "../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../support/native.ts";
@@ -28,7 +28,7 @@ function createMachine(t: TestContext, net: Net, side: Side = net.server) {
   const site = createSite(t, {});
   rmSync(site.configFile);
   site.atEnd(async () => {
-    const pid = serverIn(site.path("state"));
+    const pid = findServerPid(site.path("state"));
     if (pid !== null) process.kill(pid);
     await untilReleased(site.path("state"), PATIENCE_MS);
   });
@@ -103,9 +103,9 @@ test("init --xdp stops at the firewall, and reports what XDP answers", { skip },
   );
 
   shell("nft flush ruleset");
-  const pid = serverIn(site.path("state"));
+  const pid = findServerPid(site.path("state"));
   assert.match(await client.askWhile(net.server.v4, run("xdp on")), /XDP answers queries/);
-  assert.equal(serverIn(site.path("state")), pid, "there was nothing to change");
+  assert.equal(findServerPid(site.path("state")), pid, "there was nothing to change");
 
   await run("xdp off");
   assert.equal(readXdp(), undefined);

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { exportFiles, exportWhenMerged } from "../../../src/features/export/export.ts";
-import { serverIn } from "../../../src/runtime/threads/claim.ts";
+import { findServerPid } from "../../../src/runtime/threads/claim.ts";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
 
@@ -22,7 +22,7 @@ async function freeze(t: TestContext) {
   );
   await one.run("reload");
   await one.run("record set example.org a A 192.0.2.2");
-  const pid = serverIn(one.state)!;
+  const pid = findServerPid(one.state)!;
   process.kill(pid, "SIGSTOP");
   writeFileSync(path("zone"), zoneText(2, "a A 192.0.2.1", "b A 192.0.2.9"));
   return {

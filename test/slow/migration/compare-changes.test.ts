@@ -10,7 +10,7 @@ import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import type { CompareReport } from "../../../src/features/compare/compare.ts";
 import { readFolded } from "../../../src/reconciler/compile/folded-file.ts";
-import { cut, printPrefix, v4Octets } from "../../../src/steering/geo/prefix.ts";
+import { printPrefix, truncateToPrefix, v4Octets } from "../../../src/steering/geo/prefix.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { rounds, skipUnlessLong } from "../../support/long.ts";
@@ -74,7 +74,7 @@ type Base = keyof typeof BEFORE;
 /** Between 11.0.0.0 and 99.255.255.255, where no network is private. */
 function drawNetwork(length: number): string {
   const address = 11 * 2 ** 24 + (nextRandom(prng) % (89 * 2 ** 24));
-  return printPrefix(cut({ family: 4, octets: v4Octets(address) }, length));
+  return printPrefix(truncateToPrefix({ family: 4, octets: v4Octets(address) }, length));
 }
 
 function moveCountry(): Partial<OldSteering> {

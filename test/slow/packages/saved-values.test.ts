@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { savedRules } from "../../../src/reconciler/service-host/saved-steering.ts";
+import { readSavedSteeringRules } from "../../../src/reconciler/service-host/saved-steering.ts";
 import { createSite, type Site, startProcess, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import {
@@ -67,7 +67,7 @@ function imitateNewerNode(site: Site, end?: number): void {
 test("files of a newer Node.js are read, and unreadable ones are reported", async (t) => {
   const { site } = await prepareSite(t);
   imitateNewerNode(site);
-  assert.equal(savedRules(site.path("state")).length, 1);
+  assert.equal(readSavedSteeringRules(site.path("state")).length, 1);
   assert.equal(await untilEditIsServed(site, (await startProcess(site)).v4, 3), "192.0.2.1");
   await stop(site);
 
@@ -93,6 +93,9 @@ test("release 0.5.0 and this one each serve the configuration that the other has
   await stop(site);
 
   breakConfiguration(site);
-  assert.equal(savedRules(site.path("state"))[0]!.pools[0]!.endpoints[0]!.v4, "192.0.2.2");
+  assert.equal(
+    readSavedSteeringRules(site.path("state"))[0]!.pools[0]!.endpoints[0]!.v4,
+    "192.0.2.2",
+  );
   assert.equal(await untilEditIsServed(site, (await startProcess(site)).v4, 4), "192.0.2.2");
 });

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { getOrCompute } from "../../../src/base/common/remembered.ts";
 import { composeQuery } from "../../../src/dns/protocol/compose.ts";
 import { type Compiled, compileLoaded } from "../../../src/reconciler/offline/compiled.ts";
-import { kernelOver } from "../../../src/reconciler/service-host/explainer.ts";
+import { createIsolatedKernel } from "../../../src/reconciler/service-host/explainer.ts";
 import { explain } from "../../../src/serving/answer/explain.ts";
 import { currentRoot } from "../../../src/serving/table/publish.ts";
 import { loadConfigText } from "../../../src/state/config/load.ts";
@@ -94,7 +94,7 @@ function listReplies(options: object, scene?: Scene): string {
   scene?.(compiled);
   compiled.feed({ kind: "tick", now: 12_000 });
 
-  const kernel = kernelOver(compiled.memory, 1232);
+  const kernel = createIsolatedKernel(compiled.memory, 1232);
   kernel.root = currentRoot(compiled.memory.control);
   return Array.from({ length: 128 }, (_, i) => {
     const query = composeQuery({

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { icmpObstacle } from "../../../src/runtime/dataplane/icmp.ts";
+import { findIcmpObstacle } from "../../../src/runtime/dataplane/icmp.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { runVerb } from "../../support/verbs.ts";
@@ -117,7 +117,7 @@ test("probes of several kinds steer together, and an observing probe does not st
   assert.ok(saved.length > 0 && ![...shown, ...saved].some((one) => /secret-(one|two)/.test(one)));
 });
 
-const skip = icmpObstacle() ?? false;
+const skip = findIcmpObstacle() ?? false;
 
 test("the round trip of a ping counts as latency, unless the probe only observes", {
   skip,

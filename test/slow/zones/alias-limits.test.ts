@@ -9,7 +9,7 @@ import { composeMessage } from "../../../src/dns/protocol/compose.ts";
 import { Type } from "../../../src/dns/protocol/iana.ts";
 import { nameToText } from "../../../src/dns/protocol/names.ts";
 import { compileZone } from "../../../src/reconciler/compile/zone.ts";
-import { refusePlans } from "../../../src/reconciler/core/publication.ts";
+import { findPlanLimitFault } from "../../../src/reconciler/core/publication.ts";
 import type { ControlCore } from "../../../src/reconciler/core/state.ts";
 import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
 import { addAliases } from "../../../src/serving/alias/policies.ts";
@@ -39,7 +39,7 @@ test("more ALIAS records than shares can number do not disable all steering", ()
   const added = addAliases(state, new Map([[id, steered], ...many]), () => 1);
   assert.equal(added.resolved.get(id)!.state, "failed");
   const maps = new Map(added.state.maps.map((map) => [map.id, { regions: [] }]));
-  assert.equal(refusePlans({ desired: added.state, maps } as unknown as ControlCore), null);
+  assert.equal(findPlanLimitFault({ desired: added.state, maps } as unknown as ControlCore), null);
 });
 
 const different = (count: number, record = "ALIAS ns1"): string[] =>

@@ -2,7 +2,7 @@
 /** What editors of records use: the sorted search, the version of a zone, and conditions on single sets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { whileWanted } from "../../../src/features/zones/records/search-routes.ts";
+import { runWhileConnected } from "../../../src/features/zones/records/search-routes.ts";
 import { createSite, runAzimuth, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 
@@ -25,7 +25,7 @@ test("a search ends when its client has gone", () => {
   const endless = (function* () {
     for (; steps < 100; steps += 1) yield;
   })();
-  assert.equal([...whileWanted(endless, { isGone: () => steps === 3 })].length, 4);
+  assert.equal([...runWhileConnected(endless, { isGone: () => steps === 3 })].length, 4);
 });
 
 test("the API offers record search and conditional changes for editors", async (t) => {

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { serverIn } from "../../../src/runtime/threads/claim.ts";
+import { findServerPid } from "../../../src/runtime/threads/claim.ts";
 import { launcherEnv, until } from "../daemon.ts";
 import { ask } from "../daemon-client.ts";
 import { freePort } from "../ports.ts";
@@ -36,9 +36,9 @@ export async function createNewcomer(t: TestContext, name: string, enter: readon
       );
     });
   const kill = async (): Promise<void> => {
-    const pid = serverIn(state);
+    const pid = findServerPid(state);
     if (pid !== null) process.kill(pid, "SIGKILL");
-    await until(`${name} has ended`, () => serverIn(state) === null);
+    await until(`${name} has ended`, () => findServerPid(state) === null);
   };
   t.after(async () => {
     await kill();

@@ -4,7 +4,7 @@
  * Every one holds for the core, and some of its wrong variants break none but one of these.
  */
 import assert from "node:assert/strict";
-import { lastIndex, membersOf } from "../../../src/state/raft/log.ts";
+import { currentMembersOf, lastIndex } from "../../../src/state/raft/log.ts";
 import type { Raft } from "../../../src/state/raft/state.ts";
 import type { Entry, HardState, Message, Ready } from "../../../src/state/raft/types.ts";
 import type { RaftCore } from "./raft-world.ts";
@@ -186,7 +186,7 @@ export const scenarios: Readonly<Record<string, (core: RaftCore) => void>> = {
     table.settle("abc");
     const { log, commit, term } = table.node("b");
     assert.equal(commit, 7);
-    const snapshot = { index: 3, term: log.entries[2]!.term, members: membersOf(log) };
+    const snapshot = { index: 3, term: log.entries[2]!.term, members: currentMembersOf(log) };
     const message = { kind: "snapshot", from: "a/1", to: "b/1", term, snapshot } as const;
     core.step(table.node("b"), message, table.wait(1));
     assert.equal(table.node("b").commit, 7);

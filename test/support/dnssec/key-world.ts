@@ -7,21 +7,21 @@
 import { dnskeyRdata, FLAGS_KSK, FLAGS_ZSK } from "../../../src/serving/sign/key-records.ts";
 import {
   type KeyNeed,
-  plannedRollover,
+  listRolloverKeyNeeds,
+  planNextRollover,
   type Rollover,
-  rolloverNeeds,
 } from "../../../src/serving/sign/key-rollovers.ts";
-import { type KeyState, specOf } from "../../../src/serving/sign/key-state.ts";
+import { type KeyState, signingSpecFromState } from "../../../src/serving/sign/key-state.ts";
 import { keyPhaseOf } from "../../../src/serving/sign/key-status.ts";
 import {
-  advanced,
+  advanceKeyPhase,
+  applyDnssecSetting,
   awaitsServers,
+  beginKeyRollover,
   type ParentView,
-  whenServed,
+  recordServedByAll,
+  recordZoneTtl,
   withParent,
-  withRollover,
-  withSetting,
-  withZoneTtl,
 } from "../../../src/serving/sign/key-steps.ts";
 import type { KeyUse, PublicKey, SigningSpec } from "../../../src/serving/sign/types.ts";
 import type { SigningPolicy, Zone } from "../../../src/steering/resource/types.ts";
@@ -84,12 +84,12 @@ export function createKeyWorld(first: KeyState, ds: Ds, seed: number, cheat: Che
     random = (random * 48_271) % 2_147_483_647;
     return random % limit;
   };
-  const start: Version = { spec: ds.length > 0 ? specOf(first) : null, zoneTtl: 14 };
+  const start: Version = { spec: ds.length > 0 ? signingSpecFromState(first) : null, zoneTtl: 14 };
   const servers = [start, start, start];
   const parents = [ds, ds];
   const caches = createCaches();
   const serve = (): void => {
-    const latest = { spec: specOf(world.state), zoneTtl: world.zoneTtl };
+    const latest = { spec: signingSpecFromState(world.state), zoneTtl: world.zoneTtl };
     for (const i of servers.keys()) if (below(1 + 4 * i) === 0) servers[i] = latest;
     // The parent sees the zone through a cache, or through a server that lags.
     const seen = [...caches.dnskeys.keys()];
@@ -101,7 +101,7 @@ export function createKeyWorld(first: KeyState, ds: Ds, seed: number, cheat: Che
   const step = (): void => {
     const at = { apex: APEX, now: world.now };
     const stored = world.state;
-    let state = withZoneTtl(withSetting(stored, world.setting, at), world.zoneTtl);
+    let state = recordZoneTtl(applyDnssecSetting(stored, world.setting, at), world.zoneTtl);
     if (cheat.ignores === "lowered TTL") {
       state = { ...state, zoneTtl: { ...state.zoneTtl, ttlSecs: world.zoneTtl } };
     }
@@ -109,16 +109,16 @@ export function createKeyWorld(first: KeyState, ds: Ds, seed: number, cheat: Che
       spec?.step === state.step && zoneTtl === world.zoneTtl;
     const isServed = cheat.ignores === "servers" ? hasIt(servers[0]!) : servers.every(hasIt);
     if (isServed && awaitsServers(state, world.zoneTtl)) {
-      state = whenServed(state, world.zoneTtl, at.now);
+      state = recordServedByAll(state, world.zoneTtl, at.now);
     }
     // The parent is not asked all the time.
     const isAsked = below(3) === 0;
     const ttl = cheat.ignores === "TTL of the DS" ? 2 : world.dsTtl;
     if (isAsked) state = withParent(state, viewOf(parents, ttl), at.now);
     const early = cheat.shortened === keyPhaseOf(state) ? 4 : 0;
-    state = advanced(state, { ...at, now: at.now + early }, isAsked);
+    state = advanceKeyPhase(state, { ...at, now: at.now + early }, isAsked);
     world.state = state;
-    const planned = state.step === stored.step ? plannedRollover(state) : null;
+    const planned = state.step === stored.step ? planNextRollover(state) : null;
     if (planned !== null && planned.at <= at.now) world.roll(planned.kind);
   };
   const tick = (): void => {
@@ -139,8 +139,8 @@ export function createKeyWorld(first: KeyState, ds: Ds, seed: number, cheat: Che
     dsTtl: 20,
     phases: [],
     roll(kind) {
-      const made = rolloverNeeds(world.state, kind).map(modelKey);
-      world.state = withRollover(world.state, kind, made, { apex: APEX, now: world.now });
+      const made = listRolloverKeyNeeds(world.state, kind).map(modelKey);
+      world.state = beginKeyRollover(world.state, kind, made, { apex: APEX, now: world.now });
     },
     run(secs) {
       for (let i = 0; i < secs; i += 1) tick();

@@ -10,14 +10,14 @@ import type { OwnQuestion, ZonesQuestion } from "../../../src/cluster/signed/mes
 import { createOffers } from "../../../src/cluster/signed/offers.ts";
 import type { SigningOrder } from "../../../src/reconciler/core/next-signing.ts";
 import { createLoop } from "../../../src/reconciler/jobs/loop.ts";
-import { signedTable } from "../../../src/reconciler/jobs/table-zones.ts";
+import { createSignedTable } from "../../../src/reconciler/jobs/table-zones.ts";
 import { createMemory } from "../../../src/runtime/dataplane/memory.ts";
 import { createPublisher } from "../../../src/runtime/dataplane/publisher.ts";
 import { generateKey, type KeyPair } from "../../../src/runtime/keys/key-pair.ts";
 import { createLog } from "../../../src/runtime/telemetry/log.ts";
 import { createTransitionRing } from "../../../src/runtime/telemetry/transitions.ts";
 import type { SigningSpec } from "../../../src/serving/sign/types.ts";
-import { openTable } from "../../../src/serving/table/open/open.ts";
+import { verifyTable } from "../../../src/serving/table/open/open.ts";
 import { createFolder, desiredState } from "../control.ts";
 
 export const APEX = "example.org.";
@@ -80,7 +80,7 @@ export function createLoops(t: TestContext, tableMiB = 32, compilerEntry = COMPI
       order: first,
       revision: 0,
       settled: 0,
-      header: (apex = APEX) => signedTable(() => publisher.image).zoneOf(apex)?.header,
+      header: (apex = APEX) => createSignedTable(() => publisher.image).zoneOf(apex)?.header,
       record: (apex = APEX) => loop.core.zones.get(apex)!,
       digest: () => Buffer.from(publisher.image.directory?.digest ?? []).toString("hex"),
       isIdle: () =>
@@ -89,7 +89,7 @@ export function createLoops(t: TestContext, tableMiB = 32, compilerEntry = COMPI
         !loop.core.maps.get("world")?.compiling,
       verify() {
         const { views, directory } = publisher.image;
-        assert.deepEqual(openTable(views, directory!.ref, { digest: sha256 }), []);
+        assert.deepEqual(verifyTable(views, directory!.ref, { digest: sha256 }), []);
       },
       async idle() {
         do await pause(2);

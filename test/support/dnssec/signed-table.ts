@@ -14,7 +14,7 @@ import { prepareSigning, type SignInput } from "../../../src/serving/sign/zone.t
 import type { BuiltZone } from "../../../src/serving/table/build/build-zone.ts";
 import { retireAll } from "../../../src/serving/table/patch.ts";
 import { findZone, readZoneHeader } from "../../../src/serving/table/table-image.ts";
-import { zoneRRsets } from "../../../src/serving/table/zone-records.ts";
+import { readZoneRRsets } from "../../../src/serving/table/zone-records.ts";
 import {
   apexText,
   applied,
@@ -124,7 +124,7 @@ export function signedTable(signer: Signer = hashSigner, size = 1 << 20) {
     digest: () => Buffer.from(findZone(image, name(APEX))!.header.digest).toString("hex"),
     /** The static records as lines of a zone file, sorted. */
     lines: (): string[] =>
-      [...zoneRRsets(image.views, inForce()!.header)]
+      [...readZoneRRsets(image.views, inForce()!.header)]
         .flatMap(({ owner, ttl, type, rdatas }) =>
           rdatas.map(
             (one) => `${nameToText(owner)} ${ttl} ${typeText(type)} ${rdataToText(type, one)}`,

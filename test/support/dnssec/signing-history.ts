@@ -6,8 +6,12 @@
 import assert from "node:assert/strict";
 import type { PoolsAndPolicies } from "../../../src/serving/sign/offers.ts";
 import type { SigningSpec } from "../../../src/serving/sign/types.ts";
-import { nextRenewal, SERIAL_STEP, serialOffsetAt } from "../../../src/serving/sign/windows.ts";
-import { openTable } from "../../../src/serving/table/open/open.ts";
+import {
+  computeNextRenewal,
+  SERIAL_STEP,
+  serialOffsetAt,
+} from "../../../src/serving/sign/windows.ts";
+import { verifyTable } from "../../../src/serving/table/open/open.ts";
 import type { Endpoint } from "../../../src/steering/resource/types.ts";
 import { createPrng, nextRandom, type Prng } from "../prng.ts";
 import { apexText, builtZone, endpoint, name, policy, type SteeredText } from "../table/tables.ts";
@@ -80,7 +84,7 @@ function happen(random: Prng, world: World, ownerCount: number): boolean {
   else if (roll === 8) world.negativeTtl = one(random, [60, 120, 7200]);
   else if (roll < 11) {
     const { nowSecs } = world;
-    const next = Math.min(nowSecs + DAY, nextRenewal(spec, name(APEX), ownerCount, nowSecs));
+    const next = Math.min(nowSecs + DAY, computeNextRenewal(spec, name(APEX), ownerCount, nowSecs));
     world.nowSecs = next + one(random, [0, 1, 3 * DAY]);
   } else if (roll < 14) {
     world.states = [world.states.at(-1)!, ...(roll === 11 ? [] : [randomState(random)])];
@@ -143,5 +147,5 @@ export function checkHistory(seed: number, events: number, hosts: number): void 
     assert.deepEqual(table.lines(), fresh.lines(), where);
     assert.fail(`${where}: the blocks of variants differ`);
   }
-  assert.deepEqual(openTable(table.image.views, table.image.directory!.ref), []);
+  assert.deepEqual(verifyTable(table.image.views, table.image.directory!.ref), []);
 }

@@ -24,7 +24,7 @@ import {
 import { recordRdata, recordType } from "../../../src/dns/zone/records.ts";
 import { scanZone } from "../../../src/dns/zone/scan.ts";
 import type { ZoneValue } from "../../../src/dns/zone/value.ts";
-import { gatherNodes, poolOf } from "../../../src/serving/table/build/zone-nodes.ts";
+import { gatherNodes, namePoolOf } from "../../../src/serving/table/build/zone-nodes.ts";
 
 export interface Chain {
   readonly nsec3?: boolean;
@@ -98,7 +98,7 @@ function ownersOf(zone: ZoneValue, index: ZoneIndex): Owner[] {
       types.set(recordType(zone, index.order[i]!), rrsetTtl(zone, index, i, to));
       i = to;
     }
-    const name = poolOf(nodes, node).slice(at, at + nodes.size[node]!);
+    const name = namePoolOf(nodes, node).slice(at, at + nodes.size[node]!);
     owners.push({ name, cut: (nodes.flags[node]! & NODE_FLAG_CUT) !== 0, types });
   }
   return owners.sort((a, b) => compareNames(a.name, b.name));

@@ -11,7 +11,7 @@ import {
   type ClientRule,
   createAnswerCache,
 } from "../../../src/serving/forward/cache.ts";
-import { type CachedAnswer, keepAnswer } from "../../../src/serving/forward/reply.ts";
+import { type CachedAnswer, packAnswerForCache } from "../../../src/serving/forward/reply.ts";
 import { type Prefix, parsePrefix } from "../../../src/steering/geo/prefix.ts";
 import { createWorld } from "../world.ts";
 
@@ -44,6 +44,6 @@ export function recordOf(owner: Uint8Array, ttl: number, size = 4, fill = 1): Re
 
 export function answerOf(question: Question, parts: Partial<Message>): CachedAnswer {
   const sections = { rcode: 0, answers: [], authorities: [], additionals: [], ...parts };
-  // keepAnswer sets the rest.
-  return keepAnswer(sections as Message, question);
+  // packAnswerForCache sets the rest.
+  return packAnswerForCache(sections as Message, question);
 }

@@ -3,7 +3,7 @@
 
 import { createAnswerer } from "../../../src/runtime/dataplane/answerer.ts";
 import { counterBlock, type Memory } from "../../../src/runtime/dataplane/memory.ts";
-import { createAdmitted } from "../../../src/runtime/dataplane/stream/admission.ts";
+import { createAdmissionTables } from "../../../src/runtime/dataplane/stream/admission.ts";
 import { type ReaderData, TICKET_KEYS_SIZE } from "../../../src/runtime/dataplane/threads.ts";
 import { PLAN_ROW_WORDS } from "../../../src/serving/table/plans.ts";
 import type { Reader } from "../../../workers/boot.ts";
@@ -25,7 +25,7 @@ export function readerData(memory: Memory, rest: Partial<ReaderData> = {}): Read
       ...{ prefixV4: 24, prefixV6: 48, idleMs: 1000, totalMs: 1000 },
       ...{ queuedOctetsMax: 1, inFlightMax: 1 },
     },
-    admitted: { ...createAdmitted(5000, 1), thread: 0 },
+    admitted: { ...createAdmissionTables(5000, 1), thread: 0 },
     ticketKeys: crypto.getRandomValues(new Uint8Array(TICKET_KEYS_SIZE)),
     logsWarnings: false,
     streams: {

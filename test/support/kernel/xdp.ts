@@ -9,12 +9,12 @@ import { counters as counterRows } from "../../../src/base/layout/counters.ts";
 import { COUNTER_BLOCK_WORDS, POLICY_TALLIES_AT } from "../../../src/base/layout/gen/counters.ts";
 import * as slot from "../../../src/base/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../../src/base/layout/limits.ts";
-import { createSeenMemory } from "../../../src/runtime/dataplane/mapped.ts";
+import { createBpfMemory } from "../../../src/runtime/dataplane/mapped.ts";
 import {
+  countPlanMemoryRows,
   createMemory,
   type Memory,
   type MemoryMaps,
-  planRowsOf,
 } from "../../../src/runtime/dataplane/memory.ts";
 import type { NativeAddon } from "../../../src/runtime/dataplane/native.ts";
 import {
@@ -72,7 +72,7 @@ export interface XdpWorld {
 
 /** Memories that a program sees, or why there are none here: rights, or the system. */
 export function seenMemory(addon: NativeAddon): { memory: Memory; maps: MemoryMaps } | string {
-  const seen = createSeenMemory(addon, TABLE_MIB);
+  const seen = createBpfMemory(addon, TABLE_MIB);
   if (typeof seen === "string") return seen;
   return { memory: createMemory(TABLE_MIB, seen), maps: seen.maps! };
 }
@@ -104,7 +104,7 @@ export function openXdpWorld(addon: NativeAddon, build: (memory: Memory) => unkn
   const kernelCounters = new Float64Array(WORDS);
   const { table, plans, settings } = memory;
   const limits = new Int32Array(memory.limits.length);
-  const planRows = planRowsOf(plans.buffer);
+  const planRows = countPlanMemoryRows(plans.buffer);
   const kernel = createNativeKernel(
     addon,
     { table, plans, settings, limits, counters: kernelCounters, planRows },

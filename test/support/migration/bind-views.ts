@@ -6,7 +6,7 @@ import { composeQuery } from "../../../src/dns/protocol/compose.ts";
 import type { Message } from "../../../src/dns/protocol/message.ts";
 import { recordToText } from "../../../src/dns/protocol/text.ts";
 import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
-import { kernelOver } from "../../../src/reconciler/service-host/explainer.ts";
+import { createIsolatedKernel } from "../../../src/reconciler/service-host/explainer.ts";
 import { explain } from "../../../src/serving/answer/explain.ts";
 import { currentRoot } from "../../../src/serving/table/publish.ts";
 import type { Site } from "../daemon.ts";
@@ -57,7 +57,7 @@ export function describeReply({ rcode, answers }: Message): string {
 export function createAsker(config: string) {
   const { compiled, faults } = compileAll(config, { allUp: true });
   assert.ok(compiled, JSON.stringify(faults));
-  const kernel = kernelOver(compiled.memory, compiled.loaded.node.udpPayloadSizeMax);
+  const kernel = createIsolatedKernel(compiled.memory, compiled.loaded.node.udpPayloadSizeMax);
   kernel.root = currentRoot(compiled.memory.control);
   return (source: string, name: string, type = "A", ecs?: string): Message => {
     const query = composeQuery({ name, type, ...(ecs && { ecs }) });

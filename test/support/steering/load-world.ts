@@ -13,11 +13,11 @@ import type { Policy } from "../../../src/steering/resource/types.ts";
 import { type Balance, balanceClients } from "../../../src/steering/rules/balance.ts";
 import { indexEndpoints } from "../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../src/steering/rules/groups.ts";
-import { structureOf } from "../../../src/steering/rules/lines.ts";
+import { buildPolicyStructure } from "../../../src/steering/rules/lines.ts";
 import { overlayShares } from "../../../src/steering/rules/overlay.ts";
 import { createPlanner } from "../../../src/steering/rules/planner.ts";
 import type { RegionPlan } from "../../../src/steering/rules/region-plan.ts";
-import { strengthOf } from "../../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "../../unit/steering/rules/world.ts";
 import { createPrng, nextRandom } from "../prng.ts";
 
@@ -81,7 +81,7 @@ export function runLoadWorld(options: LoadWorld): LoadCourse {
   const index = indexEndpoints({ pops, pools: [pool("p", endpoints)] });
   const table = createGroups(index);
   const steering = policy({ ttlSecs, slowStartSecs: 3 * ttlSecs, ...options.policy });
-  const structure = structureOf(steering, regions, table);
+  const structure = buildPolicyStructure(steering, regions, table);
 
   const clients = Array.from({ length: RESOLVERS }, (_, i) => {
     const home = Math.floor(chance() * regions.length);
@@ -115,7 +115,9 @@ export function runLoadWorld(options: LoadWorld): LoadCourse {
           ? DOWN
           : { ...UP, returnedAt: i === largest && now >= CROWD_AT ? CROWD_AT * 1000 : null },
       );
-      const strengths = table.groups.map((group) => strengthOf(group, index, facts, now * 1000));
+      const strengths = table.groups.map((group) =>
+        computeGroupStrength(group, index, facts, now * 1000),
+      );
       const planner = createPlanner(structure, strengths, now * 1000);
       plans = regions.map((_, i) => planner(i));
       const loads = new Map(

@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import type { TestContext } from "node:test";
-import { serverIn } from "../../../src/runtime/threads/claim.ts";
+import { findServerPid } from "../../../src/runtime/threads/claim.ts";
 import { newCertificate } from "../certificates.ts";
 import { createSite, httpRequest, runAzimuth, type Site, until } from "../daemon.ts";
 import { readPage } from "../page.ts";
@@ -42,7 +42,7 @@ export async function setUpServer(t: TestContext, words: readonly string[], file
   rmSync(site.configFile);
   for (const [name, text] of Object.entries<string>(files)) site.write(name, text);
   chmodSync(site.folder, 0o755);
-  stopAtEnd(site, () => serverIn(site.path("state")));
+  stopAtEnd(site, () => findServerPid(site.path("state")));
 
   // Root would get the paths of the system.
   const setup = runAzimuth(site, [...words, "--config", site.configFile]);

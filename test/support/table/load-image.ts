@@ -4,8 +4,8 @@ import type { Fault } from "../../../src/base/common/faults.ts";
 import type { Digest } from "../../../src/serving/table/digest.ts";
 import {
   checkImage,
+  checkImageFits,
   type ImageHeader,
-  imageFits,
   planOctets,
 } from "../../../src/serving/table/image.ts";
 import { verifyImage } from "../../../src/serving/table/open/open-image.ts";
@@ -21,7 +21,7 @@ export function loadImage(
   plans: Int32Array,
   digest: Digest,
 ): readonly Fault[] {
-  const small = imageFits(header, views, plans);
+  const small = checkImageFits(header, views, plans);
   if (small !== null) return [small];
   const table = views.u8.subarray(0, header.used);
   const rows = new Uint8Array(plans.buffer, plans.byteOffset, planOctets(header));

@@ -2,7 +2,7 @@
 /** Applies a difference of two zones to a whole zone: the product applies it to the table. */
 import { sameOctets } from "../../../src/base/common/octets.ts";
 import type { ZoneDiff } from "../../../src/dns/zone/diff.ts";
-import { indexZone, rrsetsOf } from "../../../src/dns/zone/owner-index.ts";
+import { indexZone, iterateRRsets } from "../../../src/dns/zone/owner-index.ts";
 import { type RRset, signedKey, zoneOfRRsets } from "../../../src/dns/zone/records.ts";
 import type { ZoneValue } from "../../../src/dns/zone/value.ts";
 
@@ -14,7 +14,7 @@ export function applyDiff(zone: ZoneValue, diff: ZoneDiff): ZoneValue | null {
   const index = indexZone(zone);
   const removed = new Map(diff.removed.map((rrset) => [signedKey(rrset), rrset]));
   const kept: RRset[] = [];
-  for (const rrset of rrsetsOf(zone, index)) {
+  for (const rrset of iterateRRsets(zone, index)) {
     const key = signedKey(rrset);
     const gone = removed.get(key);
     if (gone === undefined) kept.push(rrset);

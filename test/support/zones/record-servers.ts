@@ -4,14 +4,14 @@
  * one store, as the members of a cluster have equal ones, and each has a zone file of its own.
  */
 import type { TestContext } from "node:test";
-import { linesOf } from "../../../src/dns/zone/master.ts";
-import { indexZone, rrsetsOf } from "../../../src/dns/zone/owner-index.ts";
+import { rrsetToLines } from "../../../src/dns/zone/master.ts";
+import { indexZone, iterateRRsets } from "../../../src/dns/zone/owner-index.ts";
 import type { RRset } from "../../../src/dns/zone/records.ts";
 import type { ChangeRequest } from "../../../src/features/zones/changes/change.ts";
 import { createCommits } from "../../../src/features/zones/changes/commit.ts";
 import { flushZone } from "../../../src/features/zones/changes/flush.ts";
 import { createControlStore } from "../../../src/reconciler/desired/store.ts";
-import { wantedOf } from "../../../src/reconciler/desired/wanted-transfers.ts";
+import { buildTransferWanted } from "../../../src/reconciler/desired/wanted-transfers.ts";
 import { createLoop, type Loop } from "../../../src/reconciler/jobs/loop.ts";
 import { waitUntil } from "../../../src/reconciler/service-host/settled.ts";
 import { createMemory } from "../../../src/runtime/dataplane/memory.ts";
@@ -21,7 +21,7 @@ import { createTransitionRing } from "../../../src/runtime/telemetry/transitions
 import type { TransferContext } from "../../../src/runtime/threads/transfer/context.ts";
 import { createStoreLog } from "../../../src/runtime/threads/transfer/store-log.ts";
 import { currentRoot } from "../../../src/serving/table/publish.ts";
-import { servedZone, zoneRRsets, zoneSoa } from "../../../src/serving/table/zone-records.ts";
+import { readZoneRRsets, servedZone, zoneSoa } from "../../../src/serving/table/zone-records.ts";
 import { rrsetText } from "../../../src/state/merge/records/judge.ts";
 import { openStoreReader } from "../../../src/state/store/reader.ts";
 import type { Result, Transaction, Write } from "../../../src/state/store/transaction.ts";
@@ -43,7 +43,7 @@ export const apexText = (serial: number): string =>
 /** RRsets from the lines of a zone file. */
 export function setsOf(...lines: readonly string[]): RRset[] {
   const zone = zoneValue(APEX, `$TTL 300\n${lines.join("\n")}\n`);
-  return [...rrsetsOf(zone, indexZone(zone))];
+  return [...iterateRRsets(zone, indexZone(zone))];
 }
 
 export type RecordServer = ReturnType<typeof createServer>;
@@ -157,8 +157,8 @@ function createServer(t: TestContext, shared: SharedStore, options: ServerOption
     digest: () => Buffer.from(header()!.shardDigests).toString("hex"),
     /** What is served but SOA and NS, with relative owners. */
     served: (): string[] =>
-      [...zoneRRsets(context.memory.table, header()!)]
-        .flatMap((one) => linesOf(one).trim().split("\n"))
+      [...readZoneRRsets(context.memory.table, header()!)]
+        .flatMap((one) => rrsetToLines(one).trim().split("\n"))
         .map((line) => line.replace(` IN `, " ").replace(`.${APEX} `, " "))
         .filter((line) => !/ (SOA|NS) /.test(line))
         .sort(),
@@ -224,8 +224,8 @@ function createParts(
     storeLog,
     watch: { read: <T>(visit: (root: number) => T) => visit(currentRoot(memory.control)) },
     basisOf: loop.rows.basisOf,
-    wanted: () => wantedOf(loop.core.desired, []),
-    zoneOf: () => wantedOf(loop.core.desired, []).zones[0],
+    wanted: () => buildTransferWanted(loop.core.desired, []),
+    zoneOf: () => buildTransferWanted(loop.core.desired, []).zones[0],
     count() {},
   } as unknown as TransferContext;
   return { loop, context, logged };

@@ -11,7 +11,7 @@ import {
   findRRset,
   indexZone,
   rrsetEnd,
-  rrsetsOf as rrsetsOfIndex,
+  iterateRRsets as rrsetsOfIndex,
   rrsetValue,
 } from "../../../src/dns/zone/owner-index.ts";
 import { type RRset, recordType, zoneOfRRsets } from "../../../src/dns/zone/records.ts";
@@ -45,7 +45,7 @@ export function soaLine(serial: number): string {
   return `@ 300 SOA ns.example.org. host.example.org. ${serial} 3600 600 86400 300`;
 }
 
-/** A zone of lines as recordOf takes them. */
+/** A zone of lines as rrsetToTransferRecord takes them. */
 export function zoneOfLines(lines: readonly string[]): ZoneValue {
   const sets = new Map<string, RRset>();
   for (const line of lines) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { askCluster, sharedFiles } from "../../../src/cluster/client.ts";
+import { askCluster, collectSharedFiles } from "../../../src/cluster/client.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("the shared files are the configuration without node, and each zone file with its includes", (t) => {
@@ -13,7 +13,7 @@ test("the shared files are the configuration without node, and each zone file wi
   write("zones/parts/one", '$INCLUDE "../two"\n');
   write("zones/two", "");
   write("more/b.example.zone", "");
-  const shared = sharedFiles(file);
+  const shared = collectSharedFiles(file);
   assert.ok("files" in shared);
   assert.deepEqual(shared.files.map(({ path }) => path).sort(), [
     "azimuth.yaml",
@@ -29,7 +29,7 @@ test("a file that other servers would not find is refused, with advice", (t) => 
   const { folder, write } = createFolder(t);
   write("zones/a", "");
   const refusalOf = (text: string): string => {
-    const shared = sharedFiles(write("sub/azimuth.yaml", text));
+    const shared = collectSharedFiles(write("sub/azimuth.yaml", text));
     return "error" in shared ? shared.error : "";
   };
   const zone = (file: string) => `zones: { a.example: { file: ${file} } }\n`;

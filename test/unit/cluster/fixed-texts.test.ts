@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fault } from "../../../src/base/common/faults.ts";
 import { isDiskFull, readKeyAndDetail } from "../../../src/cluster/fixed-texts.ts";
-import { diskReason } from "../../../src/cluster/thread/disk.ts";
+import { describeDiskError } from "../../../src/cluster/thread/disk.ts";
 import { faultLine } from "../../../src/reconciler/desired/unserved-text.ts";
 
 test("a full disk is recognised in the trouble that a server reports", () => {
-  assert.equal(isDiskFull(diskReason({ code: "ENOSPC" })), true);
-  assert.equal(isDiskFull(diskReason({ code: "EROFS" })), false);
+  assert.equal(isDiskFull(describeDiskError({ code: "ENOSPC" })), true);
+  assert.equal(isDiskFull(describeDiskError({ code: "EROFS" })), false);
 });
 
 test("the line of a finding gives its key and detail, without its place", () => {

@@ -22,14 +22,14 @@ for (const given of ["with its start", "by a message"]) {
     const boot = new URL("../../../workers/boot.ts", import.meta.url).href;
     const code = `
     const { parentPort } = require("node:worker_threads");
-    import(${JSON.stringify(boot)}).then(async ({ bootReader, setReaderState, countTurn, stopAsked }) => {
+    import(${JSON.stringify(boot)}).then(async ({ bootReader, setReaderState, countTurn, isStopRequested }) => {
       const reader = await bootReader();
       setReaderState(reader, ${READER_STATE_SERVING});
       countTurn(reader);
       countTurn(reader);
-      parentPort.postMessage({ reader: reader.data.reader, stop: stopAsked(reader) });
+      parentPort.postMessage({ reader: reader.data.reader, stop: isStopRequested(reader) });
       parentPort.once("message", () => {
-        parentPort.postMessage({ reader: reader.data.reader, stop: stopAsked(reader) });
+        parentPort.postMessage({ reader: reader.data.reader, stop: isStopRequested(reader) });
         setReaderState(reader, ${READER_STATE_STOPPED});
       });
     });`;

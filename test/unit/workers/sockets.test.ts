@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { ListenAddress } from "../../../src/base/system/address.ts";
 import type { ReaderSockets } from "../../../src/runtime/dataplane/threads.ts";
 import { createSocketSet } from "../../../workers/sockets.ts";
-import { bind } from "../../../workers/udp/dgram.ts";
+import { bindUdpSocket } from "../../../workers/udp/dgram.ts";
 
 test("sockets of removed addresses stay open, up to a limit", async (t) => {
   let report = (_: ReaderSockets): void => {};
@@ -12,7 +12,7 @@ test("sockets of removed addresses stay open, up to a limit", async (t) => {
   t.after(set.close);
   let opened = 0;
   const open = async (address: ListenAddress) => {
-    const socket = await bind(address, 0, () => {});
+    const socket = await bindUdpSocket(address, 0, () => {});
     opened += 1;
     return { role: "udp", ...address, descriptor: 0, close: () => socket.close() } as const;
   };

@@ -9,12 +9,12 @@ import type { Problem, Reply } from "../../../runtime/http/problem.ts";
 import type { RouteRow } from "../../../runtime/http/route.ts";
 import type { Caller } from "../access.ts";
 import type { Passer } from "../carry-out.ts";
-import type { Knock, Refused } from "../gate.ts";
+import type { GateRequest, Refused } from "../gate.ts";
 
 export interface GrpcOptions extends Passer {
   /** The same access check as for REST (gate.ts). */
   admit(
-    request: Pick<Knock, "headers" | "method" | "peer" | "tls">,
+    request: Pick<GateRequest, "headers" | "method" | "peer" | "tls">,
     row: Partial<RouteRow>,
   ): Caller | Refused;
   readonly connectionsMax: number;
@@ -69,13 +69,13 @@ const CODES: Readonly<Record<number, number>> = {
 /** Characters of a status text on the wire. Clients drop a status whose metadata exceeds 8 KiB. */
 const STATUS_TEXT_MAX = 4096;
 
-export function statusOf({ status, document }: Reply): { code: number; details: string } {
+export function replyToGrpcStatus({ status, document }: Reply): { code: number; details: string } {
   const { detail, reasons = [] } = document as Problem;
-  return { code: CODES[status] ?? UNKNOWN, details: statusText(detail, reasons) };
+  return { code: CODES[status] ?? UNKNOWN, details: formatGrpcStatusText(detail, reasons) };
 }
 
 /** The detail, as many reasons as fit, and the number of the others. */
-export function statusText(detail: string, reasons: readonly string[]): string {
+export function formatGrpcStatusText(detail: string, reasons: readonly string[]): string {
   let text = shortenLine(detail);
   let size = wireSize(text);
   for (const [i, reason] of reasons.entries()) {

@@ -10,11 +10,11 @@ import { passOnOrCarryOut } from "../carry-out.ts";
 import { awaitRequestTurn, LARGE_BODY_SIZE, replyToRefusal } from "../request-budget.ts";
 import type { Call, GrpcMethod, GrpcOptions } from "./call.ts";
 import {
+  buildProtoFile,
   PROTO_PACKAGE,
   PROTO_SERVICE,
   type ProtoMessage,
   type ProtoMethod,
-  protoFile,
 } from "./proto.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
 import { checkHealth, createReflection, HEALTH, REFLECTIONS, watchHealth } from "./standard.ts";
@@ -22,7 +22,7 @@ import { createWatches } from "./watch.ts";
 
 /** All methods, by path. */
 export function createMethods(options: GrpcOptions): ReadonlyMap<string, GrpcMethod> {
-  const proto = protoFile();
+  const proto = buildProtoFile();
   const methods = new Map<string, GrpcMethod>();
   const servicePath = `/${PROTO_PACKAGE}.${PROTO_SERVICE}`;
 

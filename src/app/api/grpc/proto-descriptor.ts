@@ -83,7 +83,7 @@ const REPEATED = 3;
 
 const fullName = (name: string): string => `.${PROTO_PACKAGE}.${name}`;
 
-export function protoDescriptor({ messages, methods, watch }: ProtoFile): Buffer {
+export function encodeProtoDescriptor({ messages, methods, watch }: ProtoFile): Buffer {
   return encodeMessage(file, {
     name: "azimuth.proto",
     package: PROTO_PACKAGE,
@@ -143,7 +143,7 @@ function describeType({ type }: ProtoField): { readonly type: number; readonly t
 }
 
 /** grpc/health/v1/health.proto, as far as it is served. */
-export function healthDescriptor(): Buffer {
+export function encodeHealthDescriptor(): Buffer {
   const healthName = (name: string): string => `.grpc.health.v1.${name}`;
   const firstField = { number: 1, label: OPTIONAL };
   const statuses = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];

@@ -5,7 +5,7 @@
  */
 import { PROTO_PACKAGE, PROTO_SERVICE, type ProtoFile, type ProtoMessage } from "./proto.ts";
 
-export function protoText({ messages, methods, watch }: ProtoFile): string {
+export function formatProtoFile({ messages, methods, watch }: ProtoFile): string {
   const names = new Set(methods.map(({ name }) => name));
   // Within a service, a name is resolved among its methods first. So a message that has the name of
   // a method needs its full name.

@@ -71,10 +71,10 @@ const AFTER_DOC =
   "First send the changes with a larger `sequence` than this, as far as they are kept.";
 
 /**
- * Builds all messages and methods. `fieldsOf` returns the field names of a message in the order of
+ * Builds all messages and methods. `splitListColumns` returns the field names of a message in the order of
  * their numbers.
  */
-export function protoFile(
+export function buildProtoFile(
   fieldsOf: (message: string, names: readonly string[]) => readonly string[] = listRecordedFields,
 ): ProtoFile {
   const messages = new Map<string, ProtoMessage>();

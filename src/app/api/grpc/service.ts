@@ -28,7 +28,7 @@ import {
 import { problemReply } from "../../../runtime/http/problem.ts";
 import { BUSY, queueWork } from "../../../runtime/http/work-queue.ts";
 import { plainAddress } from "../pace.ts";
-import { type Call, type GrpcMethod, type GrpcOptions, statusOf } from "./call.ts";
+import { type Call, type GrpcMethod, type GrpcOptions, replyToGrpcStatus } from "./call.ts";
 import { createMethods } from "./methods.ts";
 
 export interface GrpcService {
@@ -107,7 +107,7 @@ function interceptCall(
     const tls = socket instanceof TLSSocket ? socket : null;
 
     const caller = admit({ headers, method: "POST", peer, tls }, row);
-    if (!("role" in caller)) call.sendStatus(statusOf(caller.reply));
+    if (!("role" in caller)) call.sendStatus(replyToGrpcStatus(caller.reply));
     else {
       admitted.set(metadata, { caller, peer });
       timer = setTimeout(() => call.sendStatus(TOO_SLOW), timeoutMs).unref();
@@ -184,7 +184,7 @@ function serveCall(
 }
 
 function createCall({ onFailure }: GrpcOptions, stream: OneRequest | ManyRequests): Call {
-  const refuse: Call["refuse"] = (problem) => void stream.emit("error", statusOf(problem));
+  const refuse: Call["refuse"] = (problem) => void stream.emit("error", replyToGrpcStatus(problem));
   return {
     ...admitted.get(stream.metadata)!,
     metadata: stream.metadata,

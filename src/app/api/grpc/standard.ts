@@ -8,7 +8,7 @@
 import { problemReply } from "../../../runtime/http/problem.ts";
 import type { GrpcMethod } from "./call.ts";
 import { PROTO_PACKAGE, PROTO_SERVICE, type ProtoFile } from "./proto.ts";
-import { healthDescriptor, protoDescriptor, protoMessage } from "./proto-descriptor.ts";
+import { encodeHealthDescriptor, encodeProtoDescriptor, protoMessage } from "./proto-descriptor.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
 
 export const HEALTH = "grpc.health.v1.Health";
@@ -124,11 +124,11 @@ const NOT_FOUND = 5;
  */
 export function createReflection(proto: ProtoFile): (octets: Buffer) => Buffer | null {
   const files = [
-    { name: "azimuth.proto", prefix: `${PROTO_PACKAGE}.`, octets: protoDescriptor(proto) },
+    { name: "azimuth.proto", prefix: `${PROTO_PACKAGE}.`, octets: encodeProtoDescriptor(proto) },
     {
       name: "grpc/health/v1/health.proto",
       prefix: "grpc.health.v1.",
-      octets: healthDescriptor(),
+      octets: encodeHealthDescriptor(),
     },
   ];
 

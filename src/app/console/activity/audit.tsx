@@ -13,7 +13,13 @@ import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { countText } from "../parts/words.ts";
 import { clockText, Days, type Line } from "./days.tsx";
-import { deedText, hasFailed, repeatsOf, resultText, valueLines } from "./deeds.ts";
+import {
+  describeAuditEntry,
+  groupRepeatedEntries,
+  hasFailed,
+  resultText,
+  valueLines,
+} from "./deeds.ts";
 import { useLog } from "./log.ts";
 
 const ENTRIES_PER_REQUEST = 200;
@@ -38,7 +44,7 @@ export function Audit() {
     before: ({ id }) => ({ before: id, limit: ENTRIES_PER_REQUEST }),
   });
 
-  const rows = useMemo(() => repeatsOf(log.data ?? []), [log.data]);
+  const rows = useMemo(() => groupRepeatedEntries(log.data ?? []), [log.data]);
 
   // Remembers every user seen so far, so that filtering by one user does not remove the others from
   // the list.
@@ -77,7 +83,7 @@ export function Audit() {
 function describeEntries(entries: readonly Entry[]): Line {
   const [entry] = entries as readonly [Entry];
   const { at, who, from, follower, detail, parameters } = entry;
-  const title = deedText(entry);
+  const title = describeAuditEntry(entry);
   const origin = LOCAL_ORIGINS.includes(from) ? `on the ${from}` : `from ${from}`;
 
   return {

@@ -11,17 +11,17 @@ import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
 import { countText } from "../parts/words.ts";
-import { placeOf, withLocalTimes } from "../troubles/words.ts";
+import { findSubjectPage, withLocalTimes } from "../troubles/words.ts";
 import { clockText, Days, type Line } from "./days.tsx";
 import {
+  buildGroupHeadline,
+  findChangeSubject,
   type Group,
-  groupsOf,
+  groupChangesByCause,
   hasWords,
-  headlineOf,
   isProblem,
   NOUNS,
   stateText,
-  subjectOf,
   subjectText,
   toneOfChange,
 } from "./groups.ts";
@@ -60,7 +60,7 @@ export function Changes() {
     before: () => ({ limit: LIMIT_MAX }),
   });
 
-  const groups = useMemo(() => groupsOf(log.data ?? []), [log.data]);
+  const groups = useMemo(() => groupChangesByCause(log.data ?? []), [log.data]);
   const rows = groups
     .filter((group) => (show === "" || isProblem(group)) && (find === "" || hasWords(group, find)))
     .map((group) => (kind === "" ? group : group.filter((change) => change.kind === kind)))
@@ -91,7 +91,7 @@ export function Changes() {
 
 function describeGroup(group: Group): Line {
   const { sequence, at } = group[0]!;
-  const { reason, ...headline } = headlineOf(group);
+  const { reason, ...headline } = buildGroupHeadline(group);
   return {
     ...headline,
     key: String(sequence),
@@ -128,11 +128,11 @@ const COLUMNS: readonly Column<Change>[] = [
 
 /** The subject of a change, as a link if the console has a page for it. */
 function Subject({ change }: { change: Change }) {
-  const { kind, id } = subjectOf(change);
+  const { kind, id } = findChangeSubject(change);
   const isZoneSigning = kind === "dnssec" && id.endsWith(".");
   const place = isZoneSigning
-    ? placeOf("signing", { kind: "zone", id })
-    : placeOf("", { kind, id });
+    ? findSubjectPage("signing", { kind: "zone", id })
+    : findSubjectPage("", { kind, id });
   const text = subjectText(change);
   return place === null ? text : <a href={href(place.parts, place.query)}>{text}</a>;
 }

@@ -86,7 +86,7 @@ const KIND_NOUNS: Readonly<Record<string, string>> = {
 };
 
 /** Returns the title of an entry, such as "Delete the zone example.com". */
-export function deedText({ operation, parameters }: Entry): string {
+export function describeAuditEntry({ operation, parameters }: Entry): string {
   const [, dialect, name = operation] = /^(powerdns)\.(.*)$/.exec(operation) ?? [];
   const values: Record<string, string | undefined> = {
     ...(dialect && { zone: parameters["id"] ?? parameters["name"] }),
@@ -128,13 +128,13 @@ const REPEAT_MS = 600_000;
  * Groups the entries in which one caller repeats one operation with the same result. `entries` are
  * oldest first; the groups and their entries are newest first.
  */
-export function repeatsOf(entries: readonly Entry[]): readonly (readonly Entry[])[] {
+export function groupRepeatedEntries(entries: readonly Entry[]): readonly (readonly Entry[])[] {
   const repetitionKey = (entry: Entry): string =>
     JSON.stringify([
       entry.who,
       entry.from,
       entry.follower,
-      deedText(entry),
+      describeAuditEntry(entry),
       entry.status,
       new Date(entry.at).toDateString(),
     ]);

@@ -70,7 +70,7 @@ function continuesGroup(group: Group, step: Group): boolean {
 }
 
 /** Groups changes by their cause. `changes` are oldest first, and the groups are newest first. */
-export function groupsOf(changes: readonly Change[]): readonly Group[] {
+export function groupChangesByCause(changes: readonly Change[]): readonly Group[] {
   const groups: Change[][] = [];
   for (const step of splitIntoSteps(changes.filter(({ kind }) => STEERING_KINDS.has(kind)))) {
     const last = groups.at(-1);
@@ -109,7 +109,7 @@ export function isProblem(group: Group): boolean {
   if (group[0]!.kind === "forced") {
     return group.some((change) => change.to === "all-down" || change.to === "damaged");
   }
-  const { tone } = headlineOf(group);
+  const { tone } = buildGroupHeadline(group);
   return tone === "warn" || group.some((change) => toneOfChange(change) === "bad");
 }
 
@@ -137,7 +137,7 @@ export const NOUNS: Readonly<Record<string, readonly [string, string]>> = {
  * Returns the object that a change applies to. For a forced state, that is the POP, pool or
  * endpoint.
  */
-export function subjectOf({ kind, subject: id }: Change): { kind: string; id: string } {
+export function findChangeSubject({ kind, subject: id }: Change): { kind: string; id: string } {
   if (kind !== "forced") return { kind, id };
   const [, scope, idInScope = id] = /^(pop|pool):(.*)$/s.exec(id) ?? [];
   return { kind: scope ?? (id.includes("/") ? "endpoint" : kind), id: idInScope };
@@ -146,7 +146,7 @@ export function subjectOf({ kind, subject: id }: Change): { kind: string; id: st
 const FINAL_DOT = /(?<=.)\.$/;
 
 export function subjectText(change: Change): string {
-  const { kind, id } = subjectOf(change);
+  const { kind, id } = findChangeSubject(change);
   return `${NOUNS[kind]?.[0] ?? kind} ${id.replace(FINAL_DOT, "")}`.trim();
 }
 
@@ -177,7 +177,7 @@ const NAMED_MAX = 3;
  * any, else POPs, else subjects of the kind of its first change. The title names those that ended
  * in the worst state.
  */
-export function headlineOf(group: Group): Headline {
+export function buildGroupHeadline(group: Group): Headline {
   const kind =
     ["forced", "pop"].find((candidate) => filterByKind(group, candidate).length > 0) ??
     group[0]!.kind;
@@ -190,10 +190,10 @@ export function headlineOf(group: Group): Headline {
 
   const names = equallyBad
     .slice(0, NAMED_MAX)
-    .map((change) => subjectOf(change).id.replace(FINAL_DOT, ""));
+    .map((change) => findChangeSubject(change).id.replace(FINAL_DOT, ""));
   const rest =
     equallyBad.length > NAMED_MAX ? ` and ${numberText(equallyBad.length - NAMED_MAX)} more` : "";
-  const noun = NOUNS[subjectOf(worst).kind]?.[1] ?? kind;
+  const noun = NOUNS[findChangeSubject(worst).kind]?.[1] ?? kind;
 
   const causes = new Set(filterByKind(group, "endpoint").map(({ reason }) => reason));
   const cause = kind === "pop" ? [...causes].filter(Boolean).slice(0, NAMED_MAX).join(", ") : "";

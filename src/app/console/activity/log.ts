@@ -4,7 +4,7 @@
  * polls only the newest entry. When that changes, it fetches the entries since the previous one.
  */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { apiPath, type Query, type Refusal, refusalOf, request } from "../data/client.ts";
+import { apiPath, errorToRefusal, type Query, type Refusal, request } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
 
 const POLL_INTERVAL_MS = 2000;
@@ -71,7 +71,7 @@ export function useLog<T>(source: LogSource<T>): Log<T> {
         setError(null);
         return next ?? known;
       } catch (thrown) {
-        setError(refusalOf(thrown));
+        setError(errorToRefusal(thrown));
         setTimeout(() => setTries((count) => count + 1), POLL_INTERVAL_MS);
         return known;
       }

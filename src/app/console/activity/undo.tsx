@@ -7,8 +7,8 @@ import { useEffect, useState } from "preact/hooks";
 import type { PastChangeDocument as Change } from "../../../features/undo/schemas.ts";
 import { useMay } from "../data/caller.ts";
 import { apiPath, request } from "../data/client.ts";
-import { change, useDocument } from "../data/documents.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { sendApiChange, useDocument } from "../data/documents.ts";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Form, useAction } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Await, Problem } from "../parts/problem.tsx";
@@ -81,8 +81,8 @@ function Undo({ past: { id, restores }, close }: { past: Change; close: () => vo
   );
 
   const undo = async (): Promise<void> => {
-    await change("POST", undoPath(false));
-    tell(`Change ${id} is undone.`);
+    await sendApiChange("POST", undoPath(false));
+    showMessage(`Change ${id} is undone.`);
     close();
   };
 

@@ -3,10 +3,10 @@
  * The card "Busiest now", which lists the zones, names and resolver networks with the most queries.
  * The server estimates the rates from samples.
  */
-import { countedText } from "../../../base/common/coverage-text.ts";
+import { describeCountedServers } from "../../../base/common/coverage-text.ts";
 import type { BusiestDocument } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
-import { apiPath, CLUSTER } from "../data/client.ts";
+import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
 import { Card, Empty } from "../parts/layout.tsx";
@@ -17,7 +17,9 @@ import { perSecondText } from "./series.ts";
 const LIMIT = 8;
 
 export function Busiest() {
-  const busiest = useDocument<BusiestDocument>(apiPath(["busiest"], { limit: LIMIT, ...CLUSTER }));
+  const busiest = useDocument<BusiestDocument>(
+    apiPath(["busiest"], { limit: LIMIT, ...CLUSTER_SCOPE }),
+  );
   return (
     <Card title="Busiest now">
       <Await of={busiest}>{(data) => <Lists data={data} />}</Await>
@@ -43,7 +45,7 @@ function Lists({ data }: { data: BusiestDocument }) {
       </div>
       <p class="chart-note">
         The last {durationText(windowSecs)} at{" "}
-        {data.coverage ? countedText(data.coverage) : "this server"}, estimated from{" "}
+        {data.coverage ? describeCountedServers(data.coverage) : "this server"}, estimated from{" "}
         {countText(samples, "sample")}. Shares are of all {perSecondText(total)}. Networks are those
         of the source addresses, not client subnets.
       </p>

@@ -9,7 +9,14 @@ import { useId, useMemo, useState } from "preact/hooks";
 import { timeText } from "../parts/words.ts";
 import { type Event, eventsNear, type Mark } from "./marks.ts";
 import { MARGINS, Plot } from "./plot.tsx";
-import { heightOf, placesIn, type Range, type Scale, type Series, scaleOf } from "./series.ts";
+import {
+  chooseScale,
+  heightOnScale,
+  listIndexesInRange,
+  type Range,
+  type Scale,
+  type Series,
+} from "./series.ts";
 
 /** The time axis, cursor and zoom that all charts of a view share. */
 export interface Timeline {
@@ -65,11 +72,11 @@ export function Chart({ title, timeline, series, text, empty, isLogarithmic }: C
   );
 
   const { places, scale, summary } = useMemo(() => {
-    const places = placesIn(times, range);
+    const places = listIndexesInRange(times, range);
     const visibleValues = shown.flatMap(({ values }) => places.flatMap((i) => values[i] ?? []));
     return {
       places,
-      scale: scaleOf(visibleValues, isLogarithmic),
+      scale: chooseScale(visibleValues, isLogarithmic),
       summary: summariseSeries(shown, times, places, text),
     };
   }, [shown, times, range.from, range.to]);
@@ -281,7 +288,7 @@ function Cursor({ part, shown, place, scale }: CursorPosition & { scale: Scale }
           <span
             key={name}
             style={{
-              bottom: percent(heightOf(scale, values[place]!)),
+              bottom: percent(heightOnScale(scale, values[place]!)),
               background: `var(${colour})`,
             }}
           />

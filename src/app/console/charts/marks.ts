@@ -29,7 +29,7 @@ const WORST_FIRST: readonly Tone[] = ["bad", "warn", "good", ""];
 type Change = Pick<TransitionDocument, "at" | "kind" | "subject" | "from" | "to" | "reason">;
 
 /** Converts a state transition to an event. Returns null for one that charts do not mark. */
-export function eventOf(change: Change): Event | null {
+export function transitionToChartEvent(change: Change): Event | null {
   const description = describeChange(change);
   return (
     description && {
@@ -84,7 +84,10 @@ function describeChange({
   }
 }
 
-export function marksOf(events: readonly Event[], { from, to }: Range): readonly Mark[] {
+export function groupEventsIntoMarks(
+  events: readonly Event[],
+  { from, to }: Range,
+): readonly Mark[] {
   const groups: Event[][] = [];
   const inside = events.filter(({ atSecs }) => atSecs >= from && atSecs <= to);
   for (const event of inside.sort((a, b) => a.atSecs - b.atSecs)) {

@@ -50,7 +50,7 @@ const rateFormat = new Intl.NumberFormat("en", {
 export const perSecondText = (rate: number): string => `${rateFormat.format(rate)}/s`;
 
 /** In `column`, the API marks a missing value by a negative number. */
-export function seriesOf(name: string, colour: string, column: readonly number[]): Series {
+export function columnToSeries(name: string, colour: string, column: readonly number[]): Series {
   return { name, colour, values: column.map((value) => (value < 0 ? null : value)) };
 }
 
@@ -88,12 +88,14 @@ function buildSeriesWithOthers(
     named.map(({ name }) => name),
   );
   const namedSeries = named.map((column) =>
-    seriesOf(column.name, `--series-${colours.get(column.name)}`, column.perSecond),
+    columnToSeries(column.name, `--series-${colours.get(column.name)}`, column.perSecond),
   );
-  return others.length === 0 ? namedSeries : [...namedSeries, seriesOf(OTHERS, "--edge", others)];
+  return others.length === 0
+    ? namedSeries
+    : [...namedSeries, columnToSeries(OTHERS, "--edge", others)];
 }
 
-export function popSeries(
+export function buildPopSeries(
   { pops, otherPops }: TrafficDocument,
   colours: Map<string, number>,
 ): Series[] {
@@ -102,7 +104,10 @@ export function popSeries(
   return buildSeriesWithOthers(sorted, otherPops, colours);
 }
 
-export function typeSeries({ types }: TrafficDocument, colours: Map<string, number>): Series[] {
+export function buildQueryTypeSeries(
+  { types }: TrafficDocument,
+  colours: Map<string, number>,
+): Series[] {
   const largest = types.filter(({ name }) => name !== "other").slice(0, TYPES_MAX);
   const rest = types.filter((type) => !largest.includes(type));
   const sums = rest[0]?.perSecond.map((first, i) =>
@@ -111,22 +116,27 @@ export function typeSeries({ types }: TrafficDocument, colours: Map<string, numb
   return buildSeriesWithOthers(largest, sums ?? [], colours);
 }
 
-export function codeSeries({ codes }: TrafficDocument): Series[] {
+export function buildResponseCodeSeries({ codes }: TrafficDocument): Series[] {
   return codes.map(({ name, perSecond }) =>
-    seriesOf(name, CODE_COLOURS[name] ?? "--edge", perSecond),
+    columnToSeries(name, CODE_COLOURS[name] ?? "--edge", perSecond),
   );
 }
 
 /**
  * Returns the time range to draw: the requested span, without the time before the history began.
  */
-export function rangeOf({ fromSecs, toSecs, timesSecs, stepSecs }: TrafficDocument): Range {
+export function findTrafficRange({
+  fromSecs,
+  toSecs,
+  timesSecs,
+  stepSecs,
+}: TrafficDocument): Range {
   const began = (timesSecs[0] ?? toSecs) - stepSecs;
   return { from: Math.max(fromSecs, Math.min(began, toSecs - RANGE_MIN_SECS)), to: toSecs };
 }
 
 /** Returns the indexes of the times that are within a range. */
-export function placesIn(times: readonly number[], { from, to }: Range): number[] {
+export function listIndexesInRange(times: readonly number[], { from, to }: Range): number[] {
   return [...times.keys()].filter((i) => times[i]! >= from && times[i]! <= to);
 }
 
@@ -139,7 +149,7 @@ export interface Scale {
 const TICKS_MAX = 5;
 
 /** Chooses a vertical scale with round ticks that covers the values. */
-export function scaleOf(values: readonly number[], isLogarithmic = false): Scale {
+export function chooseScale(values: readonly number[], isLogarithmic = false): Scale {
   const largest = Math.max(...values) > 0 ? 1.03 * Math.max(...values) : 1;
   const buildScale = (lastIndex: number, tick: (i: number) => number): Scale => ({
     ticks: Array.from({ length: Math.max(1, Math.ceil(lastIndex)) + 1 }, (_, i) => tick(i)),
@@ -157,7 +167,7 @@ export function scaleOf(values: readonly number[], isLogarithmic = false): Scale
 }
 
 /** Returns the height of a value on a scale, from 0 at the bottom to 1 at the top. */
-export function heightOf({ ticks, isLogarithmic }: Scale, value: number): number {
+export function heightOnScale({ ticks, isLogarithmic }: Scale, value: number): number {
   const [bottom, top] = [ticks[0]!, ticks.at(-1)!];
   return isLogarithmic ? Math.log(value / bottom) / Math.log(top / bottom) : value / top;
 }

@@ -5,11 +5,11 @@
  */
 
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { countedText } from "../../../base/common/coverage-text.ts";
+import { describeCountedServers } from "../../../base/common/coverage-text.ts";
 import type { TrafficDocument, TransitionDocument } from "../../../state/documents/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath, CLUSTER } from "../data/client.ts";
+import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
 import { Switch } from "../parts/form.tsx";
@@ -18,15 +18,15 @@ import { Await } from "../parts/problem.tsx";
 import { durationText, microsText, timeText } from "../parts/words.ts";
 import { Busiest } from "./busiest.tsx";
 import { Chart, type Timeline } from "./chart.tsx";
-import { EVENT_KINDS, type Event, eventOf, marksOf } from "./marks.ts";
+import { EVENT_KINDS, type Event, groupEventsIntoMarks, transitionToChartEvent } from "./marks.ts";
 import {
-  codeSeries,
+  buildPopSeries,
+  buildQueryTypeSeries,
+  buildResponseCodeSeries,
+  columnToSeries,
+  findTrafficRange,
   perSecondText,
-  popSeries,
   type Range,
-  rangeOf,
-  seriesOf,
-  typeSeries,
 } from "./series.ts";
 
 const SPANS = [
@@ -52,7 +52,7 @@ function History() {
   const [pop] = useQuery("pop");
   const { value: span, everyMs } = SPANS.find(({ value }) => value === wanted) ?? SPANS[0];
   const traffic = useDocument<TrafficDocument>(
-    apiPath(["traffic"], { span, pop, ...CLUSTER }),
+    apiPath(["traffic"], { span, pop, ...CLUSTER_SCOPE }),
     everyMs,
   );
 
@@ -99,7 +99,7 @@ function useEvents(): readonly Event[] {
     if (newTransitions.length === 0) return;
     const events = [
       ...known.events,
-      ...newTransitions.flatMap((transition) => eventOf(transition) ?? []),
+      ...newTransitions.flatMap((transition) => transitionToChartEvent(transition) ?? []),
     ];
     setKnown({ after: newTransitions.at(-1)!.sequence, events: events.slice(-EVENTS_MAX) });
   }, [data]);
@@ -117,20 +117,20 @@ const typeColours = new Map<string, number>();
 
 function Charts({ data, events, zoomed, zoom }: ChartsProps) {
   const [cursor, point] = useState<Timeline["cursor"]>(null);
-  const range = zoomed ?? rangeOf(data);
-  const marks = useMemo(() => marksOf(events, range), [events, range.from, range.to]);
+  const range = zoomed ?? findTrafficRange(data);
+  const marks = useMemo(() => groupEventsIntoMarks(events, range), [events, range.from, range.to]);
   const { timesSecs: times, stepSecs, coverage } = data;
   const timeline = { times, stepSecs, range, marks, cursor, point, zoom };
 
   const { queries, pops, codes, types, micros } = useMemo(
     () => ({
-      queries: [seriesOf("all queries", "--series-0", data.queriesPerSecond)],
-      pops: popSeries(data, popColours),
-      codes: codeSeries(data),
-      types: typeSeries(data, typeColours),
+      queries: [columnToSeries("all queries", "--series-0", data.queriesPerSecond)],
+      pops: buildPopSeries(data, popColours),
+      codes: buildResponseCodeSeries(data),
+      types: buildQueryTypeSeries(data, typeColours),
       micros: [
-        seriesOf("median", "--series-2", data.p50Micros),
-        seriesOf("99 % within", "--series-3", data.p99Micros),
+        columnToSeries("median", "--series-2", data.p50Micros),
+        columnToSeries("99 % within", "--series-3", data.p99Micros),
       ],
     }),
     [data],
@@ -159,8 +159,9 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
         />
       </div>
       <p class="chart-note">
-        {coverage ? `The sum of ${countedText(coverage)}` : "This server alone"}, averaged over{" "}
-        {durationText(stepSecs)}.{coverage && " Answer times are weighted by queries."}
+        {coverage ? `The sum of ${describeCountedServers(coverage)}` : "This server alone"},
+        averaged over {durationText(stepSecs)}.
+        {coverage && " Answer times are weighted by queries."}
         {times[0]! - stepSecs > data.fromSecs + (data.toSecs - data.fromSecs) / 50 &&
           ` The history begins on ${timeText(new Date(times[0]! * 1000).toISOString())}.`}
         {marks.length > 0 && " Triangles mark events."}

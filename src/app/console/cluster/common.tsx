@@ -9,7 +9,7 @@ import { Notice } from "../parts/layout.tsx";
 import { SignIn } from "../parts/sign-in.tsx";
 import { Marked } from "../parts/values.tsx";
 import type { Tone } from "../parts/words.ts";
-import { withSharedPaths } from "./standing.ts";
+import { shortenSharedPaths } from "./standing.ts";
 
 interface TileProps {
   readonly name: string;
@@ -72,7 +72,7 @@ export function Findings(props: { tone: Tone; title: string; lines: readonly str
       <ul>
         {props.lines.map((line) => (
           <li key={line}>
-            <Marked text={withSharedPaths(line)} />
+            <Marked text={shortenSharedPaths(line)} />
           </li>
         ))}
       </ul>

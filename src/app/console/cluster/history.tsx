@@ -17,7 +17,7 @@ import { shorten, timeText } from "../parts/words.ts";
 import { NeedsAdmin, WhereToChange } from "./common.tsx";
 import { Diff } from "./diff.tsx";
 import { RollbackButton } from "./rollback.tsx";
-import { inForceOf, isRunning, refusalText, revisionState } from "./standing.ts";
+import { findRevisionInForce, isRunning, refusalText, revisionState } from "./standing.ts";
 
 export const useRevisions = () => useDocument<readonly RevisionDocument[]>(apiPath(["revisions"]));
 
@@ -53,7 +53,7 @@ export function History({ cluster }: { cluster: ClusterDocument }) {
   const revisions = useRevisions();
   const [find, setFind] = useQuery("find");
   const mayRollBack = useMay()("rollBack");
-  const inForce = inForceOf(revisions.data ?? []);
+  const inForce = findRevisionInForce(revisions.data ?? []);
   const matches = ({ number, author, reason }: RevisionDocument): boolean =>
     `${number}\n${author}\n${reason}`.toLowerCase().includes(find.toLowerCase());
 
@@ -118,7 +118,7 @@ function reasonCell({ reason, rollout }: RevisionDocument) {
 export function RevisionPage(props: { number: string; cluster: ClusterDocument | undefined }) {
   const { number, cluster } = props;
   const revisions = useRevisions();
-  const inForce = inForceOf(revisions.data ?? []);
+  const inForce = findRevisionInForce(revisions.data ?? []);
   const revision = revisions.data?.find((candidate) => String(candidate.number) === number);
   const offersRollback = useMay()("rollBack") && cluster !== undefined;
 

@@ -5,9 +5,9 @@
  * and stage. So it cannot act on a rollout or stage that began later.
  */
 import type { PromotionDocument, RolloutDocument } from "../../../state/revision/documents.ts";
-import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
-import { change } from "../data/documents.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { apiPath, errorToRefusal, Refusal, request } from "../data/client.ts";
+import { sendApiChange } from "../data/documents.ts";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Findings } from "./common.tsx";
@@ -50,15 +50,15 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
     const body = { revision, reason, percent, after: seen.percent, force: force !== undefined };
     const pendingRequest =
       percent === 0
-        ? change("DELETE", apiPath(["rollout"], { revision, reason }))
-        : change("POST", apiPath(["rollout"]), { body });
+        ? sendApiChange("DELETE", apiPath(["rollout"], { revision, reason }))
+        : sendApiChange("POST", apiPath(["rollout"]), { body });
     await pendingRequest.catch((error) => {
       review.read();
       return explainConflict(error, seen);
     });
 
     close();
-    tell(
+    showMessage(
       `The servers have agreed to ${percent === 0 ? `withdraw revision ${revision}` : `give revision ${revision} to ${percent} % of the clients`}.`,
     );
   };
@@ -109,7 +109,7 @@ function Review({ warnings, refusals }: PromotionDocument) {
  * how.
  */
 async function explainConflict(error: unknown, seen: RolloutDocument): Promise<never> {
-  if (refusalOf(error).status !== 422) throw error;
+  if (errorToRefusal(error).status !== 422) throw error;
   const { data: current } = await request<RolloutDocument>("GET", apiPath(["rollout"]));
   if (current.revision === seen.revision && current.percent === seen.percent) throw error;
 

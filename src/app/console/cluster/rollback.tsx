@@ -4,9 +4,9 @@
  * would change, and asks for confirmation.
  */
 import type { RevisionDocument, RollbackDocument } from "../../../state/revision/documents.ts";
-import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
-import { change } from "../data/documents.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { apiPath, errorToRefusal, Refusal, request } from "../data/client.ts";
+import { sendApiChange } from "../data/documents.ts";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -36,7 +36,7 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
   const submit = async ({ reason, force }: Values): Promise<void> => {
     const { inForce, withdraws } = plan!;
     const body = { reason, withdraws: withdraws?.revision, force: force !== undefined };
-    const { data } = await change<RevisionDocument>("POST", path, {
+    const { data } = await sendApiChange<RevisionDocument>("POST", path, {
       body,
       ifMatch: `"${inForce}"`,
     }).catch((error) => {
@@ -45,7 +45,7 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
     });
 
     close();
-    tell(
+    showMessage(
       data.number === inForce
         ? `Revision ${inForce} stays in force: it has the same files.`
         : `Revision ${data.number} is agreed on, with the files of revision ${revision}. The tab Servers shows which servers serve it.`,
@@ -68,7 +68,7 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
 
 /** Always throws. If another revision was made since the preview, the error names it. */
 async function explainConflict(error: unknown): Promise<never> {
-  const { status } = refusalOf(error);
+  const { status } = errorToRefusal(error);
   if (status !== 409 && status !== 412) throw error;
 
   const { data } = await request<readonly RevisionDocument[]>("GET", apiPath(["revisions"]));

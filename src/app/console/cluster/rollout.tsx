@@ -20,7 +20,14 @@ import { Diff } from "./diff.tsx";
 import { useRevisions } from "./history.tsx";
 import { MoveButtons } from "./move.tsx";
 import { RollbackButton } from "./rollback.tsx";
-import { type GuardRow, guardsOf, inForceOf, isRunning, type Stage, stagesOf } from "./standing.ts";
+import {
+  findRevisionInForce,
+  type GuardRow,
+  isRunning,
+  listGuardRows,
+  listRolloutStages,
+  type Stage,
+} from "./standing.ts";
 
 const POLL_INTERVAL_MS = 2000;
 const POLICIES_SHOWN = 10;
@@ -73,7 +80,7 @@ export function Rollout({ cluster }: { cluster: ClusterDocument }) {
 function Running({ rollout }: Props) {
   const { revision, percent, obstacles } = rollout;
   const mayMove = useMay()("promoteRollout");
-  const guards = guardsOf(rollout);
+  const guards = listGuardRows(rollout);
   const fails = guards.some(({ guard }) => guard?.holds === false);
 
   return (
@@ -136,7 +143,7 @@ const GUARD_COLUMNS: readonly Column<GuardRow>[] = [
 function Stages({ rollout }: Props) {
   return (
     <ol class="cl-stages" aria-label="Stages">
-      {stagesOf(rollout).map(({ percent, state, passed }) => (
+      {listRolloutStages(rollout).map(({ percent, state, passed }) => (
         <li key={percent} class={`cl-${state}`} aria-current={state === "now" ? "step" : undefined}>
           <span class="cl-track">
             <span style={{ width: `${100 * passed}%` }} />
@@ -211,8 +218,8 @@ function Ended({ rollout }: Props) {
   const { revision, percent, obstacles } = rollout;
   const { data: revisions = [] } = useRevisions();
   const mayRollBack = useMay()("rollBack");
-  const inForce = inForceOf(revisions);
-  const previousInForce = inForceOf(revisions.filter(({ number }) => number < revision));
+  const inForce = findRevisionInForce(revisions);
+  const previousInForce = findRevisionInForce(revisions.filter(({ number }) => number < revision));
   const canReturn = percent === 100 && inForce === revision && previousInForce > 0;
   const isReplaced = inForce > revision || (percent === 0 && inForce > 0);
 

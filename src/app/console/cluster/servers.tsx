@@ -6,7 +6,7 @@
  */
 import type { ComponentChildren, ComponentProps } from "preact";
 import { useRef } from "preact/hooks";
-import { partialRevision } from "../../../base/common/partial-revision.ts";
+import { findPartialRevision } from "../../../base/common/partial-revision.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { Search } from "../parts/form.tsx";
@@ -16,22 +16,22 @@ import { Ago, Badge, Marked, useNow } from "../parts/values.tsx";
 import { countText, durationText, numberText, type Tone } from "../parts/words.ts";
 import { RevisionLink, Tile, WhereToChange } from "./common.tsx";
 import {
-  followersOf,
+  type AssessedServer,
+  assessServers,
+  countSpareServers,
+  describeOwnFollower,
+  findServerTone,
   hasEtcd,
-  type Judged,
-  judge,
-  membersOf,
+  listFollowerServers,
+  listMemberServers,
+  messageToSentence,
   refusalText,
   type Server,
   type Sightings,
-  selfOf,
-  sentence,
-  spareServers,
-  toneOf,
-  withSharedPaths,
+  shortenSharedPaths,
 } from "./standing.ts";
 
-export const FOLLOWERS_AT_ONCE = 25;
+export const FOLLOWERS_PER_PAGE = 25;
 
 interface Props {
   readonly cluster: ClusterDocument;
@@ -67,7 +67,7 @@ function ServerMessage({ tone, text }: { tone: Tone; text: string }) {
   return (
     <Notice tone={tone}>
       <p>
-        <Marked text={sentence(text)} />
+        <Marked text={messageToSentence(text)} />
       </p>
     </Notice>
   );
@@ -77,7 +77,7 @@ function Members({ cluster }: Props) {
   const { members, trouble, leader, term } = cluster;
   const reached = members.filter(({ role }) => role !== "unreachable").length;
   const isEtcd = hasEtcd(cluster);
-  const spare = spareServers(cluster);
+  const spare = countSpareServers(cluster);
   const marginText = spare === 0 ? "No more may fail" : `${spare} more may fail`;
   const etcdText = trouble === "" ? "Changes need etcd and one server" : "As last reported by etcd";
   const missingTone = !isEtcd && spare < 0 ? "bad" : "warn";
@@ -103,7 +103,7 @@ function Members({ cluster }: Props) {
         <ServerTable
           label="Servers"
           roleTitle="Role"
-          servers={membersOf(cluster)}
+          servers={listMemberServers(cluster)}
           cluster={cluster}
         />
       </Card>
@@ -144,7 +144,7 @@ function FollowersTile({ cluster: { followers, revision } }: Props) {
 /** Shown on a follower: the server that it follows, and how current its own data is. */
 function Following({ cluster }: Props) {
   const { server, ageSecs, doubted, refused, refusal, generation } = cluster.following!;
-  const self = selfOf(cluster);
+  const self = describeOwnFollower(cluster);
   return (
     <>
       <dl class="cl-tiles">
@@ -152,7 +152,7 @@ function Following({ cluster }: Props) {
           {server === null ? "No server is reachable" : "A follower has no vote"}
         </Tile>
         <Tile name="Revision in force" value={<ServedRevision server={self} />}>
-          {(partialRevision(self) ?? self.revision) === cluster.revision
+          {(findPartialRevision(self) ?? self.revision) === cluster.revision
             ? `The latest one${self.isCutOff ? " that it knows" : ""}`
             : `The latest is ${cluster.revision}`}
         </Tile>
@@ -192,7 +192,7 @@ function Followers({ cluster, pager }: Paged) {
       <ServerTable
         label="Followers"
         roleTitle="Follows"
-        servers={followersOf(cluster)}
+        servers={listFollowerServers(cluster)}
         cluster={cluster}
       />
       <Pager {...pager} />
@@ -205,15 +205,20 @@ function ServerTable(
 ) {
   const { cluster } = props;
   const lastSightings = useRef<Sightings>(new Map());
-  const { rows, sightings } = judge(props.servers, cluster, lastSightings.current, useNow(2000));
+  const { rows, sightings } = assessServers(
+    props.servers,
+    cluster,
+    lastSightings.current,
+    useNow(2000),
+  );
   lastSightings.current = sightings;
 
-  const nameCell = (row: Judged) => (
+  const nameCell = (row: AssessedServer) => (
     <>
       {row.name} {row.name === cluster.name && <span class="cl-aside nowrap">this server</span>}
     </>
   );
-  const columns: readonly (Column<Judged> | false)[] = [
+  const columns: readonly (Column<AssessedServer> | false)[] = [
     { title: "Server", kind: "name", cell: nameCell },
     { title: "State", cell: stateCell },
     { title: props.roleTitle, cell: ({ role }) => role },
@@ -234,13 +239,13 @@ function ServerTable(
       columns={columns}
       rows={rows}
       keyOf={(row) => row.name}
-      toneOf={toneOf}
+      toneOf={findServerTone}
       empty="No server matches."
     />
   );
 }
 
-function stateCell({ state, progress, since }: Judged) {
+function stateCell({ state, progress, since }: AssessedServer) {
   return (
     <>
       <Badge tone={state.tone}>{state.text}</Badge>{" "}
@@ -254,7 +259,7 @@ function stateCell({ state, progress, since }: Judged) {
 }
 
 function ServedRevision({ server }: { server: Server }) {
-  const partial = partialRevision(server);
+  const partial = findPartialRevision(server);
   return (
     <span class="nowrap">
       <RevisionLink number={partial ?? server.revision} />
@@ -263,10 +268,10 @@ function ServedRevision({ server }: { server: Server }) {
   );
 }
 
-function revisionCell(server: Judged) {
+function revisionCell(server: AssessedServer) {
   const { revision, revisionSince, progress } = server;
   if (progress === "unreachable" && revision === 0) return null;
-  if (partialRevision(server) !== null) return <ServedRevision server={server} />;
+  if (findPartialRevision(server) !== null) return <ServedRevision server={server} />;
   return (
     <span class="nowrap">
       <RevisionLink number={revision} />{" "}
@@ -277,7 +282,7 @@ function revisionCell(server: Judged) {
   );
 }
 
-function storeCell({ store }: Judged) {
+function storeCell({ store }: AssessedServer) {
   if (store === undefined) return null;
   return (
     <span class="nowrap">
@@ -286,7 +291,7 @@ function storeCell({ store }: Judged) {
   );
 }
 
-function signingCell({ report }: Judged): ComponentChildren {
+function signingCell({ report }: AssessedServer): ComponentChildren {
   if (report === undefined) return null;
   const { signing, signedUntil } = report;
   return (
@@ -301,11 +306,11 @@ function signingCell({ report }: Judged): ComponentChildren {
   );
 }
 
-function notesCell({ notes }: Judged) {
+function notesCell({ notes }: AssessedServer) {
   if (notes.length === 0) return null;
   return notes.map(({ text }) => (
     <p key={text} class="cl-note">
-      <Marked text={withSharedPaths(text)} />
+      <Marked text={shortenSharedPaths(text)} />
     </p>
   ));
 }

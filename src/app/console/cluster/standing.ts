@@ -28,7 +28,7 @@ export interface Note {
 }
 
 /** A server with the state and notes that its row displays. */
-export interface Judged extends Server {
+export interface AssessedServer extends Server {
   readonly state: Note;
   readonly notes: readonly Note[];
 }
@@ -65,11 +65,11 @@ const ADVICE_BY_DIFFERING_PART: Readonly<Record<ComparedPart, string>> = {
     "Its store differs from that of the other servers. Remove `store.db` in its state folder to have it copied again.",
 };
 
-export function membersOf({ members }: ClusterDocument): readonly Server[] {
+export function listMemberServers({ members }: ClusterDocument): readonly Server[] {
   return members.map((member) => ({ ...member, role: ROLES[member.role] }));
 }
 
-export function followersOf(cluster: ClusterDocument): readonly Server[] {
+export function listFollowerServers(cluster: ClusterDocument): readonly Server[] {
   const { subscribers = [], absentSubscribers = [] } = cluster;
   const absent = absentSubscribers.map(({ name, follows, revision, seenAt }): Server => {
     const lastKnown = { revision, since: seenAt, revisionSince: null, reasons: [] };
@@ -88,7 +88,12 @@ export function followersOf(cluster: ClusterDocument): readonly Server[] {
 }
 
 /** On a follower: builds the row for that server itself. */
-export function selfOf({ name, revision, following, trouble }: ClusterDocument): Server {
+export function describeOwnFollower({
+  name,
+  revision,
+  following,
+  trouble,
+}: ClusterDocument): Server {
   const { inForce = revision, reasons = [], report, server } = following!;
   const progress = reasons.length > 0 ? "refuses" : inForce < revision ? "pending" : "serves";
   const times = { since: null, revisionSince: null };
@@ -104,12 +109,12 @@ export type Sightings = ReadonlyMap<string, number>;
  * returned `sightings` and passes them to the next call, so that brief lags and differences can be
  * ignored.
  */
-export function judge(
+export function assessServers(
   servers: readonly Server[],
   { revision, members }: ClusterDocument,
   previousSightings: Sightings,
   nowMs: number,
-): { readonly rows: readonly Judged[]; readonly sightings: Sightings } {
+): { readonly rows: readonly AssessedServer[]; readonly sightings: Sightings } {
   const sightings = new Map<string, number>();
   const noteFirstSeen = (key: string): number =>
     sightings.set(key, previousSightings.get(key) ?? nowMs).get(key)!;
@@ -122,7 +127,7 @@ export function judge(
       : [],
   );
 
-  const rows = servers.map((server): Judged => {
+  const rows = servers.map((server): AssessedServer => {
     const isLate =
       server.progress === "pending" &&
       nowMs - Math.min(noteFirstSeen(`${server.name} ${revision}`), ...servedSinceMs) >= LAG_MS;
@@ -137,12 +142,15 @@ export function judge(
     };
   });
 
-  return { rows: rows.sort((a, b) => RANKS[toneOf(a)] - RANKS[toneOf(b)]), sightings };
+  return {
+    rows: rows.sort((a, b) => RANKS[findServerTone(a)] - RANKS[findServerTone(b)]),
+    sightings,
+  };
 }
 
 const RANKS: Readonly<Record<Tone, number>> = { bad: 0, warn: 1, good: 2, "": 2 };
 
-export function toneOf({ state, notes }: Judged): Tone {
+export function findServerTone({ state, notes }: AssessedServer): Tone {
   const tones = [state, ...notes].map(({ tone }) => tone);
   return tones.includes("bad") ? "bad" : tones.includes("warn") ? "warn" : "";
 }
@@ -188,7 +196,7 @@ const note = (tone: Tone, text: string): Note => ({ tone, text });
  * Shortens the paths of shared files in a message. Operators know such a file by its path in the
  * revision, not by the path of its copy in a state folder.
  */
-export function withSharedPaths(text: string): string {
+export function shortenSharedPaths(text: string): string {
   return text.replace(/(?<!\S)\/\S*\/cluster\/(?:config|staged)\//g, "");
 }
 
@@ -205,7 +213,7 @@ export const hasEtcd = ({ members }: ClusterDocument): boolean =>
  * Returns how many more servers may fail before changes stop; negative without a majority. Joining
  * servers have no vote.
  */
-export function spareServers({ members }: ClusterDocument): number {
+export function countSpareServers({ members }: ClusterDocument): number {
   const voters = members.filter(({ role }) => role !== "learner");
   const reached = voters.filter(({ role }) => role !== "unreachable");
   return reached.length - (Math.floor(voters.length / 2) + 1);
@@ -218,7 +226,7 @@ export const isRunning = ({ percent }: { readonly percent: number }): boolean =>
  * Returns the number of the revision in force: the last one that reached all clients. 0 if there is
  * none.
  */
-export function inForceOf(revisions: readonly RevisionDocument[]): number {
+export function findRevisionInForce(revisions: readonly RevisionDocument[]): number {
   return revisions.findLast(({ rollout }) => (rollout?.percent ?? 100) === 100)?.number ?? 0;
 }
 
@@ -242,7 +250,7 @@ export interface Stage {
  * Lists the stages of a rollout. It adds 100 % and the current percentage, which an operator may
  * have chosen, if the plan lacks them.
  */
-export function stagesOf({
+export function listRolloutStages({
   stages,
   percent: currentPercent,
   next,
@@ -267,7 +275,7 @@ export interface GuardRow {
 }
 
 /** Lists the guards of all servers, the failing ones first. */
-export function guardsOf({ servers }: RolloutDocument): readonly GuardRow[] {
+export function listGuardRows({ servers }: RolloutDocument): readonly GuardRow[] {
   const holds = ({ guard }: GuardRow): number => Number(guard?.holds ?? true);
   return servers
     .flatMap(({ name: server, percent, guards }) =>
@@ -280,7 +288,7 @@ export function guardsOf({ servers }: RolloutDocument): readonly GuardRow[] {
  * Turns a message of the server into a sentence. Only known first words are capitalised, so that
  * server names keep their case.
  */
-export function sentence(text: string): string {
+export function messageToSentence(text: string): string {
   const capitalised = text.replace(
     /^(?:a|no|the|this|revision|changes|cannot|somebody|all) /,
     (word) => word.replace(/./, (first) => first.toUpperCase()),

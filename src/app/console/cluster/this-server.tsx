@@ -6,8 +6,8 @@
 import type { StatusDocument } from "../../../state/documents/documents.ts";
 import { useMay } from "../data/caller.ts";
 import { apiPath } from "../data/client.ts";
-import { change, useDocument } from "../data/documents.ts";
-import { tell } from "../parts/dialog.tsx";
+import { sendApiChange, useDocument } from "../data/documents.ts";
+import { showMessage } from "../parts/dialog.tsx";
 import { useAction } from "../parts/form.tsx";
 import { Card, Facts } from "../parts/layout.tsx";
 import { Await, Problem } from "../parts/problem.tsx";
@@ -24,8 +24,8 @@ export function ThisServer() {
   const status = useDocument<StatusDocument>(apiPath(["status"]));
   const { run, isBusy, error } = useAction();
   const reload = async (): Promise<void> => {
-    await change("POST", apiPath(["reload"]));
-    tell("The configuration and the zone files were read again, and are in force.");
+    await sendApiChange("POST", apiPath(["reload"]));
+    showMessage("The configuration and the zone files were read again, and are in force.");
   };
 
   const button = useMay()("reload") && (

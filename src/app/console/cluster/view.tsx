@@ -12,7 +12,7 @@ import { Await } from "../parts/problem.tsx";
 import { useCursor } from "../parts/table.tsx";
 import { History, RevisionPage } from "./history.tsx";
 import { Rollout } from "./rollout.tsx";
-import { FOLLOWERS_AT_ONCE, Servers } from "./servers.tsx";
+import { FOLLOWERS_PER_PAGE, Servers } from "./servers.tsx";
 import { ThisServer } from "./this-server.tsx";
 
 const POLL_INTERVAL_MS = 3000;
@@ -28,7 +28,7 @@ export function Cluster({ parts: [tab, number] }: { parts: readonly string[] }) 
   const [typed] = useQuery("find");
   const find = current === "Servers" ? typed : "";
   const { cursor, pager } = useCursor(find);
-  const path = apiPath(["fleet"], { find, cursor, limit: FOLLOWERS_AT_ONCE });
+  const path = apiPath(["fleet"], { find, cursor, limit: FOLLOWERS_PER_PAGE });
   const fleet = useDocument<ClusterDocument>(path, POLL_INTERVAL_MS);
 
   // The error code is tested, because the status is also 404 if the cluster thread has failed.

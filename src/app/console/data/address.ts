@@ -16,7 +16,7 @@ export function href(parts: readonly string[], query: Query = {}): string {
   return `#/${parts.map(encodeURIComponent).join("/")}${queryText(query)}`;
 }
 
-export function go(parts: readonly string[], query: Query = {}): void {
+export function navigateTo(parts: readonly string[], query: Query = {}): void {
   location.hash = href(parts, query);
 }
 

@@ -30,7 +30,7 @@ export class Refusal extends Error {
   }
 }
 
-export function refusalOf(error: unknown): Refusal {
+export function errorToRefusal(error: unknown): Refusal {
   if (error instanceof Refusal) return error;
   return new Refusal({ detail: error instanceof Error ? error.message : String(error) });
 }
@@ -38,7 +38,7 @@ export function refusalOf(error: unknown): Refusal {
 export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 /** The query parameter that makes rates and troubles cover all servers of a cluster. */
-export const CLUSTER = { scope: "cluster" } as const;
+export const CLUSTER_SCOPE = { scope: "cluster" } as const;
 
 /**
  * Builds a query string such as `?a=1`, without values that are empty or false. Returns "" if none
@@ -61,7 +61,7 @@ export function apiPath(parts: readonly string[], query: Query = {}): string {
  * Returns the full URL of an API path. Behind a proxy the console may have a path prefix, which the
  * API shares. The URL has no user name and password, because `fetch` refuses those.
  */
-export function urlOf(path: string): string {
+export function apiPathToUrl(path: string): string {
   return location.origin + location.pathname.replace(/\/[^/]*$/, "") + path;
 }
 
@@ -108,7 +108,7 @@ export async function request<T>(
   let reply: Response;
   let text: string;
   try {
-    reply = await fetch(urlOf(path), {
+    reply = await fetch(apiPathToUrl(path), {
       method,
       headers: requestHeaders,
       body: body === undefined ? null : JSON.stringify(body),

@@ -13,10 +13,10 @@ import { useEffect, useReducer, useRef } from "preact/hooks";
 import {
   type Answer,
   apiPath,
+  errorToRefusal,
   type Method,
   type Refusal,
   type RequestOptions,
-  refusalOf,
   request,
 } from "./client.ts";
 
@@ -67,7 +67,7 @@ async function fetchDocument(path: string, entry: Entry): Promise<void> {
     entry.error = null;
     entry.answeredAtMs = Date.now();
   } catch (error) {
-    entry.error = refusalOf(error);
+    entry.error = errorToRefusal(error);
     // A document that is gone or forbidden must not stay on the screen.
     if ([403, 404].includes(entry.error.status)) entry.answer = undefined;
   }
@@ -106,25 +106,25 @@ function load(path: string, entry: Entry): Promise<void> {
 }
 
 /** Fetches one document again, if a component shows it. */
-export function reload(path: string): void {
+export function reloadDocument(path: string): void {
   const entry = entries.get(path);
   if (entry !== undefined) void load(path, entry);
 }
 
 /** Fetches all shown documents again. */
-export async function refresh(): Promise<void> {
+export async function refreshDocuments(): Promise<void> {
   await Promise.all([...entries].map(([path, entry]) => load(path, entry)));
 }
 
 document.addEventListener("visibilitychange", () => {
-  if (!document.hidden) void refresh();
+  if (!document.hidden) void refreshDocuments();
 });
 
 /**
  * Sends a change, and then refreshes all shown documents. It also refreshes after a refusal,
  * because somebody else may have changed them.
  */
-export async function change<T>(
+export async function sendApiChange<T>(
   method: Method,
   path: string,
   options: RequestOptions = {},
@@ -134,7 +134,7 @@ export async function change<T>(
   } catch (error) {
     // If the server refuses a change of a zone as harmful, the user may confirm it and it is sent
     // with `force`. Steering and revisions have their own dialogs for that.
-    const objections = refusalOf(error).errors.flatMap(({ field, detail }) =>
+    const objections = errorToRefusal(error).errors.flatMap(({ field, detail }) =>
       field === "force" ? detail : [],
     );
     const question = `${objections.join("\n")}\n\nMake the change anyway?`;
@@ -142,7 +142,7 @@ export async function change<T>(
       throw error;
     return await request<T>(method, `${path}${path.includes("?") ? "&" : "?"}force=true`, options);
   } finally {
-    void refresh();
+    void refreshDocuments();
   }
 }
 

@@ -8,22 +8,28 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import type { ExplainDocument, FoundName } from "../../../state/documents/documents.ts";
 import { setQuery, useAddress } from "../data/address.ts";
 import { apiPath, type Refusal } from "../data/client.ts";
-import { refresh, useDocument } from "../data/documents.ts";
+import { refreshDocuments, useDocument } from "../data/documents.ts";
 import { outlines } from "../overview/land.ts";
 import { Field, Form } from "../parts/form.tsx";
 import { Card, Empty, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { bareName, regionText } from "../parts/words.ts";
 import { Path } from "./path.tsx";
-import { fieldOf, parametersOf, type Typed, typedOf } from "./question.ts";
-import { verdictOf } from "./verdict.ts";
+import {
+  findFieldOfParameter,
+  type QuestionForm,
+  queryToQuestionForm,
+  questionFormToParameters,
+} from "./question.ts";
+import { buildExplainVerdict } from "./verdict.ts";
 
 const TYPES = ["A", "AAAA", "CNAME", "HTTPS", "MX", "NS", "SOA", "SRV", "TXT"];
 const TRANSPORTS = ["udp", "tcp"].map((value) => ({ value, title: value.toUpperCase() }));
 /** The delay from the last keystroke to the search for names. */
 const TYPING_MS = 250;
 
-const explainPath = (typed: Typed): string => apiPath(["explain"], parametersOf(typed));
+const explainPath = (typed: QuestionForm): string =>
+  apiPath(["explain"], questionFormToParameters(typed));
 
 /**
  * A link may give a policy instead of a name. This hook finds a name that uses the policy, and puts
@@ -47,7 +53,7 @@ function usePolicyOfLink(query: URLSearchParams) {
 export function Explain() {
   const { query } = useAddress();
   const { policy, names } = usePolicyOfLink(query);
-  const asked = useMemo(() => typedOf(query), [query.toString()]);
+  const asked = useMemo(() => queryToQuestionForm(query), [query.toString()]);
   const path = asked.name === "" ? null : explainPath(asked);
   // Not polled: the choice among equal endpoints would change while the user reads it.
   const story = useDocument<ExplainDocument>(path, Infinity);
@@ -97,12 +103,12 @@ function useSuggestions(name: string): readonly string[] {
 }
 
 /** Replaces the code of a country by its name, which the API also accepts. */
-const withCountryName = (asked: Typed): Typed =>
+const withCountryName = (asked: QuestionForm): QuestionForm =>
   /^[A-Z]{2}\/[A-Z]{2}$/.test(asked.client)
     ? { ...asked, client: regionText(asked.client) }
     : asked;
 
-function Question({ asked, error }: { asked: Typed; error: Refusal | null }) {
+function Question({ asked, error }: { asked: QuestionForm; error: Refusal | null }) {
   const [typed, setTyped] = useState(withCountryName(asked));
   useEffect(() => setTyped(withCountryName(asked)), [asked]);
   const names = useSuggestions(typed.name);
@@ -114,19 +120,22 @@ function Question({ asked, error }: { asked: Typed; error: Refusal | null }) {
     [],
   );
 
-  const fieldProps = (name: keyof Typed) => ({
+  const fieldProps = (name: keyof QuestionForm) => ({
     name,
     value: typed[name],
     onInput: (value: string) => setTyped((old) => ({ ...old, [name]: value })),
     error: (error?.errors ?? [])
-      .filter((fieldError) => fieldOf(fieldError.field, parametersOf(asked), asked) === name)
+      .filter(
+        (fieldError) =>
+          findFieldOfParameter(fieldError.field, questionFormToParameters(asked), asked) === name,
+      )
       .map(({ detail }) => detail)
       .join("; "),
   });
 
   const submit = async (): Promise<void> => {
-    setQuery({ policy: "", ...parametersOf(typed) });
-    if (explainPath(typed) === explainPath(asked)) await refresh();
+    setQuery({ policy: "", ...questionFormToParameters(typed) });
+    if (explainPath(typed) === explainPath(asked)) await refreshDocuments();
   };
 
   return (
@@ -154,7 +163,7 @@ function Question({ asked, error }: { asked: Typed; error: Refusal | null }) {
 }
 
 function VerdictNotice({ story }: { story: ExplainDocument }) {
-  const { text, tone } = verdictOf(story);
+  const { text, tone } = buildExplainVerdict(story);
   return (
     <Notice tone={tone}>
       <p class="explain-verdict">{text}</p>

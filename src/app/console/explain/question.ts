@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Converts the question of the tab Explain between its two forms. The page address holds the
- * parameters of the API (`Parameters`). The form (`Typed`) has a single field for the client, which
+ * parameters of the API (`Parameters`). The form (`QuestionForm`) has a single field for the client, which
  * takes an IP address, a subnet or a region.
  */
 import { addressFromText, addressText } from "../../../base/common/address.ts";
 
-export interface Typed {
+export interface QuestionForm {
   readonly name: string;
   readonly type: string;
   readonly client: string;
@@ -18,7 +18,7 @@ export type Parameters = Readonly<
   Record<"name" | "type" | "client" | "subnet" | "region" | "transport", string>
 >;
 
-export function typedOf(query: URLSearchParams): Typed {
+export function queryToQuestionForm(query: URLSearchParams): QuestionForm {
   const get = (key: string): string => query.get(key) ?? "";
   return {
     name: get("name"),
@@ -35,7 +35,7 @@ export function typedOf(query: URLSearchParams): Typed {
  */
 const isAddressLike = (text: string): boolean => /^\d[\d./]*$|^[\da-f]*:/i.test(text);
 
-export function parametersOf(typed: Typed): Parameters {
+export function questionFormToParameters(typed: QuestionForm): Parameters {
   const [client, resolver] = [typed.client.trim(), typed.resolver.trim()];
   const common = {
     name: typed.name.trim(),
@@ -68,7 +68,11 @@ function hostToSubnet(text: string): string {
 }
 
 /** Returns the form field that an API parameter came from, so that an error can be shown there. */
-export function fieldOf(parameter: string, { client, subnet }: Parameters, typed: Typed): string {
+export function findFieldOfParameter(
+  parameter: string,
+  { client, subnet }: Parameters,
+  typed: QuestionForm,
+): string {
   if (parameter === "subnet" || parameter === "region") return "client";
   const isResolver = subnet !== "" || client !== typed.client.trim();
   return parameter === "client" && isResolver ? "resolver" : parameter;

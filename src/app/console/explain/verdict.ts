@@ -25,7 +25,7 @@ const RCODES = ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED
 export const isSteered = ({ map, candidates }: SteeringExplanation): boolean =>
   map !== "" && !candidates.some(({ pop }) => pop === "");
 
-export function verdictOf(story: ExplainDocument): Verdict {
+export function buildExplainVerdict(story: ExplainDocument): Verdict {
   const { question, zone, replyBase64, replyText } = story;
   const steering = story.steering ?? story.hints[0]?.steering;
   if (zone === null) return { tone: "warn", text: `This server has no zone for ${question.name}` };

@@ -41,7 +41,7 @@ const clampScale = (scale: number, { width, height }: Size): number =>
   clamp(scale, Math.min(width / MAP_WIDTH, height / MAP_HEIGHT), SCALE_MAX);
 
 /** Returns the nearest camera that shows nothing beyond the edges of the map. */
-export function within(camera: Camera, size: Size): Camera {
+export function clampCamera(camera: Camera, size: Size): Camera {
   const scale = clampScale(camera.scale, size);
   const clampAxis = (centre: number, pixels: number, mapLength: number): number => {
     const half = Math.min(pixels / scale, mapLength) / 2;
@@ -55,8 +55,8 @@ export function within(camera: Camera, size: Size): Camera {
 }
 
 /** Returns a camera that shows all points, or the whole world if there are none. */
-export function fit(points: readonly Point[], size: Size, spanMin = SPAN_MIN): Camera {
-  if (points.length === 0) return within({ x: 0, y: 0, scale: 0 }, size);
+export function fitCamera(points: readonly Point[], size: Size, spanMin = SPAN_MIN): Camera {
+  if (points.length === 0) return clampCamera({ x: 0, y: 0, scale: 0 }, size);
 
   const [xs, ys] = [points.map(({ x }) => x), points.map(({ y }) => y)];
   const [left, right] = [Math.min(...xs), Math.max(...xs)];
@@ -65,19 +65,24 @@ export function fit(points: readonly Point[], size: Size, spanMin = SPAN_MIN): C
     (FILL.width * size.width) / Math.max(right - left, spanMin),
     (FILL.height * size.height) / Math.max(bottom - top, spanMin),
   );
-  return within({ x: (left + right) / 2, y: (top + bottom) / 2, scale }, size);
+  return clampCamera({ x: (left + right) / 2, y: (top + bottom) / 2, scale }, size);
 }
 
 /** Zooms by a factor around `pixel`, or else around the centre. */
-export function zoomed(camera: Camera, size: Size, factor: number, pixel?: Point): Camera {
+export function zoomCamera(camera: Camera, size: Size, factor: number, pixel?: Point): Camera {
   const fixed = pixel === undefined ? camera : toUnits(camera, size, pixel);
   const scale = clampScale(camera.scale * factor, size);
   const ratio = camera.scale / scale;
   const [x, y] = [fixed.x + (camera.x - fixed.x) * ratio, fixed.y + (camera.y - fixed.y) * ratio];
-  return within({ x, y, scale }, size);
+  return clampCamera({ x, y, scale }, size);
 }
 
 /** Moves the picture by a number of pixels. */
-export function panned({ x, y, scale }: Camera, size: Size, right: number, down: number): Camera {
-  return within({ x: x - right / scale, y: y - down / scale, scale }, size);
+export function panCamera(
+  { x, y, scale }: Camera,
+  size: Size,
+  right: number,
+  down: number,
+): Camera {
+  return clampCamera({ x: x - right / scale, y: y - down / scale, scale }, size);
 }

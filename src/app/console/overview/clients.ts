@@ -40,7 +40,7 @@ const urgency = ({ tone }: Clients): number => (tone === "bad" ? 2 : tone === "w
  * Lists the regions, moved ones first and then by traffic. Without traffic they keep the server's
  * order, largest first.
  */
-export function clientsOf(
+export function listClientRegions(
   destinations: readonly Destination[],
   measured: readonly LearnedRegion[] = [],
 ): readonly Clients[] {
@@ -62,7 +62,7 @@ export function clientsOf(
  * Returns the share of a region's clients that a POP gets. If the address families differ, it is
  * the larger share.
  */
-export function partAt({ to }: Clients, pop: string): number {
+export function shareAtPop({ to }: Clients, pop: string): number {
   return Math.max(0, ...to.pops.filter((target) => target.pop === pop).map(({ part }) => part));
 }
 
@@ -89,7 +89,7 @@ export function targetText({ pops }: Pick<Destination, "pops">): string {
  * them is shown green. Both sources are used, because troubles come some seconds later and name
  * only some of many POPs.
  */
-export function fullPops(
+export function findFullPops(
   troubles: readonly Trouble[],
   destinations: readonly Destination[] = [],
 ): ReadonlySet<string> {
@@ -145,11 +145,11 @@ function findLatencyShade({ learned }: Clients): string {
  * "slow" from latency measurements. If `pop` is given, only regions that it serves or has lost
  * count, and those that have not moved are "own".
  */
-export function shadesOf(all: readonly Clients[], pop: string): ReadonlyMap<string, string> {
+export function shadeCountries(all: readonly Clients[], pop: string): ReadonlyMap<string, string> {
   const shadeOf = (clients: Clients): string => {
     if (pop === "") return clients.tone || findLatencyShade(clients);
     if (hasLeft(clients, pop)) return clients.tone;
-    return partAt(clients, pop) > 0 ? clients.tone || "own" : "";
+    return shareAtPop(clients, pop) > 0 ? clients.tone || "own" : "";
   };
   // The tiny constant makes all regions count alike when there is no traffic.
   const sumTraffic = (regions: readonly Clients[]) =>

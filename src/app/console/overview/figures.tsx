@@ -3,16 +3,22 @@
  * The row of key figures at the top of the overview: queries per second, POPs, endpoints, zones,
  * servers and the time to answer.
  */
-import { countedText } from "../../../base/common/coverage-text.ts";
+import { describeCountedServers } from "../../../base/common/coverage-text.ts";
 import type { HistoryPoint, StatusDocument } from "../../../state/documents/documents.ts";
 import type { Coverage } from "../../../state/documents/survey.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import { href } from "../data/address.ts";
-import { apiPath, CLUSTER } from "../data/client.ts";
+import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
 import { countText, microsText, numberText, rateText, type Tone } from "../parts/words.ts";
 import { type Trouble, useTroubles } from "../troubles/data.ts";
-import { isTrouble, type Pop, type PopState, STATES, servingOf } from "./pop-state.ts";
+import {
+  countServingEndpoints,
+  isTrouble,
+  POP_STATES,
+  type Pop,
+  type PopState,
+} from "./pop-state.ts";
 
 interface Figure {
   readonly title: string;
@@ -35,8 +41,8 @@ interface FiguresProps {
 
 export function Figures({ status, pops, troubles }: FiguresProps) {
   const points =
-    useDocument<readonly HistoryPoint[]>(apiPath(["history"], CLUSTER), POLL_INTERVAL_MS).data ??
-    [];
+    useDocument<readonly HistoryPoint[]>(apiPath(["history"], CLUSTER_SCOPE), POLL_INTERVAL_MS)
+      .data ?? [];
   const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), POLL_INTERVAL_MS);
   const figures = [
     queriesFigure(points, useTroubles().data?.coverage),
@@ -87,7 +93,10 @@ function queriesFigure(points: readonly HistoryPoint[], coverage: Coverage | und
       latest === undefined
         ? "counting"
         : `peak of the hour ${rateText(Math.round(Math.max(...trend)))}`,
-    ...(coverage?.missingCount && { note: `only ${countedText(coverage)}`, tone: "warn" }),
+    ...(coverage?.missingCount && {
+      note: `only ${describeCountedServers(coverage)}`,
+      tone: "warn",
+    }),
     trend,
   };
 }
@@ -113,14 +122,14 @@ function countsText(counts: Readonly<Record<string, number>>): string {
 function popsFigure(pops: readonly Pop[]): Figure {
   const used = pops.filter(({ state }) => state !== "empty");
   const count = (state: PopState): number => used.filter((pop) => pop.state === state).length;
-  const troubledStates = (Object.keys(STATES) as PopState[]).filter(isTrouble);
+  const troubledStates = (Object.keys(POP_STATES) as PopState[]).filter(isTrouble);
   const note = countsText(
-    Object.fromEntries(troubledStates.map((state) => [STATES[state].title, count(state)])),
+    Object.fromEntries(troubledStates.map((state) => [POP_STATES[state].title, count(state)])),
   );
 
   return {
     title: "POPs up",
-    value: numberText(used.filter(({ endpoints }) => servingOf(endpoints) > 0).length),
+    value: numberText(used.filter(({ endpoints }) => countServingEndpoints(endpoints) > 0).length),
     rest: `of ${numberText(used.length)}`,
     note: note || (used.length === 0 ? "none has endpoints" : "all healthy"),
     tone: count("down") > 0 ? "bad" : note === "" ? "" : "warn",

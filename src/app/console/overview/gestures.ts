@@ -5,7 +5,7 @@
  */
 import type { RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Camera, panned, type Size, zoomed } from "./camera.ts";
+import { type Camera, panCamera, type Size, zoomCamera } from "./camera.ts";
 import { distance } from "./labels.ts";
 import type { Point } from "./projection.ts";
 
@@ -27,7 +27,7 @@ export function useSize(element: RefObject<HTMLElement | null>): Size | null {
 
 export type Move = (change: (camera: Camera) => Camera) => void;
 
-export function pixelOf({ clientX, clientY, currentTarget }: MouseEvent): Point {
+export function findPointerPixel({ clientX, clientY, currentTarget }: MouseEvent): Point {
   const { left, top } = (currentTarget as Element).getBoundingClientRect();
   return { x: clientX - left, y: clientY - top };
 }
@@ -55,14 +55,14 @@ export function useGestures(size: Size, move: Move, onPoint: (event: PointerEven
 
   return {
     onPointerDown(event: PointerEvent) {
-      if (event.button === 0) pointers.set(event.pointerId, pixelOf(event));
+      if (event.button === 0) pointers.set(event.pointerId, findPointerPixel(event));
       onPoint(event);
     },
     onPointerUp: release,
     onPointerCancel: release,
     onPointerMove(event: PointerEvent) {
       if (event.buttons === 0) release(event);
-      const [before, now] = [pointers.get(event.pointerId), pixelOf(event)];
+      const [before, now] = [pointers.get(event.pointerId), findPointerPixel(event)];
       if (before === undefined) return onPoint(event);
 
       const picture = event.currentTarget as Element;
@@ -74,28 +74,30 @@ export function useGestures(size: Size, move: Move, onPoint: (event: PointerEven
       // One pointer pans, and two pinch to zoom.
       const other = [...pointers].find(([id]) => id !== event.pointerId)?.[1];
       if (other === undefined) {
-        return move((camera) => panned(camera, size, now.x - before.x, now.y - before.y));
+        return move((camera) => panCamera(camera, size, now.x - before.x, now.y - before.y));
       }
       const factor = Math.max(1, distance(now, other)) / Math.max(1, distance(before, other));
-      move((camera) => zoomed(camera, size, factor, other));
+      move((camera) => zoomCamera(camera, size, factor, other));
     },
     onWheel(event: WheelEvent) {
       // The plain wheel scrolls the page. Browsers report a pinch on a touchpad as a wheel event
       // with Ctrl.
       if (!event.ctrlKey && !event.metaKey) return;
       event.preventDefault();
-      const [pixel, turn] = [pixelOf(event), Math.max(-50, Math.min(50, event.deltaY))];
-      move((camera) => zoomed(camera, size, 2 ** (-turn / 80), pixel));
+      const [pixel, turn] = [findPointerPixel(event), Math.max(-50, Math.min(50, event.deltaY))];
+      move((camera) => zoomCamera(camera, size, 2 ** (-turn / 80), pixel));
     },
     onDblClick(event: MouseEvent) {
-      const pixel = pixelOf(event);
-      move((camera) => zoomed(camera, size, event.shiftKey ? 0.5 : 2, pixel));
+      const pixel = findPointerPixel(event);
+      move((camera) => zoomCamera(camera, size, event.shiftKey ? 0.5 : 2, pixel));
     },
     onKeyDown(event: KeyboardEvent) {
       const [arrow, factor] = [ARROWS[event.key], ZOOMS[event.key]];
       if (event.ctrlKey || event.metaKey || event.altKey || !(arrow || factor)) return;
       event.preventDefault();
-      move((camera) => (arrow ? panned(camera, size, ...arrow) : zoomed(camera, size, factor!)));
+      move((camera) =>
+        arrow ? panCamera(camera, size, ...arrow) : zoomCamera(camera, size, factor!),
+      );
     },
   };
 }

@@ -5,16 +5,24 @@
  * information.
  */
 import { useMemo, useRef, useState } from "preact/hooks";
-import { type Camera, fit, type Size, toPixels, toUnits, within, zoomed } from "./camera.ts";
-import { type Clients, countryOf, hasLeft, shadesOf } from "./clients.ts";
-import { type Move, pixelOf, useGestures, useSize } from "./gestures.ts";
+import {
+  type Camera,
+  clampCamera,
+  fitCamera,
+  type Size,
+  toPixels,
+  toUnits,
+  zoomCamera,
+} from "./camera.ts";
+import { type Clients, countryOf, hasLeft, shadeCountries } from "./clients.ts";
+import { findPointerPixel, type Move, useGestures, useSize } from "./gestures.ts";
 import { distance } from "./labels.ts";
 import { outlines } from "./land.ts";
-import { keyOf, Marks, marksOf, type PopMark } from "./marks.tsx";
+import { layOutPopMarks, Marks, type PopMark, popIdOfMark } from "./marks.tsx";
 import type { Pop } from "./pop-state.ts";
 import { MAP_WIDTH, type Point, project } from "./projection.ts";
 import { ClientsTip, PopsTip, Tip } from "./tip.tsx";
-import { bundlesOf, WAYS_MAX, type Way, waysOf } from "./ways.ts";
+import { buildWays, bundleWays, WAYS_MAX, type Way } from "./ways.ts";
 
 interface MapProps {
   /** The POPs that have coordinates. */
@@ -45,17 +53,17 @@ function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: S
   const [userCamera, setUserCamera] = useState<Camera | null>(null);
   const [pointed, setPointed] = useState<Pointed>(null);
   const places = useMemo(() => new Map(pops.map((pop) => [pop.pop, projectPop(pop)])), [pops]);
-  const fitted = useMemo(() => fit([...places.values()], size), [places, size]);
+  const fitted = useMemo(() => fitCamera([...places.values()], size), [places, size]);
   const camera = useMemo(
-    () => (userCamera ? within(userCamera, size) : fitted),
+    () => (userCamera ? clampCamera(userCamera, size) : fitted),
     [userCamera, fitted],
   );
-  const marks = useMemo(() => marksOf(pops, chosen, camera, size), [pops, chosen, camera]);
-  const ways = useMemo(() => waysOf(clients, places), [clients, places]);
+  const marks = useMemo(() => layOutPopMarks(pops, chosen, camera, size), [pops, chosen, camera]);
+  const ways = useMemo(() => buildWays(clients, places), [clients, places]);
 
   const move: Move = (change) => {
     setPointed((old) => (old !== null && "mark" in old ? old : null));
-    setUserCamera((old) => change(old ? within(old, size) : fitted));
+    setUserCamera((old) => change(old ? clampCamera(old, size) : fitted));
   };
   const gestures = useGestures(size, move, (event) =>
     setPointed(findPointedAt(event, clients, camera, size)),
@@ -63,17 +71,19 @@ function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: S
   // A click selects a single POP, or zooms in on a group.
   const press = (mark: PopMark): void => {
     const members = mark.spots.map(({ pop }) => projectPop(pop));
-    if (members.length === 1) onChoose(keyOf(mark) === chosen ? "" : keyOf(mark));
-    else move(({ scale }) => fit(members, size, size.height / scale / 12));
+    if (members.length === 1) onChoose(popIdOfMark(mark) === chosen ? "" : popIdOfMark(mark));
+    else move(({ scale }) => fitCamera(members, size, size.height / scale / 12));
   };
 
   const mark =
-    pointed && "mark" in pointed && marks.find((candidate) => keyOf(candidate) === pointed.mark);
+    pointed &&
+    "mark" in pointed &&
+    marks.find((candidate) => popIdOfMark(candidate) === pointed.mark);
   const region =
     pointed &&
     "region" in pointed &&
     clients.find((candidate) => candidate.region === pointed.region);
-  const highlightedPop = mark && mark.spots.length === 1 ? keyOf(mark) : chosen;
+  const highlightedPop = mark && mark.spots.length === 1 ? popIdOfMark(mark) : chosen;
   const origin = toPixels(camera, size, { x: 0, y: 0 });
 
   return (
@@ -127,7 +137,7 @@ function findPointedAt(event: PointerEvent, all: readonly Clients[], camera: Cam
   // A touch selects the POP, and the panel then shows what the tooltip would.
   if (mark !== undefined) return event.pointerType === "touch" ? null : { mark };
 
-  const at = pixelOf(event);
+  const at = findPointerPixel(event);
   const point = toUnits(camera, size, at);
   let [region, nearestPixels] = ["", Infinity];
   for (const clients of all) {
@@ -147,7 +157,7 @@ function findPointedAt(event: PointerEvent, all: readonly Clients[], camera: Cam
 
 function Land({ clients, pop }: { clients: readonly Clients[]; pop: string }) {
   return useMemo(() => {
-    const shades = shadesOf(clients, pop);
+    const shades = shadeCountries(clients, pop);
     return (
       <g class="map-land">
         {Object.entries(outlines).map(
@@ -183,7 +193,7 @@ function Ways(props: { ways: readonly Way[]; pop: string; camera: Camera; size: 
 function Lines({ ways, isLit = false }: { ways: readonly Way[]; isLit?: boolean }) {
   return (
     <g class={isLit ? "map-ways map-lit" : "map-ways"}>
-      {bundlesOf(ways).map(({ tone, width, path, starts }) => (
+      {bundleWays(ways).map(({ tone, width, path, starts }) => (
         <g key={`${tone} ${width}`} class={`map-way-${tone || "usual"} ${width ? "" : "map-idle"}`}>
           <path d={path} stroke-width={Math.max(width, isLit ? 2 : 0.7)} />
           <path d={starts} stroke-width={width + 2.5} />
@@ -195,13 +205,13 @@ function Lines({ ways, isLit = false }: { ways: readonly Way[]; isLit?: boolean 
 
 function Buttons({ size, move, onFit }: { size: Size; move: Move; onFit: () => void }) {
   const buttons = [
-    ["Zoom in", "M8 3v10M3 8h10", () => move((camera) => zoomed(camera, size, 2))],
-    ["Zoom out", "M3 8h10", () => move((camera) => zoomed(camera, size, 0.5))],
+    ["Zoom in", "M8 3v10M3 8h10", () => move((camera) => zoomCamera(camera, size, 2))],
+    ["Zoom out", "M3 8h10", () => move((camera) => zoomCamera(camera, size, 0.5))],
     ["Fit to the POPs", "M2.5 6V2.5H6M10 2.5h3.5V6M13.5 10v3.5H10M6 13.5H2.5V10", onFit],
     [
       "Whole world",
       "M8 2a6 6 0 1 0 .01 0ZM2 8h12M8 2c-3 3-3 9 0 12M8 2c3 3 3 9 0 12",
-      () => move(() => fit([], size)),
+      () => move(() => fitCamera([], size)),
     ],
   ] as const;
 

@@ -9,10 +9,10 @@ import { distance, type Mark, type Measures, placeMarks, type Spot } from "./lab
 import {
   endpointsText,
   isTrouble,
+  POP_STATES,
   type Pop,
   type PopState,
-  rankOf,
-  STATES,
+  rankPopState,
   stateText,
 } from "./pop-state.ts";
 import { project } from "./projection.ts";
@@ -36,7 +36,7 @@ const BUTTONS = { width: 136, height: 42 };
  * Lays out the marks for a camera. POPs outside the picture are left out, but troubled or selected
  * ones stay at its edge.
  */
-export function marksOf(pops: readonly Pop[], chosen: string, camera: Camera, size: Size) {
+export function layOutPopMarks(pops: readonly Pop[], chosen: string, camera: Camera, size: Size) {
   const spots = pops.flatMap((pop): PopSpot[] => {
     const pixel = toPixels(camera, size, project(pop.latitude, pop.longitude));
     const x = Math.max(0, Math.min(size.width, pixel.x));
@@ -51,7 +51,7 @@ export function marksOf(pops: readonly Pop[], chosen: string, camera: Camera, si
   });
 
   // Sorted by state and not by traffic, so that labels do not jump with each poll.
-  spots.sort((a, b) => rankOf(a.pop.state) - rankOf(b.pop.state));
+  spots.sort((a, b) => rankPopState(a.pop.state) - rankPopState(b.pop.state));
 
   const peakRate = Math.max(1, ...pops.map(({ answersPerSecond }) => answersPerSecond ?? 0));
   const factor = size.width < NARROW || spots.length > 30 ? 0.75 : 1;
@@ -87,7 +87,7 @@ function measureTextWidth(text: string): number {
 function buildLabel(spots: readonly PopSpot[]): string {
   const { pop, arrow } = spots[0]!;
   const state =
-    spots.length === 1 || !isTrouble(pop.state) ? stateText(pop) : STATES[pop.state].title;
+    spots.length === 1 || !isTrouble(pop.state) ? stateText(pop) : POP_STATES[pop.state].title;
   const allNames = spots.map((spot) => spot.pop.pop).join(", ");
   const isNamed = spots.length === 1 || (isTrouble(pop.state) && allNames.length <= NAME_MAX);
   const more = isNamed ? "" : `+${spots.length - 1}`;
@@ -95,7 +95,7 @@ function buildLabel(spots: readonly PopSpot[]): string {
   return [name, more, state, arrow].filter((word) => word !== "").join(" ");
 }
 
-export const keyOf = ({ spots }: PopMark): string => spots[0]!.pop.pop;
+export const popIdOfMark = ({ spots }: PopMark): string => spots[0]!.pop.pop;
 
 /**
  * The text for screen readers. It begins with the visible label, because users of voice control
@@ -150,7 +150,7 @@ interface MarksProps {
 
 export function Marks({ marks, ...props }: MarksProps) {
   // Sorted by name, because an element that moves in the document loses the focus.
-  const sorted = marks.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
+  const sorted = marks.toSorted((a, b) => (popIdOfMark(a) < popIdOfMark(b) ? -1 : 1));
   const dead = sorted.filter(({ spots }) => spots[0]!.pop.state === "down");
   const groups = sorted.filter(({ spots }) => spots.length > 1 && !spots[0]!.isUrgent);
 
@@ -158,18 +158,24 @@ export function Marks({ marks, ...props }: MarksProps) {
     <>
       <g>
         {dead.map((mark) => (
-          <circle key={keyOf(mark)} class="map-halo" cx={mark.x} cy={mark.y} r={2 * mark.radius} />
+          <circle
+            key={popIdOfMark(mark)}
+            class="map-halo"
+            cx={mark.x}
+            cy={mark.y}
+            r={2 * mark.radius}
+          />
         ))}
       </g>
       <path class="map-leaders" d={marks.map(buildLeaderPath).join("")} />
       <g>
         {sorted.map((mark) => (
-          <OneMark key={keyOf(mark)} mark={mark} {...props} />
+          <OneMark key={popIdOfMark(mark)} mark={mark} {...props} />
         ))}
       </g>
       <g class="map-counts">
         {groups.map((mark) => (
-          <text key={keyOf(mark)} x={mark.x} y={mark.y}>
+          <text key={popIdOfMark(mark)} x={mark.x} y={mark.y}>
             {mark.spots.length}
           </text>
         ))}

@@ -8,8 +8,8 @@ import { href } from "../data/address.ts";
 import { Badge } from "../parts/values.tsx";
 import { countText, percentText, rateText, whyText } from "../parts/words.ts";
 import { ForceButton } from "../preview/force.tsx";
-import { type Clients, hasLeft, partAt, targetText } from "./clients.ts";
-import { endpointsText, type Pop, STATES } from "./pop-state.ts";
+import { type Clients, hasLeft, shareAtPop, targetText } from "./clients.ts";
+import { endpointsText, POP_STATES, type Pop } from "./pop-state.ts";
 
 /** The steering data that map, panel and tables of the overview share. */
 export interface Steered {
@@ -72,10 +72,10 @@ export function Panel({
 function Chosen({ steered, pop, onClose }: { steered: Steered; pop: Pop; onClose: () => void }) {
   const { policy, clients, forced } = steered;
   const served = clients
-    .filter((region) => partAt(region, pop.pop) > 0)
+    .filter((region) => shareAtPop(region, pop.pop) > 0)
     .sort((a, b) => b.rate - a.rate);
   const movedAway = clients.filter(
-    (region) => hasLeft(region, pop.pop) && partAt(region, pop.pop) === 0,
+    (region) => hasLeft(region, pop.pop) && shareAtPop(region, pop.pop) === 0,
   );
   return (
     <>
@@ -83,7 +83,7 @@ function Chosen({ steered, pop, onClose }: { steered: Steered; pop: Pop; onClose
         <h3>
           <a href={href(["steering", "pops", pop.pop])}>{pop.pop}</a>
         </h3>
-        <Badge tone={STATES[pop.state].tone}>{STATES[pop.state].title}</Badge>
+        <Badge tone={POP_STATES[pop.state].tone}>{POP_STATES[pop.state].title}</Badge>
         <div class="actions">
           <Force pop={pop.pop} forced={forced} />
           <button type="button" class="quiet" aria-label="Show all POPs" onClick={onClose}>

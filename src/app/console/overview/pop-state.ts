@@ -7,7 +7,7 @@ import type { PopStatus } from "../../../state/documents/documents.ts";
 import { percentText, type Tone } from "../parts/words.ts";
 
 /** The worst first. */
-export const STATES = {
+export const POP_STATES = {
   down: { tone: "bad", title: "down" },
   full: { tone: "warn", title: "full" },
   degraded: { tone: "warn", title: "degraded" },
@@ -17,32 +17,33 @@ export const STATES = {
   empty: { tone: "", title: "no endpoints" },
 } as const satisfies Record<string, { tone: Tone; title: string }>;
 
-export type PopState = keyof typeof STATES;
+export type PopState = keyof typeof POP_STATES;
 
 export interface Pop extends PopStatus {
   readonly state: PopState;
 }
 
-const ORDER = Object.keys(STATES);
+const ORDER = Object.keys(POP_STATES);
 
-export const rankOf = (state: PopState): number => ORDER.indexOf(state);
+export const rankPopState = (state: PopState): number => ORDER.indexOf(state);
 
 export const isTrouble = (state: PopState): boolean => state !== "up" && state !== "empty";
 
 /** Counts the endpoints that serve. Degraded ones still do. */
-export const servingOf = ({ up, degraded }: PopStatus["endpoints"]): number => up + degraded;
+export const countServingEndpoints = ({ up, degraded }: PopStatus["endpoints"]): number =>
+  up + degraded;
 
 /**
  * `shedsClients` means that steering sends some of the POP's clients elsewhere to keep its load
  * below capacity. It then counts as full.
  */
-export function stateOf(
+export function derivePopState(
   { endpoints, fullRatio }: Pick<PopStatus, "endpoints" | "fullRatio">,
   shedsClients = false,
 ): PopState {
   const { total, degraded, down, draining, unknown } = endpoints;
   if (total === 0) return "empty";
-  if (servingOf(endpoints) === 0) {
+  if (countServingEndpoints(endpoints) === 0) {
     if (draining > 0) return "drained";
     return unknown > 0 ? "unknown" : "down";
   }
@@ -56,7 +57,7 @@ export function stateText({ state, endpoints, fullRatio }: Pop): string {
   if (state === "full" && endpoints.down > 0) return `full, ${lost}`;
   if (state === "full" && (fullRatio ?? 0) >= 1) return `full, ${percentText(fullRatio!)}`;
   if (state === "degraded" && endpoints.down > 0) return lost;
-  return isTrouble(state) ? STATES[state].title : "";
+  return isTrouble(state) ? POP_STATES[state].title : "";
 }
 
 /** Counts endpoints by state, such as `4 of 6 up, 2 down`. */

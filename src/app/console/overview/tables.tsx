@@ -13,7 +13,7 @@ import { Badge, Bar } from "../parts/values.tsx";
 import { numberText, rateText, timeText, whyText } from "../parts/words.ts";
 import { type Clients, findClients, targetText } from "./clients.ts";
 import { ExplainLink, Force, type Steered } from "./panel.tsx";
-import { endpointsText, isTrouble, type Pop, rankOf, STATES } from "./pop-state.ts";
+import { endpointsText, isTrouble, POP_STATES, type Pop, rankPopState } from "./pop-state.ts";
 
 const ROWS_PER_PAGE = 10;
 
@@ -37,13 +37,13 @@ function popColumns({ pops, forced }: Steered): readonly (Column<Pop> | false)[]
         const forcedState = forced.get(`pop:${pop}`);
         return (
           <>
-            <Badge tone={STATES[state].tone}>{STATES[state].title}</Badge>{" "}
+            <Badge tone={POP_STATES[state].tone}>{POP_STATES[state].title}</Badge>{" "}
             {endpoints.total > 0 && <span class="overview-note">{endpointsText(endpoints)}</span>}
             {forcedState && <p class="overview-note">{forcedText(forcedState)}</p>}
           </>
         );
       },
-      sortBy: ({ state }) => -rankOf(state),
+      sortBy: ({ state }) => -rankPopState(state),
     },
     pops.some(({ fullRatio }) => fullRatio !== null) && {
       title: "Load",
@@ -73,7 +73,7 @@ export function PopTable({ steered }: { steered: Steered }) {
       (a, b) => (b.answersPerSecond ?? 0) - (a.answersPerSecond ?? 0),
     );
     const busiest = new Set(byTraffic.slice(0, ROWS_PER_PAGE));
-    const order = (pop: Pop): number => 2 * rankOf(pop.state) + (busiest.has(pop) ? 0 : 1);
+    const order = (pop: Pop): number => 2 * rankPopState(pop.state) + (busiest.has(pop) ? 0 : 1);
     return pops
       .filter(({ pop, state }) => `${pop} ${state}`.toLowerCase().includes(find.toLowerCase()))
       .sort((a, b) => order(a) - order(b));
@@ -88,7 +88,7 @@ export function PopTable({ steered }: { steered: Steered }) {
         columns={popColumns(steered)}
         rows={rows}
         keyOf={({ pop }) => pop}
-        toneOf={({ state }) => (isTrouble(state) ? STATES[state].tone : "")}
+        toneOf={({ state }) => (isTrouble(state) ? POP_STATES[state].tone : "")}
         empty="No POP matches."
         pageSize={ROWS_PER_PAGE}
       />

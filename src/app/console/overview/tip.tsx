@@ -9,8 +9,8 @@ import type { LearnedRegion } from "../../../state/documents/schema-learning.ts"
 import { Badge } from "../parts/values.tsx";
 import { countText, numberText, percentText, rateText, whyText } from "../parts/words.ts";
 import type { Size } from "./camera.ts";
-import { type Clients, hasLeft, partAt, targetText } from "./clients.ts";
-import { endpointsText, type Pop, STATES } from "./pop-state.ts";
+import { type Clients, hasLeft, shareAtPop, targetText } from "./clients.ts";
+import { endpointsText, POP_STATES, type Pop } from "./pop-state.ts";
 import type { Point } from "./projection.ts";
 
 /**
@@ -51,7 +51,7 @@ export function namesText(names: readonly string[], maxShown: number, separator 
 
 export function PopsTip({ pops, clients }: { pops: readonly Pop[]; clients: readonly Clients[] }) {
   const { pop, state, endpoints, fullRatio, answersPerSecond } = pops[0]!;
-  const badge = <Badge tone={STATES[state].tone}>{STATES[state].title}</Badge>;
+  const badge = <Badge tone={POP_STATES[state].tone}>{POP_STATES[state].title}</Badge>;
   if (pops.length > 1) {
     const names = pops.map((member) => member.pop);
     return (
@@ -65,7 +65,7 @@ export function PopsTip({ pops, clients }: { pops: readonly Pop[]; clients: read
     );
   }
 
-  const served = clients.filter((region) => partAt(region, pop) > 0);
+  const served = clients.filter((region) => shareAtPop(region, pop) > 0);
   return (
     <>
       <p class="row">

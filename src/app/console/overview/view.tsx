@@ -15,8 +15,8 @@ import type { Learning } from "../../../state/documents/schema-learning.ts";
 import type { Destination } from "../../../steering/planning/report-shapes.ts";
 import { Traffic } from "../charts/traffic.tsx";
 import { setQuery, useQuery } from "../data/address.ts";
-import { apiPath, CLUSTER } from "../data/client.ts";
-import { refresh, useDocument } from "../data/documents.ts";
+import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
+import { refreshDocuments, useDocument } from "../data/documents.ts";
 import { Select, Switch } from "../parts/form.tsx";
 import { Card, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -24,13 +24,13 @@ import { Ago } from "../parts/values.tsx";
 import { idText } from "../parts/words.ts";
 import { Welcome } from "../steering/welcome.tsx";
 import { useTroubles } from "../troubles/data.ts";
-import { clientsOf, fullPops } from "./clients.ts";
+import { findFullPops, listClientRegions } from "./clients.ts";
 import { Figures } from "./figures.tsx";
 import { LearningCard, useLearning } from "./learning.tsx";
 import { WorldMap } from "./map.tsx";
 import { Icon } from "./marks.tsx";
 import { Panel, type Steered } from "./panel.tsx";
-import { isPlaced, STATES, stateOf } from "./pop-state.ts";
+import { derivePopState, isPlaced, POP_STATES } from "./pop-state.ts";
 import { ClientTable, PopTable } from "./tables.tsx";
 import { namesText } from "./tip.tsx";
 
@@ -46,9 +46,9 @@ const collator = new Intl.Collator("en", { numeric: true });
 
 export function Overview(_: { parts: readonly string[] }) {
   const status = useDocument<StatusDocument>(apiPath(["status"]));
-  const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"], CLUSTER));
+  const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"], CLUSTER_SCOPE));
   const policies = useDocument<readonly PolicyStatus[]>(
-    apiPath(["policies"], CLUSTER),
+    apiPath(["policies"], CLUSTER_SCOPE),
     2 * FAST_POLL_MS,
   );
   const note = status.data && (
@@ -99,14 +99,14 @@ function usePolicy(policies: readonly PolicyStatus[]): PolicyStatus | undefined 
 
 /** Polls the destinations of a policy: the POPs that each client region is steered to. */
 function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopStatus[]) {
-  const path = policy ? apiPath(["policies", policy.policy, "destinations"], CLUSTER) : null;
+  const path = policy ? apiPath(["policies", policy.policy, "destinations"], CLUSTER_SCOPE) : null;
   const isLarge = (policy?.regions ?? 0) > REGIONS_FEW;
 
   // A change of health triggers a refresh, so that clients are not shown at a POP that has failed.
   const health = pops.map(({ endpoints }) => endpoints.up).join();
   const lastHealth = useRef(health);
   useEffect(() => {
-    if (lastHealth.current !== health) void refresh();
+    if (lastHealth.current !== health) void refreshDocuments();
     lastHealth.current = health;
   }, [health]);
 
@@ -118,16 +118,16 @@ function Content({ status, pops: popStatuses, policies }: ContentProps) {
   const destinations = useDestinations(popStatuses.length === 0 ? undefined : policy, popStatuses);
   const learning = useLearning(policy?.policy ?? "");
   const clients = useMemo(
-    () => clientsOf(destinations.data ?? [], learning?.regions),
+    () => listClientRegions(destinations.data ?? [], learning?.regions),
     [destinations.data, learning],
   );
 
   const troubles = useTroubles().data?.troubles ?? [];
-  const full = fullPops(troubles, destinations.data ?? []);
+  const full = findFullPops(troubles, destinations.data ?? []);
   const pops = useMemo(
     () =>
       popStatuses
-        .map((pop) => ({ ...pop, state: stateOf(pop, full.has(pop.pop)) }))
+        .map((pop) => ({ ...pop, state: derivePopState(pop, full.has(pop.pop)) }))
         .sort((a, b) => collator.compare(a.pop, b.pop)),
     [popStatuses, [...full].join()],
   );
@@ -221,7 +221,7 @@ function Legend({ hasLatencies }: { hasLatencies: boolean }) {
       </li>
       {(["down", "full", "degraded", "drained"] as const).map((state) => (
         <li key={state}>
-          <Icon state={state} /> {STATES[state].title}
+          <Icon state={state} /> {POP_STATES[state].title}
         </li>
       ))}
       {Object.entries({ usual: "clients (width: queries)", warn: "moved" }).map(([tone, title]) => (

@@ -24,7 +24,7 @@ export const WAYS_MAX = 500;
  * Returns a line from each region to each of its POPs, in the order of the regions. The width grows
  * with the traffic.
  */
-export function waysOf(
+export function buildWays(
   regions: readonly Clients[],
   places: ReadonlyMap<string, Point>,
 ): readonly Way[] {
@@ -72,7 +72,7 @@ export interface Bundle {
 /**
  * Bundles the first `WAYS_MAX` lines. The first line is in the last bundle, which is drawn on top.
  */
-export function bundlesOf(ways: readonly Way[]): readonly Bundle[] {
+export function bundleWays(ways: readonly Way[]): readonly Bundle[] {
   const alike = Map.groupBy(ways.slice(0, WAYS_MAX), (way) => `${way.clients.tone} ${way.width}`);
   return [...alike.values()].reverse().map((group) => ({
     tone: group[0]!.clients.tone,

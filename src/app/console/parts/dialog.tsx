@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The single modal dialog, and the messages that confirm a change. Any code can show them with
- * `openDialog` and `tell`. The shell renders both, so they stay when the row that opened them is
+ * `openDialog` and `showMessage`. The shell renders both, so they stay when the row that opened them is
  * redrawn or removed.
  */
 import type { ComponentChildren } from "preact";
@@ -91,7 +91,7 @@ let setMessages: (change: (all: readonly Message[]) => readonly Message[]) => vo
  * Shows a message about a completed change. With `undo` it has an Undo button, and stays until it
  * is dismissed or newer messages push it out.
  */
-export function tell(text: string, undo?: Undo, stays = undo !== undefined): void {
+export function showMessage(text: string, undo?: Undo, stays = undo !== undefined): void {
   lastId += 1;
   const message = { id: lastId, text, undo };
   setMessages((all) => [...all, message].slice(-MESSAGES_MAX));

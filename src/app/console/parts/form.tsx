@@ -5,7 +5,7 @@
  */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Refusal, refusalOf } from "../data/client.ts";
+import { errorToRefusal, type Refusal } from "../data/client.ts";
 import { Problem } from "./problem.tsx";
 
 export interface Action {
@@ -28,7 +28,7 @@ export function useAction(): Action {
     try {
       await work();
     } catch (thrown) {
-      error = refusalOf(thrown);
+      error = errorToRefusal(thrown);
     }
     running.current = false;
     setState({ isBusy: false, error });
@@ -50,7 +50,7 @@ const LastRefusal = createContext<Refusal | null>(null);
 /** The values of a form, by field name. An unticked checkbox is missing. */
 export type Values = Readonly<Record<string, string>>;
 
-export function valuesOf(form: HTMLFormElement): Values {
+export function readFormValues(form: HTMLFormElement): Values {
   return Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
 }
 
@@ -93,10 +93,10 @@ export function Form(props: FormProps) {
     <form
       ref={form}
       class={props.isInline ? "form form-inline" : "form"}
-      onInput={({ currentTarget }) => props.onChange?.(valuesOf(currentTarget))}
+      onInput={({ currentTarget }) => props.onChange?.(readFormValues(currentTarget))}
       onSubmit={(event) => {
         event.preventDefault();
-        const values = valuesOf(event.currentTarget);
+        const values = readFormValues(event.currentTarget);
         if (!props.isBlocked) run(() => props.onSubmit(values));
       }}
     >

@@ -96,7 +96,7 @@ const TONES: Readonly<Record<string, Tone>> = {
   expired: "bad",
 };
 
-export const toneOf = (state: string): Tone => TONES[state] ?? "";
+export const toneOfState = (state: string): Tone => TONES[state] ?? "";
 
 /** The health of a POP. `mark` is a symbol that shows it without relying on colour. */
 export interface Health {
@@ -105,7 +105,13 @@ export interface Health {
   readonly text: string;
 }
 
-export function healthOf({ total, up, draining, down, unknown }: EndpointCounts): Health {
+export function summariseEndpointHealth({
+  total,
+  up,
+  draining,
+  down,
+  unknown,
+}: EndpointCounts): Health {
   if (total === 0) return { tone: "", mark: "", text: "no endpoints" };
 
   const counts = [

@@ -12,9 +12,9 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { listText } from "../../../base/common/list-text.ts";
 import type { ForcedResult, ForcedStatus } from "../../../state/documents/documents.ts";
-import { type Refusal, refusalOf } from "../data/client.ts";
-import { change } from "../data/documents.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { errorToRefusal, type Refusal } from "../data/client.ts";
+import { sendApiChange } from "../data/documents.ts";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Form } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
@@ -22,17 +22,17 @@ import { Marked } from "../parts/values.tsx";
 import { capitalised, timeText } from "../parts/words.ts";
 import { ImpactView } from "./impact.tsx";
 import {
+  buildRestoringOrder,
   changesText,
+  describeSubject,
   doneText,
+  findOwnForcedState,
   isMachine,
   isSameState,
-  nameOf,
   type Order,
   orderText,
-  ownState,
-  restoring,
   STATE_WORDS,
-  sentenceOf,
+  warningToSentence,
 } from "./order.ts";
 import { orderPath, type Preview, usePreview } from "./use-preview.ts";
 
@@ -60,7 +60,7 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
   const [forcedFor, setForcedFor] = useState<Preview | null>(null);
 
   const shown = preview?.action === order.action ? preview : null;
-  const ownForced = ownState(preview?.states ?? [], subject);
+  const ownForced = findOwnForcedState(preview?.states ?? [], subject);
   // The order would leave a policy without endpoints in service.
   const needsForce = shown !== null && shown.result.lastLiving.length > 0;
 
@@ -74,7 +74,7 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
 
     try {
       const path = orderPath(subject, order, { reason: order.reason, force: needsForce });
-      const { data } = await change<ForcedResult>("POST", path, { ifMatch: tag });
+      const { data } = await sendApiChange<ForcedResult>("POST", path, { ifMatch: tag });
       close();
       onDone?.();
 
@@ -82,12 +82,12 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
         openUndo(subject, ownForced, isMachine(subject) ? null : data.forced, done);
         return "asked";
       };
-      tell(
+      showMessage(
         doneText(order.action, ownForced, data),
         canUndo(order, states, data) ? undo : undefined,
       );
     } catch (thrown) {
-      const { status } = refusalOf(thrown);
+      const { status } = errorToRefusal(thrown);
       // 412: the forced states have changed (C2). 422: the order may need `force` by now, and a new
       // preview has the checkbox for that.
       const next = status === 412 || status === 422 ? await ask() : null;
@@ -140,7 +140,9 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
  */
 function canUndo({ action }: Order, before: readonly ForcedStatus[], { endpoints }: ForcedResult) {
   if (endpoints === undefined) return action !== "resume";
-  return action === "drain" && endpoints.every((id) => ownState(before, id) === undefined);
+  return (
+    action === "drain" && endpoints.every((id) => findOwnForcedState(before, id) === undefined)
+  );
 }
 
 /** Scrolls a notice into view, because the pressed button may be far below it. */
@@ -181,7 +183,7 @@ function Outlook({ result, children }: { result: ForcedResult; children: Compone
         <Notice tone="warn">
           {warnings.map((warning) => (
             <p key={warning}>
-              <Marked text={sentenceOf(warning)} />
+              <Marked text={warningToSentence(warning)} />
             </p>
           ))}
         </Notice>
@@ -206,9 +208,9 @@ function openUndo(
 ) {
   const order: Order = isMachine(subject)
     ? { action: "undrain", terms: {}, reason: "" }
-    : restoring(former, Date.now());
+    : buildRestoringOrder(former, Date.now());
 
-  const name = capitalised(nameOf(subject));
+  const name = capitalised(describeSubject(subject));
   const restored = former === undefined || order.action === "auto" ? null : former;
   const details = [restored?.reason, restored?.until && `until ${timeText(restored.until)}`].filter(
     Boolean,
@@ -227,7 +229,7 @@ function openUndo(
   };
 
   openDialog({
-    title: `Undo the change of ${nameOf(subject)}`,
+    title: `Undo the change of ${describeSubject(subject)}`,
     isWide: true,
     content: (close) => (
       <Confirm subject={subject} order={order} close={close} onDone={onDone}>

@@ -18,12 +18,12 @@ import {
   ACTION_HINTS,
   type Action,
   actionText,
+  describeSubject,
   endsState,
+  findOwnForcedState,
   isMachine,
-  nameOf,
   type Order,
   orderText,
-  ownState,
 } from "./order.ts";
 import { Present } from "./present.tsx";
 import { FORCED_PATH } from "./use-preview.ts";
@@ -38,7 +38,7 @@ export function ForceButton(props: { subject: string; isForced: boolean }) {
   const { data = [] } = useDocument<ForcedStatus[]>(path, POLL_INTERVAL_MS);
   if (!isAllowed) return null;
 
-  const ownForced = ownState(data, subject);
+  const ownForced = findOwnForcedState(data, subject);
   const action = ownForced === undefined ? "drain" : "auto";
   const isForcedElsewhere = props.isForced && ownForced === undefined;
   return (
@@ -47,19 +47,19 @@ export function ForceButton(props: { subject: string; isForced: boolean }) {
       class="small force-button"
       aria-label={
         isForcedElsewhere
-          ? `Change state of ${nameOf(subject)}`
+          ? `Change state of ${describeSubject(subject)}`
           : orderText(action, ownForced, subject)
       }
-      onClick={() => openForce(subject)}
+      onClick={() => openForceDialog(subject)}
     >
       {isForcedElsewhere ? "Change state" : actionText(action, ownForced)}…
     </button>
   );
 }
 
-export function openForce(subject: string): void {
+export function openForceDialog(subject: string): void {
   openDialog({
-    title: `State of ${nameOf(subject)}`,
+    title: `State of ${describeSubject(subject)}`,
     isWide: true,
     content: (close) => <ForceDialog subject={subject} close={close} />,
   });
@@ -88,12 +88,14 @@ function buildOrder(action: Action, typed: TypedTerms): Order {
  * arrives.
  */
 function ForceForm({ subject, close, first }: DialogProps & { first: readonly ForcedStatus[] }) {
-  const [action, setAction] = useState<Action>(ownState(first, subject) ? "auto" : "drain");
+  const [action, setAction] = useState<Action>(
+    findOwnForcedState(first, subject) ? "auto" : "drain",
+  );
   const [typed, setTyped] = useState<TypedTerms>({ for: "", rate: "", reason: "" });
   return (
     <Confirm subject={subject} order={buildOrder(action, typed)} close={close}>
       {(preview, error) => {
-        const ownForced = ownState(preview?.states ?? first, subject);
+        const ownForced = findOwnForcedState(preview?.states ?? first, subject);
         const { present = [], waiting = 0 } = preview?.result ?? {};
 
         const offered = {
@@ -115,7 +117,7 @@ function ForceForm({ subject, close, first }: DialogProps & { first: readonly Fo
             <Present
               subject={subject}
               states={ownForced ? [ownForced, ...others] : others}
-              open={openForce}
+              open={openForceDialog}
             />
             <div class="force-choice">
               <Switch

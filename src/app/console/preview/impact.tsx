@@ -3,7 +3,7 @@
  * Shows the predicted impact of a drain or a steering change: which clients would move where, and
  * the traffic and load of POPs and endpoints before and after.
  */
-import { queriesText } from "../../../base/common/coverage-text.ts";
+import { describePredictionBasis } from "../../../base/common/coverage-text.ts";
 import type { Impact } from "../../../state/documents/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
 import { Notice } from "../parts/layout.tsx";
@@ -72,7 +72,7 @@ export function ImpactView({ impact }: { impact: Impact | undefined }) {
 function sourceText(impact: Impact): string {
   const { moves, pops, endpoints } = impact;
   if (moves.length + pops.length + endpoints.length === 0) return "";
-  const traffic = queriesText(impact);
+  const traffic = describePredictionBasis(impact);
   const hasLoad = pops.length === 0 || pops.some(({ after }) => after.fullRatio !== null);
   return hasLoad
     ? traffic

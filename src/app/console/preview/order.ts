@@ -30,7 +30,7 @@ const NAME_MAX = 48;
 export const isMachine = (subject: string): boolean => normaliseAddress(subject) !== null;
 
 /** Names a subject: `POP fra`, `pool www`, `endpoint www/fra1`, `machine 192.0.2.1`. */
-export function nameOf(subject: string): string {
+export function describeSubject(subject: string): string {
   const [, scope, id = subject] = /^(pop|pool):(.*)$/.exec(subject) ?? [];
   if (subject === "server") return "this server";
   if (isMachine(subject)) return `machine ${subject}`;
@@ -43,7 +43,7 @@ export const STATE_WORDS = { draining: "drained", down: "forced down", up: "forc
  * Finds the state that a command (source "verb") has forced on the subject itself. The console can
  * end only such a state.
  */
-export function ownState(
+export function findOwnForcedState(
   states: readonly ForcedStatus[],
   subject: string,
 ): ForcedStatus | undefined {
@@ -67,7 +67,7 @@ export function orderText(
   ownForced: ForcedStatus | undefined,
   subject: string,
 ): string {
-  return `${actionText(action, ownForced)}${endsState(action) ? " of" : ""} ${nameOf(subject)}`;
+  return `${actionText(action, ownForced)}${endsState(action) ? " of" : ""} ${describeSubject(subject)}`;
 }
 
 export const ACTION_HINTS: Readonly<Record<Action, string>> = {
@@ -82,7 +82,7 @@ export const ACTION_HINTS: Readonly<Record<Action, string>> = {
 /**
  * Builds the order that restores an earlier forced state, with its end time, reason and drain rate.
  */
-export function restoring(former: ForcedStatus | undefined, nowMs: number): Order {
+export function buildRestoringOrder(former: ForcedStatus | undefined, nowMs: number): Order {
   if (former === undefined || (former.until !== null && Date.parse(former.until) <= nowMs)) {
     return { action: "auto", terms: {}, reason: "" };
   }
@@ -105,7 +105,7 @@ export function isSameState(a?: ForcedStatus | null, b?: ForcedStatus | null): b
   return keys.every((key) => a?.[key] === b?.[key]);
 }
 
-export function authorOf({ source, author }: ForcedStatus): string {
+export function describeForcedAuthor({ source, author }: ForcedStatus): string {
   const namesBySource = {
     configuration: "the configuration",
     agent: "its agent",
@@ -127,11 +127,12 @@ export function changesText(
   const begun = after
     .filter((state) => !isSameState(state, beforeBySubject!.get(state.subject)))
     .map(
-      (state) => `${nameOf(state.subject)} was ${STATE_WORDS[state.state]} by ${authorOf(state)}`,
+      (state) =>
+        `${describeSubject(state.subject)} was ${STATE_WORDS[state.state]} by ${describeForcedAuthor(state)}`,
     );
   const ended = before
     .filter(({ subject }) => !afterBySubject!.has(subject))
-    .map((state) => `${nameOf(state.subject)} is no longer ${STATE_WORDS[state.state]}`);
+    .map((state) => `${describeSubject(state.subject)} is no longer ${STATE_WORDS[state.state]}`);
 
   const changes = [...begun, ...ended];
   const more = changes.length - CHANGES_MAX;
@@ -150,7 +151,7 @@ export function doneText(action: Action, former: ForcedStatus | undefined, resul
     shared === true ? "This applies to all servers." : "",
     shared === false ? "Not all servers have this change." : "",
     saved ? "" : "It could not be saved, so a restart of the server loses it.",
-    ...warnings.map(sentenceOf),
+    ...warnings.map(warningToSentence),
   ];
   return sentences.filter((sentence) => sentence !== "").join(" ");
 }
@@ -160,12 +161,12 @@ function describeResultingState(
   former: ForcedStatus | undefined,
   { subject, forced, byProbes }: ForcedResult,
 ): string {
-  const name = capitalised(nameOf(subject));
+  const name = capitalised(describeSubject(subject));
   if (action === "resume") return "";
 
   if (forced !== null) {
     const isGradual = Date.parse(forced?.emptyAt ?? "") > Date.parse(forced?.since ?? "");
-    const by = forced.source === "verb" ? "" : ` by ${authorOf(forced)}`;
+    const by = forced.source === "verb" ? "" : ` by ${describeForcedAuthor(forced)}`;
     return `${name} is ${isGradual ? "being " : ""}${STATE_WORDS[forced.state]}${by}.`;
   }
   if (!byProbes) return `${name} has no forced state of its own any more.`;
@@ -178,5 +179,5 @@ function describeResultingState(
  * Turns a warning of the API into a sentence. Only known first words are capitalised, so that ids
  * keep their case.
  */
-export const sentenceOf = (text: string): string =>
+export const warningToSentence = (text: string): string =>
   `${/^(this|the|no|and) /.test(text) ? capitalised(text) : text}.`;

@@ -9,7 +9,7 @@ import { href } from "../data/address.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Ago } from "../parts/values.tsx";
 import { capitalised } from "../parts/words.ts";
-import { authorOf, nameOf, STATE_WORDS } from "./order.ts";
+import { describeForcedAuthor, describeSubject, STATE_WORDS } from "./order.ts";
 
 interface PresentProps {
   readonly subject: string;
@@ -25,9 +25,9 @@ export function Present({ subject, states, open }: PresentProps) {
       {states.map((state) => (
         <p key={state.subject}>
           <strong>
-            {capitalised(nameOf(state.subject))} is {STATE_WORDS[state.state]}
+            {capitalised(describeSubject(state.subject))} is {STATE_WORDS[state.state]}
           </strong>{" "}
-          by {authorOf(state)}
+          by {describeForcedAuthor(state)}
           {state.until !== null && (
             <>
               . That ends <Ago at={state.until} />
@@ -53,7 +53,7 @@ function HowToEnd(props: { state: ForcedStatus; isOwn: boolean; open: PresentPro
       <>
         To end that, {isScheduled ? "change" : "remove"}{" "}
         <code>{isScheduled ? "active" : "drain: true"}</code> in the{" "}
-        <a href={settingsHref(subject)}>settings of {nameOf(subject)}</a>.
+        <a href={settingsHref(subject)}>settings of {describeSubject(subject)}</a>.
       </>
     );
   }
@@ -61,7 +61,7 @@ function HowToEnd(props: { state: ForcedStatus; isOwn: boolean; open: PresentPro
   if (props.isOwn) return null;
   return (
     <button type="button" class="link" onClick={() => props.open(subject)}>
-      Change the state of {nameOf(subject)}…
+      Change the state of {describeSubject(subject)}…
     </button>
   );
 }

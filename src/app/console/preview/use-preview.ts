@@ -5,7 +5,14 @@
  */
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ForcedResult, ForcedStatus } from "../../../state/documents/documents.ts";
-import { apiPath, CLUSTER, type Query, type Refusal, refusalOf, request } from "../data/client.ts";
+import {
+  apiPath,
+  CLUSTER_SCOPE,
+  errorToRefusal,
+  type Query,
+  type Refusal,
+  request,
+} from "../data/client.ts";
 import type { Action, Order } from "./order.ts";
 
 export const FORCED_PATH = apiPath(["forced"]);
@@ -39,7 +46,7 @@ interface PreviewState {
 const TYPING_MS = 300;
 
 export function usePreview(subject: string, order: Order) {
-  const path = orderPath(subject, order, { dryRun: true, ...CLUSTER });
+  const path = orderPath(subject, order, { dryRun: true, ...CLUSTER_SCOPE });
   const [state, setState] = useState<PreviewState>({ path: "", preview: null, error: null });
   const latestRequest = useRef(0);
 
@@ -58,7 +65,7 @@ export function usePreview(subject: string, order: Order) {
       return preview;
     } catch (error) {
       if (thisRequest === latestRequest.current)
-        setState((old) => ({ ...old, path, error: refusalOf(error) }));
+        setState((old) => ({ ...old, path, error: errorToRefusal(error) }));
       return null;
     }
   };

@@ -12,12 +12,12 @@
 import { useEffect, useState } from "preact/hooks";
 import type { RecordRow } from "../../../features/zones/schemas.ts";
 import type { RecordSet, ZoneVersion } from "../../../state/documents/documents.ts";
-import { Refusal, refusalOf, request } from "../data/client.ts";
-import { change } from "../data/documents.ts";
+import { errorToRefusal, Refusal, request } from "../data/client.ts";
+import { sendApiChange } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
-import { tell } from "../parts/dialog.tsx";
+import { showMessage } from "../parts/dialog.tsx";
 import { absentText, bareName } from "../parts/words.ts";
-import { serialOf, type Wanted } from "./draft.ts";
+import { readSoaSerial, type Wanted } from "./draft.ts";
 import { isSingle } from "./types.ts";
 
 type SetName = Pick<RecordSet, "name" | "type">;
@@ -29,7 +29,7 @@ export interface Step {
 }
 
 /** A change that was made from this page. */
-export interface Made {
+export interface RecordChange {
   readonly id: number;
   readonly zone: string;
   readonly text: string;
@@ -45,7 +45,7 @@ export class Conflict extends Error {
   readonly theirs: RecordRow;
 
   constructor(theirs: RecordRow) {
-    super(`${setText(theirs)} was changed by somebody else.`);
+    super(`${rrsetToText(theirs)} was changed by somebody else.`);
     this.theirs = theirs;
   }
 }
@@ -55,8 +55,8 @@ const KEPT_MAX = 20;
 const TRIES_MAX = 5;
 
 /** The changes of this page, newest first. */
-let recentChanges: readonly Made[] = [];
-const listeners = new Set<(all: readonly Made[]) => void>();
+let recentChanges: readonly RecordChange[] = [];
+const listeners = new Set<(all: readonly RecordChange[]) => void>();
 
 /** The sets that this page has changed. */
 const touched = new Set<string>();
@@ -66,17 +66,17 @@ const touchedKey = (zone: string, { name, type }: SetName): string => `${zone} $
  * Reads a row's set again if this page has changed it. The table updates a moment after a change,
  * and its old row would look like a conflict with another writer.
  */
-export async function latestOf(zone: string, row: RecordRow): Promise<RecordRow> {
+export async function readLatestSet(zone: string, row: RecordRow): Promise<RecordRow> {
   return touched.has(touchedKey(zone, row)) ? readSet(zone, row).catch(() => row) : row;
 }
 
-function setRecentChanges(all: readonly Made[]): void {
+function setRecentChanges(all: readonly RecordChange[]): void {
   recentChanges = all.slice(0, KEPT_MAX);
   for (const listener of listeners) listener(recentChanges);
 }
 
 /** Returns this page's changes of a zone, newest first. */
-export function useMade(zone: string): readonly Made[] {
+export function useRecordChanges(zone: string): readonly RecordChange[] {
   const [all, set] = useState(recentChanges);
   useEffect(() => {
     listeners.add(set);
@@ -85,14 +85,14 @@ export function useMade(zone: string): readonly Made[] {
   return all.filter((recordChange) => recordChange.zone === zone);
 }
 
-export const setText = ({ name, type }: SetName): string => `${bareName(name)} ${type}`;
+export const rrsetToText = ({ name, type }: SetName): string => `${bareName(name)} ${type}`;
 export const isSameSet = (a: SetName, b: SetName): boolean =>
   a.name === b.name && a.type === b.type;
-export const setPath = (zone: string, { name, type }: SetName): string =>
+export const rrsetPath = (zone: string, { name, type }: SetName): string =>
   zonePath(zone, ["search"], { name, type });
 
 async function readSet(zone: string, { name, type }: SetName): Promise<RecordRow> {
-  const { data } = await request<readonly RecordRow[]>("GET", setPath(zone, { name, type }));
+  const { data } = await request<readonly RecordRow[]>("GET", rrsetPath(zone, { name, type }));
   return data[0] ?? { name, type, ttl: 0, data: [] };
 }
 
@@ -113,7 +113,7 @@ async function sendSteps(zone: string, steps: readonly Step[]): Promise<SavedCha
   });
 
   const path = zonePath(zone, ["records"]);
-  const saved = await change<ZoneVersion>("POST", path, { body: { changes } }).then(
+  const saved = await sendApiChange<ZoneVersion>("POST", path, { body: { changes } }).then(
     ({ data }): SavedChange => ({ ...data, lacking: absentText(data) }),
     acceptIfSaved,
   );
@@ -126,7 +126,7 @@ async function sendSteps(zone: string, steps: readonly Step[]): Promise<SavedCha
  * thrown.
  */
 function acceptIfSaved(error: unknown): SavedChange {
-  const { status, message, tags } = refusalOf(error);
+  const { status, message, tags } = errorToRefusal(error);
   // The message is shown as a sentence, with a capital T in place of its first letter.
   if (tags !== undefined) return { tags, lacking: ` T${message.slice(1)}` };
   // An existing error in the zone file would otherwise seem to be about what was typed.
@@ -141,17 +141,18 @@ function acceptIfSaved(error: unknown): SavedChange {
 async function commitChange(zone: string, text: string, steps: readonly Step[]): Promise<void> {
   const { unchanged, tags, lacking } = await sendSteps(zone, steps);
   const { before, after } = steps[0]!;
-  if (unchanged && serialOf(after) !== serialOf(before))
-    return tell(`Raised the serial. That cannot be undone.${lacking}`);
-  if (unchanged) return tell(`${setText(after)} already has these records. Nothing was changed.`);
+  if (unchanged && readSoaSerial(after) !== readSoaSerial(before))
+    return showMessage(`Raised the serial. That cannot be undone.${lacking}`);
+  if (unchanged)
+    return showMessage(`${rrsetToText(after)} already has these records. Nothing was changed.`);
 
   const [id, at] = [(recentChanges[0]?.id ?? 0) + 1, new Date().toISOString()];
   const recordChange = { id, zone, text, at, steps, tags: tags!, isUndone: false };
   setRecentChanges([recordChange, ...recentChanges]);
-  tell(`${text}.${lacking}`, () => undo(recordChange));
+  showMessage(`${text}.${lacking}`, () => undoRecordChange(recordChange));
 }
 
-export async function undo(recordChange: Made): Promise<void> {
+export async function undoRecordChange(recordChange: RecordChange): Promise<void> {
   if (recordChange.isUndone) return;
   const steps = recordChange.steps.map(({ before, after }, i) => {
     return { before: { ...after, tag: recordChange.tags[i]! }, after: before };
@@ -161,25 +162,25 @@ export async function undo(recordChange: Made): Promise<void> {
     const conflictingSet = steps[findConflictingStep(error)]?.after;
     if (conflictingSet === undefined) throw error;
 
-    const isLater = ({ id, zone, isUndone, steps }: Made): boolean =>
+    const isLater = ({ id, zone, isUndone, steps }: RecordChange): boolean =>
       id > recordChange.id &&
       zone === recordChange.zone &&
       !isUndone &&
       steps.some((step) => isSameSet(step.after, conflictingSet));
     const detail = recentChanges.some(isLater)
-      ? `Not undone: you have changed ${setText(conflictingSet)} again. Undo that first.`
-      : `Not undone: somebody else has changed ${setText(conflictingSet)} since, and their change would be lost.`;
+      ? `Not undone: you have changed ${rrsetToText(conflictingSet)} again. Undo that first.`
+      : `Not undone: somebody else has changed ${rrsetToText(conflictingSet)} since, and their change would be lost.`;
     throw new Refusal({ detail, status: 412 });
   });
 
   recordChange.isUndone = true;
   setRecentChanges(recentChanges);
-  tell(`Undone: ${recordChange.text}.${lacking}`, undefined, lacking !== "");
+  showMessage(`Undone: ${recordChange.text}.${lacking}`, undefined, lacking !== "");
 }
 
 /** Returns the index of the step whose set has changed since it was read; -1 for other errors. */
 function findConflictingStep(error: unknown): number {
-  const { status, errors } = refusalOf(error);
+  const { status, errors } = errorToRefusal(error);
   return status === 412 ? Number(errors[0]?.field.split(".")[1] ?? -1) : -1;
 }
 
@@ -218,7 +219,7 @@ export async function addRecords(
     const before = await readSet(zone, wanted);
     const exists = before.data.length > 0;
     if (exists && isSingle(before.type)) {
-      const detail = `${setText(before)} exists, and a name can have only one. Edit that record.`;
+      const detail = `${rrsetToText(before)} exists, and a name can have only one. Edit that record.`;
       throw new Refusal({ status: 409, errors: [{ field: "name", detail }] });
     }
 
@@ -226,8 +227,8 @@ export async function addRecords(
     const step = { before, after: { ...wanted, ttl, data: [...wanted.data, ...before.data] } };
 
     try {
-      if (from === null) return await commitChange(zone, `Added ${setText(wanted)}`, [step]);
-      const text = `Changed ${setText(from)} to ${setText(wanted)}`;
+      if (from === null) return await commitChange(zone, `Added ${rrsetToText(wanted)}`, [step]);
+      const text = `Changed ${rrsetToText(from)} to ${rrsetToText(wanted)}`;
       return await replaceSet(zone, text, { before: from, after: { ...from, data: [] } }, [step]);
     } catch (error) {
       if (findConflictingStep(error) !== 0 || tries === TRIES_MAX) throw error;

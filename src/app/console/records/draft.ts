@@ -6,8 +6,15 @@
 
 import type { FieldError } from "../../../runtime/http/problem.ts";
 import type { RecordSet } from "../../../state/documents/documents.ts";
-import { ownerName, secondsOf, secondsText, shortName } from "./names.ts";
-import { dataOf, isBlank, newValue, partsOf, type Value, valueOfData } from "./types.ts";
+import { parseTypedOwner, parseTypedSeconds, secondsText, shortName } from "./names.ts";
+import {
+  createBlankRecordValue,
+  formValueToRdata,
+  isBlank,
+  listRecordParts,
+  rdataToFormValue,
+  type Value,
+} from "./types.ts";
 
 export interface Draft {
   readonly name: string;
@@ -31,16 +38,19 @@ export interface Reading {
   readonly fields: readonly string[];
 }
 
-export const fieldOf = ({ id }: Value, key: string): string => `value${id}.${key}`;
+export const recordFieldName = ({ id }: Value, key: string): string => `value${id}.${key}`;
 
-export function draftOf({ name, type, ttl, data }: RecordSet, zone: string): Draft {
-  const values = data.length === 0 ? [newValue()] : data.map((rdata) => valueOfData(type, rdata));
+export function rrsetToDraft({ name, type, ttl, data }: RecordSet, zone: string): Draft {
+  const values =
+    data.length === 0
+      ? [createBlankRecordValue()]
+      : data.map((rdata) => rdataToFormValue(type, rdata));
   return { name: shortName(name, zone), type, ttl: secondsText(ttl), values };
 }
 
 export function readDraft(draft: Draft, zone: string): Reading {
   const errors: FieldError[] = [];
-  const name = ownerName(draft.name, zone);
+  const name = parseTypedOwner(draft.name, zone);
   if (typeof name !== "string") errors.push({ field: "name", detail: name.wrong });
 
   const type = draft.type.trim().toUpperCase();
@@ -50,19 +60,23 @@ export function readDraft(draft: Draft, zone: string): Reading {
     errors.push({ field: "name", detail });
   }
 
-  const ttl = draft.ttl.trim() === "" ? null : secondsOf(draft.ttl);
+  const ttl = draft.ttl.trim() === "" ? null : parseTypedSeconds(draft.ttl);
   if (ttl !== null && typeof ttl !== "number") errors.push({ field: "ttl", detail: ttl.wrong });
 
   const filled = draft.values.filter((value) => !isBlank(type, value));
   const [data, fields] = [[] as string[], [] as string[]];
   for (const value of filled.length > 0 ? filled : draft.values.slice(0, 1)) {
-    const rdata = dataOf(type, value, zone);
+    const rdata = formValueToRdata(type, value, zone);
     if (typeof rdata === "string") {
       data.push(rdata);
       // A server's error goes to the last part (for SOA the first), because the other parts were
       // checked here.
-      fields.push(fieldOf(value, partsOf(type, value).at(type === "SOA" ? 0 : -1)!.key));
-    } else for (const [key, detail] of rdata) errors.push({ field: fieldOf(value, key), detail });
+      fields.push(
+        recordFieldName(value, listRecordParts(type, value).at(type === "SOA" ? 0 : -1)!.key),
+      );
+    } else
+      for (const [key, detail] of rdata)
+        errors.push({ field: recordFieldName(value, key), detail });
   }
 
   const wanted = {
@@ -73,7 +87,10 @@ export function readDraft(draft: Draft, zone: string): Reading {
 }
 
 /** Returns the serial of a SOA set, or null for any other. */
-export function serialOf({ type, data: [first] }: Pick<RecordSet, "type" | "data">): number | null {
+export function readSoaSerial({
+  type,
+  data: [first],
+}: Pick<RecordSet, "type" | "data">): number | null {
   return type === "SOA" && first !== undefined ? Number(first.split(" ")[2]) : null;
 }
 
@@ -81,18 +98,22 @@ export function serialOf({ type, data: [first] }: Pick<RecordSet, "type" | "data
  * Returns an error if the typed serial is older than the present one (RFC 1982). The server would
  * silently use the next serial instead.
  */
-export function olderSerial(from: RecordSet, { values }: Draft, wanted: Wanted): FieldError[] {
-  const [oldSerial, newSerial] = [serialOf(from), serialOf(wanted)];
+export function checkSerialNotOlder(
+  from: RecordSet,
+  { values }: Draft,
+  wanted: Wanted,
+): FieldError[] {
+  const [oldSerial, newSerial] = [readSoaSerial(from), readSoaSerial(wanted)];
   if (oldSerial === null || newSerial === null || ((newSerial - oldSerial) | 0) >= 0) return [];
   const detail = `Secondaries would treat this serial as older than ${oldSerial}.`;
-  return [{ field: fieldOf(values[0]!, "serial"), detail }];
+  return [{ field: recordFieldName(values[0]!, "serial"), detail }];
 }
 
 /**
  * Merges two writers' changes of `before`: applies my additions and removals to their set. If both
  * changed the TTL, mine wins.
  */
-export function combined(before: RecordSet, mine: Wanted, theirs: RecordSet): RecordSet {
+export function mergeRrsetChanges(before: RecordSet, mine: Wanted, theirs: RecordSet): RecordSet {
   const isRemoved = (rdata: string): boolean =>
     before.data.includes(rdata) && !mine.data.includes(rdata);
   const added = mine.data.filter((rdata) => !before.data.includes(rdata));

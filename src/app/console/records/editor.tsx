@@ -5,24 +5,24 @@
  */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { RecordRow } from "../../../features/zones/schemas.ts";
-import { Refusal, refusalOf } from "../data/client.ts";
+import { errorToRefusal, Refusal } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Form } from "../parts/form.tsx";
 import { countText } from "../parts/words.ts";
-import { addRecords, Conflict, isSameSet, replaceSet, setPath, setText } from "./changes.ts";
+import { addRecords, Conflict, isSameSet, replaceSet, rrsetPath, rrsetToText } from "./changes.ts";
 import {
-  combined,
+  checkSerialNotOlder,
   type Draft,
-  draftOf,
-  olderSerial,
+  mergeRrsetChanges,
   type Reading,
   readDraft,
+  rrsetToDraft,
   type Wanted,
 } from "./draft.ts";
 import { Head, Values } from "./fields.tsx";
 import { Data, Versions } from "./lines.tsx";
 import { secondsText } from "./names.ts";
-import { isSingle, newValue } from "./types.ts";
+import { createBlankRecordValue, isSingle } from "./types.ts";
 
 /** The delay from the last keystroke to looking up the existing records of the name. */
 const TYPING_MS = 250;
@@ -37,7 +37,9 @@ interface EditorProps {
 
 export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
   const [draft, setDraft] = useState<Draft>(() =>
-    set ? draftOf(set, zone) : { name: "", type: "A", ttl: "", values: [newValue()] },
+    set
+      ? rrsetToDraft(set, zone)
+      : { name: "", type: "A", ttl: "", values: [createBlankRecordValue()] },
   );
   const edit = (change: (current: Draft) => Partial<Draft>): void =>
     setDraft((current) => ({ ...current, ...change(current) }));
@@ -62,28 +64,28 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
   const ttl = wanted.ttl ?? usualTtl;
 
   const save = async (): Promise<void> => {
-    const errors = [...reading.errors, ...(base ? olderSerial(base, draft, wanted) : [])];
+    const errors = [...reading.errors, ...(base ? checkSerialNotOlder(base, draft, wanted) : [])];
     if (errors.length > 0) throw new Refusal({ detail: UNCHANGED, errors });
 
     try {
       if (!isInPlace) await addRecords(zone, wanted, { defaultTtl, from });
       else
-        await replaceSet(zone, `Changed ${setText(from)}`, {
+        await replaceSet(zone, `Changed ${rrsetToText(from)}`, {
           before: from,
           after: { ...wanted, ttl },
         });
     } catch (error) {
       if (error instanceof Conflict) return setTheirs(error.theirs);
-      throw mapErrorsToFields(refusalOf(error), reading);
+      throw mapErrorsToFields(errorToRefusal(error), reading);
     }
 
     if (set) return close();
-    edit(() => ({ name: "", values: [newValue()] }));
+    edit(() => ({ name: "", values: [createBlankRecordValue()] }));
     focusName();
   };
 
   const combine = (): void => {
-    setDraft(draftOf(combined(base!, wanted, theirs!), zone));
+    setDraft(rrsetToDraft(mergeRrsetChanges(base!, wanted, theirs!), zone));
     setBase(theirs);
     setTheirs(null);
     focusName();
@@ -140,7 +142,7 @@ function useKeys(onEscape: (() => void) | null) {
 
 /** Returns the existing set to which the typed records would be added, once it has loaded. */
 function useExistingSet(zone: string, wanted: Wanted | null): RecordRow | undefined {
-  const path = wanted?.name && wanted.type ? setPath(zone, wanted) : null;
+  const path = wanted?.name && wanted.type ? rrsetPath(zone, wanted) : null;
   const [requestedPath, setRequestedPath] = useState<string | null>(null);
   useEffect(() => {
     const timer = setTimeout(() => setRequestedPath(path), TYPING_MS);

@@ -5,8 +5,15 @@
  */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Field } from "../parts/form.tsx";
-import { type Draft, fieldOf } from "./draft.ts";
-import { isSingle, newValue, partsOf, TYPES, typedIn, type Value } from "./types.ts";
+import { type Draft, recordFieldName } from "./draft.ts";
+import {
+  createBlankRecordValue,
+  isSingle,
+  listRecordParts,
+  TYPES,
+  typedTextOfPart,
+  type Value,
+} from "./types.ts";
 
 const OTHER = "Other…";
 
@@ -89,7 +96,7 @@ export function Values({ draft, edit }: FieldsProps) {
     setFocus({ at: Math.max(0, index - 1) });
   };
   const add = (): void => {
-    edit(({ values }) => ({ values: [...values, newValue()] }));
+    edit(({ values }) => ({ values: [...values, createBlankRecordValue()] }));
     setFocus({ at: draft.values.length });
   };
 
@@ -97,16 +104,18 @@ export function Values({ draft, edit }: FieldsProps) {
     <div class="rec-values" ref={list}>
       {draft.values.map((value, i) => (
         <fieldset key={value.id} class="rec-fields" aria-label={`Record ${i + 1}`}>
-          {partsOf(type, value).map((part) => (
+          {listRecordParts(type, value).map((part) => (
             <div key={part.key} class={part.width === "narrow" ? "rec-narrow" : "rec-wide"}>
               <Field
                 label={part.label}
-                name={fieldOf(value, part.key)}
+                name={recordFieldName(value, part.key)}
                 placeholder={part.example ? `e.g. ${part.example}` : ""}
-                value={typedIn(value, part)}
+                value={typedTextOfPart(value, part)}
                 onInput={(text) => setPartText(value, part.key, text)}
                 {...(part.suggestions && { suggestions: part.suggestions })}
-                {...(part.width === "lines" && { rows: countTextRows(typedIn(value, part)) })}
+                {...(part.width === "lines" && {
+                  rows: countTextRows(typedTextOfPart(value, part)),
+                })}
               />
             </div>
           ))}

@@ -7,7 +7,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { RecordSet } from "../../../state/documents/documents.ts";
 import { numberText, shorten } from "../parts/words.ts";
-import { setText } from "./changes.ts";
+import { rrsetToText } from "./changes.ts";
 import { secondsText } from "./names.ts";
 import { plainText } from "./strings.ts";
 
@@ -85,7 +85,7 @@ export function Versions({ theirs, mine, children }: VersionsProps) {
     <div class="notice notice-warn rec-conflict">
       <p role="alert">
         <strong>
-          Somebody else has {theirs.data.length === 0 ? "deleted" : "changed"} {setText(theirs)}{" "}
+          Somebody else has {theirs.data.length === 0 ? "deleted" : "changed"} {rrsetToText(theirs)}{" "}
           meanwhile.
         </strong>{" "}
         Your change was not made.

@@ -5,7 +5,7 @@
  */
 
 /** A parse error, with the message to show. */
-export interface Wrong {
+export interface InputError {
   readonly wrong: string;
 }
 
@@ -35,7 +35,7 @@ function toPunycode(text: string): string {
   });
 }
 
-function checkName(name: string): string | Wrong {
+function checkName(name: string): string | InputError {
   if (name === ".") return name;
   if (/^\w+:\/\//.test(name)) return { wrong: "Write the name alone, not a URL." };
   if (/[;"()]/.test(name.replace(/\\./gs, "")))
@@ -52,7 +52,7 @@ const appendZone = (name: string, zone: string): string =>
  * Parses the owner name of a record. The zone is appended, unless the name ends in the zone or in a
  * dot.
  */
-export function ownerName(typed: string, zone: string): string | Wrong {
+export function parseTypedOwner(typed: string, zone: string): string | InputError {
   const name = toPunycode(typed.trim()).toLowerCase();
   if (name === "" || name === "@") return zone;
   if (isAbsolute(name)) return checkName(name);
@@ -68,7 +68,7 @@ export function ownerName(typed: string, zone: string): string | Wrong {
  * Parses a name in the data of a record. Such names usually point to another zone, so only a single
  * label is taken as relative.
  */
-export function targetName(typed: string, zone: string): string | Wrong {
+export function parseTypedTarget(typed: string, zone: string): string | InputError {
   const name = toPunycode(typed.trim());
   if (name === "@") return zone;
   if (isAbsolute(name)) return checkName(name);
@@ -76,10 +76,10 @@ export function targetName(typed: string, zone: string): string | Wrong {
   return checkName(splitLabels(name).length > 1 ? `${name}.` : appendZone(name, zone));
 }
 
-/** The shortest text that `ownerName` reads as this name. */
+/** The shortest text that `parseTypedOwner` reads as this name. */
 export function shortName(name: string, zone: string): string {
   const relative = findRelativeLabels(name, zone)?.join(".") ?? name;
-  return relative === "" ? "@" : ownerName(relative, zone) === name ? relative : name;
+  return relative === "" ? "@" : parseTypedOwner(relative, zone) === name ? relative : name;
 }
 
 /** The first labels of `unicode`, as many as `short` has. */
@@ -92,7 +92,7 @@ const UNITS = { w: 604_800, d: 86_400, h: 3600, m: 60, s: 1 } as const;
 const SECS_MAX = 2 ** 31 - 1;
 
 /** Parses a duration such as `300`, `5m`, `1h 30m` or `2 days`. */
-export function secondsOf(typed: string): number | Wrong {
+export function parseTypedSeconds(typed: string): number | InputError {
   const text = typed.trim().toLowerCase();
   const part =
     /(\d+)\s*(w(?:eeks?)?|d(?:ays?)?|h(?:ours?)?|m(?:in(?:ute)?s?)?|s(?:ec(?:ond)?s?)?|$)\s*/g;

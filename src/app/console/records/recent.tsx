@@ -8,14 +8,14 @@ import { Card } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { Ago } from "../parts/values.tsx";
 import { shorten } from "../parts/words.ts";
-import { type Made, type Step, undo, useMade } from "./changes.ts";
+import { type RecordChange, type Step, undoRecordChange, useRecordChanges } from "./changes.ts";
 import { dataText } from "./lines.tsx";
 import { secondsText } from "./names.ts";
 
 const LETTERS_MAX = 120;
 
 export function Recent({ zone }: { zone: string }) {
-  const changes = useMade(zone);
+  const changes = useRecordChanges(zone);
   if (changes.length === 0) return null;
   return (
     <Card
@@ -31,7 +31,7 @@ export function Recent({ zone }: { zone: string }) {
   );
 }
 
-function Entry({ made }: { made: Made }) {
+function Entry({ made }: { made: RecordChange }) {
   const { run, isBusy, error } = useAction();
   const { text, steps, isUndone } = made;
   return (
@@ -48,7 +48,7 @@ function Entry({ made }: { made: Made }) {
         class="small"
         aria-label={`${isUndone ? "Undone" : "Undo"}: ${text}`}
         aria-disabled={isBusy || isUndone}
-        onClick={() => run(() => undo(made))}
+        onClick={() => run(() => undoRecordChange(made))}
       >
         {isUndone ? "Undone" : "Undo"}
       </button>

@@ -7,7 +7,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { RecordRow, RecordState } from "../../../features/zones/schemas.ts";
 import { setQuery, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { type Loaded, reload, useDocument } from "../data/documents.ts";
+import { type Loaded, reloadDocument, useDocument } from "../data/documents.ts";
 import { useZone, zonePath } from "../data/zone.ts";
 import { Search, Select } from "../parts/form.tsx";
 import { Card, Notice } from "../parts/layout.tsx";
@@ -107,7 +107,7 @@ function useReloadOnZoneChange(
   useEffect(() => {
     if (!isKnown) return;
     const isSame = (lastDigest.current ?? state.digest) === state.digest;
-    if (!isSame || page.answer?.tag !== `"${state.serial}"`) reload(path);
+    if (!isSame || page.answer?.tag !== `"${state.serial}"`) reloadDocument(path);
     lastDigest.current = state.digest;
   }, [isKnown, state?.digest]);
 }

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { RecordRow } from "../../../features/zones/schemas.ts";
 import { Check, Form } from "../parts/form.tsx";
 import { countText, shorten } from "../parts/words.ts";
-import { Conflict, replaceSet, setText } from "./changes.ts";
+import { Conflict, replaceSet, rrsetToText } from "./changes.ts";
 import { Data, dataText, Versions } from "./lines.tsx";
 import { secondsText } from "./names.ts";
 
@@ -20,7 +20,7 @@ export function Removal(props: { zone: string; set: RecordRow; close: () => void
   const remove = async (): Promise<void> => {
     const portion = after.data.length === 0 ? "" : `${countText(count, "record")} of `;
     try {
-      await replaceSet(zone, `Deleted ${portion}${setText(set)}`, { before: set, after });
+      await replaceSet(zone, `Deleted ${portion}${rrsetToText(set)}`, { before: set, after });
       close();
     } catch (error) {
       if (!(error instanceof Conflict)) throw error;

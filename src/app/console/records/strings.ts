@@ -3,7 +3,7 @@
  * Converts between the quoted character strings of TXT and CAA records and the plain text that
  * users type.
  */
-import type { Wrong } from "./names.ts";
+import type { InputError } from "./names.ts";
 
 /** The most octets in one character string (RFC 1035 §3.3). */
 const STRING_SIZE_MAX = 255;
@@ -44,7 +44,7 @@ function quote(octets: readonly number[]): string {
  * Converts typed text, with or without quotes, to the syntax of a zone file. With `isSplit`, a long
  * string is split into several.
  */
-export function quotedText(typed: string, isSplit: boolean): string | Wrong {
+export function quotedText(typed: string, isSplit: boolean): string | InputError {
   const text = typed
     .trim()
     .replace(/\s*\n/g, "")

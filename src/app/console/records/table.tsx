@@ -4,11 +4,11 @@ import type { ComponentChildren } from "preact";
 import type { RecordRow } from "../../../features/zones/schemas.ts";
 import { href } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
 import { countText } from "../parts/words.ts";
-import { latestOf, setText } from "./changes.ts";
+import { readLatestSet, rrsetToText } from "./changes.ts";
 import { Editor } from "./editor.tsx";
 import { Data } from "./lines.tsx";
 import { secondsText, shortName, shortUnicode } from "./names.ts";
@@ -102,20 +102,20 @@ function Actions({ zone, row, canEdit, defaultTtl }: RecordTableProps & { row: R
 
   // Builds a click handler that opens a dialog with the latest version of the row's set.
   const withLatestSet = (open: (set: RecordRow) => void) => async () => {
-    const set = await latestOf(zone, row);
-    if (set.data.length === 0) tell(`${setText(set)} has no records any more.`);
+    const set = await readLatestSet(zone, row);
+    if (set.data.length === 0) showMessage(`${rrsetToText(set)} has no records any more.`);
     else open(set);
   };
   const edit = withLatestSet((set) =>
     openDialog({
-      title: `Edit ${setText(set)}`,
+      title: `Edit ${rrsetToText(set)}`,
       isWide: true,
       content: (close) => <Editor zone={zone} defaultTtl={defaultTtl} set={set} close={close} />,
     }),
   );
   const remove = withLatestSet((set) =>
     openDialog({
-      title: `Delete ${setText(set)}`,
+      title: `Delete ${rrsetToText(set)}`,
       content: (close) => <Removal zone={zone} set={set} close={close} />,
     }),
   );

@@ -3,7 +3,7 @@
  * Defines the form fields of each record type, such as priority and mail server for MX. It converts
  * between those fields and the record's data in zone file syntax.
  */
-import { secondsOf, secondsText, targetName, type Wrong } from "./names.ts";
+import { type InputError, parseTypedSeconds, parseTypedTarget, secondsText } from "./names.ts";
 import { plainText, quotedText } from "./strings.ts";
 
 /** One field of a record's data. */
@@ -18,7 +18,7 @@ export interface Part {
   readonly suggestions?: readonly string[];
   readonly isOptional?: true;
   /** Checks the typed text, and converts it to zone file syntax. */
-  readonly read: (typed: string, zone: string) => string | Wrong;
+  readonly read: (typed: string, zone: string) => string | InputError;
   /** The reverse of `read`. */
   readonly show?: (data: string) => string;
 }
@@ -34,12 +34,12 @@ function numberPart(key: string, label: string, initial = "", max = 65_535): Par
 }
 
 function hostPart(label: string, example: string, key = "target"): Part {
-  return { key, label, width: "wide", example, read: targetName };
+  return { key, label, width: "wide", example, read: parseTypedTarget };
 }
 
 function durationPart(label: string): Part {
   const read = (typed: string) => {
-    const secs = secondsOf(typed);
+    const secs = parseTypedSeconds(typed);
     return typeof secs === "number" ? String(secs) : secs;
   };
   return { key: label, label, width: "narrow", read, show: (data) => secondsText(Number(data)) };
@@ -61,7 +61,7 @@ function textPart(label: string, example: string, isSplit: boolean): Part {
 const contact: Part = {
   ...hostPart("Contact", "hostmaster@example.org", "contact"),
   read: (typed, zone) =>
-    targetName(
+    parseTypedTarget(
       typed.replace(/^([^@\\]+)@(?=.)/, (_, local: string) => `${local.replaceAll(".", "\\.")}.`),
       zone,
     ),
@@ -151,43 +151,55 @@ export interface Value {
   readonly isOpaque?: boolean;
 }
 
-export function partsOf(type: string, { isOpaque }: Pick<Value, "isOpaque">): readonly Part[] {
+export function listRecordParts(
+  type: string,
+  { isOpaque }: Pick<Value, "isOpaque">,
+): readonly Part[] {
   return (!isOpaque && Object.hasOwn(PARTS_BY_TYPE, type) && PARTS_BY_TYPE[type]) || AS_IN_FILE;
 }
 
-export const typedIn = ({ typed }: Value, part: Part): string =>
+export const typedTextOfPart = ({ typed }: Value, part: Part): string =>
   typed[part.key] ?? part.initial ?? "";
 
 let lastId = 0;
 
-export function newValue(): Value {
+export function createBlankRecordValue(): Value {
   lastId += 1;
   return { id: lastId, typed: {} };
 }
 
 /** Splits a record's data into its fields. The last field takes all remaining words. */
-export function valueOfData(type: string, data: string): Value {
+export function rdataToFormValue(type: string, data: string): Value {
   const isOpaque = data.startsWith("\\# ");
-  const parts = partsOf(type, { isOpaque });
+  const parts = listRecordParts(type, { isOpaque });
   const words = data.split(" ");
   const entries = parts.map(({ key, show = String }, i) => [
     key,
     show(i === parts.length - 1 ? words.slice(i).join(" ") : (words[i] ?? "")),
   ]);
-  return { ...newValue(), typed: Object.fromEntries(entries), kept: { type, data }, isOpaque };
+  return {
+    ...createBlankRecordValue(),
+    typed: Object.fromEntries(entries),
+    kept: { type, data },
+    isOpaque,
+  };
 }
 
 export function isBlank(type: string, value: Value): boolean {
-  return partsOf(type, value).every(({ key }) => (value.typed[key] ?? "").trim() === "");
+  return listRecordParts(type, value).every(({ key }) => (value.typed[key] ?? "").trim() === "");
 }
 
 /** Returns the record's data for the API, or else the errors by the key of each part. */
-export function dataOf(type: string, value: Value, zone: string): string | Map<string, string> {
+export function formValueToRdata(
+  type: string,
+  value: Value,
+  zone: string,
+): string | Map<string, string> {
   if (value.kept?.type === type) return value.kept.data;
 
   const errors = new Map<string, string>();
-  const words = partsOf(type, value).map((part) => {
-    const typed = typedIn(value, part).trim();
+  const words = listRecordParts(type, value).map((part) => {
+    const typed = typedTextOfPart(value, part).trim();
     const blank = part.isOptional ? "" : { wrong: "This field is required." };
     const parsed = typed === "" ? blank : part.read(typed, zone);
     if (typeof parsed !== "string") errors.set(part.key, parsed.wrong);

@@ -4,7 +4,7 @@
  * reply.
  */
 import { useState } from "preact/hooks";
-import { urlOf } from "../data/client.ts";
+import { apiPathToUrl } from "../data/client.ts";
 import { Field, Form, type Values } from "../parts/form.tsx";
 import { Badge, Marked } from "../parts/values.tsx";
 
@@ -142,7 +142,7 @@ async function sendRequest(
   }
 
   const url = query.size === 0 ? target : `${target}?${query}`;
-  const reply = await fetch(urlOf(url), { method, headers, body });
+  const reply = await fetch(apiPathToUrl(url), { method, headers, body });
   const headerLines = ["etag", "link"].flatMap((name) => {
     const value = reply.headers.get(name);
     return value === null ? [] : [`${name}: ${value}`];

@@ -6,14 +6,14 @@
 import type { SessionDocument as Session } from "../../../features/sessions/schemas.ts";
 import { useCaller, useMay } from "../data/caller.ts";
 import { apiPath } from "../data/client.ts";
-import { change, useDocument } from "../data/documents.ts";
+import { sendApiChange, useDocument } from "../data/documents.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { useAction } from "../parts/form.tsx";
 import { Await, Problem } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { timeText } from "../parts/words.ts";
 
-const endSession = (id: string) => change("DELETE", apiPath(["sessions", id]));
+const endSession = (id: string) => sendApiChange("DELETE", apiPath(["sessions", id]));
 
 export function SessionButtons() {
   const { session, signInUrl } = useCaller();

@@ -24,11 +24,11 @@ const readOwnKey = (value: Mapping, key: string): unknown =>
  * Lists the differences of two values. Mappings are compared key by key, and everything else as a
  * whole.
  */
-export function differences(before: unknown, after: unknown): readonly Difference[] {
+export function diffResourceValues(before: unknown, after: unknown): readonly Difference[] {
   if (!isMapping(before) || !isMapping(after))
     return isSame(before, after) ? [] : [{ path: [], before, after }];
   return [...new Set([...Object.keys(before), ...Object.keys(after)])].flatMap((key) =>
-    differences(readOwnKey(before, key), readOwnKey(after, key)).map((difference) => {
+    diffResourceValues(readOwnKey(before, key), readOwnKey(after, key)).map((difference) => {
       return { ...difference, path: [key, ...difference.path] };
     }),
   );
@@ -36,17 +36,19 @@ export function differences(before: unknown, after: unknown): readonly Differenc
 
 function isSame(a: unknown, b: unknown): boolean {
   if (!Array.isArray(a) || !Array.isArray(b)) return a === b;
-  return a.length === b.length && a.every((element, i) => differences(element, b[i]).length === 0);
+  return (
+    a.length === b.length && a.every((element, i) => diffResourceValues(element, b[i]).length === 0)
+  );
 }
 
 /** Returns a copy of `value` with `part` at `path`. An undefined `part` removes the key. */
-export function withPart(value: unknown, path: readonly string[], part: unknown): unknown {
+export function withValueAtPath(value: unknown, path: readonly string[], part: unknown): unknown {
   const [key, ...rest] = path;
   if (key === undefined) return part;
   if (!isMapping(value) && part === undefined) return value;
 
   const entries = new Map(isMapping(value) ? Object.entries(value) : []);
-  const next = withPart(entries.get(key), rest, part);
+  const next = withValueAtPath(entries.get(key), rest, part);
   if (next === undefined) entries.delete(key);
   else entries.set(key, next);
   return Object.fromEntries(entries);
@@ -56,18 +58,18 @@ export function withPart(value: unknown, path: readonly string[], part: unknown)
  * A three-way merge: applies the changes from `base` to `mine` to another writer's version. Null
  * means that the resource does not exist.
  */
-export function merged(base: unknown, mine: unknown, theirs: unknown): unknown {
+export function mergeResourceValues(base: unknown, mine: unknown, theirs: unknown): unknown {
   if (!isMapping(theirs)) return mine;
-  return differences(base, mine).reduce<unknown>(
-    (value, { path, after }) => withPart(value, path, after),
+  return diffResourceValues(base, mine).reduce<unknown>(
+    (value, { path, after }) => withValueAtPath(value, path, after),
     theirs,
   );
 }
 
 /** Returns the JSON merge patch (RFC 7396) that turns `before` into `after`. */
-export function patchOf(before: Mapping, after: Mapping): unknown {
-  return differences(before, after).reduce<unknown>(
-    (patch, difference) => withPart(patch, difference.path, difference.after ?? null),
+export function buildMergePatch(before: Mapping, after: Mapping): unknown {
+  return diffResourceValues(before, after).reduce<unknown>(
+    (patch, difference) => withValueAtPath(patch, difference.path, difference.after ?? null),
     {},
   );
 }
@@ -90,7 +92,7 @@ const PATH_SEGMENT = /"(?:[^"\\]|\\.)*"|[^.[\]]+/g;
  * resource. This converts the first to the second. It returns "" for the resource itself, and null
  * for a field of another resource.
  */
-export function fieldIn(kind: string, id: string, field: string): string | null {
+export function findFieldInResource(kind: string, id: string, field: string): string | null {
   const segments = (field.match(PATH_SEGMENT) ?? []).map((segment) =>
     segment[0] === '"' ? segment.slice(1, -1) : segment,
   );

@@ -6,14 +6,14 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Form, type FormProps, Switch, useAction, type Values } from "../parts/form.tsx";
 import { Empty, Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { absentText } from "../parts/words.ts";
 import { createUndo } from "./step.tsx";
-import { commit, KIND_WORDS, type ResourceEdit, type Trial, tryEdit } from "./trial.ts";
-import { isIdle, TrialView } from "./trial-view.tsx";
+import { commitTrial, KIND_WORDS, type ResourceEdit, type Trial, tryEdit } from "./trial.ts";
+import { changesNothing, TrialView } from "./trial-view.tsx";
 
 export { type ResourceEdit, readResource } from "./trial.ts";
 
@@ -98,7 +98,7 @@ function Review({
     pruning.run(async () => setTrial(await tryEdit({ ...trial.edit, prune })));
 
   const confirm = async (): Promise<void> => {
-    const result = await commit(trial);
+    const result = await commitTrial(trial);
     // A new trial comes back if the resource has changed meanwhile, and must be reviewed again.
     if ("edit" in result) return setTrial(result as Trial);
     close();
@@ -111,7 +111,7 @@ function Review({
       subject={trial}
       cancel={back === close ? "Cancel" : "Back"}
       isDeletion={isDeletion}
-      isBlocked={isIdle(trial) || pruning.isBusy}
+      isBlocked={changesNothing(trial) || pruning.isBusy}
       onCancel={back}
       onSubmit={confirm}
     >
@@ -190,5 +190,5 @@ function showDoneMessage(
   };
   // Without the server's undo, the old value can be written back. That is not offered if it would
   // not restore replaced records, or a change that was not served.
-  tell(text, createUndo(result) ?? (replace || before?.problem ? undefined : undo));
+  showMessage(text, createUndo(result) ?? (replace || before?.problem ? undefined : undo));
 }

@@ -6,24 +6,24 @@
 
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
-import { go } from "../data/address.ts";
+import { navigateTo } from "../data/address.ts";
 import { apiPath, Refusal, request } from "../data/client.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { Field, Switch, useAction, type Values } from "../parts/form.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { isMapping, type Mapping, withPart } from "./difference.ts";
+import { isMapping, type Mapping, withValueAtPath } from "./difference.ts";
 import { ChangeForm } from "./edit.tsx";
 import {
+  applyTypedFields,
   FIELDS,
   FIRST_ENDPOINT,
   type FieldRow,
   fieldText,
+  listResourceFields,
   PROPOSED,
-  rowsOf,
-  withTyped,
 } from "./fields.ts";
-import { pageOf, useIds } from "./frame.tsx";
-import { hasOnlyPlainRules, type Rule, Rules, rulesOf, withRules } from "./rules.tsx";
+import { resourcePageParts, useIds } from "./frame.tsx";
+import { hasOnlyPlainRules, listPlainRules, type Rule, Rules, withRules } from "./rules.tsx";
 import { KIND_WORDS, type Kind } from "./trial.ts";
 import { yamlText } from "./yaml.ts";
 
@@ -42,7 +42,11 @@ const MODES = [
  * Opens the editor. `before` is null for a new resource, and `given` holds initial values of its
  * fields.
  */
-export function openEditor(kind: Kind, before: ResourceDocument | null, given: Values = {}): void {
+export function openResourceEditor(
+  kind: Kind,
+  before: ResourceDocument | null,
+  given: Values = {},
+): void {
   const word = KIND_WORDS[kind];
   openDialog({
     title: before === null ? `New ${word}` : `Edit ${word} ${before.id}`,
@@ -84,18 +88,20 @@ function Editor({ kind, before, given, close }: EditorProps) {
 
   // The form shows `base`, with the edits in `typed` and `rules` on top. `text` is null unless the
   // resource is edited as text.
-  const [base, setBase] = useState(() => withPart(written, ["endpoints"], undefined) as Mapping);
+  const [base, setBase] = useState(
+    () => withValueAtPath(written, ["endpoints"], undefined) as Mapping,
+  );
   const [typed, setTyped] = useState(before === null ? { ...PROPOSED[kind], ...given } : given);
   const [rules, setRules] = useState<readonly Rule[] | null>(null);
   const [text, setText] = useState<string | null>(null);
-  const rows = rowsOf(kind, typed["kind"] ?? base["kind"]);
+  const rows = listResourceFields(kind, typed["kind"] ?? base["kind"]);
   const { run, error } = useAction();
 
   const setFieldText = (key: string) => (value: string) =>
     setTyped((current) => ({ ...current, [key]: value }));
   const readEditedValue = async () => {
     if (text !== null) return parseResourceText(text);
-    const value = withTyped(kind, base, typed);
+    const value = applyTypedFields(kind, base, typed);
     return rules === null ? value : withRules(value, rules);
   };
 
@@ -120,7 +126,7 @@ function Editor({ kind, before, given, close }: EditorProps) {
 
   const opensPageAfterwards =
     before === null && (kind === "pools" || kind === "policies" || kind === "pops");
-  const onDone = () => opensPageAfterwards && go(pageOf(kind, id));
+  const onDone = () => opensPageAfterwards && navigateTo(resourcePageParts(kind, id));
 
   const renderField = (row: FieldRow) => (
     <KeyField
@@ -145,7 +151,9 @@ function Editor({ kind, before, given, close }: EditorProps) {
       {text === null ? (
         <>
           <div class="steering-fields">{rows.map(renderField)}</div>
-          {kind === "policies" && <Rules rules={rules ?? rulesOf(base)} onChange={setRules} />}
+          {kind === "policies" && (
+            <Rules rules={rules ?? listPlainRules(base)} onChange={setRules} />
+          )}
           {kind === "pools" && before === null && base["endpoints"] === undefined && (
             <div class="steering-fields">{FIRST_ENDPOINT.map(renderField)}</div>
           )}

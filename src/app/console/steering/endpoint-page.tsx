@@ -8,12 +8,12 @@ import { Card, Facts, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Table } from "../parts/table.tsx";
 import { Ago, Badge } from "../parts/values.tsx";
-import { numberText, timeText, toneOf } from "../parts/words.ts";
+import { numberText, timeText, toneOfState } from "../parts/words.ts";
 import { Answers, EndpointForce, isWritten, Status, Strip } from "./endpoints.tsx";
-import { Links, Load, To, tabOf } from "./frame.tsx";
+import { Links, Load, ResourceLink, steeringTabLink } from "./frame.tsx";
 import { MachineCard } from "./machine.tsx";
 import { Definition, DeleteButton, EditButton } from "./origin.tsx";
-import { findingsOf } from "./words.ts";
+import { listEndpointFindings } from "./words.ts";
 
 /** The request also lists the addresses of an endpoint with a host name, which follow it. */
 const LISTED_MAX = 20;
@@ -24,7 +24,7 @@ export function EndpointPage({ pool, name }: { pool: string; name: string }) {
   const path = apiPath(["endpoints"], { pool, find: id, limit: LISTED_MAX, history: true });
   const loaded = useDocument<EndpointStatus[]>(path);
   const details = loaded.data?.find(({ endpoint }) => endpoint === id);
-  const up = tabOf("Endpoints");
+  const up = steeringTabLink("Endpoints");
 
   const actions = details && (
     <>
@@ -49,7 +49,7 @@ export function EndpointPage({ pool, name }: { pool: string; name: string }) {
 
 function Details({ of, members }: { of: EndpointStatus; members: readonly string[] }) {
   const { endpoint, status, probed, forced, weight, source, listedSince } = of;
-  const findings = findingsOf(of);
+  const findings = listEndpointFindings(of);
   return (
     <>
       {findings.length > 0 && (
@@ -63,13 +63,13 @@ function Details({ of, members }: { of: EndpointStatus; members: readonly string
         <Facts
           facts={{
             Answer: <Answers of={of} />,
-            Pool: <To kind="pools" id={of.pool} />,
-            POP: <To kind="pops" id={of.pop} />,
+            Pool: <ResourceLink kind="pools" id={of.pool} />,
+            POP: <ResourceLink kind="pops" id={of.pop} />,
             Weight: weight === 0 ? "0, a standby" : weight,
             "By its probes": probed !== status && probed,
             Forced: forced?.since && <Ago at={forced.since} />,
             "Last clients leave": forced?.emptyAt && <Ago at={forced.emptyAt} />,
-            Source: source && <a href={tabOf("Sources").href}>{source}</a>,
+            Source: source && <a href={steeringTabLink("Sources").href}>{source}</a>,
             Listed: listedSince && <Ago at={listedSince} />,
             Addresses: members.length > 0 && <Links kind="endpoints" ids={members} />,
           }}
@@ -93,7 +93,7 @@ function NoDefinition({ of: { source, memberOf, host } }: { of: EndpointStatus }
       {source === undefined ? (
         <p>
           This is an address of {host}, so it cannot be edited. Its settings are those of{" "}
-          <To kind="endpoints" id={memberOf!} />.
+          <ResourceLink kind="endpoints" id={memberOf!} />.
         </p>
       ) : (
         <p>
@@ -109,7 +109,7 @@ function Probes({ of: { addresses, observed = [], probesUpMin } }: { of: Endpoin
   type Row = (typeof rows)[number];
   const resultCell = ({ status, since }: Row) => (
     <>
-      <Badge tone={toneOf(status)}>{status}</Badge>{" "}
+      <Badge tone={toneOfState(status)}>{status}</Badge>{" "}
       <span class="hint">{since && <Ago at={since} />}</span>
     </>
   );
@@ -201,7 +201,10 @@ function History({ of }: { of: EndpointStatus }) {
         pageSize={6}
         empty=""
         columns={[
-          { title: "Status", cell: ({ status }) => <Badge tone={toneOf(status)}>{status}</Badge> },
+          {
+            title: "Status",
+            cell: ({ status }) => <Badge tone={toneOfState(status)}>{status}</Badge>,
+          },
           { title: "Since", cell: ({ since }) => timeText(since) },
         ]}
       />

@@ -11,12 +11,12 @@ import { Select } from "../parts/form.tsx";
 import { Card } from "../parts/layout.tsx";
 import type { Column } from "../parts/table.tsx";
 import { Ago, Badge, useNow } from "../parts/values.tsx";
-import { countText, idText, numberText, type Tone, timeText, toneOf } from "../parts/words.ts";
+import { countText, idText, numberText, type Tone, timeText, toneOfState } from "../parts/words.ts";
 import { ForceButton } from "../preview/force.tsx";
-import { Find, Load, PagedTable, To } from "./frame.tsx";
+import { Find, Load, PagedTable, ResourceLink } from "./frame.tsx";
 import { AddMachineButton } from "./machine.tsx";
 import { EditButton, NewButton } from "./origin.tsx";
-import { answerTexts, findingsOf } from "./words.ts";
+import { answerTexts, listEndpointFindings } from "./words.ts";
 
 const STRIP_MS = 3_600_000;
 
@@ -36,7 +36,7 @@ export function Strip({ of, spanMs = STRIP_MS }: { of: EndpointStatus; spanMs?: 
       {history.map(({ status, since }, i) => (
         <span
           key={since}
-          class={status === "unknown" ? "" : toneOf(status)}
+          class={status === "unknown" ? "" : toneOfState(status)}
           title={`${status} since ${timeText(since)}`}
           hidden={starts[i + 1] === 0}
           style={{ left: `${100 * starts[i]!}%` }}
@@ -52,7 +52,7 @@ export function Status({ of: { status, history } }: { of: EndpointStatus }) {
   if (status === "up") return <span class="good">up</span>;
   return (
     <>
-      <Badge tone={toneOf(status)}>{status}</Badge>
+      <Badge tone={toneOfState(status)}>{status}</Badge>
       <span class="hint steering-since">{since && <Ago at={since} />}</span>
     </>
   );
@@ -108,18 +108,18 @@ function buildColumns(
       kind: "name",
       cell: ({ endpoint, source }) => (
         <>
-          <To kind="endpoints" id={endpoint} />
+          <ResourceLink kind="endpoints" id={endpoint} />
           {source && <div class="hint">from source {source}</div>}
         </>
       ),
     },
     { title: "Status", cell: (row) => <Status of={row} /> },
-    rows.some((row) => findingsOf(row).length > 0) && {
+    rows.some((row) => listEndpointFindings(row).length > 0) && {
       title: "Why",
       kind: "long",
-      cell: (row) => findingsOf(row).join("; "),
+      cell: (row) => listEndpointFindings(row).join("; "),
     },
-    hasPop && { title: "POP", cell: ({ pop }) => <To kind="pops" id={pop} /> },
+    hasPop && { title: "POP", cell: ({ pop }) => <ResourceLink kind="pops" id={pop} /> },
     { title: "Answer", cell: (row) => <Answers of={row} /> },
     {
       title: "Weight",
@@ -141,7 +141,8 @@ function buildColumns(
   ];
 }
 
-const rowToneOf = ({ status }: EndpointStatus): Tone => (status === "up" ? "" : toneOf(status));
+const rowToneOf = ({ status }: EndpointStatus): Tone =>
+  status === "up" ? "" : toneOfState(status);
 
 function Filter(props: { name: string; label: string; all: string; values: readonly string[] }) {
   const [value, choose] = useQuery(props.name);

@@ -6,8 +6,8 @@
  */
 import { findKindFacts, listKindsWith } from "../../../base/common/probe.ts";
 import { type SentKind, sentKinds } from "../../../base/common/probe-kinds.ts";
-import { wordsOf } from "../zones/words.ts";
-import { isMapping, type Mapping, withPart } from "./difference.ts";
+import { splitWords } from "../zones/words.ts";
+import { isMapping, type Mapping, withValueAtPath } from "./difference.ts";
 import type { Kind } from "./trial.ts";
 
 export interface FieldRow {
@@ -190,7 +190,7 @@ export const PROPOSED: Readonly<Partial<Record<Kind, Readonly<Record<string, str
  * Returns the fields of a kind of resource. `probeKind` is the value of the key `kind`, which only
  * probes have.
  */
-export function rowsOf(kind: Kind, probeKind: unknown): readonly FieldRow[] {
+export function listResourceFields(kind: Kind, probeKind: unknown): readonly FieldRow[] {
   return FIELDS[kind].filter(({ kinds }) => kinds?.includes(String(probeKind)) ?? true);
 }
 
@@ -209,7 +209,7 @@ function withFirstEndpoint(pool: unknown, typed: Readonly<Record<string, string>
   const [id, pop, address] = FIRST_ENDPOINT.map(({ key }) => typed[key]?.trim() ?? "");
   if (!id && !pop && !address) return pool;
   const key = address!.includes(":") ? "v6" : /^[\d.]*$/.test(address!) ? "v4" : "host";
-  return withPart(pool, ["endpoints", id || "main"], { pop, [key]: address });
+  return withValueAtPath(pool, ["endpoints", id || "main"], { pop, [key]: address });
 }
 
 export const KEY_WORDS: ReadonlyMap<string, string> = new Map([
@@ -243,7 +243,7 @@ const parseNumber = (text: string): number | string =>
 function parseFieldText({ type }: FieldRow, text: string): unknown {
   if (text === "") return undefined;
   if (type === "number") return parseNumber(text);
-  if (type === "list") return wordsOf(text);
+  if (type === "list") return splitWords(text);
   if (type !== "shares") return text;
 
   const parts = text.split(",").filter((part) => part.trim() !== "");
@@ -259,20 +259,20 @@ function parseFieldText({ type }: FieldRow, text: string): unknown {
  * Applies the typed texts to a resource. It changes only the keys whose text was edited. When the
  * kind of a probe was chosen, it also removes the keys that this kind does not have.
  */
-export function withTyped(
+export function applyTypedFields(
   kind: Kind,
   resource: Mapping,
   typed: Readonly<Record<string, string>>,
 ): Mapping {
   let value: unknown = resource;
-  const shown = rowsOf(kind, typed["kind"] ?? resource["kind"]);
+  const shown = listResourceFields(kind, typed["kind"] ?? resource["kind"]);
   const hiddenFieldText = typed["kind"] === undefined ? undefined : "";
 
   for (const row of FIELDS[kind]) {
     const text = shown.includes(row) ? typed[row.key]?.trim() : hiddenFieldText;
     if (text === undefined || text === fieldText(row, resource)) continue;
-    value = withPart(value, [row.key], parseFieldText(row, text));
-    if (row.key === "pools") value = withPart(value, ["pool"], undefined);
+    value = withValueAtPath(value, [row.key], parseFieldText(row, text));
+    if (row.key === "pools") value = withValueAtPath(value, ["pool"], undefined);
   }
   return withFirstEndpoint(value, typed) as Mapping;
 }

@@ -15,16 +15,16 @@ import { Await } from "../parts/problem.tsx";
 import { Pager, Table, type TableProps, useCursor } from "../parts/table.tsx";
 import { Badge, Bar } from "../parts/values.tsx";
 import { idText, numberText } from "../parts/words.ts";
-import { countsOf, loadTone } from "./words.ts";
+import { describeEndpointCounts, loadTone } from "./words.ts";
 
 const PAGE_SIZE = 50;
 /** The poll interval for documents that change only with the configuration. */
-export const RARELY_MS = 30_000;
+export const RARE_POLL_MS = 30_000;
 
 const TABS = ["Policies", "Pools", "Endpoints", "POPs", "Sources", "Explain"] as const;
 type Tab = (typeof TABS)[number];
 
-export const tabOf = (title: Tab) => ({
+export const steeringTabLink = (title: Tab) => ({
   title,
   href: href(title === "Policies" ? ["steering"] : ["steering", title.toLowerCase()]),
 });
@@ -32,11 +32,11 @@ export const tabOf = (title: Tab) => ({
 export function Frame({ tab, children }: { tab: Tab; children: ComponentChildren }) {
   // The tab Sources is offered only if there are sources of endpoints or ALIAS records.
   const sourceLists = [
-    useDocument<unknown[]>(apiPath(["sources"]), RARELY_MS),
-    useDocument<unknown[]>(apiPath(["aliases"], { limit: 1 }), RARELY_MS),
+    useDocument<unknown[]>(apiPath(["sources"]), RARE_POLL_MS),
+    useDocument<unknown[]>(apiPath(["aliases"], { limit: 1 }), RARE_POLL_MS),
   ];
   const hasSources = tab === "Sources" || sourceLists.some(({ data }) => data?.length);
-  const tabs = TABS.filter((title) => title !== "Sources" || hasSources).map(tabOf);
+  const tabs = TABS.filter((title) => title !== "Sources" || hasSources).map(steeringTabLink);
   const changes = <a href={href(["steering", "changes"])}>Differences from the files</a>;
 
   return (
@@ -99,7 +99,7 @@ type Linked = "policies" | "pools" | "pops" | "endpoints";
 /**
  * Returns the address segments of a resource's page. The id of an endpoint, `pool/name`, gives two.
  */
-export const pageOf = (kind: Linked, id: string): readonly string[] => {
+export const resourcePageParts = (kind: Linked, id: string): readonly string[] => {
   const slashIndex = kind === "endpoints" ? id.indexOf("/") : -1;
   return [
     "steering",
@@ -109,8 +109,8 @@ export const pageOf = (kind: Linked, id: string): readonly string[] => {
 };
 
 /** A link to the page of a resource. */
-export function To({ kind, id }: { kind: Linked; id: string }) {
-  return <a href={href(pageOf(kind, id))}>{idText(id)}</a>;
+export function ResourceLink({ kind, id }: { kind: Linked; id: string }) {
+  return <a href={href(resourcePageParts(kind, id))}>{idText(id)}</a>;
 }
 
 export function Links(props: { kind: Linked; ids: readonly string[]; count?: number }) {
@@ -119,7 +119,7 @@ export function Links(props: { kind: Linked; ids: readonly string[]; count?: num
   return (
     <span class="steering-links">
       {ids.map((id) => (
-        <To key={id} kind={kind} id={id} />
+        <ResourceLink key={id} kind={kind} id={id} />
       ))}
       {count > ids.length && <span class="soft">and {numberText(count - ids.length)} more</span>}
     </span>
@@ -127,7 +127,7 @@ export function Links(props: { kind: Linked; ids: readonly string[]; count?: num
 }
 
 export function Health({ of }: { of: EndpointCounts }) {
-  const { tone, text } = countsOf(of);
+  const { tone, text } = describeEndpointCounts(of);
   if (tone === "good" || tone === "") return <span class={`nowrap ${tone || "soft"}`}>{text}</span>;
   return <Badge tone={tone}>{text}</Badge>;
 }

@@ -8,28 +8,28 @@ import { useEffect, useState } from "preact/hooks";
 import type { MachineResult } from "../../../features/resources/machine-documents.ts";
 import type { EndpointStatus } from "../../../state/documents/documents.ts";
 import { useMay } from "../data/caller.ts";
-import { refusalOf } from "../data/client.ts";
+import { errorToRefusal } from "../data/client.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { Form, useAction, type Values } from "../parts/form.tsx";
 import { Card, Empty } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { openForce } from "../preview/force.tsx";
+import { openForceDialog } from "../preview/force.tsx";
 import { ImpactView } from "../preview/impact.tsx";
 import { ConfirmForm } from "./edit.tsx";
-import { tabOf } from "./frame.tsx";
+import { steeringTabLink } from "./frame.tsx";
 import {
   type AddressRow,
   AddressRows,
-  atFields,
+  commitStep,
   dropEmptyRows,
-  makeStep,
+  moveMessageToFields,
   NO_ADDRESS,
   PoolField,
   type Step,
   type Tried,
   tryStep,
 } from "./step.tsx";
-import { TriedProbes, titleOf, Warnings } from "./trial-view.tsx";
+import { describeResource, TriedProbes, Warnings } from "./trial-view.tsx";
 
 interface AddProps {
   readonly title?: string;
@@ -80,7 +80,7 @@ export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: 
       {addresses.map((address) => (
         <div key={address} class="row">
           <span class="mono">{address}</span>
-          {actionButton("Drain", address, openForce)}
+          {actionButton("Drain", address, openForceDialog)}
           {isWritten && may("replaceMachine") && actionButton("Replace", address, openReplacement)}
           {isWritten && may("removeMachine") && actionButton("Delete", address, openRemoval)}
         </div>
@@ -90,7 +90,7 @@ export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: 
 }
 
 /** After a replacement or deletion, the endpoint of the current page no longer exists. */
-const leavePage = (): void => location.assign(tabOf("Endpoints").href);
+const leavePage = (): void => location.assign(steeringTabLink("Endpoints").href);
 
 function openReplacement(oldAddress: string): void {
   const toStep = (addresses: readonly AddressRow[]) =>
@@ -130,7 +130,7 @@ function MachineForm({ first, hint, toStep, children, ...callbacks }: MachineFor
     const addresses = dropEmptyRows(rows);
     setRows(addresses);
     return tryStep<MachineResult>(toStep(addresses, values)).then(setTried, (error) => {
-      throw atFields(refusalOf(error));
+      throw moveMessageToFields(errorToRefusal(error));
     });
   };
   return (
@@ -170,7 +170,7 @@ function Review({
 }: DialogCallbacks & { tried: TriedMachine; back: () => void }) {
   const { step, result, needsForce } = tried;
   const save = async (): Promise<void> => {
-    await makeStep(tried, close, (outcome) => describeChanges(outcome, "Added", "Deleted"));
+    await commitStep(tried, close, (outcome) => describeChanges(outcome, "Added", "Deleted"));
     onDone?.();
   };
   return (
@@ -199,7 +199,8 @@ function Review({
 
 function describeChanges({ resources }: MachineResult, added: string, deleted: string): string {
   const byVerb = Map.groupBy(resources, ({ value }) => (value === null ? deleted : added));
-  return Array.from(byVerb, ([verb, group]) => `${verb} ${group.map(titleOf).join(", ")}.`).join(
-    " ",
-  );
+  return Array.from(
+    byVerb,
+    ([verb, group]) => `${verb} ${group.map(describeResource).join(", ")}.`,
+  ).join(" ");
 }

@@ -9,19 +9,19 @@ import type { ResourceDocument } from "../../../state/documents/schema-resources
 import { NeedsAdmin } from "../cluster/common.tsx";
 import { href } from "../data/address.ts";
 import { useCaller, useMay } from "../data/caller.ts";
-import { apiPath, refusalOf } from "../data/client.ts";
+import { apiPath, errorToRefusal } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
-import { tell } from "../parts/dialog.tsx";
+import { showMessage } from "../parts/dialog.tsx";
 import type { Values } from "../parts/form.tsx";
 import { Card, Empty, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Pager, Table, useCursor } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
 import { shorten } from "../parts/words.ts";
-import { valueText, withPart } from "./difference.ts";
+import { valueText, withValueAtPath } from "./difference.ts";
 import { reviewChange } from "./edit.tsx";
-import { openEditor } from "./editor.tsx";
-import { RARELY_MS, tabOf } from "./frame.tsx";
+import { openResourceEditor } from "./editor.tsx";
+import { RARE_POLL_MS, steeringTabLink } from "./frame.tsx";
 import { KIND_WORDS, type Kind, readResource, resourcePath } from "./trial.ts";
 import { yamlText } from "./yaml.ts";
 
@@ -47,7 +47,7 @@ function withCurrentResource(
   { kind, id }: ResourceRef,
   use: (before: ResourceDocument) => void,
 ): void {
-  readResource(kind, id).then(use, (error) => tell(refusalOf(error).message));
+  readResource(kind, id).then(use, (error) => showMessage(errorToRefusal(error).message));
 }
 
 export function NewButton({ kind, given }: { kind: Kind; given?: Values }) {
@@ -57,7 +57,7 @@ export function NewButton({ kind, given }: { kind: Kind; given?: Values }) {
     <button
       type="button"
       class={isPrimary ? "primary" : ""}
-      onClick={() => openEditor(kind, null, given)}
+      onClick={() => openResourceEditor(kind, null, given)}
     >
       New {KIND_WORDS[kind]}
     </button>
@@ -72,7 +72,7 @@ export function EditButton({ isSmall, ...resource }: ResourceRef & { isSmall?: b
       type="button"
       class={isSmall ? "small" : "primary"}
       aria-label={`Edit ${KIND_WORDS[kind]} ${id}`}
-      onClick={() => withCurrentResource(resource, (before) => openEditor(kind, before))}
+      onClick={() => withCurrentResource(resource, (before) => openResourceEditor(kind, before))}
     >
       Edit
     </button>
@@ -136,7 +136,7 @@ function Origin({ of: { source, problem } }: { of: ResourceDocument }) {
 export function Definition({ kind, id }: ResourceRef) {
   const isStaged = isStagedId(id);
   // A pool is polled less often, because its document contains all its endpoints.
-  const everyMs = kind === "pools" ? 4 * RARELY_MS : RARELY_MS;
+  const everyMs = kind === "pools" ? 4 * RARE_POLL_MS : RARE_POLL_MS;
   const resource = useDocument<ResourceDocument>(isStaged ? null : resourcePath(kind, id), everyMs);
 
   if (isStaged) {
@@ -158,7 +158,9 @@ export function Definition({ kind, id }: ResourceRef) {
             <p class="soft">
               <Origin of={definition} /> {definition.problem ?? ORIGINS[definition.source][1]}
             </p>
-            <pre>{yamlText(withPart(definition.value, ["endpoints"], undefined)) || "{}"}</pre>
+            <pre>
+              {yamlText(withValueAtPath(definition.value, ["endpoints"], undefined)) || "{}"}
+            </pre>
           </>
         )}
       </Await>
@@ -171,7 +173,7 @@ const PAGE_SIZE = 20;
 function useResources(kind: Kind, changed: boolean) {
   const { cursor, pager } = useCursor(kind);
   const path = apiPath(["resources"], { kind, changed, limit: PAGE_SIZE, cursor });
-  const list = useDocument<ResourceDocument[]>(path, RARELY_MS);
+  const list = useDocument<ResourceDocument[]>(path, RARE_POLL_MS);
   return { list, pages: pager(list.answer?.next ?? "") };
 }
 
@@ -257,11 +259,14 @@ function ChangedCard({ kind }: { kind: Kind }) {
 export function Changes() {
   const firstChanged = useDocument<unknown[]>(
     apiPath(["resources"], { changed: true, limit: 1 }),
-    RARELY_MS,
+    RARE_POLL_MS,
   );
   const kinds = Object.keys(TITLES) as Kind[];
   return (
-    <View title="Differences from the files" up={{ ...tabOf("Policies"), title: "Steering" }}>
+    <View
+      title="Differences from the files"
+      up={{ ...steeringTabLink("Policies"), title: "Steering" }}
+    >
       <Await of={firstChanged}>
         {({ length }) =>
           length === 0 ? (

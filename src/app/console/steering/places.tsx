@@ -7,9 +7,9 @@ import { plainId } from "../../../base/common/staged-id.ts";
 import type { PoolSummary } from "../../../features/steering/schemas.ts";
 import type { ForcedStatus, PopStatus } from "../../../state/documents/documents.ts";
 import { href, useQuery } from "../data/address.ts";
-import { apiPath, CLUSTER } from "../data/client.ts";
+import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
-import { fullPops } from "../overview/clients.ts";
+import { findFullPops } from "../overview/clients.ts";
 import { Card, Facts, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
@@ -18,10 +18,10 @@ import { numberText, percentText, rateText, regionText } from "../parts/words.ts
 import { ForceButton } from "../preview/force.tsx";
 import { useTroubles } from "../troubles/data.ts";
 import { Endpoints } from "./endpoints.tsx";
-import { Find, Health, Links, Load, PagedTable, To, tabOf } from "./frame.tsx";
+import { Find, Health, Links, Load, PagedTable, ResourceLink, steeringTabLink } from "./frame.tsx";
 import { AddMachineButton } from "./machine.tsx";
 import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from "./origin.tsx";
-import { forcedText, RANKS, rowTone } from "./words.ts";
+import { forcedText, rowTone, TONE_RANKS } from "./words.ts";
 
 function useForced(subject: string): ForcedStatus | undefined {
   const { data } = useDocument<ForcedStatus[]>(apiPath(["forced"]));
@@ -50,7 +50,7 @@ const toneOfPlace = ({ endpoints, fullRatio, isFull }: Place) =>
 
 /** Returns a function that adds `isFull` to a POP, from the current troubles. */
 function useFullMarker(): <T extends { readonly pop: string }>(pop: T) => T & { isFull: boolean } {
-  const full = fullPops(useTroubles().data?.troubles ?? []);
+  const full = findFullPops(useTroubles().data?.troubles ?? []);
   return (status) => ({ ...status, isFull: full.has(status.pop) });
 }
 
@@ -68,7 +68,7 @@ function PlaceLoad({ of: { fullRatio, isFull } }: { of: Place }) {
 }
 
 function sortTroubledFirst<T extends Place>(rows: readonly T[]): readonly T[] {
-  return rows.toSorted((a, b) => RANKS[toneOfPlace(a)] - RANKS[toneOfPlace(b)]);
+  return rows.toSorted((a, b) => TONE_RANKS[toneOfPlace(a)] - TONE_RANKS[toneOfPlace(b)]);
 }
 
 function stateColumns<T extends Place>(
@@ -92,7 +92,7 @@ function stateColumns<T extends Place>(
 
 function poolColumns(rows: readonly PoolSummary[]): (Column<PoolSummary> | false)[] {
   return [
-    { title: "Pool", kind: "name", cell: ({ pool }) => <To kind="pools" id={pool} /> },
+    { title: "Pool", kind: "name", cell: ({ pool }) => <ResourceLink kind="pools" id={pool} /> },
     ...stateColumns(rows, ({ pool }) => `pool:${pool}`),
     { title: "POPs", kind: "number", cell: ({ popCount }) => numberText(popCount) },
     { title: "Probes", cell: ({ probes }) => probes.join(", ") || <span class="soft">none</span> },
@@ -133,7 +133,7 @@ export function Pools() {
 
 export function PoolPage({ id }: { id: string }) {
   const pool = useDocument<PoolSummary>(apiPath(["steering", "pools", id]));
-  const up = tabOf("Pools");
+  const up = steeringTabLink("Pools");
   const actions = pool.data && (
     <>
       <Force subject={`pool:${id}`} />
@@ -162,7 +162,7 @@ export function PoolPage({ id }: { id: string }) {
                   "Load reports": summary.load,
                   Probes: summary.probes.join(", ") || "none",
                   Sources: summary.sources.length > 0 && (
-                    <a href={tabOf("Sources").href}>{summary.sources.join(", ")}</a>
+                    <a href={steeringTabLink("Sources").href}>{summary.sources.join(", ")}</a>
                   ),
                   Policies: (
                     <Links kind="policies" ids={summary.policies} count={summary.policyCount} />
@@ -181,7 +181,11 @@ export function PoolPage({ id }: { id: string }) {
                   pageSize={10}
                   empty="It has no endpoints."
                   columns={[
-                    { title: "POP", kind: "name", cell: ({ pop }) => <To kind="pops" id={pop} /> },
+                    {
+                      title: "POP",
+                      kind: "name",
+                      cell: ({ pop }) => <ResourceLink kind="pops" id={pop} />,
+                    },
                     ...stateColumns(pops, ({ pop }) => `pop:${pop}`),
                   ]}
                 />
@@ -202,7 +206,7 @@ function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
     {
       title: "POP",
       kind: "name",
-      cell: ({ pop }) => <To kind="pops" id={pop} />,
+      cell: ({ pop }) => <ResourceLink kind="pops" id={pop} />,
       sortBy: ({ pop }) => pop,
     },
     ...stateColumns(rows, ({ pop }) => `pop:${pop}`),
@@ -219,7 +223,7 @@ function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
 
 export function Pops() {
   const [find] = useQuery("find");
-  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER));
+  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER_SCOPE));
   const withFull = useFullMarker();
   const matches = (status: PopStatus): boolean =>
     `${status.pop} ${countryName(status)}`.toLowerCase().includes(find.toLowerCase());
@@ -253,10 +257,10 @@ export function Pops() {
 }
 
 export function PopPage({ id }: { id: string }) {
-  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER));
+  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER_SCOPE));
   const withFull = useFullMarker();
   const status = pops.data?.map(withFull).find(({ pop }) => pop === id);
-  const up = tabOf("POPs");
+  const up = steeringTabLink("POPs");
   const actions = status && (
     <>
       <Force subject={`pop:${id}`} />

@@ -7,7 +7,7 @@
 import type { PolicySummary } from "../../../features/steering/schemas.ts";
 import type { Destination } from "../../../steering/planning/report-shapes.ts";
 import { href, useQuery } from "../data/address.ts";
-import { apiPath, CLUSTER } from "../data/client.ts";
+import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Card, Facts, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -23,10 +23,18 @@ import {
   whyText,
 } from "../parts/words.ts";
 import { ALL_DOWN } from "./fields.ts";
-import { Find, Health, Links, PagedTable, RARELY_MS, To, tabOf } from "./frame.tsx";
+import {
+  Find,
+  Health,
+  Links,
+  PagedTable,
+  RARE_POLL_MS,
+  ResourceLink,
+  steeringTabLink,
+} from "./frame.tsx";
 import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from "./origin.tsx";
 import { SteerButton } from "./steer-name.tsx";
-import { answerText, countsOf, orderText, rowTone } from "./words.ts";
+import { answerText, describeEndpointCounts, orderText, rowTone } from "./words.ts";
 
 type Rule = PolicySummary["rules"][number];
 
@@ -37,12 +45,12 @@ type Rule = PolicySummary["rules"][number];
 function Entry({ entry, isShared }: { entry: Rule["steps"][0]["entries"][0]; isShared: boolean }) {
   const { id, part, endpoints } = entry;
   const policy = /^policy:(.*)/.exec(id)?.[1];
-  const health = endpoints && countsOf(endpoints);
+  const health = endpoints && describeEndpointCounts(endpoints);
   const hasNoServing = endpoints !== undefined && endpoints.up + endpoints.degraded === 0;
   return (
     <span class="steering-links">
       {policy !== undefined && <span class="soft">policy</span>}
-      <To kind={policy === undefined ? "pools" : "policies"} id={policy ?? id} />
+      <ResourceLink kind={policy === undefined ? "pools" : "policies"} id={policy ?? id} />
       {isShared && <span>{part === 0 ? "standby" : `${numberText(100 * part)} %`}</span>}
       {hasNoServing && <Badge tone={health!.tone}>{health!.text}</Badge>}
     </span>
@@ -64,7 +72,11 @@ function Steps({ rule }: { rule: Rule }) {
 }
 
 const COLUMNS: readonly Column<PolicySummary>[] = [
-  { title: "Policy", kind: "name", cell: ({ policy }) => <To kind="policies" id={policy} /> },
+  {
+    title: "Policy",
+    kind: "name",
+    cell: ({ policy }) => <ResourceLink kind="policies" id={policy} />,
+  },
   { title: "Endpoints", cell: ({ endpoints }) => <Health of={endpoints} /> },
   {
     title: "Pools",
@@ -93,7 +105,7 @@ export function Policies() {
         <PagedTable<PolicySummary>
           label="Policies"
           path={["steering", "policies"]}
-          filter={{ find, ...CLUSTER }}
+          filter={{ find, ...CLUSTER_SCOPE }}
           columns={() => COLUMNS}
           keyOf={({ policy }) => policy}
           toneOf={({ endpoints }) => rowTone(endpoints)}
@@ -110,8 +122,8 @@ export function Policies() {
 }
 
 export function PolicyPage({ id }: { id: string }) {
-  const policy = useDocument<PolicySummary>(apiPath(["steering", "policies", id], CLUSTER));
-  const up = tabOf("Policies");
+  const policy = useDocument<PolicySummary>(apiPath(["steering", "policies", id], CLUSTER_SCOPE));
+  const up = steeringTabLink("Policies");
   const rate = policy.data?.queriesPerSecond ?? null;
   const note = policy.data && (
     <>
@@ -213,7 +225,7 @@ function Receivers({ of: { pops } }: { of: Destination }) {
       {pops.map(({ pop, part, family }) => (
         <span key={`${pop} ${family}`} class="steering-links">
           {family && <span class="hint">{family}</span>}
-          <To kind="pops" id={pop} />
+          <ResourceLink kind="pops" id={pop} />
           {part < 1 && <span class="hint">{percentText(part)}</span>}
         </span>
       ))}
@@ -224,7 +236,7 @@ function Receivers({ of: { pops } }: { of: Destination }) {
 function Destinations({ policy }: { policy: string }) {
   // Polled slowly, because with thousands of regions this is a large document.
   const destinations = useDocument<Destination[]>(
-    apiPath(["policies", policy, "destinations"], CLUSTER),
+    apiPath(["policies", policy, "destinations"], CLUSTER_SCOPE),
     10_000,
   );
   const rank = ({ why }: Destination): number => UNUSUAL_REASONS.indexOf(why);
@@ -275,7 +287,7 @@ interface Name {
 function Names({ policy: { policy, names } }: { policy: PolicySummary }) {
   const [find] = useQuery("find");
   const path = apiPath(["steered-names"], { policy, find, limit: NAMES_MAX });
-  const list = useDocument<Name[]>(path, RARELY_MS);
+  const list = useDocument<Name[]>(path, RARE_POLL_MS);
   const explainLink = ({ name, types }: Name) => (
     <a href={href(["steering", "explain"], { name, type: types[0] })}>{name}</a>
   );

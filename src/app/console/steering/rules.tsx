@@ -5,8 +5,8 @@
  */
 import { continents, countries } from "../../../base/common/countries.ts";
 import { Refusal } from "../data/client.ts";
-import { wordsOf } from "../zones/words.ts";
-import { isMapping, type Mapping, withPart } from "./difference.ts";
+import { splitWords } from "../zones/words.ts";
+import { isMapping, type Mapping, withValueAtPath } from "./difference.ts";
 import { useIds } from "./frame.tsx";
 import { RowList } from "./row-list.tsx";
 
@@ -29,7 +29,7 @@ const readMatch = ({ match }: Mapping): Mapping => (isMapping(match) ? match : {
 const isPlain = (steps: unknown): boolean =>
   [steps].flat().every((step) => typeof step === "string");
 
-export function rulesOf(policy: Mapping): readonly Rule[] {
+export function listPlainRules(policy: Mapping): readonly Rule[] {
   return Object.entries(readMatch(policy))
     .filter(([, steps]) => isPlain(steps))
     .map(([region, steps]) => ({ region, pools: [steps].flat().join(", ") }));
@@ -58,7 +58,7 @@ export function withRules(policy: Mapping, rules: readonly Rule[]): Mapping {
   const match = new Map(Object.entries(before).filter(([, steps]) => !isPlain(steps)));
 
   for (const [i, rule] of rules.entries()) {
-    const [region, pools] = [resolveRegion(rule.region), wordsOf(rule.pools)];
+    const [region, pools] = [resolveRegion(rule.region), splitWords(rule.pools)];
     if (region === "" && pools.length === 0) continue;
     if (region === "" || match.has(region)) {
       const detail = region === "" ? "Choose a region." : "This region has a rule already.";
@@ -71,7 +71,7 @@ export function withRules(policy: Mapping, rules: readonly Rule[]): Mapping {
   }
 
   const value = match.size === 0 ? undefined : Object.fromEntries(match);
-  return withPart(policy, ["match"], value) as Mapping;
+  return withValueAtPath(policy, ["match"], value) as Mapping;
 }
 
 export function Rules(props: { rules: readonly Rule[]; onChange(rules: readonly Rule[]): void }) {

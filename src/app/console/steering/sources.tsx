@@ -9,16 +9,16 @@ import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
 import { apiPath } from "../data/client.ts";
-import { change, useDocument } from "../data/documents.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { sendApiChange, useDocument } from "../data/documents.ts";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Form } from "../parts/form.tsx";
 import { Card } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { Ago, Badge } from "../parts/values.tsx";
 import { countText, numberText, type Tone } from "../parts/words.ts";
-import { Find, Links, PagedTable, RARELY_MS } from "./frame.tsx";
-import { RANKS } from "./words.ts";
+import { Find, Links, PagedTable, RARE_POLL_MS } from "./frame.tsx";
+import { TONE_RANKS } from "./words.ts";
 
 type Alias = NonNullable<ZoneStatus["aliases"]>[number];
 type State = SourceStatus["status"] | Alias["state"];
@@ -52,9 +52,9 @@ function Accept({ id, close }: { id: string; close: () => void }) {
   );
 
   const accept = async (): Promise<void> => {
-    await change("POST", apiPath(["sources", id, "accept"]));
+    await sendApiChange("POST", apiPath(["sources", id, "accept"]));
     close();
-    tell(`The list of ${id} is accepted.`);
+    showMessage(`The list of ${id} is accepted.`);
   };
 
   const { targets = 0, held = 0 } = status ?? {};
@@ -123,8 +123,8 @@ const ALIAS_COLUMNS: readonly Column<Alias>[] = [
 export function Sources() {
   const [find] = useQuery("find");
   const sources = useDocument<SourceStatus[]>(apiPath(["sources"]));
-  const aliases = useDocument<Alias[]>(apiPath(["aliases"], { limit: 1 }), RARELY_MS);
-  const rank = ({ status }: SourceStatus): number => RANKS[toneOf(status)];
+  const aliases = useDocument<Alias[]>(apiPath(["aliases"], { limit: 1 }), RARE_POLL_MS);
+  const rank = ({ status }: SourceStatus): number => TONE_RANKS[toneOf(status)];
   return (
     <>
       <Card title="Sources of endpoints">

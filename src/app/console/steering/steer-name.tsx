@@ -7,25 +7,25 @@
 import { useState } from "preact/hooks";
 import type { NameRequest, NameResult } from "../../../state/documents/schema-steered-name.ts";
 import { NeedsAdmin } from "../cluster/common.tsx";
-import { go } from "../data/address.ts";
+import { navigateTo } from "../data/address.ts";
 import { useCaller, useMay } from "../data/caller.ts";
-import { Refusal, refusalOf } from "../data/client.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { errorToRefusal, Refusal } from "../data/client.ts";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, Switch, useAction, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { bareName } from "../parts/words.ts";
-import { addZone, NameServers, primaryOf } from "../zones/create.tsx";
-import { asciiName, doubtAbout, nameIn } from "../zones/words.ts";
+import { addZone, buildPrimaryZoneBody, NameServers } from "../zones/create.tsx";
+import { asciiName, checkTypedName, qualifyTypedName } from "../zones/words.ts";
 import { ConfirmForm } from "./edit.tsx";
 import { useIds } from "./frame.tsx";
 import { NameSummary, WhoGoesWhere } from "./name-preview.tsx";
 import {
   type AddressRow,
   AddressRows,
-  atFields,
+  commitStep,
   dropEmptyRows,
-  makeStep,
+  moveMessageToFields,
   NO_ADDRESS,
   PoolField,
   type Tried,
@@ -63,15 +63,19 @@ function SteerName({ zone, close }: { zone: string | undefined; close: () => voi
 
   const preview = async (body: NameRequest): Promise<void> => {
     const tried = await tryStep<NameResult>({ method: "POST", path: PATH, body }).catch((error) => {
-      if (refusalOf(error).status !== 404) throw atFields(refusalOf(error));
+      if (errorToRefusal(error).status !== 404) throw moveMessageToFields(errorToRefusal(error));
       return null;
     });
     setShown({ name: body.name, tried, again: () => preview(body) });
   };
 
   const save = async (tried: Tried<NameResult>): Promise<void> => {
-    const { policy } = await makeStep(tried, close, ({ name }) => `${bareName(name)} is steered.`);
-    go(["overview"], { policy });
+    const { policy } = await commitStep(
+      tried,
+      close,
+      ({ name }) => `${bareName(name)} is steered.`,
+    );
+    navigateTo(["overview"], { policy });
   };
 
   const tried = shown?.tried;
@@ -116,10 +120,11 @@ function NameForm(props: {
   const hasPools = useIds("pools").length > 0;
 
   const submit = ({ name = "", probe = "", pool }: Values): Promise<void> => {
-    const detail = doubtAbout(name);
-    if (detail !== "") throw atFields(new Refusal({ detail, errors: [{ field: "name", detail }] }));
+    const detail = checkTypedName(name);
+    if (detail !== "")
+      throw moveMessageToFields(new Refusal({ detail, errors: [{ field: "name", detail }] }));
 
-    const fullName = zone === undefined ? asciiName(name) : nameIn(zone, name);
+    const fullName = zone === undefined ? asciiName(name) : qualifyTypedName(zone, name);
     if (pool !== undefined) return onSubmit({ name: fullName, pool });
 
     const addresses = dropEmptyRows(rows);
@@ -188,7 +193,7 @@ function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise
   const name = bareName(props.name);
   const labels = name.split(".");
   const create = async (values: Values): Promise<void> => {
-    const body = primaryOf(values);
+    const body = buildPrimaryZoneBody(values);
     if (!`.${name}`.toLowerCase().endsWith(`.${bareName(body.zone)}`.toLowerCase())) {
       const errors = [{ field: "zone", detail: `Write ${name}, or a domain that it ends with.` }];
       throw new Refusal({ detail: "Nothing was created.", errors });
@@ -198,7 +203,7 @@ function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise
     // The zone exists by now, so this form is left even if the preview fails.
     await props.onMade().catch((error) => {
       props.back();
-      tell(refusalOf(error).message);
+      showMessage(errorToRefusal(error).message);
     });
   };
   return (

@@ -8,8 +8,8 @@
 import type { ProblemCode } from "../../../runtime/http/problem.ts";
 import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
 import { apiPath, type Method, Refusal, request } from "../data/client.ts";
-import { change } from "../data/documents.ts";
-import { tell } from "../parts/dialog.tsx";
+import { sendApiChange } from "../data/documents.ts";
+import { showMessage } from "../parts/dialog.tsx";
 import { Field } from "../parts/form.tsx";
 import { absentText } from "../parts/words.ts";
 import { useIds } from "./frame.tsx";
@@ -40,14 +40,16 @@ export function tryStep<Result>(step: Step): Promise<Tried<Result>> {
 }
 
 /** Sends the change, closes its dialog, and shows a message with a button to undo it. */
-export async function makeStep<Result extends Pick<ResultDocument, "change" | "absent" | "late">>(
+export async function commitStep<Result extends Pick<ResultDocument, "change" | "absent" | "late">>(
   { step: { method, path, body }, needsForce }: Tried<Result>,
   close: () => void,
   describe: (result: Result) => string,
 ): Promise<Result> {
-  const { data } = await change<Result>(method, apiPath(path, { force: needsForce }), { body });
+  const { data } = await sendApiChange<Result>(method, apiPath(path, { force: needsForce }), {
+    body,
+  });
   close();
-  tell(`${describe(data)}${absentText(data)}`, createUndo(data));
+  showMessage(`${describe(data)}${absentText(data)}`, createUndo(data));
   return data;
 }
 
@@ -56,7 +58,9 @@ export async function makeStep<Result extends Pick<ResultDocument, "change" | "a
  * change id.
  */
 export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
-  return id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
+  return id === undefined
+    ? undefined
+    : () => sendApiChange("POST", apiPath(["changes", id, "undo"]));
 }
 
 /** Replacements for error texts whose advice works only on the command line. */
@@ -69,7 +73,7 @@ const FORM_TEXTS: Partial<Record<ProblemCode, string>> = {
  * Rewrites a refusal whose message only repeats its first error, so that the text appears once, at
  * its field.
  */
-export function atFields(refusal: Refusal): Refusal {
+export function moveMessageToFields(refusal: Refusal): Refusal {
   if (refusal.errors[0]?.detail !== refusal.message) return refusal;
   const errors = refusal.errors.map(({ field, detail, code }) => {
     return { field, detail: (code && FORM_TEXTS[code]) ?? detail };

@@ -15,7 +15,7 @@ import { countText, numberText, shorten } from "../parts/words.ts";
 import { ImpactView } from "../preview/impact.tsx";
 import { sumText } from "../preview/words.ts";
 import { useTroubles } from "../troubles/data.ts";
-import { type Difference, differences, isMapping, valueText } from "./difference.ts";
+import { type Difference, diffResourceValues, isMapping, valueText } from "./difference.ts";
 import { KEY_WORDS } from "./fields.ts";
 import { KIND_WORDS, type Kind, type Trial } from "./trial.ts";
 
@@ -26,9 +26,9 @@ const VALUE_MAX = 300;
  * Whether the edit would change nothing. A reset always counts as a change, because it also removes
  * a stored change that is not served.
  */
-export function isIdle({ edit, result }: Trial): boolean {
+export function changesNothing({ edit, result }: Trial): boolean {
   const [oldValue, newValue] = [edit.before?.value ?? null, result.resources[0]!.value];
-  return !edit.reset && differences(oldValue, newValue).length === 0;
+  return !edit.reset && diffResourceValues(oldValue, newValue).length === 0;
 }
 
 export function TrialView({ trial }: { trial: Trial }) {
@@ -51,10 +51,10 @@ export function TrialView({ trial }: { trial: Trial }) {
           </span>
         )}
       </p>
-      {!isIdle(trial) && <DuringRollout what={resourceName} />}
+      {!changesNothing(trial) && <DuringRollout what={resourceName} />}
       <Differences label="Your change" before={oldValue} after={updated.value} />
       {edit.prune && (
-        <Names text="Deleted with it" names={result.resources.slice(1).map(titleOf)} />
+        <Names text="Deleted with it" names={result.resources.slice(1).map(describeResource)} />
       )}
       <TriedProbes probes={result.probes} />
       <Names text="Steered from now on" names={result.added} />
@@ -63,7 +63,7 @@ export function TrialView({ trial }: { trial: Trial }) {
       {isNameDeleted ? (
         <FormerClients impact={result.impact} />
       ) : (
-        !isIdle(trial) && <ImpactView impact={result.impact} />
+        !changesNothing(trial) && <ImpactView impact={result.impact} />
       )}
     </>
   );
@@ -78,7 +78,7 @@ function FormerClients({ impact }: Pick<ResultDocument, "impact">) {
   return <p>It still gets about {sumText(impact.lost, impact.queriesPerSecond)}.</p>;
 }
 
-export const titleOf = ({ kind, id }: ResourceDocument): string =>
+export const describeResource = ({ kind, id }: ResourceDocument): string =>
   `${KIND_WORDS[kind as Kind] ?? kind} ${id}`;
 
 /**
@@ -144,7 +144,7 @@ function DuringRollout({ what }: { what: string }) {
 function buildHeadline(trial: Trial, resourceName: string): string {
   const { edit, result } = trial;
   const isGone = result.resources[0]!.value === null;
-  if (isIdle(trial)) return `The ${resourceName} already has these settings.`;
+  if (changesNothing(trial)) return `The ${resourceName} already has these settings.`;
   if (edit.reset && isGone) return `The files have no ${resourceName}, so it will be deleted.`;
   if (edit.reset) return `The ${resourceName} will be reset to the files.`;
   if (isGone) return `The ${resourceName} will be deleted.`;
@@ -173,7 +173,7 @@ function Names({ text, names }: { text: string; names: readonly string[] }) {
 function Differences({ label, before, after }: { label: string; before: unknown; after: unknown }) {
   // A created or deleted mapping is compared with an empty one, so that each key gets a row.
   const emptyValue = isMapping(before ?? after) ? {} : undefined;
-  const rows = differences(before ?? emptyValue, after ?? emptyValue);
+  const rows = diffResourceValues(before ?? emptyValue, after ?? emptyValue);
   if (rows.length === 0) return null;
 
   const valueColumn = (title: string, key: "before" | "after"): Column<Difference> => ({

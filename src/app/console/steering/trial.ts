@@ -8,9 +8,14 @@ import type {
   ResourceDocument,
   ResultDocument,
 } from "../../../state/documents/schema-resources.ts";
-import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
-import { change } from "../data/documents.ts";
-import { fieldIn, isMapping, merged, patchOf } from "./difference.ts";
+import { apiPath, errorToRefusal, Refusal, request } from "../data/client.ts";
+import { sendApiChange } from "../data/documents.ts";
+import {
+  buildMergePatch,
+  findFieldInResource,
+  isMapping,
+  mergeResourceValues,
+} from "./difference.ts";
 
 export type Kind = "pops" | "probes" | "maps" | "pools" | "policies" | "endpoints" | "names";
 
@@ -71,7 +76,9 @@ function buildRequestBody({ kind, id, before, value, reset }: ResourceEdit) {
 
   // A pool is sent as a patch, because it may have more endpoints than a request can carry.
   const isPatch = kind === "pools" && isMapping(oldValue) && isMapping(value);
-  return { changes: [{ ...target, ...(isPatch ? { set: patchOf(oldValue, value) } : { value }) }] };
+  return {
+    changes: [{ ...target, ...(isPatch ? { set: buildMergePatch(oldValue, value) } : { value }) }],
+  };
 }
 
 /**
@@ -80,7 +87,7 @@ function buildRequestBody({ kind, id, before, value, reset }: ResourceEdit) {
  */
 export function withForceIfNeeded<T>(run: (force: boolean) => Promise<T>): Promise<T> {
   return run(false).catch((error) => {
-    if (!refusalOf(error).errors.some(({ field }) => field === "force")) throw error;
+    if (!errorToRefusal(error).errors.some(({ field }) => field === "force")) throw error;
     return run(true);
   });
 }
@@ -103,11 +110,11 @@ function dryRun(edit: ResourceEdit): Promise<Trial> {
  */
 async function dryRunOnTheirs(edit: ResourceEdit): Promise<Trial> {
   const theirs = await readResource(edit.kind, edit.id).catch((error) => {
-    if (refusalOf(error).status !== 404) throw error;
+    if (errorToRefusal(error).status !== 404) throw error;
     return null;
   });
   const seen = edit.before?.value ?? null;
-  const value = merged(seen, edit.value, theirs?.value);
+  const value = mergeResourceValues(seen, edit.value, theirs?.value);
   return { ...(await dryRun({ ...edit, before: theirs, value })), seen };
 }
 
@@ -118,11 +125,11 @@ async function dryRunOnTheirs(edit: ResourceEdit): Promise<Trial> {
 export async function tryEdit(edit: ResourceEdit): Promise<Trial> {
   try {
     return await dryRun(edit).catch((error) => {
-      if (refusalOf(error).status !== 412 || edit.before === null) throw error;
+      if (errorToRefusal(error).status !== 412 || edit.before === null) throw error;
       return dryRunOnTheirs(edit);
     });
   } catch (error) {
-    throw mapErrorsToFields(edit, refusalOf(error));
+    throw mapErrorsToFields(edit, errorToRefusal(error));
   }
 }
 
@@ -133,7 +140,7 @@ export async function tryEdit(edit: ResourceEdit): Promise<Trial> {
 function mapErrorsToFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal {
   const { status, message, reasons } = refusal;
   const errors = refusal.errors.map(({ field, detail }) => {
-    const formField = fieldIn(kind, id, field);
+    const formField = findFieldInResource(kind, id, field);
     if (formField === null) return { field: `/${field}`, detail };
     // The error about a rule is shown at the rule's row, so its path is removed from the text.
     const text = formField.startsWith("match.") ? detail.replace(`${field}: `, "") : detail;
@@ -154,16 +161,17 @@ function mapErrorsToFields({ kind, id, before }: ResourceEdit, refusal: Refusal)
  * Makes the change. If another writer was faster, or the change needs `force` by now, it returns a
  * new trial instead.
  */
-export async function commit({ edit, needsForce }: Trial): Promise<ResultDocument | Trial> {
+export async function commitTrial({ edit, needsForce }: Trial): Promise<ResultDocument | Trial> {
   const path = apiPath(["resources"], {
     force: needsForce,
     replace: edit.replace,
     prune: edit.prune,
   });
   try {
-    return (await change<ResultDocument>("POST", path, { body: buildRequestBody(edit) })).data;
+    return (await sendApiChange<ResultDocument>("POST", path, { body: buildRequestBody(edit) }))
+      .data;
   } catch (error) {
-    const { status, errors } = refusalOf(error);
+    const { status, errors } = errorToRefusal(error);
     if (status === 412 || errors.some(({ field }) => field === "force")) return tryEdit(edit);
     throw error;
   }

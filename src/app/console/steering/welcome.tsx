@@ -4,7 +4,7 @@
 import { useCaller, useMay } from "../data/caller.ts";
 import { Card } from "../parts/layout.tsx";
 import { SignIn } from "../parts/sign-in.tsx";
-import { openImport } from "../zones/import.tsx";
+import { openImportDialog } from "../zones/import.tsx";
 import { SteerButton } from "./steer-name.tsx";
 
 export function Welcome({ hasZones }: { hasZones: boolean }) {
@@ -27,7 +27,7 @@ export function Welcome({ hasZones }: { hasZones: boolean }) {
           </p>
         )}
         {!hasZones && may("createZone") && (
-          <button type="button" onClick={openImport}>
+          <button type="button" onClick={openImportDialog}>
             Import a zone
           </button>
         )}

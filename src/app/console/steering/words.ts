@@ -13,7 +13,10 @@ import { countText, regionText, type Tone, timeText } from "../parts/words.ts";
  * Sums up endpoint counts as text and a colour. It is "bad" only if none serves and some are down,
  * not if all are merely drained.
  */
-export function countsOf(counts: EndpointCounts): { readonly tone: Tone; readonly text: string } {
+export function describeEndpointCounts(counts: EndpointCounts): {
+  readonly tone: Tone;
+  readonly text: string;
+} {
   const { total, up, degraded, draining, down, unknown } = counts;
   if (total === 0) return { tone: "", text: "no endpoints" };
   if (up === total) return { tone: "good", text: `${up} of ${total} up` };
@@ -26,7 +29,7 @@ export function countsOf(counts: EndpointCounts): { readonly tone: Tone; readonl
 }
 
 /** The sort order of tones, worst first. */
-export const RANKS: Readonly<Record<Tone, number>> = { bad: 0, warn: 1, good: 2, "": 3 };
+export const TONE_RANKS: Readonly<Record<Tone, number>> = { bad: 0, warn: 1, good: 2, "": 3 };
 
 export function loadTone(fullRatio: number | null): Tone {
   if (fullRatio === null || fullRatio < 0.9) return "";
@@ -34,7 +37,7 @@ export function loadTone(fullRatio: number | null): Tone {
 }
 
 export function rowTone(counts: EndpointCounts, fullRatio: number | null = null): Tone {
-  const tones = [countsOf(counts).tone, loadTone(fullRatio)];
+  const tones = [describeEndpointCounts(counts).tone, loadTone(fullRatio)];
   return tones.includes("bad") ? "bad" : tones.includes("warn") ? "warn" : "";
 }
 
@@ -62,7 +65,7 @@ export function forcedText(forced: ForcedStatus, ownSubject: string): string {
 }
 
 /** Lists the reasons why an endpoint is not simply up, the most important first. */
-export function findingsOf(endpointStatus: EndpointStatus): readonly string[] {
+export function listEndpointFindings(endpointStatus: EndpointStatus): readonly string[] {
   const {
     endpoint,
     forced,

@@ -7,16 +7,21 @@
  */
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { countedText } from "../../../base/common/coverage-text.ts";
+import { describeCountedServers } from "../../../base/common/coverage-text.ts";
 import { href } from "../data/address.ts";
 import { useCaller } from "../data/caller.ts";
-import { answeredAtMs, refresh } from "../data/documents.ts";
+import { answeredAtMs, refreshDocuments } from "../data/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
 import { useNow } from "../parts/values.tsx";
 import { agoText } from "../parts/words.ts";
-import { TROUBLES, type Trouble, type TroublesDocument, useTroubles } from "./data.ts";
+import { TROUBLES_PATH, type Trouble, type TroublesDocument, useTroubles } from "./data.ts";
 import { Since, TroubleItem } from "./trouble.tsx";
-import { newsKey, newsText, placeOf, summaryText } from "./words.ts";
+import {
+  announceNewTroubles,
+  findSubjectPage,
+  summaryText,
+  troubleAnnouncementKey,
+} from "./words.ts";
 
 type State = "critical" | "warning" | "calm" | "unknown";
 /** How many troubles are listed: none, the worst few, or all. */
@@ -149,7 +154,7 @@ function Notices({ notices }: { notices: readonly Trouble[] }) {
   return (
     <>
       {notices.slice(0, 2).map((notice) => {
-        const place = placeOf(notice.kind, notice.subject);
+        const place = findSubjectPage(notice.kind, notice.subject);
         return (
           <span key={notice.id} class="troubles-notice">
             {place ? <a href={href(place.parts, place.query)}>{notice.title}</a> : notice.title}{" "}
@@ -167,10 +172,10 @@ function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean 
   const { of, state, isCurrent } = props;
   // Beside a list of troubles, "ready" would sound like an all-clear.
   const ready = state === "critical" || state === "warning" ? "answers" : "is ready";
-  const ageMs = useNow(5000) - answeredAtMs(TROUBLES);
+  const ageMs = useNow(5000) - answeredAtMs(TROUBLES_PATH);
   const parts = [
     isCurrent ? `${of.server} ${of.isReady ? ready : "is not ready"}` : "",
-    isCurrent && of.coverage ? `data from ${countedText(of.coverage)}` : "",
+    isCurrent && of.coverage ? `data from ${describeCountedServers(of.coverage)}` : "",
     of.version === "" ? "" : `version ${of.version}`,
     `updated ${agoText(-ageMs)}`,
   ];
@@ -198,8 +203,8 @@ function useAnnouncement(document: TroublesDocument | undefined): string {
 
   useEffect(() => {
     if (document === undefined) return;
-    const text = newsText(document.troubles, announcedKeys.current);
-    announcedKeys.current = new Set(document.troubles.map(newsKey));
+    const text = announceNewTroubles(document.troubles, announcedKeys.current);
+    announcedKeys.current = new Set(document.troubles.map(troubleAnnouncementKey));
     if (text !== "" || document.troubles.length === 0) setAnnouncement(text);
   }, [document]);
 
@@ -217,7 +222,7 @@ function useAnnouncement(document: TroublesDocument | undefined): string {
 function useRefreshOnChange(troubles: string | undefined): void {
   const last = useRef(troubles);
   useEffect(() => {
-    if (last.current !== undefined && last.current !== troubles) void refresh();
+    if (last.current !== undefined && last.current !== troubles) void refreshDocuments();
     last.current = troubles;
   }, [troubles]);
 }

@@ -4,12 +4,13 @@
  * components that use it share one request.
  */
 import type { TroublesDocument } from "../../../features/troubles/schemas.ts";
-import { apiPath, CLUSTER } from "../data/client.ts";
+import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
 
 export type { Trouble, TroublesDocument } from "../../../features/troubles/schemas.ts";
 
-export const TROUBLES = apiPath(["troubles"], CLUSTER);
+export const TROUBLES_PATH = apiPath(["troubles"], CLUSTER_SCOPE);
 const POLL_INTERVAL_MS = 3000;
 
-export const useTroubles = (): Loaded<TroublesDocument> => useDocument(TROUBLES, POLL_INTERVAL_MS);
+export const useTroubles = (): Loaded<TroublesDocument> =>
+  useDocument(TROUBLES_PATH, POLL_INTERVAL_MS);

@@ -5,7 +5,7 @@
  */
 import type { ComponentChildren } from "preact";
 import type { Clients, Subject } from "../../../features/troubles/schemas.ts";
-import { withSharedPaths } from "../cluster/standing.ts";
+import { shortenSharedPaths } from "../cluster/standing.ts";
 import { href } from "../data/address.ts";
 import { Marked, useNow } from "../parts/values.tsx";
 import {
@@ -17,7 +17,7 @@ import {
   timeText,
 } from "../parts/words.ts";
 import type { Trouble } from "./data.ts";
-import { namesText, placeOf, withLocalTimes } from "./words.ts";
+import { findSubjectPage, namesText, withLocalTimes } from "./words.ts";
 
 const LABELS = { critical: "Critical", warning: "Warning", notice: "Notice" } as const;
 /** How many causes and countries a trouble shows unless it is expanded. */
@@ -34,7 +34,7 @@ interface Props {
 }
 
 function findAllowedPage({ trouble, isLimited }: Props, subject: Subject) {
-  return isLimited && subject.kind !== "zone" ? null : placeOf(trouble.kind, subject);
+  return isLimited && subject.kind !== "zone" ? null : findSubjectPage(trouble.kind, subject);
 }
 
 function Linked(props: { of: Props; subject: Subject; children: ComponentChildren }) {
@@ -63,7 +63,7 @@ export function TroubleItem(props: Props) {
         </p>
         <ul class="trouble-causes">
           {causes.map((text, i) => (
-            <li key={i}>{withLocalTimes(withSharedPaths(text))}</li>
+            <li key={i}>{withLocalTimes(shortenSharedPaths(text))}</li>
           ))}
           <Examples {...props} />
           <Reporters {...props} />
@@ -91,10 +91,9 @@ function Reporters({ trouble: { servers = [], serverCount = 0 }, counted }: Prop
 /** Lists some of the affected subjects. Those with the same cause share a line. */
 function Examples(props: Props) {
   const { trouble, isWhole } = props;
-  const lines = [...Map.groupBy(trouble.examples, ({ detail }) => withSharedPaths(detail))].slice(
-    0,
-    isWhole ? undefined : BRIEF_MAX - 1,
-  );
+  const lines = [
+    ...Map.groupBy(trouble.examples, ({ detail }) => shortenSharedPaths(detail)),
+  ].slice(0, isWhole ? undefined : BRIEF_MAX - 1);
   const notShownCount = trouble.count - lines.reduce((sum, [, same]) => sum + same.length, 0);
 
   return (

@@ -42,7 +42,7 @@ function serverPlace(kind: string): Place | null {
  * Returns the page on which the user can act on a subject, or null if that must be done on the
  * machine itself. `kind` is the kind of the trouble.
  */
-export function placeOf(kind: string, { kind: subjectKind, id }: Subject): Place | null {
+export function findSubjectPage(kind: string, { kind: subjectKind, id }: Subject): Place | null {
   const steeringPlace = (list: string, singular: string, plural: string): Place =>
     id === ""
       ? {
@@ -102,15 +102,18 @@ export function withLocalTimes(text: string): string {
 }
 
 /** Identifies an announcement. A trouble is announced once, and again if it gets worse. */
-export const newsKey = ({ id, severity }: Trouble): string => `${severity} ${id}`;
+export const troubleAnnouncementKey = ({ id, severity }: Trouble): string => `${severity} ${id}`;
 
-/** For a screen reader: the troubles whose `newsKey` is not among `known`; "" if there are none. */
-export function newsText(troubles: readonly Trouble[], known: ReadonlySet<string>): string {
+/** For a screen reader: the troubles whose `troubleAnnouncementKey` is not among `known`; "" if there are none. */
+export function announceNewTroubles(
+  troubles: readonly Trouble[],
+  known: ReadonlySet<string>,
+): string {
   const newTroubles = troubles.filter(
     (trouble) =>
       trouble.severity !== "notice" &&
-      !known.has(newsKey(trouble)) &&
-      !known.has(newsKey({ ...trouble, severity: "critical" })),
+      !known.has(troubleAnnouncementKey(trouble)) &&
+      !known.has(troubleAnnouncementKey({ ...trouble, severity: "critical" })),
   );
 
   const rest = newTroubles.length > 3 ? [`And ${newTroubles.length - 3} more.`] : [];

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Buttons for actions on a zone, such as reload, refresh or NOTIFY. Each sends a request and shows
- * its result. `Ask` is the general button that first opens a dialog to confirm.
+ * its result. `ZoneDialogButton` is the general button that first opens a dialog to confirm.
  */
 
 import type { ComponentChildren } from "preact";
 import type { Condition, ZoneAction, ZoneStatus } from "../../../state/documents/documents.ts";
 import { useMay } from "../data/caller.ts";
-import { Refusal, refusalOf } from "../data/client.ts";
-import { change } from "../data/documents.ts";
+import { errorToRefusal, Refusal } from "../data/client.ts";
+import { sendApiChange } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Form, useAction, type Values } from "../parts/form.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { bareName } from "../parts/words.ts";
@@ -34,26 +34,32 @@ export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneA
 
   const [button, done] = ACTIONS[action];
   const send = async (): Promise<string> => {
-    const { data } = await change<Condition>("POST", zonePath(zone.zone, [action]));
+    const { data } = await sendApiChange<Condition>("POST", zonePath(zone.zone, [action]));
     // A flush that has nothing to do returns the reason.
     return data.reasons[0] ?? done;
   };
 
   if (action === "flush") {
     return (
-      <Ask needs="flushZone" zone={zone} title={button} submit="Write the file" send={send}>
+      <ZoneDialogButton
+        needs="flushZone"
+        zone={zone}
+        title={button}
+        submit="Write the file"
+        send={send}
+      >
         <p>
           The file is replaced by the records that are served. Its comments and its layout are lost.
         </p>
-      </Ask>
+      </ZoneDialogButton>
     );
   }
 
   const sendAndReport = async (): Promise<void> => {
     try {
-      tell(await send());
+      showMessage(await send());
     } catch (error) {
-      const { message: detail, reasons } = refusalOf(error);
+      const { message: detail, reasons } = errorToRefusal(error);
       const refusal = new Refusal({ detail, reasons: reasons.map(briefFinding) });
       openDialog({ title: button, content: () => <Problem error={refusal} /> });
     }
@@ -84,7 +90,7 @@ interface AskProps {
  * A button that opens a dialog to confirm an action. Renders nothing without the right to manage
  * the zone.
  */
-export function Ask({
+export function ZoneDialogButton({
   zone,
   title,
   needs,
@@ -101,7 +107,7 @@ export function Ask({
       submit={submit}
       isDangerous={isDangerous}
       onCancel={close}
-      onSubmit={(values) => send(values).then(tell).then(close)}
+      onSubmit={(values) => send(values).then(showMessage).then(close)}
     >
       {children}
     </Form>

@@ -6,41 +6,41 @@
 
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
-import { go } from "../data/address.ts";
+import { navigateTo } from "../data/address.ts";
 import { apiPath, Refusal } from "../data/client.ts";
-import { change } from "../data/documents.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { sendApiChange } from "../data/documents.ts";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, Switch, type Values } from "../parts/form.tsx";
 import { absentText, bareName } from "../parts/words.ts";
-import { asciiName, doubtAbout, findingOf, wordsOf } from "./words.ts";
+import { asciiName, checkTypedName, parseZoneFinding, splitWords } from "./words.ts";
 
 const ROLES = [
   { value: "primary", title: "Primary" },
   { value: "secondary", title: "Secondary" },
 ];
 
-export function openCreate(): void {
+export function openCreateZoneDialog(): void {
   openDialog({ title: "New zone", content: (close) => <Create close={close} /> });
 }
 
 /** Creates the zone, and goes to its page. */
 export async function createZone(body: object): Promise<void> {
   const { zone, role } = await addZone(body);
-  go(["zones", bareName(zone), ...(role === "secondary" ? ["transfers"] : [])]);
+  navigateTo(["zones", bareName(zone), ...(role === "secondary" ? ["transfers"] : [])]);
 }
 
 /** Creates the zone, and shows a message. With warnings, the message stays until it is closed. */
 export async function addZone(body: object): Promise<ResourceDocument> {
-  const { data } = await change<ResourceDocument>("POST", apiPath(["zones"]), { body });
+  const { data } = await sendApiChange<ResourceDocument>("POST", apiPath(["zones"]), { body });
 
   const { zone, role, warnings = [] } = data;
   const name = zone === "." ? "The root zone" : bareName(zone);
   const done =
     role === "secondary" ? "is created, and is being transferred" : "is created and served";
-  const [first, ...others] = warnings.map((line) => findingOf(line).text);
+  const [first, ...others] = warnings.map((line) => parseZoneFinding(line).text);
   const more = others.length > 0 ? ` (and ${others.length} more)` : "";
   const warning = first === undefined ? "" : ` Warning: ${first}${more}.`;
-  tell(`${name} ${done}.${absentText(data)}${warning}`, undefined, warning !== "");
+  showMessage(`${name} ${done}.${absentText(data)}${warning}`, undefined, warning !== "");
   return data;
 }
 
@@ -48,22 +48,29 @@ export async function addZone(body: object): Promise<ResourceDocument> {
  * Returns the typed zone name in ASCII. Throws a `Refusal` for the field `zone` if it looks like a
  * mistake.
  */
-export function zoneIn({ zone = "" }: Values): string {
-  const detail = doubtAbout(zone);
+export function readTypedZoneName({ zone = "" }: Values): string {
+  const detail = checkTypedName(zone);
   if (detail === "") return asciiName(zone);
   throw new Refusal({ detail: "Nothing was created.", errors: [{ field: "zone", detail }] });
 }
 
-export function primaryOf(values: Values) {
-  const nameservers = wordsOf(values["nameservers"]).map(asciiName);
-  return { zone: zoneIn(values), nameservers, settings: values["dnssec"] ? { dnssec: "on" } : {} };
+export function buildPrimaryZoneBody(values: Values) {
+  const nameservers = splitWords(values["nameservers"]).map(asciiName);
+  return {
+    zone: readTypedZoneName(values),
+    nameservers,
+    settings: values["dnssec"] ? { dnssec: "on" } : {},
+  };
 }
 
 function buildRequestBody(values: Values, isSecondary: boolean) {
-  if (!isSecondary) return primaryOf(values);
-  const { zone, settings } = primaryOf(values);
+  if (!isSecondary) return buildPrimaryZoneBody(values);
+  const { zone, settings } = buildPrimaryZoneBody(values);
   const key = values["settings.key"]!.trim() || undefined;
-  return { zone, settings: { primaries: wordsOf(values["settings.primaries"]), key, ...settings } };
+  return {
+    zone,
+    settings: { primaries: splitWords(values["settings.primaries"]), key, ...settings },
+  };
 }
 
 function Create({ close }: { close: () => void }) {

@@ -7,12 +7,12 @@
 import type { DnssecDocument } from "../../../features/dnssec/schemas.ts";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
-import { change } from "../data/documents.ts";
+import { sendApiChange } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { Field, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { absentText } from "../parts/words.ts";
-import { Ask } from "./actions.tsx";
+import { ZoneDialogButton } from "./actions.tsx";
 
 type Props = { zone: ZoneStatus; dnssec: DnssecDocument };
 
@@ -34,24 +34,36 @@ export function SwitchButton({
   const send = async (values: Values): Promise<string> => {
     const body = { settings: { dnssec: values["settings.dnssec"]?.trim() || to } };
     const path = zonePath(zone.zone, ["settings"]);
-    const { data } = await change<ResourceDocument>("POST", path, { body });
+    const { data } = await sendApiChange<ResourceDocument>("POST", path, { body });
     const message = to === "on" ? "Signing is turned on." : "Signing ends when the DS is gone.";
     return message + absentText(data);
   };
 
   if (to === "off") {
     return (
-      <Ask needs="editZoneSettings" zone={zone} title="Turn signing off" isDangerous send={send}>
+      <ZoneDialogButton
+        needs="editZoneSettings"
+        zone={zone}
+        title="Turn signing off"
+        isDangerous
+        send={send}
+      >
         <p>
           The zone stays signed until its parent has no DS any more, and caches have dropped it. So
           no resolver rejects it meanwhile. This page says when to remove the DS at your registrar.
         </p>
         <p>Until then you can turn signing on again, with the same keys.</p>
-      </Ask>
+      </ZoneDialogButton>
     );
   }
   return (
-    <Ask needs="editZoneSettings" zone={zone} title="Turn signing on" isPrimary send={send}>
+    <ZoneDialogButton
+      needs="editZoneSettings"
+      zone={zone}
+      title="Turn signing on"
+      isPrimary
+      send={send}
+    >
       <p>
         {isSigned
           ? "The zone keeps its keys. If you have removed the DS, give it to the registrar again."
@@ -70,7 +82,7 @@ export function SwitchButton({
         name="settings.dnssec"
         hint="Optional: an id of the section signing. Without one the zone gets a single ECDSA key, and NSEC."
       />
-    </Ask>
+    </ZoneDialogButton>
   );
 }
 
@@ -87,18 +99,24 @@ export function RollButton({ zone, dnssec: { phase, keys } }: Props) {
   ];
 
   const send = async ({ key }: Values): Promise<string> => {
-    await change("POST", zonePath(zone.zone, ["dnssec", "roll"]), { body: { key } });
+    await sendApiChange("POST", zonePath(zone.zone, ["dnssec", "roll"]), { body: { key } });
     return "The rollover has begun.";
   };
 
   return (
-    <Ask needs="rollKey" zone={zone} title="Roll a key" submit="Begin the rollover" send={send}>
+    <ZoneDialogButton
+      needs="rollKey"
+      zone={zone}
+      title="Roll a key"
+      submit="Begin the rollover"
+      send={send}
+    >
       <Field label="Replace" name="key" choices={choices} />
       <p>
         The old key stays until no resolver needs it. All steps are automatic, except for a change
         of the DS at your registrar. This page says when that is due.
       </p>
-    </Ask>
+    </ZoneDialogButton>
   );
 }
 
@@ -109,13 +127,13 @@ export function ConfirmButton({ zone, dnssec: { phase } }: Props) {
     // field.
     const ttl = /^\s*\d+\s*$/.test(ttlSecs) ? Number(ttlSecs) : ttlSecs.trim() || undefined;
     const body = { ds: isGone ? "gone" : "seen", ttlSecs: ttl };
-    await change("POST", zonePath(zone.zone, ["dnssec", "confirm"]), { body });
+    await sendApiChange("POST", zonePath(zone.zone, ["dnssec", "confirm"]), { body });
     return "Your confirmation is accepted.";
   };
 
   const title = isGone ? "Confirm that the DS is gone" : "Confirm the DS";
   return (
-    <Ask
+    <ZoneDialogButton
       needs="confirmDs"
       zone={zone}
       title={title}
@@ -135,6 +153,6 @@ export function ConfirmButton({ zone, dnssec: { phase } }: Props) {
         name="ttlSecs"
         hint="Optional. If it was never seen, a day is assumed."
       />
-    </Ask>
+    </ZoneDialogButton>
   );
 }

@@ -8,7 +8,7 @@ import type { DnssecDocument } from "../../../features/dnssec/schemas.ts";
 type Phase = DnssecDocument["phase"];
 
 /** A procedure of several phases, such as first signing or a key rollover. */
-export interface Course {
+export interface SigningProcedure {
   readonly title: string;
   readonly steps: readonly string[];
   /** The index of the current step; the number of steps if all are done. */
@@ -62,7 +62,7 @@ const PROCEDURES: readonly (readonly [string, Partial<Record<Phase, string>>])[]
  * Returns the procedure that a phase belongs to. "secure" ends several, and is shown as completed
  * signing.
  */
-export function courseOf(phase: Phase): Course {
+export function findSigningProcedure(phase: Phase): SigningProcedure {
   const [title, steps] =
     PROCEDURES.find(([, stepsByPhase]) => phase in stepsByPhase) ?? PROCEDURES[0]!;
   const phases = Object.keys(steps);

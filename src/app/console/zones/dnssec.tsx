@@ -14,8 +14,14 @@ import { type Column, Table } from "../parts/table.tsx";
 import { Ago, Badge, Copy, Marked } from "../parts/values.tsx";
 import { durationText, numberText } from "../parts/words.ts";
 import { ConfirmButton, RollButton, SwitchButton } from "./dnssec-actions.tsx";
-import { algorithmText, courseOf, dnskeyFields, dsFields, keysForParent } from "./dnssec-steps.ts";
-import { sentence, signingWords } from "./words.ts";
+import {
+  algorithmText,
+  dnskeyFields,
+  dsFields,
+  findSigningProcedure,
+  keysForParent,
+} from "./dnssec-steps.ts";
+import { describeSigningState, fragmentToSentence } from "./words.ts";
 
 type Key = DnssecDocument["keys"][number];
 type Props = { zone: ZoneStatus; dnssec: DnssecDocument };
@@ -30,9 +36,9 @@ export function DnssecTab({ zone }: { zone: ZoneStatus }) {
       {(dnssec) => (
         <>
           {dnssec.problems.map((text) => (
-            <Notice key={text} tone={signingWords(dnssec)[1] === "bad" ? "bad" : "warn"}>
+            <Notice key={text} tone={describeSigningState(dnssec)[1] === "bad" ? "bad" : "warn"}>
               <p>
-                <Marked text={sentence(text)} />
+                <Marked text={fragmentToSentence(text)} />
               </p>
             </Notice>
           ))}
@@ -77,8 +83,8 @@ function ConfigurationHint({ zone: { origin }, to }: { zone: ZoneStatus; to: "on
 }
 
 function Progress({ zone, dnssec }: Props) {
-  const { title, steps, at } = courseOf(dnssec.phase);
-  const [state, tone] = signingWords(dnssec);
+  const { title, steps, at } = findSigningProcedure(dnssec.phase);
+  const [state, tone] = describeSigningState(dnssec);
   return (
     <Card title={title} actions={<Badge tone={tone}>{state}</Badge>}>
       <ol class="zones-steps">
@@ -125,7 +131,7 @@ function NextStep({ zone, dnssec }: Props) {
             </p>
             <p>
               You do that at your registrar, unless the parent zone follows CDS records.{" "}
-              {sentence(next)}
+              {fragmentToSentence(next)}
             </p>
           </div>
           <ConfirmButton zone={zone} dnssec={dnssec} />
@@ -236,7 +242,7 @@ function Keys({ zone, dnssec }: Props) {
       <Facts facts={facts} />
       {notes.map((note) => (
         <p key={note} class="soft">
-          {sentence(note)}
+          {fragmentToSentence(note)}
         </p>
       ))}
       <ConfigurationHint zone={zone} to={to} />

@@ -8,10 +8,10 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { ImportDocument, ResourceDocument } from "../../../features/zones/schemas.ts";
 import type { RecordSet } from "../../../state/documents/documents.ts";
-import { go } from "../data/address.ts";
-import { change } from "../data/documents.ts";
+import { navigateTo } from "../data/address.ts";
+import { sendApiChange } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
-import { tell } from "../parts/dialog.tsx";
+import { showMessage } from "../parts/dialog.tsx";
 import { Form } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Badge } from "../parts/values.tsx";
@@ -120,7 +120,9 @@ function summariseDifferences({ removed = [], added = [] }: ImportDocument): Imp
 }
 
 async function importInto(zone: string, body: object): Promise<void> {
-  const { data } = await change<ImportDocument>("POST", zonePath(zone, ["import"]), { body });
-  tell(`${bareName(zone)} has the records of the file.${absentText(data)}`);
-  go(["zones", bareName(zone)]);
+  const { data } = await sendApiChange<ImportDocument>("POST", zonePath(zone, ["import"]), {
+    body,
+  });
+  showMessage(`${bareName(zone)} has the records of the file.${absentText(data)}`);
+  navigateTo(["zones", bareName(zone)]);
 }

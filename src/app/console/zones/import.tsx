@@ -5,18 +5,22 @@
  * only the differences are applied.
  */
 import { useState } from "preact/hooks";
-import { fileFields, NEW_RECORDS_MAX, NEW_ZONE_BODY_MAX } from "../../../base/common/new-zone.ts";
+import {
+  NEW_RECORDS_MAX,
+  NEW_ZONE_BODY_MAX,
+  zoneFileToRequestFields,
+} from "../../../base/common/new-zone.ts";
 import type { ImportDocument, ResourceDocument } from "../../../features/zones/schemas.ts";
-import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
+import { apiPath, errorToRefusal, Refusal, request } from "../data/client.ts";
 import { zonePath } from "../data/zone.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { Check, Field, Form, useAction, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { capitalised, countText, numberText, shorten } from "../parts/words.ts";
-import { zoneIn } from "./create.tsx";
+import { readTypedZoneName } from "./create.tsx";
 import { Preview, type Trial } from "./import-preview.tsx";
-import { asciiName, wordsOf } from "./words.ts";
+import { asciiName, splitWords } from "./words.ts";
 
 /** The most characters that the text field shows. A browser needs seconds to lay out more. */
 const EDITED_MAX = 100_000;
@@ -24,7 +28,7 @@ const ERRORS_SHOWN = 10;
 
 const TOO_LARGE = `The API takes ${NEW_ZONE_BODY_MAX / 2 ** 20} MiB and ${numberText(NEW_RECORDS_MAX)} records for a new zone. Put this file on the server, and name it in the section zones of azimuth.yaml; or create the zone as a secondary of its present server.`;
 
-export function openImport(): void {
+export function openImportDialog(): void {
   openDialog({
     title: "Import a zone",
     isWide: true,
@@ -32,14 +36,14 @@ export function openImport(): void {
   });
 }
 
-type ZoneFile = ReturnType<typeof fileFields> & { readonly name?: string };
+type ZoneFile = ReturnType<typeof zoneFileToRequestFields> & { readonly name?: string };
 
 async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Promise<Trial> {
   if (file.text.trim() === "") throw new Error("Choose a zone file, or paste its text.");
 
-  const nameservers = wordsOf(values["nameservers"]).map(asciiName);
+  const nameservers = splitWords(values["nameservers"]).map(asciiName);
   const body = { ...file, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
-  const typed = zoneIn(values) || undefined;
+  const typed = readTypedZoneName(values) || undefined;
   if (new Blob([JSON.stringify({ ...body, typed })]).size > NEW_ZONE_BODY_MAX)
     throw new Error(TOO_LARGE);
 
@@ -49,13 +53,13 @@ async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Prom
   );
   return await dryRun(body, typed)
     .catch((error) => {
-      const { status, errors } = refusalOf(error);
+      const { status, errors } = errorToRefusal(error);
       const isNameless = !typed && status === 400 && errors[0]?.field === "zone";
       if (isNameless && zoneFromFileName.includes(".")) return dryRun(body, zoneFromFileName);
       throw error;
     })
     .catch((error) => {
-      throw quoteFaultyLines(refusalOf(error), file.text);
+      throw quoteFaultyLines(errorToRefusal(error), file.text);
     });
 }
 
@@ -69,7 +73,7 @@ async function dryRun(body: object, zone: string | undefined): Promise<Trial> {
     const { data } = await request<ResourceDocument>("POST", path, { body: { ...body, zone } });
     return { body, created: data };
   } catch (error) {
-    const { status, reasons } = refusalOf(error);
+    const { status, reasons } = errorToRefusal(error);
     if (status !== 409) throw error;
     // The first reason of the conflict is the name of the existing zone.
     const path = zonePath(zone ?? reasons[0]!, ["import"], { dryRun: true });
@@ -116,7 +120,7 @@ function Import({ close }: { close: () => void }) {
     try {
       setTrial(await tryImport(file, values));
     } catch (error) {
-      if (refusalOf(error).code === "has-signatures") setSigned(true);
+      if (errorToRefusal(error).code === "has-signatures") setSigned(true);
       throw error;
     }
   };
@@ -167,9 +171,9 @@ function Source({ file, take }: { file: ZoneFile; take: (file: ZoneFile) => void
     if (chosen.size > 2 * NEW_ZONE_BODY_MAX) throw new Error(TOO_LARGE);
     const octets = new Uint8Array(await chosen.arrayBuffer());
     try {
-      take({ ...fileFields(octets), name: chosen.name });
+      take({ ...zoneFileToRequestFields(octets), name: chosen.name });
     } catch (thrown) {
-      throw new Error(`The file cannot be read: ${refusalOf(thrown).message}.`);
+      throw new Error(`The file cannot be read: ${errorToRefusal(thrown).message}.`);
     }
   };
 

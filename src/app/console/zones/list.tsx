@@ -14,9 +14,9 @@ import { Await } from "../parts/problem.tsx";
 import { type Column, Pager, Table, useCursor } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
 import { bareName, countText, numberText, type Tone } from "../parts/words.ts";
-import { openCreate } from "./create.tsx";
-import { openImport } from "./import.tsx";
-import { briefFinding, kindText, signingWords, stateWords } from "./words.ts";
+import { openCreateZoneDialog } from "./create.tsx";
+import { openImportDialog } from "./import.tsx";
+import { briefFinding, describeSigningState, describeZoneState, kindText } from "./words.ts";
 
 type Row = SearchDocument["zones"][number];
 
@@ -83,10 +83,10 @@ export function ZoneList() {
 function Buttons() {
   return (
     <>
-      <button type="button" onClick={openImport}>
+      <button type="button" onClick={openImportDialog}>
         Import
       </button>
-      <button type="button" class="primary" onClick={openCreate}>
+      <button type="button" class="primary" onClick={openCreateZoneDialog}>
         New zone
       </button>
     </>
@@ -143,13 +143,13 @@ function Name({ row: { zone, unicode } }: { row: Row }) {
 }
 
 function stateCell(row: Row) {
-  const [text, tone] = stateWords(row.state, toneOf(row));
+  const [text, tone] = describeZoneState(row.state, toneOf(row));
   return <Badge tone={tone === "good" ? "" : tone}>{text}</Badge>;
 }
 
 function signingCell({ zone, dnssec }: Row) {
   if (dnssec === undefined || dnssec.phase === "off") return null;
-  const [text, tone] = signingWords(dnssec);
+  const [text, tone] = describeSigningState(dnssec);
   return (
     <a class={`nowrap ${tone}`} href={href(["zones", bareName(zone), "dnssec"])}>
       {text}

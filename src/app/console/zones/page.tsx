@@ -3,7 +3,7 @@
 import type { ComponentType } from "preact";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
-import { urlOf } from "../data/client.ts";
+import { apiPathToUrl } from "../data/client.ts";
 import { useZone, zonePath } from "../data/zone.ts";
 import { Empty, Tabs, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -15,7 +15,13 @@ import { SettingsTab } from "./settings.tsx";
 import { SteeredTab } from "./steered.tsx";
 import { TransfersTab } from "./transfers.tsx";
 import { ZoneTroubles } from "./trouble.tsx";
-import { asciiName, kindText, signingWords, stateWords, troubleTone } from "./words.ts";
+import {
+  asciiName,
+  describeSigningState,
+  describeZoneState,
+  kindText,
+  troubleTone,
+} from "./words.ts";
 
 interface Tab {
   readonly path: string;
@@ -34,7 +40,7 @@ const TABS: readonly Tab[] = [
 export function ZonePage({ name, tab }: { name: string; tab: string }) {
   const loaded = useZone(asciiName(name));
   const zone = loaded.data;
-  const state = zone && stateWords(zone.state, troubleTone(zone));
+  const state = zone && describeZoneState(zone.state, troubleTone(zone));
 
   const offered = TABS.filter(({ path }) => zone?.source !== "forward" || path === "settings");
   const { title, Content, path: openTab } = offered.find(({ path }) => path === tab) ?? offered[0]!;
@@ -75,7 +81,7 @@ function RecordsTab({ zone }: { zone: ZoneStatus }) {
 function Export({ zone }: { zone: string }) {
   const file = `${zone === "." ? "root." : zone}zone`;
   return (
-    <a class="button" href={urlOf(zonePath(zone, ["file"]))} download={file}>
+    <a class="button" href={apiPathToUrl(zonePath(zone, ["file"]))} download={file}>
       Export
     </a>
   );
@@ -89,7 +95,7 @@ function Summary({ zone }: { zone: ZoneStatus }) {
       <li>{kindText(zone)}</li>
       {hasData(zone) && <li>Serial {serial}</li>}
       {hasData(zone) && <li>{countText(owners, "name")}</li>}
-      {dnssec && <li>DNSSEC: {signingWords(dnssec)[0]}</li>}
+      {dnssec && <li>DNSSEC: {describeSigningState(dnssec)[0]}</li>}
       {loadedAt && (
         <li>
           Loaded <Ago at={loadedAt} />

@@ -7,18 +7,18 @@
 import { useEffect, useState } from "preact/hooks";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
-import { go } from "../data/address.ts";
-import { refusalOf, request } from "../data/client.ts";
-import { change } from "../data/documents.ts";
+import { navigateTo } from "../data/address.ts";
+import { errorToRefusal, request } from "../data/client.ts";
+import { sendApiChange } from "../data/documents.ts";
 import { useZone, zonePath } from "../data/zone.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Field, Form, useAction } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { absentText, bareName, countText } from "../parts/words.ts";
 import { isSameName } from "./words.ts";
 
-export function openRemove(zone: ZoneStatus): void {
+export function openDeleteZoneDialog(zone: ZoneStatus): void {
   const title = `Delete ${bareName(zone.unicode ?? zone.zone)}`;
   openDialog({ title, content: (close) => <Remove first={zone} close={close} /> });
 }
@@ -44,15 +44,15 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
   const remove = async (): Promise<void> => {
     try {
       const ifMatch = `"${serial}"`;
-      const { data } = await change<ResourceDocument>(
+      const { data } = await sendApiChange<ResourceDocument>(
         "DELETE",
         zonePath(zone, [], { force: true }),
         { ifMatch },
       );
-      tell(`${name} is deleted.${absentText(data)}`);
-      go(["zones"]);
+      showMessage(`${name} is deleted.${absentText(data)}`);
+      navigateTo(["zones"]);
     } catch (thrown) {
-      if (refusalOf(thrown).status !== 412) throw thrown;
+      if (errorToRefusal(thrown).status !== 412) throw thrown;
       await makeDryRun();
       throw new Error(
         "Its records have just changed, so nothing was deleted. Review them, or delete it anyway.",

@@ -6,18 +6,23 @@
 
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
-import { type Answer, refusalOf, request } from "../data/client.ts";
-import { change } from "../data/documents.ts";
+import { type Answer, errorToRefusal, request } from "../data/client.ts";
+import { sendApiChange } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
-import { openDialog, tell } from "../parts/dialog.tsx";
+import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { absentText, bareName } from "../parts/words.ts";
-import { editOf, SETTINGS, type Setting, textOf } from "./settings-values.ts";
+import {
+  buildSettingsChange,
+  SETTINGS,
+  type Setting,
+  settingToFieldText,
+} from "./settings-values.ts";
 
 type Version = Answer<ResourceDocument>;
 
-export function openSettings(seen: Version): void {
+export function openZoneSettingsDialog(seen: Version): void {
   openDialog({
     title: `Settings of ${bareName(seen.data.zone)}`,
     isWide: true,
@@ -36,17 +41,17 @@ function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
   const losesRecords = hasPrimaries && (theirs ?? seen).data.role === "primary";
 
   const save = async (values: Values): Promise<void> => {
-    const body = editOf(settings, values);
+    const body = buildSettingsChange(settings, values);
     if (losesRecords && "primaries" in body.settings && !values["loses"])
       throw new Error("Confirm that the records are deleted, or leave the primaries empty.");
 
     try {
       const ifMatch = (theirs ?? seen).tag;
-      const { data } = await change<ResourceDocument>("POST", path, { body, ifMatch });
+      const { data } = await sendApiChange<ResourceDocument>("POST", path, { body, ifMatch });
       close();
-      tell(`The settings of ${bareName(zone)} are in force.${absentText(data)}`);
+      showMessage(`The settings of ${bareName(zone)} are in force.${absentText(data)}`);
     } catch (error) {
-      if (refusalOf(error).status !== 412) throw error;
+      if (errorToRefusal(error).status !== 412) throw error;
       setTheirs(await request<ResourceDocument>("GET", path));
     }
   };
@@ -90,7 +95,7 @@ function SettingField({ setting, value }: { setting: Setting; value: unknown }) 
     <Field
       label={label}
       name={`settings.${key}`}
-      initial={textOf(setting, value)}
+      initial={settingToFieldText(setting, value)}
       hint={hint}
       {...(kind === "rules" && { rows: 2 })}
       {...(choices && { choices: offered.map(([value, title]) => ({ value, title })) })}
@@ -105,7 +110,7 @@ function Conflict({ seen, theirs }: { seen: ResourceDocument; theirs: ResourceDo
   const dnssec: Setting = { key: "dnssec", label: "DNSSEC", kind: "word" };
   const changes = [...SETTINGS, dnssec].flatMap((setting) => {
     const [oldText, newText] = [seen, theirs].map(
-      ({ settings }) => textOf(setting, settings[setting.key]) || "default",
+      ({ settings }) => settingToFieldText(setting, settings[setting.key]) || "default",
     );
     return oldText === newText
       ? []

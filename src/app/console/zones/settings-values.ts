@@ -4,7 +4,7 @@
  * text of their form fields. It also formats access rules and servers for display.
  */
 import type { TransfersDocument } from "../../../features/zones/schemas.ts";
-import { wordsOf } from "./words.ts";
+import { splitWords } from "./words.ts";
 
 type Rule = Partial<
   Pick<TransfersDocument["allowTransfer"][number], "prefix" | "key" | "tls" | "certificate">
@@ -83,7 +83,7 @@ function ruleToFieldText(rule: string | Rule): string {
   return words.join(" ") || "any";
 }
 
-export function textOf({ kind }: Setting, value: unknown): string {
+export function settingToFieldText({ kind }: Setting, value: unknown): string {
   if (!Array.isArray(value)) return typeof value === "object" ? "true" : String(value ?? "");
   if (value.length === 0) return NONE;
   return kind === "words" ? value.join(", ") : value.map(ruleToFieldText).join("\n");
@@ -93,7 +93,7 @@ export function textOf({ kind }: Setting, value: unknown): string {
  * Parses one line, such as `192.0.2.0/24 key:a tls`, into a rule for each address or remote on it.
  */
 function parseRuleLine(line: string): unknown[] {
-  const words = wordsOf(line);
+  const words = splitWords(line);
   const key = words.find((word) => word.startsWith("key:"))?.slice(4);
   const tls = words.includes("tls") || undefined;
   const certificate = words.find((word) => word.startsWith("certificate:"))?.slice(12);
@@ -116,7 +116,7 @@ function parseSetting({ key, kind }: Setting, text: string): unknown {
   if (kind === "word") return text;
   if (kind === "flag") return text === "true";
   if (text === NONE) return [];
-  if (kind === "words") return wordsOf(text);
+  if (kind === "words") return splitWords(text);
   const lines = text.split("\n").map((line) => line.trim());
   return key === "catalogGroups" ? lines.filter(Boolean) : lines.flatMap(parseRuleLine);
 }
@@ -125,12 +125,12 @@ function parseSetting({ key, kind }: Setting, text: string): unknown {
  * Builds the request from the fields whose text was changed. So values that the text cannot
  * express, and other writers' changes, are kept.
  */
-export function editOf(before: Readonly<Record<string, unknown>>, typed: Texts) {
+export function buildSettingsChange(before: Readonly<Record<string, unknown>>, typed: Texts) {
   const settings: Record<string, unknown> = {};
   const unset: string[] = [];
   for (const setting of SETTINGS) {
     const text = typed[`settings.${setting.key}`]!.replaceAll("\r", "").trim();
-    if (text === textOf(setting, before[setting.key])) continue;
+    if (text === settingToFieldText(setting, before[setting.key])) continue;
     if (text === "") unset.push(setting.key);
     else settings[setting.key] = parseSetting(setting, text);
   }

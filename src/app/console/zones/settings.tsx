@@ -6,7 +6,7 @@
 
 import type { ResourceDocument, TransfersDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
-import { withSharedPaths } from "../cluster/standing.ts";
+import { shortenSharedPaths } from "../cluster/standing.ts";
 import { useMay } from "../data/caller.ts";
 import { useDocument } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
@@ -14,8 +14,8 @@ import { Card, Facts, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { bareName } from "../parts/words.ts";
 import { ActionButton } from "./actions.tsx";
-import { openRemove } from "./remove.tsx";
-import { openSettings } from "./settings-form.tsx";
+import { openDeleteZoneDialog } from "./remove.tsx";
+import { openZoneSettingsDialog } from "./settings-form.tsx";
 import { ruleText, serverText } from "./settings-values.ts";
 import { useTransfers } from "./transfers.tsx";
 
@@ -25,7 +25,7 @@ export function SettingsTab({ zone }: { zone: ZoneStatus }) {
   const isEditable =
     useMay()("editZoneSettings") && zone.origin === "api" && zone.access === "manage";
   const editButton = isEditable && resource.answer && (
-    <button type="button" onClick={() => openSettings(resource.answer!)}>
+    <button type="button" onClick={() => openZoneSettingsDialog(resource.answer!)}>
       Edit settings
     </button>
   );
@@ -56,7 +56,7 @@ export function SettingsTab({ zone }: { zone: ZoneStatus }) {
         <Card
           title="Delete this zone"
           actions={
-            <button type="button" class="bad" onClick={() => openRemove(zone)}>
+            <button type="button" class="bad" onClick={() => openDeleteZoneDialog(zone)}>
               Delete zone
             </button>
           }
@@ -121,7 +121,7 @@ function InForce({
 }
 
 function ZoneFile({ zone }: { zone: ZoneStatus }) {
-  const path = withSharedPaths(zone.file);
+  const path = shortenSharedPaths(zone.file);
   // A file that the cluster shares is only a copy here, so it has no buttons to reload or write it.
   if (path !== zone.file) {
     return (

@@ -21,7 +21,7 @@ import { bareName, countText, type Tone } from "../parts/words.ts";
 import { ChangeForm, readResource, reviewChange } from "../steering/edit.tsx";
 import { SteerButton } from "../steering/steer-name.tsx";
 import { type Steered, withoutTypes, withSteering } from "./steered-value.ts";
-import { nameIn, wordsOf } from "./words.ts";
+import { qualifyTypedName, splitWords } from "./words.ts";
 
 type Alias = NonNullable<ZoneStatus["aliases"]>[number];
 
@@ -171,9 +171,9 @@ function NameForm({ zone, row, before: seen, close }: NameFormProps) {
   const policies = useDocument<PolicyStatus[]>(apiPath(["policies"]), Number.POSITIVE_INFINITY);
 
   const editOf = async (values: Values) => {
-    const id = row?.owner ?? nameIn(zone, values["id"]!);
+    const id = row?.owner ?? qualifyTypedName(zone, values["id"]!);
     const before = seen ?? (await readExistingSteering(id));
-    const types = wordsOf(values["types"]!.toUpperCase());
+    const types = splitWords(values["types"]!.toUpperCase());
     const otherTypes = withoutTypes(before?.value ?? null, row?.types ?? []);
     const value = withSteering(otherTypes, { policy: values["policy"]!, types });
     return { kind: "names", id, before, value, replace: Boolean(values["replace"]) } as const;

@@ -9,13 +9,18 @@ import { Notice } from "../parts/layout.tsx";
 import { Ago, Marked } from "../parts/values.tsx";
 import { bareName, countText } from "../parts/words.ts";
 import { ActionButton } from "./actions.tsx";
-import { type Finding, findingOf, sentence, signingWords } from "./words.ts";
+import {
+  describeSigningState,
+  type Finding,
+  fragmentToSentence,
+  parseZoneFinding,
+} from "./words.ts";
 
 const FINDINGS_SHOWN = 5;
 
 export function ZoneTroubles({ zone, tab }: { zone: ZoneStatus; tab: string }) {
-  const findings = zone.faults.map(findingOf);
-  const [signing, signingTone] = zone.dnssec ? signingWords(zone.dnssec) : ["", ""];
+  const findings = zone.faults.map(parseZoneFinding);
+  const [signing, signingTone] = zone.dnssec ? describeSigningState(zone.dnssec) : ["", ""];
   const failed = zone.aliases?.filter(({ state }) => state === "failed") ?? [];
   const targets = [...new Set(failed.map(({ target }) => target))];
   const link = (path: string) => <a href={href(["zones", bareName(zone.zone), path])}>Details</a>;
@@ -34,7 +39,7 @@ export function ZoneTroubles({ zone, tab }: { zone: ZoneStatus; tab: string }) {
         <Notice tone="warn">
           <p>
             <strong>The catalog is not valid, so its members stay as they are.</strong>{" "}
-            {sentence(zone.catalog.broken)}
+            {fragmentToSentence(zone.catalog.broken)}
           </p>
         </Notice>
       )}

@@ -22,7 +22,7 @@ export function asciiName(name: string): string {
  * Returns an error text for a name that DNS allows, but that probably comes from pasting the wrong
  * thing. "" if the name looks right.
  */
-export function doubtAbout(typed: string): string {
+export function checkTypedName(typed: string): string {
   if (typed.includes("://")) return "Write the name alone, not a URL.";
   return /(?<!\\)[\s,]/.test(typed.trim()) ? "Write one name, without spaces or commas." : "";
 }
@@ -31,17 +31,18 @@ export const isSameName = (a: string, b: string): boolean =>
   bareName(asciiName(a)).toLowerCase() === bareName(asciiName(b)).toLowerCase();
 
 /** Turns `www`, `@` or a full name into an absolute name in the zone. */
-export function nameIn(zone: string, typed: string): string {
+export function qualifyTypedName(zone: string, typed: string): string {
   const name = asciiName(typed).toLowerCase();
   if (name === "@" || name === "") return zone;
   if (name.endsWith(".")) return name;
   return zone === "." || `.${name}.`.endsWith(`.${zone}`) ? `${name}.` : `${name}.${zone}`;
 }
 
-export const wordsOf = (text = ""): string[] => text.split(/[\s,]+/).filter((word) => word !== "");
+export const splitWords = (text = ""): string[] =>
+  text.split(/[\s,]+/).filter((word) => word !== "");
 
 /** Turns a message of the server, which is a sentence fragment, into a sentence. */
-export function sentence(text: string): string {
+export function fragmentToSentence(text: string): string {
   // A name or a path keeps its case.
   const capitalised = /^[a-z]+(\s|$)/.test(text) ? text[0]!.toUpperCase() + text.slice(1) : text;
   return /[.!?]$/.test(capitalised) ? capitalised : `${capitalised}.`;
@@ -66,7 +67,10 @@ const STATES: Readonly<Record<ZoneStatus["state"], readonly [string, Tone]>> = {
  * Returns the text and colour of a zone's badge. `trouble` is the tone of its other problems, so
  * that a served zone with problems is not green.
  */
-export function stateWords(state: ZoneStatus["state"], trouble: Tone): readonly [string, Tone] {
+export function describeZoneState(
+  state: ZoneStatus["state"],
+  trouble: Tone,
+): readonly [string, Tone] {
   if (trouble === "" || trouble === "good" || state !== "loaded") return STATES[state];
   return [trouble === "bad" ? "failing" : "at risk", trouble];
 }
@@ -76,7 +80,7 @@ export function stateWords(state: ZoneStatus["state"], trouble: Tone): readonly 
  * uses.
  */
 export function troubleTone({ dnssec, aliases = [], secondary, catalog }: ZoneStatus): Tone {
-  const signing = dnssec && signingWords(dnssec)[1];
+  const signing = dnssec && describeSigningState(dnssec)[1];
   const has = (wanted: string) => aliases.some(({ state }) => state === wanted);
   if (signing === "bad" || has("failed")) return "bad";
   return signing === "warn" || has("stale") || secondary?.error || catalog?.broken ? "warn" : "";
@@ -102,7 +106,7 @@ const CONDITIONS: Readonly<Record<string, readonly [string, Tone]>> = {
   expired: ["signatures expired", "bad"],
 };
 
-export function signingWords(dnssec: {
+export function describeSigningState(dnssec: {
   phase: string;
   condition: string;
 }): readonly [string, Tone] {
@@ -122,7 +126,7 @@ export interface Finding {
  * Parses `file:line:column severity CODE detail`. Any other text is taken as the detail of an
  * error.
  */
-export function findingOf(fault: string): Finding {
+export function parseZoneFinding(fault: string): Finding {
   const match = /^(?:(.*?)(?::(\d+):\d+)? )??(error|warning|note) [A-Z][A-Z\d_]+ (.*)$/s.exec(
     fault,
   );
@@ -132,6 +136,6 @@ export function findingOf(fault: string): Finding {
 
 /** Formats a finding for a row of a list, with the file's name but not its folder. */
 export function briefFinding(fault: string): string {
-  const { file, line, text } = findingOf(fault);
+  const { file, line, text } = parseZoneFinding(fault);
   return line === 0 ? text : `${file.split("/").at(-1)}, line ${line}: ${text}`;
 }

@@ -67,7 +67,7 @@ export function connectDescriptorStore(
     const file = addon.createMemoryFile();
     try {
       writeFileSync(file, JSON.stringify(buildManifest(stored)));
-      const descriptors = [file, ...listNumbers(stored)];
+      const descriptors = [file, ...listDescriptorNumbers(stored)];
       for (let offset = 0; offset < descriptors.length; offset += DESCRIPTORS_PER_MESSAGE) {
         const part = descriptors.slice(offset, offset + DESCRIPTORS_PER_MESSAGE);
         void notify(["FDSTORE=1", `FDNAME=${NAME}`, "FDPOLL=0"], part);
@@ -122,16 +122,19 @@ export function takeStored(
     tuning: manifest?.tuning ?? "",
   };
 
-  const known = new Set(listNumbers(stored));
+  const known = new Set(listDescriptorNumbers(stored));
   return { stored, unknown: passed.filter((descriptor) => !known.has(descriptor)) };
 }
 
-export function listNumbers({ sockets, links }: Descriptors): number[] {
+export function listDescriptorNumbers({ sockets, links }: Descriptors): number[] {
   return [...sockets, ...links].map(({ descriptor }) => descriptor);
 }
 
 function buildManifest(stored: Stored): Manifest {
-  const identities = listNumbers(stored).map((descriptor) => [descriptor, identify(descriptor)]);
+  const identities = listDescriptorNumbers(stored).map((descriptor) => [
+    descriptor,
+    identify(descriptor),
+  ]);
   return { ...stored, identities: Object.fromEntries(identities) };
 }
 

@@ -12,7 +12,11 @@
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { collectIfLarge } from "../../../base/system/garbage.ts";
 import { sizeHeap } from "../../../base/system/heap.ts";
-import { NICE_CONTROL, startGivingWay, starvedMsOf } from "../../../base/system/priority.ts";
+import {
+  NICE_CONTROL,
+  readStarvedMs,
+  startWithLowerPriority,
+} from "../../../base/system/priority.ts";
 import type { Log } from "../../../runtime/telemetry/log.ts";
 import { type Entries, isAlive } from "../../../runtime/threads/entries.ts";
 import type {
@@ -95,7 +99,7 @@ export function createControlThread(
   supervised: SupervisedThreads,
   log: Log,
   handlers: ControlHandlers,
-  waitedMs = starvedMsOf,
+  waitedMs = readStarvedMs,
 ): ControlThread {
   let control: SupervisedThread | null = null;
   // The end of the channel that is kept for the thread that starts second.
@@ -281,7 +285,7 @@ function startWorker(
         name: "control",
         resourceLimits: sizeHeap("control"),
       });
-    return givesWay ? startGivingWay(NICE_CONTROL, start) : start();
+    return givesWay ? startWithLowerPriority(NICE_CONTROL, start) : start();
   }
 
   spare.ref();

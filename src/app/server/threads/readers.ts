@@ -17,9 +17,9 @@ import type { ListenAddress } from "../../../base/system/address.ts";
 import { includesAddress } from "../../../base/system/address.ts";
 import { sizeHeap } from "../../../base/system/heap.ts";
 import { version } from "../../../base/system/version.ts";
-import { otlpOf } from "../../../reconciler/service-host/node-settings.ts";
+import { buildOtlpSettings } from "../../../reconciler/service-host/node-settings.ts";
 import { counterBlock, type Memory } from "../../../runtime/dataplane/memory.ts";
-import { createAdmitted } from "../../../runtime/dataplane/stream/admission.ts";
+import { createAdmissionTables } from "../../../runtime/dataplane/stream/admission.ts";
 import type {
   DataPlane,
   OpenSocket,
@@ -44,7 +44,9 @@ import type { Inheritance } from "../upgrade/inheritance.ts";
 import type { TransferThread } from "./transfer.ts";
 
 /** The addresses to listen on, by role. `udp` and `proxy` are for both UDP and TCP. */
-export type Wanted = Readonly<Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>>;
+export type AddressesByRole = Readonly<
+  Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>
+>;
 
 export interface ReaderThreads {
   /** The UDP and stream threads. */
@@ -72,7 +74,7 @@ export interface ReaderThreads {
     },
   ): Promise<ReaderReady>;
   /** Makes each running thread bind those of the addresses that it lacks. */
-  listen(addresses: Wanted, streams: () => StreamSettings): void;
+  listen(addresses: AddressesByRole, streams: () => StreamSettings): void;
   /** Makes the threads read certificate and key again. */
   reloadTls(): void;
   /** Returns the listening sockets, for a process that takes over. */
@@ -94,7 +96,7 @@ export function createReaderThreads(
   onSockets: () => void = () => {},
 ): ReaderThreads {
   const socketRegistry = createSocketRegistry(onSockets);
-  const admitted = createAdmitted(node.limits.tcpConnections, node.streamWorkers);
+  const admitted = createAdmissionTables(node.limits.tcpConnections, node.streamWorkers);
   let ticketKeys = newTicketKeys();
   const { infos, counting, reserve, numberOf } = createReaderNumbers(memory, inheritance);
   const sendTo = (name: string, order: ReaderOrder): void =>
@@ -232,7 +234,10 @@ function createSocketRegistry(onChange: () => void): Pick<
  * Whether a thread lacks a socket for one of the addresses. False for a thread that has not opened
  * any yet.
  */
-function lacksSocket(sockets: readonly OpenSocket[], { udp, tls, https, proxy }: Wanted): boolean {
+function lacksSocket(
+  sockets: readonly OpenSocket[],
+  { udp, tls, https, proxy }: AddressesByRole,
+): boolean {
   if (sockets.length === 0) return false;
   const isUdp = sockets[0]!.role === "udp";
   const wanted = isUdp ? { udp } : { tcp: udp, tls, https, proxy, "proxy-udp": proxy };
@@ -279,7 +284,7 @@ function buildReaderData(
   return {
     memory: memory.shared,
     udpSizeMax: node.udpPayloadSizeMax,
-    otlp: otlpOf(node),
+    otlp: buildOtlpSettings(node),
     logsWarnings: !["silent", "fatal", "error"].includes(node.logLevel),
     dnstap: node.dnstap ? { ...node.dnstap, identity: node.name, version } : null,
     udp: { ...udp, workers, bufferOctets: bufferKiB * 1024 },

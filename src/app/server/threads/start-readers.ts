@@ -9,13 +9,13 @@
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
 import type { BoundAddress } from "../../../base/system/address.ts";
-import { engineGivesWay } from "../../../base/system/priority.ts";
+import { lowerEnginePriority } from "../../../base/system/priority.ts";
 import { reservePorts } from "../../../runtime/dataplane/reserve.ts";
 import { publishTable, type TableRead } from "../../../runtime/dataplane/saved/saved.ts";
-import { spareThread } from "../../../runtime/threads/entries.ts";
+import { startSpareThread } from "../../../runtime/threads/entries.ts";
 import type { SupervisedThreads } from "../../../runtime/threads/supervised-threads.ts";
 import type { Listeners } from "../listeners.ts";
-import { type Loading, verify, withdraw } from "../loading.ts";
+import { type Loading, verifySavedTable, withdrawSavedTable } from "../loading.ts";
 import type { DaemonOptions } from "../options.ts";
 import type { ReaderThreads } from "./readers.ts";
 
@@ -61,7 +61,7 @@ export async function startReaders(
   const reserved = isTakingOver ? null : await reservePorts(listeners.addresses().udp);
   if (reserved !== null) listeners.usePorts("udp", reserved.addresses);
 
-  const firstStream = spareOf(options, "stream-0");
+  const firstStream = takeSpareThread(options, "stream-0");
   const read = await loading.read;
   if (read.header !== null) publishTable(loading.memory, read.header);
   // While another program answers, there is time to verify the table first.
@@ -73,7 +73,7 @@ export async function startReaders(
     .then(() => start("udp-0", loading.reader))
     .finally(reserved?.releaseUdp);
   const hasNothingToServe = read.header === null && !isTakingOver;
-  if (!hasNothingToServe) await firstThreadsUp.then(engineGivesWay);
+  if (!hasNothingToServe) await firstThreadsUp.then(lowerEnginePriority);
 
   const verified = isTakingOver ? Promise.resolve() : verifyOrWithdraw(loading, read, options);
   const othersMayStart = hasNothingToServe
@@ -135,7 +135,7 @@ async function startOthers(
   names: readonly string[],
   start: ThreadStarter,
 ): Promise<void> {
-  const spares = names.map((name) => spareOf(options, name));
+  const spares = names.map((name) => takeSpareThread(options, name));
   try {
     for (const [i, name] of names.entries()) await start(name, spares[i]!);
   } catch (error) {
@@ -148,9 +148,10 @@ async function startOthers(
  * Returns an answering thread that waits for its data: one that was started in advance, or a new
  * one.
  */
-export function spareOf({ entries, early = null }: DaemonOptions, name: string): Worker {
+export function takeSpareThread({ entries, early = null }: DaemonOptions, name: string): Worker {
   return (
-    early?.spare(name) ?? spareThread(name.startsWith("udp") ? entries.udp : entries.stream, name)
+    early?.spare(name) ??
+    startSpareThread(name.startsWith("udp") ? entries.udp : entries.stream, name)
   );
 }
 
@@ -165,10 +166,11 @@ async function verifyOrWithdraw(
   { entries, log }: DaemonOptions,
 ): Promise<void> {
   const { header } = read;
-  const faults = header === null ? read.faults : await verify(loading, header, entries.verifier);
+  const faults =
+    header === null ? read.faults : await verifySavedTable(loading, header, entries.verifier);
   for (const { detail } of faults) log.warn(`the saved table is not used: ${detail}`);
   if (header === null) return;
-  if (faults.length > 0) return withdraw(loading, header);
+  if (faults.length > 0) return withdrawSavedTable(loading, header);
 
   const { savedAtSecs } = header;
   const text = "serving the saved table until the configuration has been compiled";

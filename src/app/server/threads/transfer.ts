@@ -13,7 +13,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { sizeHeap } from "../../../base/system/heap.ts";
-import { NICE_TRANSFER, startGivingWay } from "../../../base/system/priority.ts";
+import { NICE_TRANSFER, startWithLowerPriority } from "../../../base/system/priority.ts";
 import type { Memory } from "../../../runtime/dataplane/memory.ts";
 import type { ReaderOrder } from "../../../runtime/dataplane/threads.ts";
 import { JOURNAL_FOLDER } from "../../../runtime/dataplane/transfer-link.ts";
@@ -124,7 +124,7 @@ export function createTransferThread(
 }
 
 function createWorker(entry: URL, workerData: TransferData): Worker {
-  return startGivingWay(
+  return startWithLowerPriority(
     NICE_TRANSFER,
     () => new Worker(entry, { workerData, name: "transfer", resourceLimits: sizeHeap("control") }),
   );

@@ -9,7 +9,7 @@ import { Worker } from "node:worker_threads";
 import type { BoundAddress } from "../../../base/system/address.ts";
 import { parseCapabilities, XDP_CAPABILITY_NUMBERS } from "../../../base/system/capabilities.ts";
 import { sizeHeap } from "../../../base/system/heap.ts";
-import { createSeenMemory } from "../../../runtime/dataplane/mapped.ts";
+import { createBpfMemory } from "../../../runtime/dataplane/mapped.ts";
 import type { Memory, SharedMemory } from "../../../runtime/dataplane/memory.ts";
 import type { LoadedNative } from "../../../runtime/dataplane/native.ts";
 import type {
@@ -29,7 +29,7 @@ import type { NodeConfig } from "../../../state/config/node.ts";
 import type { XdpLinks } from "./xdp-links.ts";
 
 /** The prerequisites of the XDP program. */
-export interface XdpGround {
+export interface XdpPrerequisites {
   /** The shared memories that the program can access; empty without XDP. */
   readonly seen: Partial<SharedMemory>;
   /** Why XDP cannot be used; null if it can, or is not configured. */
@@ -42,7 +42,7 @@ export interface XdpGround {
 export function prepareXdp(
   { xdp, limits }: Pick<NodeConfig, "xdp" | "limits">,
   native: LoadedNative,
-): XdpGround {
+): XdpPrerequisites {
   const nothing = { seen: {}, refusal: null, waitForRuns: () => {} };
   if (xdp.interfaces.length === 0) return nothing;
 
@@ -55,7 +55,7 @@ export function prepareXdp(
     return { ...nothing, refusal };
   }
 
-  const seen = createSeenMemory(addon, limits.tableMiB);
+  const seen = createBpfMemory(addon, limits.tableMiB);
   if (typeof seen === "string") return { ...nothing, refusal: seen };
   return { seen, refusal: null, waitForRuns: () => addon.waitForRuns() };
 }
@@ -97,7 +97,7 @@ export function createXdpThread(
   memory: Memory,
   supervised: SupervisedThreads,
   log: Log,
-  { refusal, waitForRuns }: XdpGround,
+  { refusal, waitForRuns }: XdpPrerequisites,
   links: XdpLinks,
   sendStatus: (status: XdpStatus) => void,
 ): XdpThread {

@@ -32,13 +32,13 @@ const RELEASE_0_3: Pick<Required<Prepared>, "abilities" | "layouts"> = {
   layouts: [0xffdb3e38],
 };
 
-export function missingAbilities({ abilities, canSign }: Prepared): readonly Ability[] {
+export function listMissingAbilities({ abilities, canSign }: Prepared): readonly Ability[] {
   const has = abilities ?? (canSign ? RELEASE_0_3.abilities : []);
   return ABILITIES.filter((ability) => !has.includes(ability));
 }
 
 /** Whether the new program can read the table that this server would save. */
-export function readsTable(
+export function canReadSavedTable(
   { layouts, canSign, readsSharedRows }: Prepared,
   memory: Memory,
 ): boolean {

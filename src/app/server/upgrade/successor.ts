@@ -25,7 +25,7 @@ import {
  * Returns the descriptors with the numbers that they have in the new program: after the link, in
  * their order.
  */
-export function renumber({ sockets, links }: Descriptors): Descriptors {
+export function renumberDescriptors({ sockets, links }: Descriptors): Descriptors {
   let last = LINK_DESCRIPTOR;
   const move = <T extends OpenSocket | XdpLink>(entry: T): T => ({ ...entry, descriptor: ++last });
   return { sockets: sockets.map(move), links: links.map(move) };

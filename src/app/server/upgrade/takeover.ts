@@ -10,7 +10,7 @@ import { errorsOf, type Fault, severityOf } from "../../../base/common/faults.ts
 import { listText } from "../../../base/common/list-text.ts";
 import { refuseRemoval } from "../../../reconciler/core/removals.ts";
 import { faultText } from "../../../reconciler/desired/unserved-text.ts";
-import { fileFaults } from "../../../reconciler/reload/certificates.ts";
+import { listCredentialFaults } from "../../../reconciler/reload/certificates.ts";
 import { findLastGood } from "../../../reconciler/reload/find-last-good.ts";
 import { requireRoom } from "../../../runtime/threads/claim.ts";
 import type { LastGood } from "../../../runtime/threads/messages.ts";
@@ -33,7 +33,7 @@ export function checkTakeover(
   }
 
   const obstacle =
-    fileFaults(loaded).find((fault) => severityOf(fault) === "error") ??
+    listCredentialFaults(loaded).find((fault) => severityOf(fault) === "error") ??
     findRefusedRemoval(file, loaded);
   if (obstacle !== null) throw new Error(`${obstacle.place.file}: ${obstacle.detail}`);
 

@@ -31,7 +31,7 @@ import { addCounters, readCounters } from "../../../runtime/dataplane/counter-va
 import { counterBlock, type Memory } from "../../../runtime/dataplane/memory.ts";
 import { SAVED_TABLE_NAME } from "../../../runtime/dataplane/saved/saved-name.ts";
 import type { Ability } from "../../../runtime/threads/abilities.ts";
-import { requireRoom, serverIn, untilReleased } from "../../../runtime/threads/claim.ts";
+import { findServerPid, requireRoom, untilReleased } from "../../../runtime/threads/claim.ts";
 import type { UpgradeOrder } from "../../../runtime/threads/messages.ts";
 import type { SupervisedThreads } from "../../../runtime/threads/supervised-threads.ts";
 import {
@@ -43,16 +43,16 @@ import type { DaemonOptions } from "../options.ts";
 import {
   type DescriptorStore,
   type Descriptors,
-  listNumbers,
+  listDescriptorNumbers,
 } from "../restart/descriptor-store.ts";
-import type { Claim } from "../state-claim.ts";
+import type { StateFolderLock } from "../state-claim.ts";
 import type { ControlThread } from "../threads/control.ts";
 import type { ReaderThreads } from "../threads/readers.ts";
 import type { XdpThread } from "../threads/xdp.ts";
 import type { XdpLinks } from "../threads/xdp-links.ts";
-import { missingAbilities, readsTable, refuseLosses } from "./fitness.ts";
+import { canReadSavedTable, listMissingAbilities, refuseLosses } from "./fitness.ts";
 import type { Counts, Offer, Prepared } from "./handover.ts";
-import { renumber, type Successor, startSuccessor } from "./successor.ts";
+import { renumberDescriptors, type Successor, startSuccessor } from "./successor.ts";
 
 /**
  * The threads that write into the state folder, or depend on one that does, in the order in which
@@ -68,7 +68,7 @@ const FIRST_PROCESS =
   "this server is process 1 of a container, which would end with it; replace the container";
 
 /** The threads and resources of the running server that an upgrade works with. */
-export interface Estate {
+export interface ServerResources {
   readonly supervised: SupervisedThreads;
   readonly control: ControlThread;
   readonly readers: ReaderThreads;
@@ -78,7 +78,7 @@ export interface Estate {
   /** Keeps systemd's descriptor store in step with the sockets and links of this server. */
   readonly storeDescriptors: () => void;
   readonly memory: Memory;
-  readonly claim: Claim;
+  readonly claim: StateFolderLock;
   readonly cookieSecret: Uint8Array;
   /** Addresses of the API. */
   readonly api: () => readonly string[];
@@ -102,7 +102,7 @@ export interface Upgrader {
   close(): void;
 }
 
-export function createUpgrader(options: DaemonOptions, resources: Estate): Upgrader {
+export function createUpgrader(options: DaemonOptions, resources: ServerResources): Upgrader {
   const { log, configFile, onUpgrade, predecessor = null } = options;
   const { promise: handedOver, resolve: resolveHandedOver } = Promise.withResolvers<void>();
   const { control, readers } = resources;
@@ -155,13 +155,15 @@ export function createUpgrader(options: DaemonOptions, resources: Estate): Upgra
         if (process.pid === 1) throw new Error(FIRST_PROCESS);
         await requireMemory(offer.stateFolder, order);
 
-        successor = startSuccessor(configFile, order, listNumbers(handed));
+        successor = startSuccessor(configFile, order, listDescriptorNumbers(handed));
         const prepared = await offerAndAwaitPrepared(successor, offer);
         setStatus({ to: prepared.version });
 
         const lossLists = await Promise.all([
-          losses.ask(missingAbilities(prepared), order.waitMs),
-          readsTable(prepared, resources.memory) ? [] : successor.tryFiles(offer.stateFolder),
+          losses.ask(listMissingAbilities(prepared), order.waitMs),
+          canReadSavedTable(prepared, resources.memory)
+            ? []
+            : successor.tryFiles(offer.stateFolder),
         ]);
         refuseLosses(lossLists.flat());
         await handOver(successor, prepared, offer, resources, counts, losses);
@@ -264,7 +266,7 @@ async function handOver(
   { link, receive }: Successor,
   { keepsDescriptors = false }: Prepared,
   offer: Offer,
-  { supervised, control, claim, links, store }: Estate,
+  { supervised, control, claim, links, store }: ServerResources,
   counts: () => Counts,
   losses: Losses,
 ): Promise<void> {
@@ -291,14 +293,17 @@ async function handOver(
  * After a failed upgrade, takes the state folder back, and restarts the threads that were ended for
  * the new program.
  */
-async function resumeAfterFailure({ node, log }: DaemonOptions, resources: Estate): Promise<void> {
+async function resumeAfterFailure(
+  { node, log }: DaemonOptions,
+  resources: ServerResources,
+): Promise<void> {
   const { claim, supervised } = resources;
   if (!supervised.isHolding) return;
   if (!supervised.isStopping) resources.storeDescriptors();
 
   try {
     // The new program closes its end of the link a moment before the system has ended it.
-    const isHeld = !claim.isTaken() && serverIn(node.stateFolder) !== null;
+    const isHeld = !claim.isTaken() && findServerPid(node.stateFolder) !== null;
     if (isHeld) await untilReleased(node.stateFolder, END_MS_MAX);
     if (!claim.isTaken()) await claim.take();
 
@@ -317,7 +322,7 @@ async function resumeAfterFailure({ node, log }: DaemonOptions, resources: Estat
 
 function buildOffer(
   { node }: DaemonOptions,
-  resources: Estate,
+  resources: ServerResources,
   id: string,
   handed: Descriptors,
 ): Offer {
@@ -327,13 +332,13 @@ function buildOffer(
     id,
     version,
     stateFolder: node.stateFolder,
-    ...renumber(handed),
+    ...renumberDescriptors(handed),
     apiPort: url === undefined ? 0 : Number(new URL(url).port) || 443,
     cookieSecret: Buffer.from(resources.cookieSecret).toString("hex"),
   };
 }
 
-function addLastCounts({ readers, xdp }: Estate, last: Counts): void {
+function addLastCounts({ readers, xdp }: ServerResources, last: Counts): void {
   for (const [thread, counts] of Object.entries(last)) {
     const words = new Float64Array(COUNTER_BLOCK_WORDS);
     addCounters(words, counts);
@@ -343,7 +348,7 @@ function addLastCounts({ readers, xdp }: Estate, last: Counts): void {
 }
 
 /** Returns a function that gives the counts since its last call, by thread. */
-function createCountReader({ readers, memory }: Estate): () => Counts {
+function createCountReader({ readers, memory }: ServerResources): () => Counts {
   let before: Counts = {};
   return () => {
     const blocks = readers.counting.map(

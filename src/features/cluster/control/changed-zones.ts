@@ -7,9 +7,9 @@ import { statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { createPool, runInPool } from "../../../reconciler/compile/pool.ts";
 import {
+  mapZonePaths,
   type NextConfig,
   type NextConfigJob,
-  pathsOf,
   readNextConfig,
 } from "../../../reconciler/compile/revision-files.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
@@ -20,7 +20,7 @@ import {
   type TreeChanges,
 } from "../../../state/revision/revision.ts";
 import { hasRRsetRows } from "../../../state/store/zone-rows.ts";
-import { zoneAt, zoneChanges } from "../../../steering/resource/changes.ts";
+import { diffZones, findZoneByApex } from "../../../steering/resource/changes.ts";
 import { sameNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 
@@ -44,7 +44,7 @@ const [FILES_MAX, SIZE_MAX] = [500, 32 * 1024];
  * Reads the configuration of a proposed revision. A large one is read in a separate thread, so that
  * failover does not wait for it.
  */
-export async function nextConfigOf(
+export async function loadNextConfig(
   { stateFolder, configuration, entries }: Pick<Host, "stateFolder" | "configuration" | "entries">,
   request: Omit<NextConfigJob, "stateFolder">,
 ): ReturnType<typeof readNextConfig> {
@@ -63,10 +63,13 @@ export async function nextConfigOf(
 }
 
 /** Returns the paths of the zone files in the revision in force, by apex. */
-export function presentPaths({ stateFolder, configuration }: Parts): ReadonlyMap<string, string> {
+export function listPresentZonePaths({
+  stateFolder,
+  configuration,
+}: Parts): ReadonlyMap<string, string> {
   const folder = join(stateFolder, SHARED_FOLDER, sep);
   // With many zones, calling `relative` for each would block the thread.
-  return pathsOf(configuration.state.loaded.state.zones, ({ file }) =>
+  return mapZonePaths(configuration.state.loaded.state.zones, ({ file }) =>
     file.startsWith(folder) ? file.slice(folder.length) : relative(folder, file),
   );
 }
@@ -75,13 +78,13 @@ export function presentPaths({ stateFolder, configuration }: Parts): ReadonlyMap
  * Lists the zones whose file is added, removed, renamed or edited, or includes an edited file.
  * `next` is null if each zone keeps the name of its file.
  */
-export function changedZones(
+export function listChangedZones(
   host: Parts,
   changes: TreeChanges,
   next: NextConfig | null,
 ): readonly ChangedZone[] {
   const folder = join(host.stateFolder, SHARED_FOLDER);
-  const before = presentPaths(host);
+  const before = listPresentZonePaths(host);
   const after = next?.paths ?? before;
   const includesChanged = (apex: string): boolean =>
     (host.loop.filesRead.zones.get(apex) ?? []).some(
@@ -99,7 +102,7 @@ export function changedZones(
  * Lists the zones that keep their file, but whose new settings may clash with records that the API
  * has added. `after` is the state after the revision, with the zones of the API.
  */
-export function reconfiguredZones(
+export function listReconfiguredZones(
   host: Host,
   changed: readonly ChangedZone[],
   next: NextConfig | null,
@@ -109,8 +112,12 @@ export function reconfiguredZones(
 
   const { state } = host.configuration.state.loaded;
   const changedApexes = new Set(changed.map(({ apex }) => apex));
-  return zoneChanges(state, next.state).put.flatMap(({ apex, steered, strict }) => {
-    const [old, zone, path] = [zoneAt(state, apex), zoneAt(after, apex), next.paths.get(apex)];
+  return diffZones(state, next.state).put.flatMap(({ apex, steered, strict }) => {
+    const [old, zone, path] = [
+      findZoneByApex(state, apex),
+      findZoneByApex(after, apex),
+      next.paths.get(apex),
+    ];
     if (!old || !zone || zone.isFromApi || path === undefined || changedApexes.has(apex)) return [];
     if (sameNames(old.steered, steered) && (old.strict || !strict)) return [];
     return hasRRsetRows(host.store.reader, apex) ? { apex, path, keepsFile: true } : [];

@@ -15,10 +15,14 @@ import {
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
 } from "../../../base/layout/gen/counters.ts";
-import type { Cluster, Standing } from "../../../cluster/access.ts";
+import type { Cluster, ClusterRole } from "../../../cluster/access.ts";
 import type { VaultQuestion } from "../../../cluster/keys/vault.ts";
 import type { EarlierQuestion } from "../../../cluster/thread/earlier-servers.ts";
-import { clusterFamilies, type Figures, figureOf } from "../../../cluster/thread/figures.ts";
+import {
+  clusterFamilies,
+  type Figures,
+  readClusterFigure,
+} from "../../../cluster/thread/figures.ts";
 import type { CoreView } from "../../../reconciler/core/state.ts";
 import type { Loop } from "../../../reconciler/jobs/loop.ts";
 import { counterBlock } from "../../../runtime/dataplane/memory.ts";
@@ -91,7 +95,8 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     const audited = { ...question, isAudited: true };
     return askCluster(join(stateFolder, CONTROL_SOCKET_NAME), audited);
   };
-  const figure: ClusterService["figure"] = (key) => (figures === null ? 0 : figureOf(figures, key));
+  const figure: ClusterService["figure"] = (key) =>
+    figures === null ? 0 : readClusterFigure(figures, key);
 
   const stage = createStageMeter(options);
   const shared = createSharedForced({
@@ -150,25 +155,25 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
 function createStandingCheck(
   cluster: NodeConfig["cluster"],
   figures: () => SharedArrayBuffer | null,
-): () => Standing {
+): () => ClusterRole {
   let lastVersion = 0;
   return () => {
     const shared = figures();
     if (shared === null) return readRole(cluster, shared);
 
-    const version = figureOf(shared, "storeVersion");
-    const isStuck = figureOf(shared, "storeMissing") > 0 && version === lastVersion;
+    const version = readClusterFigure(shared, "storeVersion");
+    const isStuck = readClusterFigure(shared, "storeMissing") > 0 && version === lastVersion;
     lastVersion = version;
     return isStuck ? "alone" : readRole(cluster, shared);
   };
 }
 
-function readRole(cluster: NodeConfig["cluster"], shared: SharedArrayBuffer | null): Standing {
+function readRole(cluster: NodeConfig["cluster"], shared: SharedArrayBuffer | null): ClusterRole {
   if (!cluster) return "leader";
   // The cluster thread has not started yet.
   if (shared === null) return "alone";
 
-  const figure = (name: keyof Figures): number => figureOf(shared, name);
+  const figure = (name: keyof Figures): number => readClusterFigure(shared, name);
   if (!figure("hasLeader") || !figure("storeShared")) return "alone";
   if ("follow" in cluster) return "follower";
   return figure("actsForAll") ? "leader" : "member";

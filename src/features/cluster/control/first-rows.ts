@@ -28,7 +28,7 @@ type Parts = Pick<Host, "now"> & {
  * Returns a function that is true while the server must still wait. It is polled once there is a
  * revision.
  */
-export function createFirstRows(
+export function createFirstStoreWait(
   host: Parts,
   cluster: Pick<ClusterService, "figure">,
   isFollower: boolean,

@@ -5,7 +5,7 @@
  */
 import { sameValue } from "../../../base/common/same-value.ts";
 import { ignoredZoneText } from "../../../state/merge/settings/exported-zones.ts";
-import { zoneAt } from "../../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../../steering/resource/changes.ts";
 import { sameNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 import type { ChangedZone } from "./changed-zones.ts";
@@ -30,14 +30,14 @@ export function reviewIgnoredZones(
   const warnings: string[] = [];
 
   const candidates =
-    next === present ? changed.flatMap(({ apex }) => zoneAt(next, apex) ?? []) : next.zones;
+    next === present ? changed.flatMap(({ apex }) => findZoneByApex(next, apex) ?? []) : next.zones;
   for (const zone of candidates) {
     const { apex } = zone;
-    const servedZone = zoneAt(served, apex);
+    const servedZone = findZoneByApex(served, apex);
     if (servedZone !== undefined && !servedZone.isFromApi) continue;
 
     // The path of a file differs between any two revisions.
-    const old = zoneAt(present, apex);
+    const old = findZoneByApex(present, apex);
     const hasSameSettings =
       old !== undefined &&
       sameValue(old, zone, "file", "steered") &&

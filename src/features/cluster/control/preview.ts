@@ -17,44 +17,48 @@ import { firstLines } from "../../../base/common/list-text.ts";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { withChanges } from "../../../base/common/sorted-list.ts";
 import { treeDigest } from "../../../cluster/thread/files.ts";
-import { addEnds, zonesAfter } from "../../../reconciler/compile/next-zone.ts";
-import { type NextConfig, presentTree } from "../../../reconciler/compile/revision-files.ts";
+import { addChainEnds, createZonesAfterChange } from "../../../reconciler/compile/next-zone.ts";
+import { type NextConfig, readLoadedTree } from "../../../reconciler/compile/revision-files.ts";
 import {
+  createEmptyRevisionZones,
   type NextSignedZone,
   type NextZone,
-  noZones,
   type RevisionZones,
   type RevisionZonesJob,
 } from "../../../reconciler/compile/revision-zones.ts";
 import { faultLine } from "../../../reconciler/desired/unserved-text.ts";
-import { resentZones } from "../../../reconciler/desired/wanted-transfers.ts";
+import { listZonesToResend } from "../../../reconciler/desired/wanted-transfers.ts";
 import { reviewAliases } from "../../../reconciler/live-review/aliases.ts";
-import { steeredAwayRows } from "../../../reconciler/live-review/rows.ts";
+import { warnOfSteeredAwayRows } from "../../../reconciler/live-review/rows.ts";
 import { childZones } from "../../../reconciler/live-review/signing.ts";
 import { reviewInThread } from "../../../reconciler/live-review/thread.ts";
 import {
-  lostTargets,
-  ownersToKnow,
+  findLostAliasTargets,
+  listOwnersToLookUp,
   type RecordTypes,
   reviewAddresses,
   reviewRepointed,
 } from "../../../reconciler/review/addresses.ts";
-import { addEffects } from "../../../reconciler/review/aliases.ts";
+import { mergeAliasEffects } from "../../../reconciler/review/aliases.ts";
 import { warnOfForcedStates } from "../../../reconciler/review/changed-endpoints.ts";
-import { servedNames } from "../../../reconciler/review/served-names.ts";
-import { concernedZones, isSigned, withChildren } from "../../../reconciler/review/signed-zones.ts";
+import { readServedNames } from "../../../reconciler/review/served-names.ts";
 import {
-  endedCatalogs,
-  endedZones,
-  idleSettings,
+  isSigned,
+  listSignedZonesToCheck,
+  withChildren,
+} from "../../../reconciler/review/signed-zones.ts";
+import {
+  listZonesWithUnknownRecords,
   reviewZones,
-  staleSecondaries,
-  unknownZones,
+  warnOfIneffectiveSettings,
+  warnOfRemovedCatalogs,
+  warnOfRemovedZones,
+  warnOfStaleSecondaries,
 } from "../../../reconciler/review/zones.ts";
 import type { Host, NextRevision } from "../../../reconciler/service-host/service.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import { createRevisionBounds } from "../../../state/config/bounds.ts";
-import { staleExport } from "../../../state/merge/after-export.ts";
+import { checkStaleExport } from "../../../state/merge/after-export.ts";
 import { settleHome } from "../../../state/merge/settings/exported-zones.ts";
 import { zoneOfFiles } from "../../../state/merge/settings/home.ts";
 import type {
@@ -65,27 +69,32 @@ import type {
   PreviewDocument,
 } from "../../../state/revision/documents.ts";
 import {
-  changedTree,
-  firstWithFiles,
+  applyTreeChanges,
+  diffTrees,
+  findFirstRevisionWithFiles,
   SHARED_CONFIG_NAME,
   type Tree,
   type TreeChanges,
-  treeChanges,
 } from "../../../state/revision/revision.ts";
-import { unreviewed } from "../../../state/revision/rollout.ts";
+import { createFailedReview } from "../../../state/revision/rollout.ts";
 import { hasRRsetRows } from "../../../state/store/zone-rows.ts";
-import { presentHealth } from "../../../steering/planning/lost-addresses.ts";
-import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../steering/resource/changes.ts";
+import { readPresentHealth } from "../../../steering/planning/lost-addresses.ts";
+import {
+  apexOf,
+  diffZones,
+  findEnclosingZone,
+  findZoneByApex,
+} from "../../../steering/resource/changes.ts";
 import { verifiesZonemd } from "../../../steering/resource/roles.ts";
 import { sameNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 import type { ExportRepair } from "../export-repair/control.ts";
-import { mixedVersions, reviewReturn } from "../export-repair/review.ts";
+import { reviewReturnToOldFiles, warnOfMixedVersions } from "../export-repair/review.ts";
 import {
   type ChangedZone,
-  changedZones,
-  nextConfigOf,
-  reconfiguredZones,
+  listChangedZones,
+  listReconfiguredZones,
+  loadNextConfig,
 } from "./changed-zones.ts";
 import { reviewIgnoredZones } from "./ignored-zones.ts";
 import { reviewServerFiles } from "./server-files.ts";
@@ -109,7 +118,7 @@ const LINES_MAX = 1000;
  * Reviews the revision that `changes` would make. `staged` is its number, if it is being rolled out
  * already.
  */
-export async function preview(
+export async function previewRevisionChanges(
   host: Previewer,
   changes: TreeChanges,
   staged?: number,
@@ -127,14 +136,14 @@ export async function preview(
     // A revision that could not be reviewed may do any harm, so it needs `force` too.
     return {
       kind: "answer",
-      value: { overridden: [], broken: unreviewed(detail).warnings, missing: [] },
+      value: { overridden: [], broken: createFailedReview(detail).warnings, missing: [] },
     };
   }
 }
 
 /** Like `preview`, for a revision that is given as a complete list of files. */
 export function previewFiles(host: Previewer, files: Tree): Promise<ClusterReply> {
-  return preview(host, treeChanges(presentTree(host.stateFolder), files));
+  return previewRevisionChanges(host, diffTrees(readLoadedTree(host.stateFolder), files));
 }
 
 async function reviewRevision(
@@ -144,17 +153,17 @@ async function reviewRevision(
 ): Promise<PreviewDocument> {
   const { configuration, services } = host;
   const { loaded } = configuration.state;
-  const presentFiles = presentTree(host.stateFolder);
+  const presentFiles = readLoadedTree(host.stateFolder);
 
   // Read the new configuration, unless only the contents of zone files change. Then `next` stays null.
   const configRead = mayChangeConfiguration(changes, presentFiles)
-    ? await nextConfigOf(host, { changes })
+    ? await loadNextConfig(host, { changes })
     : null;
   if (configRead?.missing.length) return { ...NO_FINDINGS, missing: configRead.missing };
   if (configRead?.next === null) throw new Error("the new configuration has errors");
 
   // The merge with the changes by API has special rules for a rollback and for a promotion, and needs their numbers.
-  const nextFiles = changedTree(presentFiles, changes);
+  const nextFiles = applyTreeChanges(presentFiles, changes);
   const rollback = await reviewRollback(host, nextFiles);
   const isRollback = rollback.restores !== undefined;
   const numbers = { revision: staged, restores: rollback.restores };
@@ -179,7 +188,7 @@ async function reviewRevision(
   const stale = composed ? findStaleSecondaries(host, composed, zones.edited) : [];
   const zoneList = next && (await reviewZoneList(host, next, stored!, steering![1]));
   const zoneHarms = [...zones.rejected, ...(zoneList?.harms ?? []), ...stale, ...zones.harms];
-  const exportHarms = next ? staleExport(host.store.reader, loaded.state, next.state) : [];
+  const exportHarms = next ? checkStaleExport(host.store.reader, loaded.state, next.state) : [];
 
   const typesAfter = createTypeLookup(host, comparison.withApi ?? comparison.before, zones);
   const { losses, followed } = findAddressLosses(host, composed, typesAfter, zones);
@@ -200,7 +209,7 @@ async function reviewRevision(
   // A harm either needs `force` or is a warning. The other findings are always warnings.
   const needsForce = loaded.node.requireForce ? [...harms, ...losses] : [];
   const warnings = [
-    ...(changes.size > 0 ? await mixedVersions(host, next?.state, isRollback) : []),
+    ...(changes.size > 0 ? await warnOfMixedVersions(host, next?.state, isRollback) : []),
     ...(needsForce.length === 0 ? harms : []),
     ...strandedAliases,
     ...(zoneList?.idle ?? []),
@@ -231,7 +240,7 @@ function compareStates(
   next: NextConfig | null,
   mergedSteering: States | undefined,
 ) {
-  const changed = changedZones(host, changes, next);
+  const changed = listChangedZones(host, changes, next);
   const stored = next && host.storedZones.preview(next.state);
   const withApi = stored?.state ?? null;
   const steering: States | null =
@@ -240,13 +249,13 @@ function compareStates(
   // Compare all zones that are served, before and after.
   const before = host.loop.core.desired;
   const after = stored ? addApiZones(host, stored, mergedSteering?.[1]) : before;
-  const zoneDifferences = zoneChanges(before, after);
-  const lostAliases = lostTargets(before, zoneDifferences, () =>
+  const zoneDifferences = diffZones(before, after);
+  const lostAliases = findLostAliasTargets(before, zoneDifferences, () =>
     host.services.aliasTargets().keys(),
   );
-  const owners = steering ? ownersToKnow(...steering) : [];
+  const owners = steering ? listOwnersToLookUp(...steering) : [];
   const resteered = zoneDifferences.put.filter(
-    ({ apex, steered }) => !sameNames(zoneAt(before, apex)?.steered ?? [], steered),
+    ({ apex, steered }) => !sameNames(findZoneByApex(before, apex)?.steered ?? [], steered),
   );
 
   const states = { next, stored, withApi, steering, before, after };
@@ -258,7 +267,7 @@ function buildZoneFilesJob(host: Host, changes: TreeChanges, comparison: Compari
   const { changed, zoneDifferences, lostAliases, owners, resteered } = comparison;
   const zonesToRead = [
     ...keepServedZones(changed, before, after),
-    ...reconfiguredZones(host, changed, next, after),
+    ...listReconfiguredZones(host, changed, next, after),
   ];
   const allOwners = [...owners, ...lostAliases.owners];
 
@@ -267,7 +276,7 @@ function buildZoneFilesJob(host: Host, changes: TreeChanges, comparison: Compari
     zones: listNextZones(host, zonesToRead, [withApi ?? before, after], steering, allOwners),
     owners,
     steering: new Map(resteered.map(({ apex, steered }) => [apex, { steered }])),
-    unknown: unknownZones(before, zoneDifferences),
+    unknown: listZonesWithUnknownRecords(before, zoneDifferences),
     signed: listSignedZones(host, changed, after, next?.paths),
   };
 }
@@ -285,8 +294,8 @@ function findStrandedAliases(
   zones: RevisionZones,
   typesAfter: RecordTypes,
 ) {
-  addEffects(zones.aliases, lostAliases.effects(typesAfter));
-  const isServedAfter = (apex: string): boolean => zoneAt(after, apex) !== undefined;
+  mergeAliasEffects(zones.aliases, lostAliases.effects(typesAfter));
+  const isServedAfter = (apex: string): boolean => findZoneByApex(after, apex) !== undefined;
   return reviewAliases(host, zones.aliases, isServedAfter);
 }
 
@@ -295,10 +304,10 @@ function findOverriddenRows(
   host: Host,
   { changed, withApi, before, zoneDifferences }: Comparison,
 ): string[] {
-  const { recordTypes: typesBefore } = servedNames(host.memory);
+  const { recordTypes: typesBefore } = readServedNames(host.memory);
   return [
     ...findLostRows(host, changed, withApi),
-    ...steeredAwayRows(host.store.reader, before, zoneDifferences.put, typesBefore),
+    ...warnOfSteeredAwayRows(host.store.reader, before, zoneDifferences.put, typesBefore),
   ];
 }
 
@@ -337,8 +346,14 @@ async function reviewRollback(host: Previewer, files: Tree) {
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
 
   const digest = treeDigest(files);
-  const findings = host.repair && (await reviewReturn(host, host.repair, revisions, digest));
-  return { restores: firstWithFiles(revisions, digest), harms: [], warnings: [], ...findings };
+  const findings =
+    host.repair && (await reviewReturnToOldFiles(host, host.repair, revisions, digest));
+  return {
+    restores: findFirstRevisionWithFiles(revisions, digest),
+    harms: [],
+    warnings: [],
+    ...findings,
+  };
 }
 
 /** Completes the state of the files with the zones that no file names, and with the steered names of the API. */
@@ -347,7 +362,7 @@ function addApiZones(
   { state: files, ended }: WithApi,
   steered?: DesiredState,
 ): DesiredState {
-  const removed = [...zoneChanges(host.configuration.state.loaded.state, files).removed, ...ended];
+  const removed = [...diffZones(host.configuration.state.loaded.state, files).removed, ...ended];
   const endedApexes = new Set(ended);
   const put = [...files.zones, ...(steered?.zones ?? [])].filter(
     ({ apex }) => !endedApexes.has(apex),
@@ -366,8 +381,8 @@ function keepServedZones(
   after: DesiredState,
 ): ChangedZone[] {
   return changed.flatMap((change) => {
-    const oldZone = zoneAt(before, change.apex);
-    const newZone = zoneAt(after, change.apex);
+    const oldZone = findZoneByApex(before, change.apex);
+    const newZone = findZoneByApex(after, change.apex);
     if (!newZone?.isFromApi) return change;
 
     const returnsToApi = newZone.isFromStore && oldZone && !oldZone.isFromApi;
@@ -383,9 +398,9 @@ function listNextZones(
   steering: States | null,
   owners: readonly string[],
 ): NextZone[] {
-  const ownersByApex = Map.groupBy(owners, (owner) => zoneAbove(state, owner)?.apex);
+  const ownersByApex = Map.groupBy(owners, (owner) => findEnclosingZone(state, owner)?.apex);
   return changed.flatMap(({ apex, path, keepsFile = false }) => {
-    const zone = (steering && zoneAt(steering[1], apex)) ?? zoneAt(state, apex);
+    const zone = (steering && findZoneByApex(steering[1], apex)) ?? findZoneByApex(state, apex);
     if (path === null || zone === undefined) return [];
 
     const { steered, aliases } = zone;
@@ -393,8 +408,8 @@ function listNextZones(
       apex,
       path,
       keepsFile,
-      strict: (zoneAt(state, apex) ?? zone).strict,
-      verifiesZonemd: verifiesZonemd(zoneAt(state, apex) ?? zone),
+      strict: (findZoneByApex(state, apex) ?? zone).strict,
+      verifiesZonemd: verifiesZonemd(findZoneByApex(state, apex) ?? zone),
       children: childZones(after, apex).map(apexOf),
       steered,
       ...(aliases && { aliases }),
@@ -416,12 +431,12 @@ function listSignedZones(
   const before = host.loop.core.desired;
   const apexes = new Set([
     ...changed.map(({ apex }) => apex),
-    ...concernedZones(before, after, zoneChanges(before, after)),
+    ...listSignedZonesToCheck(before, after, diffZones(before, after)),
   ]);
 
-  const zones = Array.from(apexes, (apex) => zoneAt(after, apex)).filter(isSigned);
+  const zones = Array.from(apexes, (apex) => findZoneByApex(after, apex)).filter(isSigned);
   return zones.map((zone) => {
-    const oldZone = zoneAt(before, zone.apex);
+    const oldZone = findZoneByApex(before, zone.apex);
     return {
       ...withChildren(after, zone, childZones),
       path: paths.get(zone.apex) ?? "",
@@ -437,9 +452,9 @@ async function reviewZoneFiles(host: Host, job: ZoneFilesJob): Promise<RevisionZ
     return reviewInThread(host, "revisionZones", { ...job, bounds });
   }
 
-  const findings = noZones();
+  const findings = createEmptyRevisionZones();
   const served = { views: host.memory.table, root: currentRoot(host.memory.control) };
-  addEnds(findings.ends, job.owners, zonesAfter({ ...job, served }));
+  addChainEnds(findings.ends, job.owners, createZonesAfterChange({ ...job, served }));
   return findings;
 }
 
@@ -453,22 +468,22 @@ async function reviewZoneList(
   const { loaded } = host.configuration.state;
 
   // A zone that leaves the files is not lost if the API has deleted it already, or if it returns to the API.
-  const ended = zoneChanges(loaded.state, state).removed.filter((apex) => {
+  const ended = diffZones(loaded.state, state).removed.filter((apex) => {
     const row = host.storedZones.rowOf(apex);
     if (!row) return true;
     return zoneOfFiles(loaded.state, apex, row) && settleHome(state, apex, row).settings === null;
   });
 
   const before = host.configuration.desired();
-  const served = servedNames(host.memory);
-  const put = zoneChanges(before, withApi.state).put.map((zone) => ({
+  const served = readServedNames(host.memory);
+  const put = diffZones(before, withApi.state).put.map((zone) => ({
     ...zone,
-    steered: (zoneAt(steering, zone.apex) ?? zone).steered,
+    steered: (findZoneByApex(steering, zone.apex) ?? zone).steered,
   }));
   const removed = [...new Set([...ended, ...withApi.ended])].sort();
   const harmsHere = [
     ...reviewZones(before, { removed, put }, served),
-    ...endedCatalogs(
+    ...warnOfRemovedCatalogs(
       before,
       { removed, put },
       (catalog) => host.catalogs.statusOf(catalog)?.members ?? 0,
@@ -478,25 +493,31 @@ async function reviewZoneList(
   // Before the first revision each server has its own files, and the revision replaces those of all servers.
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
-  const isLostElsewhere = (apex: string) => !zoneAt(state, apex) && !zoneAt(loaded.state, apex);
+  const isLostElsewhere = (apex: string) =>
+    !findZoneByApex(state, apex) && !findZoneByApex(loaded.state, apex);
   const harmsElsewhere = members.flatMap(({ name, report }) =>
-    endedZones(report?.ownZones?.filter(isLostElsewhere) ?? []).map((line) => `${line} by ${name}`),
+    warnOfRemovedZones(report?.ownZones?.filter(isLostElsewhere) ?? []).map(
+      (line) => `${line} by ${name}`,
+    ),
   );
 
-  return { harms: [...harmsHere, ...harmsElsewhere], idle: idleSettings(before, put, served) };
+  return {
+    harms: [...harmsHere, ...harmsElsewhere],
+    idle: warnOfIneffectiveSettings(before, put, served),
+  };
 }
 
 /** Finds zones whose steered records change without a new serial, so that secondaries keep the old ones. */
 function findStaleSecondaries(host: Host, steering: States, edited: ReadonlySet<string>): string[] {
-  const { isSigned } = servedNames(host.memory);
-  const resent = resentZones(...steering);
-  return staleSecondaries(resent.filter((apex) => !edited.has(apex) && !isSigned(apex)));
+  const { isSigned } = readServedNames(host.memory);
+  const resent = listZonesToResend(...steering);
+  return warnOfStaleSecondaries(resent.filter((apex) => !edited.has(apex) && !isSigned(apex)));
 }
 
 /** The record types of a name after the revision: from its new file if that was read, or else from the table. */
 function createTypeLookup(host: Host, state: DesiredState, { types }: RevisionZones): RecordTypes {
-  const { recordTypes } = servedNames(host.memory);
-  return (owner) => types.get(owner) ?? (zoneAbove(state, owner) ? recordTypes(owner) : []);
+  const { recordTypes } = readServedNames(host.memory);
+  return (owner) => types.get(owner) ?? (findEnclosingZone(state, owner) ? recordTypes(owner) : []);
 }
 
 /**
@@ -512,11 +533,11 @@ function findAddressLosses(
   { ends, repointed }: RevisionZones,
 ): { readonly losses: readonly string[]; readonly followed: readonly string[] } {
   const [before, after] = states ?? [core.desired, core.desired];
-  const getHealth = () => presentHealth(core);
+  const getHealth = () => readPresentHealth(core);
   const repointedLosses = reviewRepointed(repointed, [before, after], getHealth, Date.now());
   if (states === null) return { losses: [], followed: repointedLosses };
 
-  const oldNames = { ...servedNames(memory), state: before };
+  const oldNames = { ...readServedNames(memory), state: before };
   const newNames = { state: after, recordTypes, endOf: (owner: string) => ends.get(owner) };
   const losses = reviewAddresses(oldNames, newNames, getHealth(), Date.now(), true);
 
@@ -534,8 +555,8 @@ function findLostRows(
 ): string[] {
   const losesRows = ({ apex, path }: ChangedZone): boolean => {
     if (path !== null) return false;
-    if (after && zoneAt(after, apex)?.isFromApi) return false;
-    if (zoneAt(host.loop.core.desired, apex)?.isFromApi) return false;
+    if (after && findZoneByApex(after, apex)?.isFromApi) return false;
+    if (findZoneByApex(host.loop.core.desired, apex)?.isFromApi) return false;
     return hasRRsetRows(host.store.reader, apex);
   };
 

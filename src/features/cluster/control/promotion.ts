@@ -11,10 +11,10 @@ import type {
   PromotionDocument,
 } from "../../../state/revision/documents.ts";
 import type { Revision, TreeChanges } from "../../../state/revision/revision.ts";
-import { isRunning, unreviewed } from "../../../state/revision/rollout.ts";
-import { warningsOf } from "../review-lines.ts";
+import { createFailedReview, isRunning } from "../../../state/revision/rollout.ts";
+import { listReviewWarnings } from "../review-lines.ts";
 import type { TwoTrees } from "../revision-jobs.ts";
-import { type Previewer, preview } from "./preview.ts";
+import { type Previewer, previewRevisionChanges } from "./preview.ts";
 
 /**
  * Returns the warnings, and the reasons to refuse the promotion. Both are empty without a rollout.
@@ -30,18 +30,21 @@ export async function reviewPromotion(
     if (!isRunning(rollout)) return { warnings: [], refusals: [] };
 
     const changes = await compareTrees({ before: currentRevision(history)!.tree, after });
-    const review = unwrapAnswer<PreviewDocument>(await preview(host, changes, number));
-    if (review.missing.length > 0) return unreviewed("this server lacks a file of the revision");
+    const review = unwrapAnswer<PreviewDocument>(
+      await previewRevisionChanges(host, changes, number),
+    );
+    if (review.missing.length > 0)
+      return createFailedReview("this server lacks a file of the revision");
 
     const { isForced, allowsLoss } = rollout.limits;
     const refusesHarm =
       host.configuration.state.loaded.node.requireForce && !isForced && !allowsLoss;
     return {
-      warnings: warningsOf(review),
+      warnings: listReviewWarnings(review),
       refusals: refusesHarm ? review.broken : (review.rejected ?? []),
     };
   } catch (error) {
-    return unreviewed(reasonOf(error));
+    return createFailedReview(reasonOf(error));
   }
 }
 

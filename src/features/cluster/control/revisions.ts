@@ -20,17 +20,17 @@ import { isStagedId } from "../../../base/common/staged-id.ts";
 import { version } from "../../../base/system/version.ts";
 import { ITS_CLOCK } from "../../../cluster/fixed-texts.ts";
 import type { SignedZones } from "../../../cluster/signed/control.ts";
-import { lackOf } from "../../../reconciler/core/serving.ts";
+import { findZoneLack } from "../../../reconciler/core/serving.ts";
 import type { CoreView, ZoneRecord } from "../../../reconciler/core/state.ts";
-import { faultLine, keylessLines } from "../../../reconciler/desired/unserved-text.ts";
+import { explainMissingKeys, faultLine } from "../../../reconciler/desired/unserved-text.ts";
 import type { Loop } from "../../../reconciler/jobs/loop.ts";
 import type { ConfigurationState } from "../../../reconciler/reload/configuration.ts";
 import type { CertificateWatch } from "../../../reconciler/reload/expiries.ts";
 import { healthRole } from "../../../runtime/failover/cluster-health.ts";
 import type { ClusterReport, RevisionLoaded } from "../../../runtime/threads/messages.ts";
-import { sharedCredentialFiles } from "../../../state/config/credential-files.ts";
+import { listSharedCredentialFiles } from "../../../state/config/credential-files.ts";
 import type { ServerReport } from "../../../state/revision/served.ts";
-import { localForcedOf } from "../../../steering/planning/forced.ts";
+import { listLocalForced } from "../../../steering/planning/forced.ts";
 import { isSecondary } from "../../../steering/resource/roles.ts";
 import type { Strategies } from "../../strategies/service.ts";
 import type { ClusterService } from "./cluster.ts";
@@ -197,7 +197,7 @@ function collectServiceFacts(parts: RevisionsParts) {
     hasSignedZones: signedZones?.isCurrent() ?? true,
     signedZoneWarnings: signedZones?.warnings() ?? [],
     awaitsKeys: loop.serving.awaitsKeys(),
-    keyless: keylessLines(loop.signing.keys),
+    keyless: explainMissingKeys(loop.signing.keys),
   };
 }
 
@@ -265,13 +265,13 @@ function createSignalsDigester({ configuration: { state }, loop }: RevisionsPart
 }
 
 function reportLocalForced({ forced }: CoreView): Pick<ServerReport, "localForced"> {
-  const localForced = localForcedOf(forced);
+  const localForced = listLocalForced(forced);
   return localForced.length === 0 ? {} : { localForced };
 }
 
 /** Such a zone is no fault of the revision: either the next revision comes, or the zone is compiled again. */
 function hasZoneAwaitingRevision({ zones }: CoreView): boolean {
-  return zones.unsettled.values().some((record) => lackOf(record) === "revision");
+  return zones.unsettled.values().some((record) => findZoneLack(record) === "revision");
 }
 
 /** E2: only the zones that come from the files of a revision count against it. */
@@ -320,7 +320,7 @@ function findMachineFaults(state: ConfigurationState, wanted: number): readonly 
 
 /** Returns a test for faults in the secret files that the shared configuration names. */
 function matchSharedCredentials({ loaded }: ConfigurationState): (fault: Fault) => boolean {
-  const files = new Set(sharedCredentialFiles(loaded.state));
+  const files = new Set(listSharedCredentialFiles(loaded.state));
   return ({ place }) => files.has(place.file);
 }
 

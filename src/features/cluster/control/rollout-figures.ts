@@ -17,8 +17,8 @@ import type { LoadFact } from "../../../steering/health/load.ts";
 import type { Outcome } from "../../../steering/health/types.ts";
 import type { SteeringCore } from "../../../steering/planning/state.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
-import { shownEndpoints } from "../../../steering/rules/endpoints.ts";
-import { fullestOf } from "../../../steering/rules/resources.ts";
+import { listVisibleEndpoints } from "../../../steering/rules/endpoints.ts";
+import { findHighestUtilisation } from "../../../steering/rules/resources.ts";
 
 /** Totals since the start of the server. */
 export interface AnswerTotals {
@@ -151,7 +151,7 @@ function listTargetUses({ desired, targets, endpoints }: Measured): ReadonlyMap<
   const isNewPool = createNewPoolTest(desired);
   const uses = new Map<string, { isNew: boolean; readonly pops: Set<string> }>();
 
-  for (const { id, pool, pop } of shownEndpoints(endpoints)) {
+  for (const { id, pool, pop } of listVisibleEndpoints(endpoints)) {
     const { v4, v6, whole } = targets.endpoints.get(id) ?? NOT_PROBED;
     for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {
       const use = uses.get(key) ?? { isNew: true, pops: new Set() };
@@ -261,7 +261,7 @@ function countAnswersBetween(
 function findHighestLoad(loads: ReadonlyMap<string, LoadFact>): Load | null {
   let highest: Load | null = null;
   for (const [endpoint, fact] of loads) {
-    const ratio = fullestOf(fact);
+    const ratio = findHighestUtilisation(fact);
     if (ratio === null) continue;
     if (highest === null || ratio > highest.ratio) highest = { endpoint: plainId(endpoint), ratio };
   }

@@ -24,7 +24,12 @@ import type { Host } from "../../../reconciler/service-host/service.ts";
 import type { RevisionProposed } from "../../../runtime/threads/messages.ts";
 import { SHARED_CONFIG_NAME } from "../../../state/revision/revision.ts";
 import { readZoneHead, zoneScope } from "../../../state/store/zone-rows.ts";
-import { type ChangedZone, changedZones, nextConfigOf, presentPaths } from "./changed-zones.ts";
+import {
+  type ChangedZone,
+  listChangedZones,
+  listPresentZonePaths,
+  loadNextConfig,
+} from "./changed-zones.ts";
 
 /** How long to wait until this server serves the revision in force. Milliseconds. */
 const SERVED_MS_MAX = 20_000;
@@ -76,12 +81,16 @@ async function listProposedZones(
   { changes, heads }: RevisionProposed,
 ): Promise<readonly ChangedZone[]> {
   const text = heads.get(changes.get(SHARED_CONFIG_NAME) ?? "");
-  const paths = text === undefined ? [] : [...presentPaths(host).values()];
+  const paths = text === undefined ? [] : [...listPresentZonePaths(host).values()];
   const mayHaveMoved =
     paths.some((path) => changes.get(path) === null) || new Set(paths).size < paths.length;
 
-  if (!mayHaveMoved) return changedZones(host, changes, null);
-  return changedZones(host, changes, (await nextConfigOf(host, { changes, text: text! })).next);
+  if (!mayHaveMoved) return listChangedZones(host, changes, null);
+  return listChangedZones(
+    host,
+    changes,
+    (await loadNextConfig(host, { changes, text: text! })).next,
+  );
 }
 
 /**

@@ -16,7 +16,7 @@ import { nameToText } from "../../../dns/protocol/names.ts";
 import type { CoreView, MapRecord } from "../../../reconciler/core/state.ts";
 import type { PlacedSegment } from "../../../serving/table/build/build-directory.ts";
 import { DIGEST_SIZE, digestText } from "../../../serving/table/digest.ts";
-import { apexAt, headersIn } from "../../../serving/table/find-zone.ts";
+import { apexAt, listHeadersInShard } from "../../../serving/table/find-zone.ts";
 import { segmentLength } from "../../../serving/table/reader.ts";
 import {
   readZoneHeader,
@@ -28,10 +28,10 @@ import {
 import { apexShard, zoneSoa } from "../../../serving/table/zone-records.ts";
 import type { ServedPart } from "../../../state/revision/served.ts";
 import { subjectText } from "../../../steering/planning/forced.ts";
-import { served } from "../../../steering/planning/state.ts";
-import { zoneAt, zoneChanges } from "../../../steering/resource/changes.ts";
+import { servingConfiguration } from "../../../steering/planning/state.ts";
+import { diffZones, findZoneByApex } from "../../../steering/resource/changes.ts";
 import { isSecondary } from "../../../steering/resource/roles.ts";
-import { unpackedZones } from "../../../steering/resource/steered-names.ts";
+import { unpackZoneNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 
 /**
@@ -77,7 +77,7 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
 
     if (zoneSettings.zones !== zones) {
       // Servers that do not pack steered names may be in the same cluster.
-      zoneSettings = { zones, rows: digestWithoutPaths(unpackedZones([...zones]) ?? zones) };
+      zoneSettings = { zones, rows: digestWithoutPaths(unpackZoneNames([...zones]) ?? zones) };
       shards = shards.map((cached) => cached && { ...cached, of: null });
     }
 
@@ -92,7 +92,7 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
       records ^= shards[i]!.all;
     }
 
-    const { desired } = served(core);
+    const { desired } = servingConfiguration(core);
     if (steering.of !== desired) steering = { of: desired, digest: digestSteering(desired) };
     return {
       zones: digestWithoutPaths([zoneSettings.rows, records.toString(16)]),
@@ -105,8 +105,8 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
 
 /** The API can turn a zone into a secondary, or back, without changing its data. */
 function hasOtherRoles(before: DesiredState, after: DesiredState): boolean {
-  return zoneChanges(before, after).put.some(
-    (zone) => isSecondary(zoneAt(before, zone.apex) ?? zone) !== isSecondary(zone),
+  return diffZones(before, after).put.some(
+    (zone) => isSecondary(findZoneByApex(before, zone.apex) ?? zone) !== isSecondary(zone),
   );
 }
 
@@ -150,7 +150,7 @@ function digestShard(
     return zone === undefined || zone.transfer.primaries.length === 0;
   };
 
-  const refs = headersIn(views, shard.ref).filter(isPrimary);
+  const refs = listHeadersInShard(views, shard.ref).filter(isPrimary);
   const headers = BigUint64Array.from(refs, (ref) => table.getBigUint64(ref + SEGMENT_DIGEST));
   const digests = headers.map(
     (header, i) => digestsByHeader.get(header) ?? digestZone(image, zoneEntry(image, refs[i]!)),

@@ -13,12 +13,16 @@ import { dirname, normalize, relative, resolve } from "node:path";
 import { errorsOf, type Fault, fault, severityOf } from "../../../base/common/faults.ts";
 import type { NextConfig } from "../../../reconciler/compile/revision-files.ts";
 import { faultLine } from "../../../reconciler/desired/unserved-text.ts";
-import { fileFaults } from "../../../reconciler/reload/certificates.ts";
+import { listCredentialFaults } from "../../../reconciler/reload/certificates.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
 import { createNodeSecretTest, nodeSecretFault } from "../../../state/config/bounds.ts";
-import { learnFaults, mapFiles } from "../../../state/config/load.ts";
-import { placeSite } from "../../../state/config/site.ts";
-import { isInside, SHARED_CONFIG_NAME, type Tree } from "../../../state/revision/revision.ts";
+import { checkResolverLearning, listMapFiles } from "../../../state/config/load.ts";
+import { applyServerLocation } from "../../../state/config/site.ts";
+import {
+  isSafeRelativePath,
+  SHARED_CONFIG_NAME,
+  type Tree,
+} from "../../../state/revision/revision.ts";
 import { plainState } from "../../../steering/resource/changes.ts";
 import { decodeState } from "../../../steering/resource/decode/decode.ts";
 import { placeNowhere } from "../../../steering/resource/place.ts";
@@ -63,9 +67,9 @@ export function reviewServerFiles(host: Host, next: NextConfig, tree: Tree): Ser
     ...Array.from(secrets, nodeSecretFault),
     ...findFileFaults(host, decoded.state),
     ...findStrategyFaults(host, plain),
-    ...learnFaults(plain, node.edns.reportAgent, placeOf),
+    ...checkResolverLearning(plain, node.edns.reportAgent, placeOf),
   ];
-  placeSite({ state: plain, broken: decoded.broken }, node, placeOf, faults);
+  applyServerLocation({ state: plain, broken: decoded.broken }, node, placeOf, faults);
 
   const added = faults.filter((finding) => !presentFaults.has(faultLine(finding)));
   const describe = (finding: Fault): string => `on ${node.name}, ${faultLine(finding)}`;
@@ -80,14 +84,14 @@ function findFileFaults({ configuration, data }: Host, state: DesiredState): Fau
   const downloaded = new Set(node.databases?.map(({ file }) => file));
 
   const mapFaults = state.maps.flatMap((map) =>
-    mapFiles(map)
+    listMapFiles(map)
       .filter((file) => !downloaded.has(file) && !existsSync(file))
       .map((file) => {
         const key = chooseFaultKey(map, file, dirname(data.configFile));
         return fault(key, { file, line: 0, column: 0 }, `map ${map.id}: no such file`);
       }),
   );
-  return [...fileFaults({ node, state }), ...mapFaults];
+  return [...listCredentialFaults({ node, state }), ...mapFaults];
 }
 
 /**
@@ -97,7 +101,7 @@ function findFileFaults({ configuration, data }: Host, state: DesiredState): Fau
 function chooseFaultKey(map: GeoMap, file: string, folder: string): Fault["key"] {
   if (file === map.latencyFile) return "MAP_LATENCY";
   if (file === map.resolverFile) return "MAP_RESOLVERS";
-  const isOwnFeed = map.feedFiles?.includes(file) && !isInside(relative(folder, file));
+  const isOwnFeed = map.feedFiles?.includes(file) && !isSafeRelativePath(relative(folder, file));
   return isOwnFeed ? "MAP_GEOFEED" : "FILE_UNREADABLE";
 }
 

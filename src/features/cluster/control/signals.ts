@@ -11,7 +11,7 @@
 import { hash } from "node:crypto";
 import type { CoreView } from "../../../reconciler/core/state.ts";
 import { followOtherFamily } from "../../../steering/planning/families.ts";
-import { type MeasuredLatencies, served } from "../../../steering/planning/state.ts";
+import { type MeasuredLatencies, servingConfiguration } from "../../../steering/planning/state.ts";
 
 /** Longer than a server needs to learn of a change and to report it, also through a relay. Milliseconds. */
 export const SETTLED_MS = 15_000;
@@ -35,7 +35,7 @@ export function watchSignals(core: CoreView): (now: number) => string | undefine
 }
 
 function digestSignals(core: CoreView): string {
-  const { endpoints, byProbes, drains } = served(core);
+  const { endpoints, byProbes, drains } = servingConfiguration(core);
   const failed = followOtherFamily(endpoints, byProbes).flatMap((verdict, i) => {
     const { status, v4, v6, downFor = {} } = verdict;
     // An unknown endpoint is served like a healthy one, and one server may have probed what another

@@ -9,14 +9,14 @@
  */
 
 import type { CoreView } from "../../../reconciler/core/state.ts";
-import { lostAddresses, presentHealth } from "../../../steering/planning/lost-addresses.ts";
+import { findLostAddresses, readPresentHealth } from "../../../steering/planning/lost-addresses.ts";
 import { applyPeriods } from "../../../steering/resource/periods.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 
 /** At most this many losses are reported to the other servers. */
 const REPORTED_MAX = 5;
 
-export function stagedLosses(
+export function findStagedLosses(
   core: CoreView,
   inForce: DesiredState,
   staged: DesiredState,
@@ -25,6 +25,8 @@ export function stagedLosses(
   const after = { state: applyPeriods(staged, Date.now()).state, answerOf: () => true };
   // Only losses that leave clients without any address count. Endpoints that are down are left to
   // the guard `success`, which allows for chance.
-  const losses = lostAddresses(before, after, presentHealth(core)).filter(({ isEmpty }) => isEmpty);
+  const losses = findLostAddresses(before, after, readPresentHealth(core)).filter(
+    ({ isEmpty }) => isEmpty,
+  );
   return losses.slice(0, REPORTED_MAX).map(({ text }) => text);
 }

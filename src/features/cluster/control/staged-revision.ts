@@ -31,7 +31,7 @@ import { writePieces } from "../../../state/files/write-file.ts";
 import { STAGE_FILE } from "../../../state/revision/revision.ts";
 import { type Staged, type WithStaged, withStaged } from "../../../steering/resource/staged.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
-import { stagedLosses } from "./staged-losses.ts";
+import { findStagedLosses } from "./staged-losses.ts";
 
 interface StagedRevisionService {
   /** Adds the staged revision to the desired state, for its share of the clients. */
@@ -110,7 +110,7 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
 
     const { expand = (state) => state } = options;
     const losses = lastExtended
-      ? stagedLosses(options.core(), expand(lastExtended.from), expand(lastExtended.staged))
+      ? findStagedLosses(options.core(), expand(lastExtended.from), expand(lastExtended.staged))
       : [];
     const { policies = [] } = lastExtended?.to ?? {};
     const loaded = { ...served.order, inForce: true, reasons: [], policies };

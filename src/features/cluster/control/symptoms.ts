@@ -10,8 +10,8 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { isClockWarning } from "../../../cluster/fixed-texts.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
-import { zoneCounts } from "../../../reconciler/service-host/zone-counts.ts";
-import { type Symptom, warned } from "../../../state/documents/symptom.ts";
+import { countZonesByState } from "../../../reconciler/service-host/zone-counts.ts";
+import { type Symptom, symptomsFromWarnings } from "../../../state/documents/symptom.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
@@ -19,7 +19,7 @@ import type {
   RolloutDocument,
 } from "../../../state/revision/documents.ts";
 import { CLUSTER_NO_PORT_NAME } from "../../../state/revision/revision.ts";
-import { FEW_COPIES, hasFewCopies, type Standing } from "../../../state/revision/served.ts";
+import { FEW_COPIES, hasFewCopies, type ServerSyncStatus } from "../../../state/revision/served.ts";
 
 /** All in milliseconds. The documents are read again after `FRESH_MS`, and `EACH_MS` more for each follower. */
 const [FRESH_MS, EACH_MS] = [1000, 10];
@@ -30,7 +30,7 @@ const [FRESH_MS, EACH_MS] = [1000, 10];
 const [WAIT_MS, SILENT_MS] = [1000, 5000];
 const WITHDRAWAL_SHOWN_MS = 3_600_000;
 
-const SILENT = warned("no-leader", ["the cluster thread does not answer"]);
+const SILENT = symptomsFromWarnings("no-leader", ["the cluster thread does not answer"]);
 
 const classifyTrouble = (lacksPort = false) => (lacksPort ? "cluster-port" : "no-leader");
 
@@ -49,7 +49,7 @@ export function watchFleet(
     pendingRefresh = null;
     if (fleet.kind !== "answer") {
       const lacksPort = existsSync(join(host.stateFolder, CLUSTER_NO_PORT_NAME));
-      symptoms = warned(classifyTrouble(lacksPort), [fleet.detail]);
+      symptoms = symptomsFromWarnings(classifyTrouble(lacksPort), [fleet.detail]);
       return;
     }
 
@@ -57,8 +57,8 @@ export function watchFleet(
     const ownFindings = createOwnFindings(host);
     const staged = rollout.kind === "answer" ? (rollout.value as RolloutDocument) : null;
     symptoms = [
-      ...fleetSymptoms(cluster, ownFindings),
-      ...rolloutSymptoms(cluster, staged, Date.now()),
+      ...findFleetSymptoms(cluster, ownFindings),
+      ...findRolloutSymptoms(cluster, staged, Date.now()),
     ];
     dueAt = host.now() + FRESH_MS + EACH_MS * (cluster.subscribers?.length ?? 0);
   };
@@ -76,7 +76,7 @@ export function watchFleet(
  * The problems that other services of this server already report, and which must not be listed
  * twice.
  */
-export interface Own {
+export interface OwnFindings {
   readonly startedAtMs: number;
   warnings(): readonly string[];
   /** Whether this server refuses its configuration, a zone or a table. */
@@ -84,19 +84,19 @@ export interface Own {
 }
 
 /** Both functions visit all zones, so they run on demand. A healthy cluster needs neither. */
-function createOwnFindings({ data, services, configuration, loop }: Host): Own {
+function createOwnFindings({ data, services, configuration, loop }: Host): OwnFindings {
   let warnings: readonly string[] | undefined;
   return {
     startedAtMs: data.startedAtMs,
     warnings: () => (warnings ??= services.warnings()),
     hasRefusal() {
-      const { stale, failed } = zoneCounts(loop);
+      const { stale, failed } = countZonesByState(loop);
       return configuration.state.isRefused || stale + failed + loop.core.refusal.length > 0;
     },
   };
 }
 
-interface Server extends Standing {
+interface Server extends ServerSyncStatus {
   readonly name: string;
   readonly revision: number;
   readonly reasons: readonly string[];
@@ -108,9 +108,12 @@ interface Server extends Standing {
  */
 const FIRST_CONTACT_MS = 10_000;
 
-export function* fleetSymptoms(cluster: ClusterDocument, ownFindings: Own): Generator<Symptom> {
+export function* findFleetSymptoms(
+  cluster: ClusterDocument,
+  ownFindings: OwnFindings,
+): Generator<Symptom> {
   const { name, members, subscribers = [], absentSubscribers = [], following, trouble } = cluster;
-  yield* warned(
+  yield* symptomsFromWarnings(
     following ? "not-following" : classifyTrouble(cluster.lacksPort),
     trouble === "" ? [] : [trouble],
   );
@@ -150,7 +153,7 @@ export function* fleetSymptoms(cluster: ClusterDocument, ownFindings: Own): Gene
 
   const hasEtcd = members.some(({ role }) => role === "member");
   const copies = members.map((member) => (reached.includes(member) ? member : undefined));
-  yield* warned("cluster", !hasEtcd && hasFewCopies(copies) ? [FEW_COPIES] : []);
+  yield* symptomsFromWarnings("cluster", !hasEtcd && hasFewCopies(copies) ? [FEW_COPIES] : []);
 }
 
 const PARTS = {
@@ -165,7 +168,7 @@ const PARTS = {
 function* findServerSymptoms(
   server: Server,
   cluster: ClusterDocument,
-  ownFindings: Own,
+  ownFindings: OwnFindings,
   othersRefuse: boolean,
 ): Generator<Symptom> {
   const { name: subject, revision, reasons, refused = 0, differs = [], report, store } = server;
@@ -200,7 +203,7 @@ function* findServerSymptoms(
 }
 
 /** `staged` is null on a follower, which does not know the guards. */
-export function rolloutSymptoms(
+export function findRolloutSymptoms(
   cluster: Pick<ClusterDocument, "rollout" | "revision">,
   staged: RolloutDocument | null,
   nowMs: number,

@@ -12,11 +12,11 @@ import {
 } from "../../../reconciler/compile/revision-files.ts";
 import type { HistoryRow } from "../../../state/revision/documents.ts";
 import {
-  firstWithFiles,
+  findFirstRevisionWithFiles,
   SHARED_CONFIG_NAME,
   wasInForce,
 } from "../../../state/revision/revision.ts";
-import { readKept, treeOf } from "../kept-files.ts";
+import { readKeptFile, readKeptTree } from "../kept-files.ts";
 
 export interface Ancestor extends RevisionSource {
   readonly number: number;
@@ -34,26 +34,29 @@ export interface Ancestor extends RevisionSource {
  * Yields the ancestry of revision `upTo`, the latest first. A rollback is replaced by the revision
  * that it returned to.
  */
-export function* lineageOf(revisions: readonly HistoryRow[], upTo: number): Generator<HistoryRow> {
+export function* walkLineage(
+  revisions: readonly HistoryRow[],
+  upTo: number,
+): Generator<HistoryRow> {
   const row = revisions.findLast((revision) => revision.number <= upTo && wasInForce(revision));
   if (row === undefined) return;
 
-  const first = firstWithFiles(revisions, row.tree)!;
+  const first = findFirstRevisionWithFiles(revisions, row.tree)!;
   yield revisions.find(({ number }) => number === first)!;
-  yield* lineageOf(revisions, first - 1);
+  yield* walkLineage(revisions, first - 1);
 }
 
-export function ancestorAt(
+export function openAncestor(
   stateFolder: string,
   revisions: readonly HistoryRow[],
   scratch: RevisionSource["scratch"],
   upTo: number,
 ): Ancestor | null {
-  const [row] = lineageOf(revisions, upTo);
+  const [row] = walkLineage(revisions, upTo);
   if (row === undefined) return null;
 
-  const read = (digest: string): Buffer => readKept(stateFolder, digest);
-  const [{ number }, tree] = [row, treeOf(stateFolder, row.tree)];
+  const read = (digest: string): Buffer => readKeptFile(stateFolder, digest);
+  const [{ number }, tree] = [row, readKeptTree(stateFolder, row.tree)];
   const source = {
     tree,
     scratch,
@@ -67,22 +70,24 @@ export function ancestorAt(
     ...source,
     number,
     digest: row.tree,
-    parent: () => (parent ??= ancestorAt(stateFolder, revisions, scratch, number - 1)),
+    parent: () => (parent ??= openAncestor(stateFolder, revisions, scratch, number - 1)),
     config: () => (config ??= readRevisionConfig(source)),
     octetsOf: (path) => (tree.has(path) ? read(tree.get(path)!) : Buffer.alloc(0)),
   };
 }
 
 /** Finds the revision that introduced the version of a file that `last` has. */
-export function firstWith(last: Ancestor, path: string): Ancestor {
+export function findFirstWithFile(last: Ancestor, path: string): Ancestor {
   const parent = last.parent();
-  return parent && parent.tree.get(path) === last.tree.get(path) ? firstWith(parent, path) : last;
+  return parent && parent.tree.get(path) === last.tree.get(path)
+    ? findFirstWithFile(parent, path)
+    : last;
 }
 
 /** Yields the revisions that changed the configuration, the latest first. */
-export function* configurations(last: Ancestor | null): Generator<Ancestor> {
+export function* walkConfigChanges(last: Ancestor | null): Generator<Ancestor> {
   if (last === null) return;
-  const first = firstWith(last, SHARED_CONFIG_NAME);
+  const first = findFirstWithFile(last, SHARED_CONFIG_NAME);
   yield first;
-  yield* configurations(first.parent());
+  yield* walkConfigChanges(first.parent());
 }

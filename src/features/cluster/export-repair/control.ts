@@ -21,9 +21,9 @@ import type {
 import { readEarlierRevision } from "../../../state/store/doubt-rows.ts";
 import type { Put } from "../../../state/store/transaction.ts";
 import { apexOfScope, FILE_KEY, zoneScope } from "../../../state/store/zone-rows.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../../steering/resource/changes.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../../steering/resource/changes.ts";
 import type { RepairJob } from "./job.ts";
-import { type Trace, traceOf } from "./traces.ts";
+import { findRepairTrace, type Trace } from "./traces.ts";
 
 /** Zones that are checked in one tick. */
 const BATCH_MAX = 500;
@@ -86,13 +86,13 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
     const isFirstBatch = unchecked === null;
     unchecked ??= new Set(Array.from(state.zones, apexOf));
     if (state !== checkedFiles)
-      for (const { apex } of zoneChanges(checkedFiles, state).put) unchecked.add(apex);
+      for (const { apex } of diffZones(checkedFiles, state).put) unchecked.add(apex);
     checkedFiles = state;
 
     const batch = [...unchecked.values().take(BATCH_MAX)];
     for (const apex of batch) unchecked.delete(apex);
-    const zones = batch.flatMap((apex) => zoneAt(state, apex) ?? []);
-    const traces = zones.flatMap((zone) => traceOf(host, zone) ?? []);
+    const zones = batch.flatMap((apex) => findZoneByApex(state, apex) ?? []);
+    const traces = zones.flatMap((zone) => findRepairTrace(host, zone) ?? []);
     if (isFirstBatch || traces.length > 0) {
       isComplete = false;
       await repairRows(host, traces, isFirstBatch);

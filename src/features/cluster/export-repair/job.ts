@@ -10,10 +10,10 @@ import { createScratch } from "../../../reconciler/compile/revision-files.ts";
 import { collectDoubts, putEarlierRevision } from "../../../state/store/doubt-rows.ts";
 import { openServedStore } from "../../../state/store/reader.ts";
 import type { Put } from "../../../state/store/transaction.ts";
-import { ancestorAt } from "./ancestry.ts";
-import { recordRows } from "./records.ts";
-import { settingsRows } from "./settings.ts";
-import { exportedSteering, type SteeringJob } from "./steering.ts";
+import { openAncestor } from "./ancestry.ts";
+import { rebuildRecordRows } from "./records.ts";
+import { rebuildSettingsRows } from "./settings.ts";
+import { rebuildSteeringRows, type SteeringJob } from "./steering.ts";
 import type { Trace } from "./traces.ts";
 
 export interface RepairJob extends SteeringJob {
@@ -23,20 +23,23 @@ export interface RepairJob extends SteeringJob {
 export async function exportedRows(stateFolder: string, job: RepairJob): Promise<Put[]> {
   const [reader, scratch] = [openServedStore(stateFolder), createScratch(stateFolder)];
   try {
-    const last = ancestorAt(stateFolder, job.revisions, scratch, job.revision);
+    const last = openAncestor(stateFolder, job.revisions, scratch, job.revision);
     if (last === null) return [];
 
     const doubts = collectDoubts(reader);
     const puts =
       job.upTo > 0
-        ? [await exportedSteering(reader, last, job, doubts.add), [putEarlierRevision(job.upTo)]]
+        ? [await rebuildSteeringRows(reader, last, job, doubts.add), [putEarlierRevision(job.upTo)]]
         : [];
 
     for (const { apex, row, lacksRecords } of job.traces) {
-      const records = lacksRecords ? await recordRows(reader, last, apex, doubts.add) : [];
+      const records = lacksRecords ? await rebuildRecordRows(reader, last, apex, doubts.add) : [];
       // The settings are skipped too, because the zone could not be served without its records.
       if (records !== null)
-        puts.push(records, row ? await settingsRows(reader, last, apex, row, doubts.add) : []);
+        puts.push(
+          records,
+          row ? await rebuildSettingsRows(reader, last, apex, row, doubts.add) : [],
+        );
     }
 
     return [...puts, doubts.puts()].flat();

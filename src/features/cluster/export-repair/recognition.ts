@@ -7,9 +7,9 @@
 
 import { serialNewer } from "../../../dns/zone/serial.ts";
 import { ZONES_SCOPE } from "../../../reconciler/desired/stored-zone-rows.ts";
-import { exportMarkOf, isSameExport } from "../../../state/config/export-mark.ts";
-import { EXPORTED_FOLDER, zoneExportOf } from "../../../state/merge/records/export-line.ts";
-import { SHARED_CONFIG_NAME, treeChanges } from "../../../state/revision/revision.ts";
+import { isSameExport, readExportMark } from "../../../state/config/export-mark.ts";
+import { EXPORTED_FOLDER, readZoneExportLine } from "../../../state/merge/records/export-line.ts";
+import { diffTrees, SHARED_CONFIG_NAME } from "../../../state/revision/revision.ts";
 import type { StoreReader } from "../../../state/store/reader.ts";
 import {
   hasRRsetRows,
@@ -18,8 +18,8 @@ import {
   zoneScope,
 } from "../../../state/store/zone-rows.ts";
 import { EXPORTED_REMOTES } from "../../../steering/resource/address-remote.ts";
-import { resourceOf } from "../../../steering/resource/changes.ts";
-import { type Ancestor, firstWith } from "./ancestry.ts";
+import { findResource } from "../../../steering/resource/changes.ts";
+import { type Ancestor, findFirstWithFile } from "./ancestry.ts";
 
 const FIRST_LINE = /^(?:;[^\n]*\n|\r?\n)*(\S*\.) \d+ IN SOA \S*\. \S*\. (\d+)(?: \d+){4}\r?\n/;
 const FIRST_LINE_SIZE_MAX = 4096;
@@ -28,7 +28,7 @@ const FIRST_LINE_SIZE_MAX = 4096;
  * Reads the SOA of a zone file that begins as version 0.3.0 exports it, perhaps after added
  * comments. Otherwise returns null.
  */
-export function writtenSoa(octets: Buffer): { apex: string; serial: number } | null {
+export function readExportedSoa(octets: Buffer): { apex: string; serial: number } | null {
   const match = FIRST_LINE.exec(octets.toString("latin1", 0, FIRST_LINE_SIZE_MAX));
   return match && { apex: match[1]!.toLowerCase(), serial: Number(match[2]) };
 }
@@ -37,9 +37,9 @@ export function writtenSoa(octets: Buffer): { apex: string; serial: number } | n
  * Whether version 0.3.0 may have exported this zone file. An export rewrites only zones that the
  * API has changed. Its serial is one that was served, so the store has a later one.
  */
-export function mayBeWritten(reader: StoreReader, octets: Buffer): boolean {
-  const soa = writtenSoa(octets);
-  if (soa === null || zoneExportOf(octets)) return false;
+export function mayBeExportedFile(reader: StoreReader, octets: Buffer): boolean {
+  const soa = readExportedSoa(octets);
+  if (soa === null || readZoneExportLine(octets)) return false;
 
   const scope = zoneScope(soa.apex);
   const wasChanged = reader.hasDeleted(scope, RRSET_KEYS, 0) || hasRRsetRows(reader, soa.apex);
@@ -47,15 +47,15 @@ export function mayBeWritten(reader: StoreReader, octets: Buffer): boolean {
 }
 
 function wasApiZone(reader: StoreReader, octets: Buffer): boolean {
-  const soa = writtenSoa(octets);
+  const soa = readExportedSoa(octets);
   return soa !== null && reader.get({ scope: ZONES_SCOPE, key: soa.apex }) !== null;
 }
 
 function everHadExportedForm(last: Ancestor | null, path: string): boolean {
   if (!last?.tree.has(path)) return false;
   return (
-    writtenSoa(last.octetsOf(path)) !== null ||
-    everHadExportedForm(firstWith(last, path).parent(), path)
+    readExportedSoa(last.octetsOf(path)) !== null ||
+    everHadExportedForm(findFirstWithFile(last, path).parent(), path)
   );
 }
 
@@ -65,9 +65,9 @@ export const isExportedPath = (path: string): boolean => path.startsWith(`${EXPO
  * If this revision brings a new numbered export, returns its export point, the position in the
  * store at which it was made.
  */
-export function newExportPoint(revision: Ancestor): string | undefined {
+export function findNewExportPoint(revision: Ancestor): string | undefined {
   const [before, after] = [revision.parent(), revision].map((ancestor) =>
-    ancestor ? exportMarkOf(ancestor.octetsOf(SHARED_CONFIG_NAME)) : {},
+    ancestor ? readExportMark(ancestor.octetsOf(SHARED_CONFIG_NAME)) : {},
   );
   return isSameExport(before!, after!) ? undefined : after!.exportPoint;
 }
@@ -82,16 +82,16 @@ export function isEarlierExport(reader: StoreReader, revision: Ancestor): Promis
 }
 
 async function hasExportTraits(reader: StoreReader, revision: Ancestor): Promise<boolean> {
-  if (newExportPoint(revision) !== undefined) return false;
+  if (findNewExportPoint(revision) !== undefined) return false;
 
   const parent = revision.parent();
   const isRewritten = (path: string): boolean =>
     parent?.tree.has(path)
-      ? mayBeWritten(reader, revision.octetsOf(path)) && !everHadExportedForm(parent, path)
+      ? mayBeExportedFile(reader, revision.octetsOf(path)) && !everHadExportedForm(parent, path)
       : isExportedPath(path) && wasApiZone(reader, revision.octetsOf(path));
 
   if (
-    treeChanges(parent?.tree ?? new Map(), revision.tree)
+    diffTrees(parent?.tree ?? new Map(), revision.tree)
       .keys()
       .some(isRewritten)
   )
@@ -102,6 +102,6 @@ async function hasExportTraits(reader: StoreReader, revision: Ancestor): Promise
   const [before, after] = [(await parent?.config())?.state, (await revision.config())?.state];
   if (!after) return false;
   return after.remotes.some(
-    ({ id }) => id.startsWith(EXPORTED_REMOTES) && !resourceOf(before?.remotes ?? [], id),
+    ({ id }) => id.startsWith(EXPORTED_REMOTES) && !findResource(before?.remotes ?? [], id),
   );
 }

@@ -12,18 +12,18 @@ import type { RRset } from "../../../dns/zone/records.ts";
 import { serialNewer } from "../../../dns/zone/serial.ts";
 import { fetchZone } from "../../../reconciler/compile/revision-files.ts";
 import { digestOfZoneFile, scanZoneFile } from "../../../reconciler/compile/zone.ts";
-import { zoneExportOf } from "../../../state/merge/records/export-line.ts";
+import { readZoneExportLine } from "../../../state/merge/records/export-line.ts";
 import {
-  rrsetsAt,
+  listFileRRsetsAt,
+  readFileSerial,
   rrsetText,
   type ScannedFile,
-  serialIn,
 } from "../../../state/merge/records/judge.ts";
 import { isChange } from "../../../state/merge/records/judge-rrset.ts";
 import {
   decodeTaken,
   encodeTaken,
-  putApplied,
+  putAppliedExport,
   putKnownFile,
   putTaken,
   putTtls,
@@ -40,11 +40,16 @@ import {
   readZoneHead,
   zoneScope,
 } from "../../../state/store/zone-rows.ts";
-import { zoneAt } from "../../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../../steering/resource/changes.ts";
 import { hasOwnFile } from "../../../steering/resource/roles.ts";
-import { type Ancestor, firstWith } from "./ancestry.ts";
-import { isEarlierExport, isExportedPath, mayBeWritten, writtenSoa } from "./recognition.ts";
-import { deletedAt } from "./traces.ts";
+import { type Ancestor, findFirstWithFile } from "./ancestry.ts";
+import {
+  isEarlierExport,
+  isExportedPath,
+  mayBeExportedFile,
+  readExportedSoa,
+} from "./recognition.ts";
+import { findDeletionVersion } from "./traces.ts";
 
 interface FileVersion {
   readonly revision: Ancestor;
@@ -79,7 +84,7 @@ interface FileStep {
  * Returns the rows to write, or null while the zone's rows belong to another file than the one in
  * force.
  */
-export async function recordRows(
+export async function rebuildRecordRows(
   reader: StoreReader,
   last: Ancestor,
   apex: string,
@@ -106,14 +111,14 @@ export async function recordRows(
     if (before === null || after === null || !(before || isExported)) continue;
 
     const origin = {
-      serial: serialIn(after)!,
-      replaced: before ? serialIn(before) : null,
+      serial: readFileSerial(after)!,
+      replaced: before ? readFileSerial(before) : null,
       version: head.fileVersion - (versions.length - i),
     };
     // The deleted rows can be attributed exactly only to the last merge. For earlier versions all
     // rows of the zone are candidates.
     const isExact = version === newest && version.revision.number === head.file.revision;
-    const since = isExact ? head.fileVersion - 1 : deletedAt(reader, apex);
+    const since = isExact ? head.fileVersion - 1 : findDeletionVersion(reader, apex);
     const step = { before, after, origin, isExported, digest: version.revision.digest };
     for (const key of reader.keysBetween(scope, RRSET_KEYS, since)) {
       noteRRsetChange(history, step, key);
@@ -123,7 +128,7 @@ export async function recordRows(
   const { taken, ttls } = history;
   return [
     putKnownFile(scope, past, digest, lacks),
-    ...putApplied(reader, scope, zoneExportOf(last.octetsOf(newest.path))),
+    ...putAppliedExport(reader, scope, readZoneExportLine(last.octetsOf(newest.path))),
     ...putTtls(reader, scope, ttls),
     ...Array.from(taken, ([key, changes]) => putTaken(scope, key, encodeTaken(changes, lacks))),
   ];
@@ -162,7 +167,7 @@ async function listFileVersions(
 ): Promise<FileVersion[]> {
   const zonePath = last?.tree.has(path) ? path : last && (await findZonePath(last, apex));
   if (!last || !zonePath) return [];
-  const revision = firstWith(last, zonePath);
+  const revision = findFirstWithFile(last, zonePath);
   return [
     ...(await listFileVersions(revision.parent(), apex, zonePath)),
     { revision, path: zonePath },
@@ -171,7 +176,7 @@ async function listFileVersions(
 
 async function findZonePath(revision: Ancestor, apex: string): Promise<string | null> {
   const config = await revision.config();
-  const zone = config && zoneAt(config.state, apex);
+  const zone = config && findZoneByApex(config.state, apex);
   return zone && hasOwnFile(zone) ? config.pathOf(zone) : null;
 }
 
@@ -187,11 +192,11 @@ async function isExport(
   if (earlier === undefined) return isExportedPath(path);
 
   const [before, after] = [earlier.revision.octetsOf(earlier.path), revision.octetsOf(path)];
-  const point = zoneExportOf(after)?.point;
-  if (point !== undefined) return point !== zoneExportOf(before)?.point;
+  const point = readZoneExportLine(after)?.point;
+  if (point !== undefined) return point !== readZoneExportLine(before)?.point;
 
-  const earlierSoa = writtenSoa(before);
-  if (!mayBeWritten(reader, after) || earlierSoa?.serial === writtenSoa(after)?.serial)
+  const earlierSoa = readExportedSoa(before);
+  if (!mayBeExportedFile(reader, after) || earlierSoa?.serial === readExportedSoa(after)?.serial)
     return false;
   return (earlierSoa === null && earlier.path !== path) || isEarlierExport(reader, revision);
 }
@@ -212,6 +217,6 @@ async function scanFileVersion(
 
 function findRRsetOrEmpty(file: ScannedFile | undefined, key: string): RRset {
   const { owner, type } = nameOfKey(key);
-  const rrset = file && rrsetsAt(file, owner).find((candidate) => candidate.type === type);
+  const rrset = file && listFileRRsetsAt(file, owner).find((candidate) => candidate.type === type);
   return { ttl: 0, rdatas: [], ...rrset, owner, type };
 }

@@ -16,7 +16,7 @@ import { DOUBTS_MAX, type Doubts, readDoubts } from "../../../state/store/doubt-
 import type { StoreReader } from "../../../state/store/reader.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 import { isOwnTree } from "../own-files.ts";
-import { lineageOf } from "./ancestry.ts";
+import { walkLineage } from "./ancestry.ts";
 import type { ExportRepair } from "./control.ts";
 
 /** The most servers that one line names. */
@@ -38,7 +38,7 @@ const lossText = (revision: number): string =>
  * Reviews a return to files that the cluster has had before; null for other files. The risk of a
  * loss is reported even after the repair, which can miss changes.
  */
-export async function reviewReturn(
+export async function reviewReturnToOldFiles(
   { store, configuration, stateFolder }: Host,
   repair: ExportRepair,
   revisions: readonly HistoryRow[],
@@ -72,9 +72,9 @@ function describeDoubts(
   revisions: readonly HistoryRow[],
   [from, to]: readonly [from: number, to: number],
 ): Doubts {
-  const staying = new Set(lineageOf(revisions, to));
+  const staying = new Set(walkLineage(revisions, to));
   const lines: Doubts = { kept: [], reverted: [] };
-  for (const row of lineageOf(revisions, from).filter((ancestor) => !staying.has(ancestor))) {
+  for (const row of walkLineage(revisions, from).filter((ancestor) => !staying.has(ancestor))) {
     const doubts = readDoubts(reader, row.tree);
     for (const kind of ["kept", "reverted"] as const) {
       const names = doubts[kind].slice(0, DOUBTS_MAX).join(", ");
@@ -90,7 +90,7 @@ function describeDoubts(
  * review assumes that all servers merge as this one does. `next` is given if the configuration
  * changes.
  */
-export async function mixedVersions(
+export async function warnOfMixedVersions(
   { store, services, configuration }: Host,
   next: DesiredState | undefined,
   isRollback: boolean,

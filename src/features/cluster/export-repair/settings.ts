@@ -11,34 +11,34 @@ import {
   ZONES_SCOPE,
 } from "../../../reconciler/desired/stored-zone-rows.ts";
 import { settleHome } from "../../../state/merge/settings/exported-zones.ts";
-import { exportedSettings } from "../../../state/merge/settings/fields.ts";
+import { reconstructApiSettings } from "../../../state/merge/settings/fields.ts";
 import type { AddDoubt } from "../../../state/store/doubt-rows.ts";
 import { versionAt } from "../../../state/store/history-rows.ts";
 import type { StoreReader } from "../../../state/store/reader.ts";
 import type { Put } from "../../../state/store/transaction.ts";
 import { EXPORTED_REMOTES } from "../../../steering/resource/address-remote.ts";
-import { zoneAt } from "../../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../../steering/resource/changes.ts";
 import { isSecondary } from "../../../steering/resource/roles.ts";
 import type { Zone } from "../../../steering/resource/types.ts";
-import { type Ancestor, configurations } from "./ancestry.ts";
-import { isEarlierExport, isExportedPath, newExportPoint } from "./recognition.ts";
+import { type Ancestor, walkConfigChanges } from "./ancestry.ts";
+import { findNewExportPoint, isEarlierExport, isExportedPath } from "./recognition.ts";
 
 /** Returns the zone's row, or nothing if the zone was added to the files by hand. */
-export async function settingsRows(
+export async function rebuildSettingsRows(
   reader: StoreReader,
   last: Ancestor,
   apex: string,
   row: StoredZone,
   addDoubt: AddDoubt,
 ): Promise<Put[]> {
-  for (const ancestor of configurations(last)) {
+  for (const ancestor of walkConfigChanges(last)) {
     const config = await ancestor.config();
-    const zone = config && zoneAt(config.state, apex);
+    const zone = config && findZoneByApex(config.state, apex);
     if (!zone) break;
 
     // Go further back until the revision that added the zone.
     const before = await ancestor.parent()?.config();
-    if (before && zoneAt(before.state, apex)) continue;
+    if (before && findZoneByApex(before.state, apex)) continue;
 
     const isExported = isSecondary(zone)
       ? await isExportedSecondary(reader, ancestor, zone)
@@ -50,7 +50,7 @@ export async function settingsRows(
     return [
       putStoredZone(
         apex,
-        settleHome(files, apex, { ...row, settings: exportedSettings(files, zone) }),
+        settleHome(files, apex, { ...row, settings: reconstructApiSettings(files, zone) }),
       ),
     ];
   }
@@ -70,6 +70,6 @@ async function isExportedSecondary(
   if (!row || (row.value && !transfer.primaries.some((id) => id.startsWith(EXPORTED_REMOTES))))
     return false;
 
-  const point = newExportPoint(ancestor);
+  const point = findNewExportPoint(ancestor);
   return point === undefined ? isEarlierExport(reader, ancestor) : row.version > versionAt(point);
 }

@@ -10,24 +10,28 @@ import { readRevisionConfig } from "../../../reconciler/compile/revision-files.t
 import { settleRow } from "../../../state/merge/steering/settle-row.ts";
 import { isSame, rowValueIn } from "../../../state/merge/steering/three-way.ts";
 import type { HistoryRow } from "../../../state/revision/documents.ts";
-import { firstWithFiles } from "../../../state/revision/revision.ts";
+import { findFirstRevisionWithFiles } from "../../../state/revision/revision.ts";
 import type { AddDoubt } from "../../../state/store/doubt-rows.ts";
 import type { StoreReader } from "../../../state/store/reader.ts";
 import {
+  planSteeringWrites,
   readOverrides,
   STEERING_SCOPE,
-  steeringWrites,
 } from "../../../state/store/steering-rows.ts";
 import type { Put } from "../../../state/store/transaction.ts";
 import {
-  keyOf,
   type Override,
+  resourceKeyFromText,
   resourceKinds,
   resourceText,
 } from "../../../steering/resource/overlay/keys.ts";
-import { baseOf, type View, viewOfFiles } from "../../../steering/resource/overlay/view.ts";
-import { writtenRows } from "../../../steering/resource/written.ts";
-import { type Ancestor, configurations } from "./ancestry.ts";
+import {
+  computeOverrideBase,
+  type View,
+  viewOfFiles,
+} from "../../../steering/resource/overlay/view.ts";
+import { extractWrittenRows } from "../../../steering/resource/written.ts";
+import { type Ancestor, walkConfigChanges } from "./ancestry.ts";
 import { isEarlierExport } from "./recognition.ts";
 
 export interface SteeringJob {
@@ -42,7 +46,7 @@ export interface SteeringJob {
  * Compares each revision with its parent. If an export changed a resource that has or had a row,
  * the change is recorded in the row's `taken` list. For an edit only a doubt is noted.
  */
-export async function exportedSteering(
+export async function rebuildSteeringRows(
   reader: StoreReader,
   last: Ancestor,
   { revisions, revision, upTo }: SteeringJob,
@@ -55,7 +59,7 @@ export async function exportedSteering(
   const keyTexts = reader.keysBetween(STEERING_SCOPE, "", 0);
   const history: SteeringHistory = { files, stored: overrides.rows, rows: new Map(), addDoubt };
 
-  for (const ancestor of configurations(last)) {
+  for (const ancestor of walkConfigChanges(last)) {
     if (ancestor.number >= revision || ancestor.number > upTo || !ancestor.parent()) continue;
     const isExported =
       !wasRolledBack(revisions, ancestor) && (await isEarlierExport(reader, ancestor));
@@ -66,7 +70,7 @@ export async function exportedSteering(
     for (const keyText of keyTexts) noteResourceChange(history, step, keyText);
   }
 
-  return steeringWrites(overrides, history.rows, overrides.copies);
+  return planSteeringWrites(overrides, history.rows, overrides.copies);
 }
 
 /**
@@ -75,7 +79,8 @@ export async function exportedSteering(
  */
 function wasRolledBack(revisions: readonly HistoryRow[], { number }: Ancestor): boolean {
   return revisions.some(
-    (row) => row.number > number && (firstWithFiles(revisions, row.tree) ?? number) < number,
+    (row) =>
+      row.number > number && (findFirstRevisionWithFiles(revisions, row.tree) ?? number) < number,
   );
 }
 
@@ -102,7 +107,7 @@ function noteResourceChange(
   { ancestor, before, after, isExported }: RevisionStep,
   keyText: string,
 ): void {
-  const key = keyOf(keyText);
+  const key = resourceKeyFromText(keyText);
   if (!resourceKinds.includes(key.kind)) return;
   const value = rowValueIn(after, key);
   if (isSame(value, rowValueIn(before, key))) return;
@@ -117,7 +122,7 @@ function noteResourceChange(
   const origin = { exportNumber: after.state.exportNumber ?? 0, revision: ancestor.number };
   rows.set(keyText, {
     ...row,
-    taken: [{ ...origin, base: baseOf(before, key, value), value }, ...taken],
+    taken: [{ ...origin, base: computeOverrideBase(before, key, value), value }, ...taken],
   });
 }
 
@@ -127,7 +132,10 @@ async function loadView(ancestor: Ancestor, revision = ancestor.number): Promise
   const restores = revision === ancestor.number ? undefined : ancestor.number;
   return (
     config &&
-    viewOfFiles({ ...config.state, written: writtenRows(config.raw), revision, restores }, [])
+    viewOfFiles(
+      { ...config.state, written: extractWrittenRows(config.raw), revision, restores },
+      [],
+    )
   );
 }
 
@@ -137,8 +145,8 @@ async function loadView(ancestor: Ancestor, revision = ancestor.number): Promise
  */
 function findOrCreateRow(files: View, keyText: string, stored: Override | undefined): Override {
   if (stored && stored.base !== null) return stored;
-  const [key, revision] = [keyOf(keyText), files.state.revision!];
+  const [key, revision] = [resourceKeyFromText(keyText), files.state.revision!];
   const value = rowValueIn(files, key);
   const remembered = stored && settleRow({ files, key, revision, fits: true }, stored).row;
-  return remembered ?? { value, base: baseOf(files, key, value), revision };
+  return remembered ?? { value, base: computeOverrideBase(files, key, value), revision };
 }

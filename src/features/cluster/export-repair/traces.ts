@@ -33,14 +33,17 @@ export interface Trace {
  * The version of the store that deleted the zone, or 0. Rows up to it belong to an earlier zone of
  * this name.
  */
-export const deletedAt = (reader: StoreReader, apex: string): number =>
+export const findDeletionVersion = (reader: StoreReader, apex: string): number =>
   reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.version ?? 0;
 
-export function traceOf({ storedZones, store: { reader } }: Host, zone: Zone): Trace | null {
+export function findRepairTrace(
+  { storedZones, store: { reader } }: Host,
+  zone: Zone,
+): Trace | null {
   const { apex } = zone;
   const scope = zoneScope(apex);
   const head = readZoneHead(reader, scope);
-  const deletionVersion = deletedAt(reader, apex);
+  const deletionVersion = findDeletionVersion(reader, apex);
 
   const hasMergeDeletedRows = (): boolean =>
     hasOwnFile(zone) &&

@@ -7,8 +7,8 @@ import { nameFromText } from "../../../dns/protocol/names.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import { servedZone } from "../../../serving/table/zone-records.ts";
 import type { ImportDocument } from "../schemas.ts";
-import { viewOf } from "../stepping/parent.ts";
-import { adopting, type Change } from "../stepping/requests.ts";
+import { matchDsToKeys } from "../stepping/parent.ts";
+import { type Change, createAdoptChange } from "../stepping/requests.ts";
 import type { Tools } from "../stepping/tools.ts";
 import { type ImportRequest, planImport } from "./plan.ts";
 
@@ -19,7 +19,7 @@ export interface KeyImport extends ImportRequest {
 }
 
 /** Returns a change for the stepper, which calls it with the zone's present key state. */
-export function importing(tools: Tools, apex: string, request: KeyImport): Change {
+export function createImportChange(tools: Tools, apex: string, request: KeyImport): Change {
   return async (state) => {
     const { s: shared, parents } = tools;
     const destination = {
@@ -36,9 +36,9 @@ export function importing(tools: Tools, apex: string, request: KeyImport): Chang
     // the imported ones.
     const isUntrusted =
       plan.state.ds.standing === "seen" &&
-      viewOf(plan.answers, apex, state?.keys ?? []).atAny.length === 0;
+      matchDsToKeys(plan.answers, apex, state?.keys ?? []).atAny.length === 0;
     const options = { mayReplace: isUntrusted, isDryRun: request.isDryRun };
-    return adopting(tools, apex, plan.state, plan.pairs, options)(state);
+    return createAdoptChange(tools, apex, plan.state, plan.pairs, options)(state);
   };
 }
 

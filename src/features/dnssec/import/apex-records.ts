@@ -18,7 +18,7 @@ import type { ZoneValue } from "../../../dns/zone/value.ts";
 import { exchange } from "../../../runtime/net/exchange.ts";
 import { CLIENT_LIMITS } from "../../../runtime/net/zone-client.ts";
 import type { ServerAddress } from "../../../steering/resource/server-address.ts";
-import { headOf } from "./key-files.ts";
+import { readFileHead } from "./key-files.ts";
 
 export interface ApexRecord {
   readonly owner: Uint8Array;
@@ -51,7 +51,7 @@ function listApexRecords(zone: ZoneValue): ApexRecord[] {
  * Parses the text of a zone. A string result is the error. It quotes nothing, because a private key
  * may have been given by mistake.
  */
-export function recordsInText(apex: Uint8Array, text: Uint8Array): ApexRecord[] | string {
+export function parseApexRecords(apex: Uint8Array, text: Uint8Array): ApexRecord[] | string {
   if (text[0] === 0 && text[1] === 0) {
     return "it is in the raw format of BIND: name the server, or convert it with named-compilezone";
   }
@@ -67,7 +67,7 @@ export function recordsInText(apex: Uint8Array, text: Uint8Array): ApexRecord[] 
  * Queries a server, over TCP so that no answer is truncated. A string result is the reason for a
  * failure.
  */
-export async function recordsOfServer(
+export async function queryApexRecords(
   apex: Uint8Array,
   address: ServerAddress,
 ): Promise<ApexRecord[] | string> {
@@ -96,9 +96,9 @@ export async function recordsOfServer(
  * Reads the serial of an unsigned zone file. Null if it cannot be found, or if the file is signed,
  * because that file will not be the one that is used.
  */
-export function serialOfSource(apex: Uint8Array, file: string): number | null {
+export function readSourceSerial(apex: Uint8Array, file: string): number | null {
   try {
-    const head = headOf(file, HEAD_SIZE);
+    const head = readFileHead(file, HEAD_SIZE);
     const lines = head.length < HEAD_SIZE ? head : head.subarray(0, head.lastIndexOf("\n") + 1);
     const records = listApexRecords(scanZone(lines, { apex, file }).value);
     const soa = records.find(({ type }) => type === Type.SOA);

@@ -6,7 +6,7 @@ import { reasonOf } from "../../../base/common/reason.ts";
 import { textOf } from "../../../base/common/text.ts";
 import { openRegular, readRegular } from "../../../base/system/file.ts";
 import { loadSqlite } from "../../../base/system/sqlite.ts";
-import { type PrivateKey, privateKeysIn } from "./private-text.ts";
+import { type PrivateKey, parsePrivateKeys } from "./private-text.ts";
 
 export interface FoundKey extends PrivateKey {
   readonly file: string;
@@ -58,9 +58,9 @@ function mayHaveKey(name: string, apex: string): boolean {
 }
 
 function collectKeysFromFile({ keys, problems }: Found, apex: string, file: string): void {
-  const isDatabase = headOf(file, SQLITE_MARK.length).toString("latin1") === SQLITE_MARK;
+  const isDatabase = readFileHead(file, SQLITE_MARK.length).toString("latin1") === SQLITE_MARK;
   const entries = (isDatabase ? readPowerDnsKeys(file, apex) : [readWholeText(file)]).flatMap(
-    privateKeysIn,
+    parsePrivateKeys,
   );
   if (entries.length === 0) {
     problems.push(`${file}: it has no private key${isDatabase ? ` of ${apex}` : ""}`);
@@ -73,7 +73,7 @@ function collectKeysFromFile({ keys, problems }: Found, apex: string, file: stri
 }
 
 /** Reads the first `size` bytes of a file. Throws if it cannot. */
-export function headOf(file: string, size: number): Buffer {
+export function readFileHead(file: string, size: number): Buffer {
   const descriptor = openRegular(file);
   try {
     const head = Buffer.alloc(size);

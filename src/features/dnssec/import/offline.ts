@@ -22,7 +22,7 @@ import { claimFolder } from "../../../runtime/threads/claim.ts";
 import { loadConfig } from "../../../state/config/load.ts";
 import { readKeyOctets } from "../../../state/store/key-rows.ts";
 import { openStoreReader } from "../../../state/store/reader.ts";
-import { zoneAt } from "../../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../../steering/resource/changes.ts";
 import type { ImportDocument } from "../schemas.ts";
 import { createAsker } from "../stepping/ask.ts";
 import { createParents } from "../stepping/parent.ts";
@@ -52,7 +52,13 @@ export async function importOffline(
   );
 
   const now = Math.floor(Date.now() / 1000);
-  const destination = { apex, zone: zoneAt(loaded.state, apex), servedSerial: null, parents, now };
+  const destination = {
+    apex,
+    zone: findZoneByApex(loaded.state, apex),
+    servedSerial: null,
+    parents,
+    now,
+  };
   const plan = await planImport(request, destination).finally(servers.close);
   if (typeof plan === "string") return { error: plan };
 

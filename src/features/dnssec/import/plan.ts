@@ -15,17 +15,32 @@ import { SERIAL_STEP_MAX, serialAdd, serialNewer } from "../../../dns/zone/seria
 import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
 import { NSEC3_PARAMETERS } from "../../../serving/sign/apex.ts";
 import { dnskeyOf, flagsOf } from "../../../serving/sign/key-records.ts";
-import { importedState, type KeyState, specOf } from "../../../serving/sign/key-state.ts";
+import {
+  createImportedKeyState,
+  type KeyState,
+  signingSpecFromState,
+} from "../../../serving/sign/key-state.ts";
 import { dateText } from "../../../serving/sign/key-status.ts";
 import { type ParentView, withParent } from "../../../serving/sign/key-steps.ts";
 import { SERIAL_STEP } from "../../../serving/sign/windows.ts";
 import { DEFAULT_SIGNING } from "../../../steering/resource/signing.ts";
 import type { Zone } from "../../../steering/resource/types.ts";
 import type { ImportDocument } from "../schemas.ts";
-import { foreignDsText, type ParentAnswers, type Parents, viewOf } from "../stepping/parent.ts";
-import { recordsInText, serialOfSource } from "./apex-records.ts";
-import { privateKeysIn } from "./private-text.ts";
-import { pairsOf, type Served, type ServedKey, servedOf, whyIncomplete } from "./served-keys.ts";
+import {
+  describeForeignDs,
+  matchDsToKeys,
+  type ParentAnswers,
+  type Parents,
+} from "../stepping/parent.ts";
+import { parseApexRecords, readSourceSerial } from "./apex-records.ts";
+import { parsePrivateKeys } from "./private-text.ts";
+import {
+  analyzeServedKeys,
+  matchPrivateKey,
+  type Served,
+  type ServedKey,
+  whyIncomplete,
+} from "./served-keys.ts";
 
 /** The body of the request to the API. */
 export interface ImportRequest {
@@ -67,7 +82,7 @@ export async function planImport(
   if (conflict !== "") return conflict;
 
   const sourceSerial = request.sourceSerial ?? findSourceSerial(destination);
-  const serialOffset = offsetAbove(served.serial, sourceSerial);
+  const serialOffset = chooseSerialOffset(served.serial, sourceSerial);
   if (serialOffset === null)
     return "the serial of the unsigned zone is needed: use --source-serial";
 
@@ -75,11 +90,11 @@ export async function planImport(
   const policy = typeof zone?.dnssec === "object" ? zone.dnssec : DEFAULT_SIGNING;
   const answers = await destination.parents.ask(apex, policy);
   const dnskeySigners = served.keys.filter(({ signsKeys }) => signsKeys).map(({ key }) => key);
-  if (foreignDsText(answers, apex, dnskeySigners) !== "") {
+  if (describeForeignDs(answers, apex, dnskeySigners) !== "") {
     return `no DS at the parent matches a key that signs the DNSKEY records (${dnskeySigners.map(({ tag }) => tag).join(", ")}), so these are not the keys that validators trust`;
   }
 
-  const view = viewOf(
+  const view = matchDsToKeys(
     answers,
     apex,
     served.keys.map(({ key }) => key),
@@ -90,7 +105,11 @@ export async function planImport(
     return { ...servedKey, isForParent: forParent.includes(servedKey), isPublicOnly };
   });
   const denial = served.rdatasOf(Type.NSEC3PARAM).length > 0 ? "nsec3" : "nsec";
-  const initialState = importedState(policy, { ...served, keys, serialOffset, denial }, now);
+  const initialState = createImportedKeyState(
+    policy,
+    { ...served, keys, serialOffset, denial },
+    now,
+  );
   const state = withParent(initialState, view, now);
 
   const document = {
@@ -99,7 +118,7 @@ export async function planImport(
       const facts = { hasPrivateKey: !isPublicOnly, hasDs: view.atAny.includes(id) };
       return { tag, algorithm, role, signsKeys, signsZone, ...facts };
     }),
-    denial: specOf(state).denial,
+    denial: signingSpecFromState(state).denial,
     formerSerial: served.serial,
     serial: sourceSerial === null ? null : serialAdd(sourceSerial, serialOffset),
     notes: [
@@ -112,17 +131,17 @@ export async function planImport(
 }
 
 function parseImportRequest({ records, privateKeys }: ImportRequest, apex: Uint8Array) {
-  const apexRecords = recordsInText(apex, new TextEncoder().encode(`${records.join("\n")}\n`));
+  const apexRecords = parseApexRecords(apex, new TextEncoder().encode(`${records.join("\n")}\n`));
   if (typeof apexRecords === "string") return `records: ${apexRecords}`;
-  const served = servedOf(apex, apexRecords);
+  const served = analyzeServedKeys(apex, apexRecords);
   if (typeof served === "string") return served;
 
   const pairs = new Map<string, KeyPair>();
   for (const [i, text] of privateKeys.entries()) {
-    const [privateKey = "it has no private key", ...more] = privateKeysIn(text);
+    const [privateKey = "it has no private key", ...more] = parsePrivateKeys(text);
     if (typeof privateKey === "string") return `privateKeys.${i}: ${privateKey}`;
     if (more.length > 0) return `privateKeys.${i}: it has more than one key`;
-    const matching = pairsOf(served, privateKey.pkcs8);
+    const matching = matchPrivateKey(served, privateKey.pkcs8);
     if (matching.length === 0)
       return `privateKeys.${i}: it belongs to no DNSKEY record of the zone`;
     for (const pair of matching) pairs.set(pair.key.id, pair);
@@ -153,7 +172,7 @@ function findConflict({ keys, rdatasOf }: Served, zone: Zone | undefined): strin
 }
 
 function findSourceSerial({ apex, zone, servedSerial }: Destination): number | null {
-  return servedSerial ?? (zone?.file ? serialOfSource(nameFromText(apex)!, zone.file) : null);
+  return servedSerial ?? (zone?.file ? readSourceSerial(nameFromText(apex)!, zone.file) : null);
 }
 
 /**
@@ -161,7 +180,7 @@ function findSourceSerial({ apex, zone, servedSerial }: Destination): number | n
  * above the former signer's serial (M3). It leaves room for what that signer adds until it stops.
  * Null if `source` is unknown and no offset is safe.
  */
-export function offsetAbove(former: number, source: number | null): number | null {
+export function chooseSerialOffset(former: number, source: number | null): number | null {
   const wanted = serialAdd(former, SERIAL_STEP);
   if (source !== null) {
     const isAhead = [former, wanted].every((serial) => serialNewer(serialAdd(source, 1), serial));
@@ -182,7 +201,7 @@ function chooseKeysForParent(
   view: ParentView,
 ): ServedKey[] {
   const cds = { sets: [{ rdatas: rdatasOf(Type.CDS), ttlSecs: 0 }], trouble: "" };
-  const idsInCds = viewOf(
+  const idsInCds = matchDsToKeys(
     cds,
     apex,
     keys.map(({ key }) => key),
@@ -225,7 +244,7 @@ function describeZoneChanges(
   now: number,
 ): string[] {
   const [parameters] = rdatasOf(Type.NSEC3PARAM);
-  const { denial } = specOf(state);
+  const { denial } = signingSpecFromState(state);
   const notes: string[] = [];
   if ((denial === "nsec3") !== (parameters !== undefined)) {
     notes.push(`the zone changes to ${denial.toUpperCase()}, as its signing policy says`);

@@ -41,7 +41,7 @@ const EDDSA = {
  * Returns one entry for each key in the text. A string entry is the reason why a key cannot be
  * used.
  */
-export function privateKeysIn(text: string): (PrivateKey | string)[] {
+export function parsePrivateKeys(text: string): (PrivateKey | string)[] {
   // Dumps of databases escape the line ends.
   const parts = text.replaceAll(/\\[nr]|\r/g, "\n").split(BEGINNING);
   return parts.flatMap((part) => {
@@ -50,7 +50,7 @@ export function privateKeysIn(text: string): (PrivateKey | string)[] {
   });
 }
 
-export function pemOf({ pkcs8 }: Pick<PrivateKey, "pkcs8">): string {
+export function privateKeyToPem({ pkcs8 }: Pick<PrivateKey, "pkcs8">): string {
   const lines = Buffer.from(pkcs8)
     .toString("base64")
     .replaceAll(/.{1,64}/g, "$&\n");

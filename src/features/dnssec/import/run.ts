@@ -7,11 +7,11 @@
 import { encodingOf, textOf } from "../../../base/common/text.ts";
 import { readRegular } from "../../../base/system/file.ts";
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
-import { lineOfReceived } from "../../../dns/zone/master.ts";
+import { receivedRecordToLine } from "../../../dns/zone/master.ts";
 import {
   type Call,
   type Outcome,
-  pathOf,
+  resolveArgumentPath,
   withConfig,
   withServer,
 } from "../../../runtime/terminal/command.ts";
@@ -22,11 +22,11 @@ import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
 import { dateText } from "../../../serving/sign/key-status.ts";
 import { parseServer } from "../../../steering/resource/server-address.ts";
 import { type ImportDocument, importDocument } from "../schemas.ts";
-import { type ApexRecord, recordsInText, recordsOfServer } from "./apex-records.ts";
+import { type ApexRecord, parseApexRecords, queryApexRecords } from "./apex-records.ts";
 import { findPrivateKeys } from "./key-files.ts";
 import type { ImportRequest } from "./plan.ts";
-import { pemOf } from "./private-text.ts";
-import { pairsOf, servedOf, whyIncomplete } from "./served-keys.ts";
+import { privateKeyToPem } from "./private-text.ts";
+import { analyzeServedKeys, matchPrivateKey, whyIncomplete } from "./served-keys.ts";
 
 interface Options {
   readonly from?: string;
@@ -91,12 +91,15 @@ async function loadApexRecords(
   from: string,
 ): Promise<ApexRecord[] | string> {
   const address = parseServer(from, 53);
-  if (typeof address !== "string") return recordsOfServer(apex, address);
+  if (typeof address !== "string") return queryApexRecords(apex, address);
 
-  const octets = readRegular(pathOf(call, from));
+  const octets = readRegular(resolveArgumentPath(call, from));
   if (typeof octets === "string")
     return `it is neither an IP address nor a readable file: ${octets}`;
-  return recordsInText(apex, encodingOf(octets) === "utf-8" ? octets : Buffer.from(textOf(octets)));
+  return parseApexRecords(
+    apex,
+    encodingOf(octets) === "utf-8" ? octets : Buffer.from(textOf(octets)),
+  );
 }
 
 /**
@@ -108,7 +111,7 @@ async function buildImportRequest(
   apex: Uint8Array,
   from: string,
 ): Promise<ImportRequest | string> {
-  const paths = call.args.slice(1).map((path) => pathOf(call, path!));
+  const paths = call.args.slice(1).map((path) => resolveArgumentPath(call, path!));
   const { keys, problems } = findPrivateKeys(nameToText(apex), paths);
   if (keys.length === 0) {
     return (
@@ -118,10 +121,10 @@ async function buildImportRequest(
 
   const records = await loadApexRecords(call, apex, from);
   if (typeof records === "string") return `${from}: ${records}`;
-  const served = servedOf(apex, records);
+  const served = analyzeServedKeys(apex, records);
   if (typeof served === "string") return `${from}: ${served}`;
 
-  const candidates = keys.map((key) => ({ ...key, pairs: pairsOf(served, key.pkcs8) }));
+  const candidates = keys.map((key) => ({ ...key, pairs: matchPrivateKey(served, key.pkcs8) }));
   const published = candidates.filter(({ pairs }) => pairs.length > 0);
   const reason = whyIncomplete(
     served,
@@ -153,8 +156,8 @@ async function buildImportRequest(
   if (reason !== "") return reason;
   const { sourceSerial } = call.options;
   return {
-    records: records.map((record) => lineOfReceived(record).trimEnd()),
-    privateKeys: [...new Set(published.map(pemOf))],
+    records: records.map((record) => receivedRecordToLine(record).trimEnd()),
+    privateKeys: [...new Set(published.map(privateKeyToPem))],
     ...(sourceSerial !== undefined && { sourceSerial: Number(sourceSerial) }),
   };
 }

@@ -10,7 +10,7 @@ import { soaSerial } from "../../../dns/zone/serial.ts";
 import { ALGORITHMS } from "../../../runtime/keys/algorithms.ts";
 import { digest, type KeyPair, publicKeyOf } from "../../../runtime/keys/key-pair.ts";
 import { createSigner } from "../../../runtime/keys/signer.ts";
-import { canonicalSet, isOfKey, verifyAtApex } from "../../../serving/sign/batch.ts";
+import { canonicalizeRdatas, isOfKey, verifyAtApex } from "../../../serving/sign/batch.ts";
 import {
   DNSKEY_HEAD_SIZE,
   dnskeyOf,
@@ -49,10 +49,13 @@ export const isEntryKey = (key: PublicKey): boolean => (flagsOf(dnskeyOf(key)) &
  * Derives the role of each published key. A string result is the reason why the keys cannot be
  * taken over.
  */
-export function servedOf(apex: Uint8Array, records: readonly ApexRecord[]): Served | string {
+export function analyzeServedKeys(
+  apex: Uint8Array,
+  records: readonly ApexRecord[],
+): Served | string {
   const ofType = (type: number) => records.filter((record) => record.type === type);
   const rdatasOf = (type: number) =>
-    canonicalSet(
+    canonicalizeRdatas(
       type,
       ofType(type).map(({ rdata }) => rdata),
     );
@@ -122,7 +125,7 @@ function inferRole(
  * Pairs a private key with the published keys that it belongs to. One RSA key can serve several
  * algorithms.
  */
-export function pairsOf({ keys }: Served, pkcs8: Uint8Array): KeyPair[] {
+export function matchPrivateKey({ keys }: Served, pkcs8: Uint8Array): KeyPair[] {
   const ids = [...new Set(keys.map(({ key }) => key.algorithm))].flatMap((algorithm) => {
     try {
       return publicKeyOf(pkcs8, algorithm, 0).id;

@@ -56,7 +56,11 @@ export interface Shared {
  * Commits `writes`. Returns false if one of the rows, or the configuration, has changed since
  * `base`. Waiting transactions share one write to disk. Rejects with a reason for the operator.
  */
-export async function submit(host: Host, base: Base, writes: readonly Write[]): Promise<boolean> {
+export async function submitKeyWrites(
+  host: Host,
+  base: Base,
+  writes: readonly Write[],
+): Promise<boolean> {
   const transaction = { ...base, reads: [], writes };
   const result = await host.transfer.store({ method: "submit", transaction });
   host.store.poll();
@@ -72,7 +76,7 @@ export interface Base {
 /**
  * Call it at the same time as reading the key state and the zone that a change is computed from.
  */
-export function baseOf({ store, data, configuration }: Host): Base {
+export function readChangeBase({ store, data, configuration }: Host): Base {
   const { revision = 0 } = configuration.state.loaded;
   return { base: store.head().version, ...(data.node.cluster && { revision }) };
 }

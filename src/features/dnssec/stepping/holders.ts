@@ -3,13 +3,13 @@
  * Finds the "holders" of a zone: the servers, followers, secondaries and other providers that do
  * not serve its latest key state yet. A rollover's waiting time starts only when there are none.
  */
-import { phaseRow } from "../../../serving/sign/key-phases.ts";
+import { findPhaseRow } from "../../../serving/sign/key-phases.ts";
 import type { KeyState } from "../../../serving/sign/key-state.ts";
 import { dateText } from "../../../serving/sign/key-status.ts";
-import { keysForProviders } from "../../../serving/sign/key-steps.ts";
+import { listKeysForProviders } from "../../../serving/sign/key-steps.ts";
 import { keyScope } from "../../../state/store/key-rows.ts";
 import { OTHER_ZONES_SCOPE } from "../key-book.ts";
-import { absentIn, presentIn } from "./roster.ts";
+import { classifyAbsentServers, listPresentServers } from "./roster.ts";
 import type { Awaited, Tools } from "./tools.ts";
 
 export interface Holders {
@@ -42,7 +42,7 @@ export async function findHolders(tools: Tools, apex: string, state: KeyState): 
   const remembered = tools.awaited.get(apex);
   // Outside a waiting phase the check concerns a lowered TTL, which only the present version is
   // sure to have.
-  const canReuse = remembered?.phase === phase && phaseRow(state) !== null;
+  const canReuse = remembered?.phase === phase && findPhaseRow(state) !== null;
   const awaited = canReuse ? remembered : { phase, serial, names: null };
   tools.awaited.set(apex, awaited);
 
@@ -71,7 +71,7 @@ async function listServersBehind(tools: Tools, apex: string, state: KeyState, aw
   const unserved = await host.transfer.store({ method: "served", change });
 
   const validitySecs = Math.max(state.staleUntil - state.since, state.schedule.validitySecs);
-  const absent = absentIn(roster, fleet, clock.nowSecs(), validitySecs);
+  const absent = classifyAbsentServers(roster, fleet, clock.nowSecs(), validitySecs);
   const reasons = new Map<string, string>();
   for (const { name, reason, isAbsent } of unserved) {
     if (!isAbsent || !absent.excused.has(name)) reasons.set(name, reason);
@@ -79,7 +79,7 @@ async function listServersBehind(tools: Tools, apex: string, state: KeyState, aw
   for (const name of absent.awaited)
     reasons.set(name, `it cannot be reached; ${describeDismissal(name)}`);
 
-  const present = presentIn(fleet);
+  const present = listPresentServers(fleet);
   for (const { name, report } of present) {
     // An earlier version stores the row and reports it as served, although it does not sign.
     if (report?.signing === undefined) reasons.set(name, "it does not report on signed zones");
@@ -97,7 +97,7 @@ async function listServersBehind(tools: Tools, apex: string, state: KeyState, aw
 async function listSecondariesBehind(tools: Tools, apex: string, state: KeyState, serial: number) {
   const now = tools.s.clock.nowSecs();
   // Once the signatures from before the step have expired, no secondary is awaited.
-  if (phaseRow(state) !== null && now > state.staleUntil) return [];
+  if (findPhaseRow(state) !== null && now > state.staleUntil) return [];
 
   const behind = await tools.secondaries.behind(apex, serial);
   const expiry = `until its signatures expire at ${dateText(state.staleUntil)}`;
@@ -112,7 +112,7 @@ async function listSecondariesBehind(tools: Tools, apex: string, state: KeyState
 }
 
 async function listProvidersBehind(tools: Tools, apex: string, state: KeyState): Promise<Holders> {
-  const ours = keysForProviders(state);
+  const ours = listKeysForProviders(state);
   const answers =
     ours.length === 0 ? [] : [...(await tools.parents.askProviders(apex, state.policy))];
   const texts = answers.flatMap(([name, answer]) => {

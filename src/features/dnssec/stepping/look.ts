@@ -10,43 +10,43 @@ import type { Fault } from "../../../base/common/faults.ts";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
 import { isDiskFull } from "../../../cluster/fixed-texts.ts";
-import { unsaved } from "../../../runtime/keys/key-folder.ts";
-import { awaitsParent, phaseEnd, phaseRow } from "../../../serving/sign/key-phases.ts";
-import { plannedRollover } from "../../../serving/sign/key-rollovers.ts";
+import { createUnsavedKeyError } from "../../../runtime/keys/key-folder.ts";
+import { awaitsParent, computePhaseEnd, findPhaseRow } from "../../../serving/sign/key-phases.ts";
+import { planNextRollover } from "../../../serving/sign/key-rollovers.ts";
 import {
   isKeyState,
   type KeyState,
-  mismatchIn,
+  keepIfDsMismatch,
   type Obstacles,
 } from "../../../serving/sign/key-state.ts";
 import {
-  advanced,
+  advanceKeyPhase,
+  applyDnssecSetting,
   awaitsServers,
-  beyond,
-  rewound,
-  unobserved,
-  whenServed,
+  clearKeyObservations,
+  raiseStepAbove,
+  recordServedByAll,
+  recordZoneTtl,
+  rewindKeyState,
   withParent,
-  withSetting,
-  withZoneTtl,
   writtenAt,
 } from "../../../serving/sign/key-steps.ts";
 import { STORE_FILE } from "../../../state/store/database.ts";
 import { keyRowWrite } from "../../../state/store/key-rows.ts";
 import type { Zone } from "../../../steering/resource/types.ts";
 import { JUMP_SECS } from "../clock.ts";
-import { baseOf, submit } from "./context.ts";
+import { readChangeBase, submitKeyWrites } from "./context.ts";
 import { findHolders } from "./holders.ts";
 import {
   beginRollover,
-  dropSpare,
-  momentOf,
-  recoveredState,
-  startingState,
-  unusableDs,
+  createFirstKeys,
+  describeUnusableDs,
+  getZoneMoment,
+  recoverKeyState,
+  retireSpareKeys,
 } from "./new-keys.ts";
-import { keepOwnDs } from "./own-ds.ts";
-import { viewOf } from "./parent.ts";
+import { maintainOwnDs } from "./own-ds.ts";
+import { matchDsToKeys } from "./parent.ts";
 import type { Tools } from "./tools.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -76,12 +76,16 @@ const REPAIR_SECS = 15;
 /** Returns the seconds until the next check. A change of the row triggers a check anyway. */
 export async function advanceKeyState(tools: Tools, apex: string): Promise<number> {
   const { host, book, clock } = tools.s;
-  const [base, zone, state] = [baseOf(host), tools.s.zoneOf(apex), book.states.get(apex) ?? null];
+  const [base, zone, state] = [
+    readChangeBase(host),
+    tools.s.zoneOf(apex),
+    book.states.get(apex) ?? null,
+  ];
 
   if (zone === undefined || (state !== null && !isKeyState(state))) {
     for (const memory of [tools.askedAt, tools.unanswered, tools.awaited]) memory.delete(apex);
     setObstacle(tools, apex, null);
-    return isKeyState(state) ? keepOwnDs(tools, apex, state, base) : NEVER;
+    return isKeyState(state) ? maintainOwnDs(tools, apex, state, base) : NEVER;
   }
 
   const next =
@@ -96,7 +100,7 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   if (sameValue(next, state)) {
     // The DS in our own parent zone is changed only once the stored state has the TTL of the DS
     // that it replaces.
-    const secs = await keepOwnDs(tools, apex, next, base);
+    const secs = await maintainOwnDs(tools, apex, next, base);
     return Math.min(secs, findNextCheckTime(tools, zone, next) - clock.nowSecs());
   }
 
@@ -105,14 +109,14 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   // If the transaction fails, the parent's answer is lost with it. So the parent counts as not
   // asked until the commit.
   if (askedAt !== undefined) tools.askedAt.set(apex, 0);
-  const isDone = await submit(host, base, [keyRowWrite(apex, next)]).catch((error) => {
+  const isDone = await submitKeyWrites(host, base, [keyRowWrite(apex, next)]).catch((error) => {
     if (state === null && isDiskFull(reasonOf(error)))
       setObstacle(tools, apex, createDiskFullFault(tools, apex));
     throw error;
   });
   if (!isDone) return 1;
   if (askedAt !== undefined) tools.askedAt.set(apex, askedAt);
-  if (next.step !== state?.step) dropSpare(tools, apex, next);
+  if (next.step !== state?.step) retireSpareKeys(tools, apex, next);
 
   return 1;
 }
@@ -121,7 +125,7 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
  * The fault when the files of the first keys were written, but the disk had no room for their row.
  */
 const createDiskFullFault = ({ s: { host } }: Tools, apex: string): Fault =>
-  unsaved(apex, join(host.stateFolder, STORE_FILE), { code: "ENOSPC" }).fault;
+  createUnsavedKeyError(apex, join(host.stateFolder, STORE_FILE), { code: "ENOSPC" }).fault;
 
 function setObstacle({ s: shared }: Tools, apex: string, obstacle: Fault | null): void {
   if (shared.obstacles.get(apex)?.detail === obstacle?.detail) return;
@@ -141,11 +145,11 @@ async function findFirstState(
   const { s: shared } = tools;
   const isOrphan = shared.isOrphan(apex);
   const recovered =
-    typeof dnssec === "object" || isOrphan ? await recoveredState(tools, apex) : null;
+    typeof dnssec === "object" || isOrphan ? await recoverKeyState(tools, apex) : null;
   if (recovered !== null) return recovered;
 
   const wasHeld = isOrphan || shared.obstacles.has(apex);
-  if (typeof dnssec === "object" && !isOrphan) return startingState(tools, apex, dnssec, null);
+  if (typeof dnssec === "object" && !isOrphan) return createFirstKeys(tools, apex, dnssec, null);
   shared.settle(apex);
   if (wasHeld) for (const listener of shared.listeners) listener([apex]);
 
@@ -169,27 +173,28 @@ async function computeNextState(
   stored: KeyState,
 ): Promise<KeyState> {
   const { host, largestTtls } = tools.s;
-  const getMoment = () => momentOf(tools, apex);
-  if (stored.keys.some(({ side }) => side === "new")) dropSpare(tools, apex, stored);
+  const getMoment = () => getZoneMoment(tools, apex);
+  if (stored.keys.some(({ side }) => side === "new")) retireSpareKeys(tools, apex, stored);
 
   const facts = host.loop.signing.factsOf(apex);
   // The store is from a backup. Without a higher step, all servers would seem to serve it.
   if (facts !== null && facts.step > stored.step)
-    return beyond(facts, unobserved(stored), getMoment());
+    return raiseStepAbove(facts, clearKeyObservations(stored), getMoment());
   // The state was written in the future, so the clock has been set back.
-  if (writtenAt(stored) > getMoment().now + JUMP_SECS) return rewound(stored, getMoment().now);
+  if (writtenAt(stored) > getMoment().now + JUMP_SECS)
+    return rewindKeyState(stored, getMoment().now);
 
   if (stored.phase === "off") {
     if (typeof dnssec !== "object") return withObstacle(stored, { keys: "" });
     if (stored.isHandedOver) return withObstacle(stored, { keys: HANDED_OVER });
-    const next = await startingState(tools, apex, dnssec, stored);
+    const next = await createFirstKeys(tools, apex, dnssec, stored);
     return isKeyState(next) ? next : withObstacle(stored, { keys: next.detail });
   }
 
   // Apply changes of the zone's largest TTL and of its signing policy.
   if ((largestTtls.get(apex) ?? 0) <= stored.zoneTtl.ttlSecs) largestTtls.delete(apex);
   const largestTtl = Math.max(facts?.largestTtl ?? 0, largestTtls.get(apex) ?? 0);
-  let state = withZoneTtl(withSetting(stored, dnssec, getMoment()), largestTtl);
+  let state = recordZoneTtl(applyDnssecSetting(stored, dnssec, getMoment()), largestTtl);
   if (state.step !== stored.step) return state;
 
   // Observe the servers and the parent, and end the phase if its wait is over.
@@ -200,11 +205,11 @@ async function computeNextState(
   if (findParentDueTime(tools, apex, state) <= getMoment().now)
     [state, isParentSeen] = await observeParent(tools, apex, state);
   // The parent's answer counts only if the wait had ended before the parent was asked (K3).
-  isParentSeen &&= tools.askedAt.get(apex)! >= (phaseEnd(state) ?? NEVER);
-  state = advanced(state, getMoment(), isParentSeen);
+  isParentSeen &&= tools.askedAt.get(apex)! >= (computePhaseEnd(state) ?? NEVER);
+  state = advanceKeyPhase(state, getMoment(), isParentSeen);
 
   // Begin a scheduled rollover, if one is due.
-  const planned = plannedRollover(state);
+  const planned = planNextRollover(state);
   if (state.step !== stored.step) return state;
   if (planned === null || planned.at > getMoment().now) return withObstacle(state, { keys: "" });
   const begun = await beginRollover(tools, apex, state, planned.kind);
@@ -217,16 +222,16 @@ async function observeServers(tools: Tools, apex: string, state: KeyState): Prom
   const phase = host.loop.core.zones.get(apex)?.phase;
   // A zone without data can never serve the CDS that asks for the removal. The parent is still awaited.
   if (state.isLeaving && (phase === "failed" || phase === "expired")) {
-    return whenServed(state, state.zoneTtl.ttlSecs, clock.nowSecs());
+    return recordServedByAll(state, state.zoneTtl.ttlSecs, clock.nowSecs());
   }
 
   const facts = host.loop.signing.factsOf(apex);
   const { texts, providerTtl } = await findHolders(tools, apex, state);
   const now = clock.nowSecs();
   if (texts.length === 0 && facts !== null)
-    return whenServed(state, facts.largestTtl, now, providerTtl);
+    return recordServedByAll(state, facts.largestTtl, now, providerTtl);
 
-  const isShown = phaseRow(state) !== null && now - state.since >= QUIET_SECS;
+  const isShown = findPhaseRow(state) !== null && now - state.since >= QUIET_SECS;
   return isShown ? withObstacle(state, { servers: texts }) : state;
 }
 
@@ -238,19 +243,19 @@ async function observeParent(
   apex: string,
   before: KeyState,
 ): Promise<[KeyState, boolean]> {
-  const { now } = momentOf(tools, apex);
+  const { now } = getZoneMoment(tools, apex);
   const answers = await tools.parents.ask(apex, before.policy);
   tools.askedAt.set(apex, now);
-  const view = viewOf(answers, apex, before.keys);
-  const state = withParent(before, view, momentOf(tools, apex).now);
+  const view = matchDsToKeys(answers, apex, before.keys);
+  const state = withParent(before, view, getZoneMoment(tools, apex).now);
 
   if (view.isComplete) tools.unanswered.delete(apex);
   else tools.unanswered.set(apex, (tools.unanswered.get(apex) ?? 0) + 1);
   // If no server of the parent answers, an earlier mismatch stays.
   const mismatch =
     answers.sets.length === 0
-      ? mismatchIn(state.obstacles.parent)
-      : await unusableDs(tools, apex, state, answers);
+      ? keepIfDsMismatch(state.obstacles.parent)
+      : await describeUnusableDs(tools, apex, state, answers);
 
   const isAwaited = awaitsParent(state) ? !state.ds.isConfirmed : state.ds.standing === "wanted";
   const command = `azimuth dnssec confirm ${state.isLeaving ? "no-ds" : "ds"} ${apex}`;
@@ -261,7 +266,8 @@ async function observeParent(
 
 function chooseParentInterval(tools: Tools, apex: string, state: KeyState): number {
   const { policy, ds, obstacles } = state;
-  if (mismatchIn(obstacles.parent) !== "") return Math.min(policy.parentCheckSecs, MISMATCH_SECS);
+  if (keepIfDsMismatch(obstacles.parent) !== "")
+    return Math.min(policy.parentCheckSecs, MISMATCH_SECS);
   const againSecs = AGAIN_SECS[(tools.unanswered.get(apex) ?? 0) - 1];
   if (againSecs !== undefined) return Math.min(policy.parentCheckSecs, againSecs);
 
@@ -299,7 +305,7 @@ function findParentDueTime(tools: Tools, apex: string, state: KeyState): number 
     askedAt.get(apex) ??
     shared.clock.nowSecs() - interval + chooseFirstDelay(tools, apex, state, interval);
   askedAt.set(apex, last);
-  const ends = isAwaited ? [state.since, state.dnskeyTtl.until, phaseEnd(state) ?? 0] : [];
+  const ends = isAwaited ? [state.since, state.dnskeyTtl.until, computePhaseEnd(state) ?? 0] : [];
   return Math.min(last + interval, ...ends.filter((end) => end > last));
 }
 
@@ -311,7 +317,7 @@ function findNextCheckTime(tools: Tools, { apex, dnssec }: Zone, state: KeyState
 
   if (state.phase === "off") return typeof dnssec === "object" ? retryAt : NEVER;
   const largestTtl = tools.s.host.loop.signing.factsOf(apex)?.largestTtl ?? NEVER;
-  const [end, planned] = [phaseEnd(state) ?? NEVER, plannedRollover(state)?.at ?? NEVER];
+  const [end, planned] = [computePhaseEnd(state) ?? NEVER, planNextRollover(state)?.at ?? NEVER];
   return Math.min(
     awaitsServers(state, largestTtl) ? retryAt : NEVER,
     findParentDueTime(tools, apex, state),

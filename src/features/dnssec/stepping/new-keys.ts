@@ -21,33 +21,33 @@ import {
   keyTag,
 } from "../../../serving/sign/key-records.ts";
 import {
-  firstNeeds,
   type KeyNeed,
+  listFirstKeyNeeds,
+  listRolloverKeyNeeds,
+  listTakenKeyTags,
   type Rollover,
-  rolloverNeeds,
-  takenTags,
 } from "../../../serving/sign/key-rollovers.ts";
 import {
-  firstState,
+  createFirstKeyState,
   isKeyState,
   type KeyState,
   signingKeyIds,
 } from "../../../serving/sign/key-state.ts";
 import {
-  beyond,
+  beginKeyRollover,
+  clearKeyObservations,
   type Moment,
-  succeeding,
-  unobserved,
+  raiseStepAbove,
+  replaceKeyState,
   withParent,
-  withRollover,
 } from "../../../serving/sign/key-steps.ts";
 import type { PublicKey } from "../../../serving/sign/types.ts";
 import { decodeKeyState, unreadableKeyState } from "../../../state/store/key-rows.ts";
 import { DEFAULT_SIGNING } from "../../../steering/resource/signing.ts";
 import type { SigningPolicy } from "../../../steering/resource/types.ts";
-import { notImported } from "../key-book.ts";
+import { createNotImportedFault } from "../key-book.ts";
 import { checkEarlierKeys } from "./earlier-keys.ts";
-import { foreignDsText, type ParentAnswers, viewOf } from "./parent.ts";
+import { describeForeignDs, matchDsToKeys, type ParentAnswers } from "./parent.ts";
 import type { Tools } from "./tools.ts";
 
 /** This many of the parent's servers are enough to find a DS that is in use. */
@@ -55,7 +55,7 @@ const SERVERS_MAX = 3;
 /** After a key could not be saved, other signers are preferred for this long. Milliseconds. */
 const UNABLE_MS = 300_000;
 
-export const momentOf = ({ s: shared }: Tools, apex: string): Moment => ({
+export const getZoneMoment = ({ s: shared }: Tools, apex: string): Moment => ({
   apex,
   now: shared.clock.nowSecs(),
 });
@@ -64,19 +64,19 @@ export const momentOf = ({ s: shared }: Tools, apex: string): Moment => ({
  * Returns a fault if the parent's DS records match neither `keys` nor the keys of the zone's other
  * providers (N1).
  */
-export async function foreignDs(
+export async function findForeignDsFault(
   tools: Tools,
   apex: string,
   { policy, keys }: { readonly policy: SigningPolicy; readonly keys: readonly PublicKey[] },
   answers: ParentAnswers,
 ): Promise<Fault | null> {
-  if (foreignDsText(answers, apex, keys) === "") return null;
+  if (describeForeignDs(answers, apex, keys) === "") return null;
 
   const providers = [...(await tools.parents.askProviders(apex, policy)).values()];
   const providerKeys = providers.flatMap((provider) =>
     typeof provider === "string" ? [] : provider.keys,
   );
-  const text = foreignDsText(answers, apex, [...keys, ...providerKeys]);
+  const text = describeForeignDs(answers, apex, [...keys, ...providerKeys]);
 
   const place = { file: tools.s.host.data.configFile, line: 0, column: 0 };
   // The DS may belong to a provider that did not answer, so the mismatch is not certain.
@@ -90,7 +90,7 @@ export async function foreignDs(
  * secondary that replaces signatures is usually in the delegation already, and there a DS of its
  * provider's key does not help.
  */
-export async function unusableDs(
+export async function describeUnusableDs(
   tools: Tools,
   apex: string,
   state: KeyState,
@@ -99,12 +99,12 @@ export async function unusableDs(
   const keys = state.keys.filter(({ signsKeys }) => signsKeys);
   const dnssec = tools.s.zoneOf(apex)?.dnssec;
   if (typeof dnssec === "object" && dnssec.replacesSignatures)
-    return foreignDsText(answers, apex, keys, "the DS of `azimuth dnssec ds` added");
-  return (await foreignDs(tools, apex, { policy: state.policy, keys }, answers))?.detail;
+    return describeForeignDs(answers, apex, keys, "the DS of `azimuth dnssec ds` added");
+  return (await findForeignDsFault(tools, apex, { policy: state.policy, keys }, answers))?.detail;
 }
 
 /** Saves and shares the keys. Returns the fault if that fails, or else null. */
-export async function addKeys(tools: Tools, apex: string, pairs: readonly KeyPair[]) {
+export async function saveNewKeys(tools: Tools, apex: string, pairs: readonly KeyPair[]) {
   try {
     await tools.s.keyring.add(apex, pairs);
     return null;
@@ -138,14 +138,14 @@ async function makeKeys(tools: Tools, apex: string, needs: readonly KeyNeed[], t
   }
 
   tools.spare.set(apex, [...new Set([...pairs, ...spare])]);
-  return (await addKeys(tools, apex, pairs)) ?? pairs.map(({ key }) => key);
+  return (await saveNewKeys(tools, apex, pairs)) ?? pairs.map(({ key }) => key);
 }
 
 /**
  * Retires the spare keys that `state` does not name. They are left from an attempt that lost
  * against another change.
  */
-export function dropSpare(tools: Tools, apex: string, state: KeyState): void {
+export function retireSpareKeys(tools: Tools, apex: string, state: KeyState): void {
   const spare = tools.spare.get(apex) ?? [];
   tools.spare.delete(apex);
   const unused = spare.filter(({ key }) => state.keys.every(({ id }) => id !== key.id));
@@ -167,27 +167,30 @@ export async function beginRollover(
 
   const answers = await tools.parents.ask(apex, state.policy, SERVERS_MAX);
   const made =
-    (await foreignDs(tools, apex, state, answers)) ??
-    (await makeKeys(tools, apex, rolloverNeeds(state, kind), takenTags(state)));
+    (await findForeignDsFault(tools, apex, state, answers)) ??
+    (await makeKeys(tools, apex, listRolloverKeyNeeds(state, kind), listTakenKeyTags(state)));
   if ("place" in made) return made;
 
-  const moment = momentOf(tools, apex);
+  const moment = getZoneMoment(tools, apex);
   // This may be the last chance to see the TTL of the old DS.
-  const view = { ...viewOf(answers, apex, state.keys), isComplete: false };
-  return withRollover(withParent(state, view, moment.now), kind, made, moment);
+  const view = { ...matchDsToKeys(answers, apex, state.keys), isComplete: false };
+  return beginKeyRollover(withParent(state, view, moment.now), kind, made, moment);
 }
 
 /** Gives the state a step and a serial above those of the served version. */
-export function beyondServed(tools: Tools, apex: string, state: KeyState): KeyState {
+export function raiseAboveServed(tools: Tools, apex: string, state: KeyState): KeyState {
   const facts = tools.s.host.loop.signing.factsOf(apex);
-  return facts === null ? state : beyond(facts, state, momentOf(tools, apex));
+  return facts === null ? state : raiseStepAbove(facts, state, getZoneMoment(tools, apex));
 }
 
 /**
  * Rebuilds the key state of a zone that has key files but no row, so that its keys are not replaced
  * (N2). It uses the saved copy of the state if there is one. Null if there are no files.
  */
-export async function recoveredState(tools: Tools, apex: string): Promise<KeyState | Fault | null> {
+export async function recoverKeyState(
+  tools: Tools,
+  apex: string,
+): Promise<KeyState | Fault | null> {
   const { keyring, zoneOf } = tools.s;
   const { keys, faults, state: copy } = keyring.find(apex);
   if (faults[0] !== undefined) return faults[0];
@@ -201,14 +204,18 @@ export async function recoveredState(tools: Tools, apex: string): Promise<KeySta
     };
   }
 
-  const saveFault = await addKeys(tools, apex, keys);
+  const saveFault = await saveNewKeys(tools, apex, keys);
   if (saveFault !== null) return saveFault;
-  if (savedState !== null) return beyondServed(tools, apex, unobserved(savedState));
+  if (savedState !== null) return raiseAboveServed(tools, apex, clearKeyObservations(savedState));
 
   const setting = zoneOf(apex)?.dnssec;
   const policy = typeof setting === "object" ? setting : DEFAULT_SIGNING;
   const publicKeys = keys.map(({ key }) => key);
-  return beyondServed(tools, apex, firstState(policy, publicKeys, momentOf(tools, apex).now));
+  return raiseAboveServed(
+    tools,
+    apex,
+    createFirstKeyState(policy, publicKeys, getZoneMoment(tools, apex).now),
+  );
 }
 
 /**
@@ -216,7 +223,7 @@ export async function recoveredState(tools: Tools, apex: string): Promise<KeySta
  * `dnssec: off`, if it has one. `isDsGone`: the operator has confirmed that no DS needs earlier
  * keys.
  */
-export async function startingState(
+export async function createFirstKeys(
   tools: Tools,
   apex: string,
   policy: SigningPolicy,
@@ -228,21 +235,28 @@ export async function startingState(
       `${apex} is signed, but its keys and their state are gone. Restore them from a backup, or have the DS removed and run \`azimuth dnssec confirm no-ds ${apex}\``,
     );
   }
-  if (policy.awaitsImport && !isDsGone) return notImported(apex);
+  if (policy.awaitsImport && !isDsGone) return createNotImportedFault(apex);
   const earlier = isDsGone ? null : checkEarlierKeys(tools, apex);
   if (earlier !== null) return earlier;
 
   const answers = await tools.parents.ask(apex, policy, SERVERS_MAX);
-  const foreign = await foreignDs(tools, apex, { policy, keys: [] }, answers);
+  const foreign = await findForeignDsFault(tools, apex, { policy, keys: [] }, answers);
   if (foreign !== null) return foreign;
 
-  const made = await makeKeys(tools, apex, firstNeeds(policy), before ? takenTags(before) : []);
+  const made = await makeKeys(
+    tools,
+    apex,
+    listFirstKeyNeeds(policy),
+    before ? listTakenKeyTags(before) : [],
+  );
   if ("place" in made) return made;
 
-  const moment = momentOf(tools, apex);
-  const first = firstState(policy, made, moment.now);
+  const moment = getZoneMoment(tools, apex);
+  const first = createFirstKeyState(policy, made, moment.now);
   // The provider's DS matches nothing that is served from now on. Query the parent at once, so that
   // this is reported.
   if (policy.replacesSignatures) tools.askedAt.set(apex, 0);
-  return before === null ? beyondServed(tools, apex, first) : succeeding(before, first, moment);
+  return before === null
+    ? raiseAboveServed(tools, apex, first)
+    : replaceKeyState(before, first, moment);
 }

@@ -20,7 +20,7 @@ import type { RRset } from "../../../dns/zone/records.ts";
 import { digest } from "../../../runtime/keys/key-pair.ts";
 import { awaitsParent } from "../../../serving/sign/key-phases.ts";
 import { DS_SHA256, dnskeyOf, dsRdata } from "../../../serving/sign/key-records.ts";
-import { type KeyState, specOf } from "../../../serving/sign/key-state.ts";
+import { type KeyState, signingSpecFromState } from "../../../serving/sign/key-state.ts";
 import type { PublicKey } from "../../../serving/sign/types.ts";
 import { keyScope } from "../../../state/store/key-rows.ts";
 import {
@@ -31,7 +31,7 @@ import {
 } from "../../../state/store/own-ds-rows.ts";
 import { baseOf as tagOf } from "../../../state/store/zone-rows.ts";
 import { isPrimary } from "../../../steering/resource/roles.ts";
-import { type Base, submit } from "./context.ts";
+import { type Base, submitKeyWrites } from "./context.ts";
 import { type Delegation, wasAddedByAzimuth } from "./ds-origin.ts";
 import { isDsOf } from "./parent.ts";
 import type { Tools } from "./tools.ts";
@@ -53,7 +53,7 @@ const toHex = (rdata: Uint8Array): string => Buffer.from(rdata).toString("hex");
  * `state` is the key state in the store at `base`. Returns the seconds until the DS must be checked
  * again.
  */
-export async function keepOwnDs(
+export async function maintainOwnDs(
   tools: Tools,
   apex: string,
   state: KeyState,
@@ -80,7 +80,7 @@ export async function keepOwnDs(
 
   // Store the origins now, because the history that shows them is eventually overwritten.
   if (!sameValue(origins, stored)) {
-    await submit(host, base, [putDsOrigins(apex, origins)]);
+    await submitKeyWrites(host, base, [putDsOrigins(apex, origins)]);
     return 1;
   }
   if (isRemoved) for (const line of warnOfRemainingDs(apex, origins)) host.log.warn(line);
@@ -215,7 +215,7 @@ function computeNextDs(
   const hasDs = (key: PublicKey): boolean => present.some((ds) => isDsOf(ds, apex, key));
   const leaving = state.keys.filter(({ side }) => state.isLeaving || side === "old");
   const kept = present.filter((ds) => !leaving.some((key) => isDsOf(ds, apex, key)));
-  const added = specOf(state).keys.filter((key) => key.isForParent && !hasDs(key));
+  const added = signingSpecFromState(state).keys.filter((key) => key.isForParent && !hasDs(key));
   if (added.length === 0 && kept.length === present.length) return null;
   return [...kept, ...added.map((key) => dsRdata(apex, dnskeyOf(key), DS_SHA256, digest))];
 }

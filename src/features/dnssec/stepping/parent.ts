@@ -144,7 +144,7 @@ export function isDsOf(ds: Uint8Array, apex: Uint8Array, key: PublicKey): boolea
  * Finds which keys have a DS at any and at all of the parent's servers. Keys are compared by
  * digest, because tags are not unique.
  */
-export function viewOf(
+export function matchDsToKeys(
   { sets, trouble }: ParentAnswers,
   apex: string,
   keys: readonly PublicKey[],
@@ -168,13 +168,13 @@ export function viewOf(
  * Describes DS records of which none matches one of `keys`. Returns "" if one does, or if there are
  * none.
  */
-export function foreignDsText(
+export function describeForeignDs(
   answers: ParentAnswers,
   apex: string,
   keys: readonly PublicKey[],
   replace = "the DS replaced by that of `azimuth dnssec ds`",
 ): string {
-  const { atAny, algorithms } = viewOf(answers, apex, keys);
+  const { atAny, algorithms } = matchDsToKeys(answers, apex, keys);
   if (atAny.length > 0 || algorithms.length === 0) return "";
 
   const all = answers.sets.flatMap(({ rdatas }) => rdatas);

@@ -1,37 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The changes of a zone's key state that an operator requests: roll, abort, forget, confirm and
- * import. Each is a function from the present state to the next, which `changeState` applies. Any
+ * import. Each is a function from the present state to the next, which `changeKeyState` applies. Any
  * signer can make them, not only the one that makes the automatic steps.
  */
 
 import type { Fault } from "../../../base/common/faults.ts";
 import { attempts } from "../../../base/system/attempts.ts";
 import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
-import { type Rollover, rolloverRefusal } from "../../../serving/sign/key-rollovers.ts";
+import { findRolloverRefusal, type Rollover } from "../../../serving/sign/key-rollovers.ts";
 import { isKeyState, type KeyState, signingKeyIds } from "../../../serving/sign/key-state.ts";
 import {
+  abortKeyRollover,
+  applyDsConfirmation,
   type DsConfirmation,
-  succeeding,
-  whenServed,
-  withAbort,
-  withConfirmation,
-  withoutKeys,
+  dropAllZoneKeys,
+  recordServedByAll,
+  replaceKeyState,
   withParent,
 } from "../../../serving/sign/key-steps.ts";
 import { decodeKeyState, keyRowWrite } from "../../../state/store/key-rows.ts";
-import { baseOf, type Outcome, submit } from "./context.ts";
+import { type Outcome, readChangeBase, submitKeyWrites } from "./context.ts";
 import {
-  addKeys,
   beginRollover,
-  beyondServed,
-  dropSpare,
-  momentOf,
-  recoveredState,
-  startingState,
+  createFirstKeys,
+  getZoneMoment,
+  raiseAboveServed,
+  recoverKeyState,
+  retireSpareKeys,
+  saveNewKeys,
 } from "./new-keys.ts";
-import { viewOf } from "./parent.ts";
-import { askFleet, presentIn, readRoster, rosterWrite } from "./roster.ts";
+import { matchDsToKeys } from "./parent.ts";
+import { askFleet, createRosterWrite, listPresentServers, readRoster } from "./roster.ts";
 import type { Tools } from "./tools.ts";
 
 /**
@@ -50,12 +50,12 @@ const refused = (reason: string): Outcome => ({ kind: "refused", reason });
 const describeNoKeys = (apex: string): string => `${apex} has no keys`;
 
 /** Applies a change to the latest state in the store, and tries again after a conflict. */
-export async function changeState(tools: Tools, apex: string, change: Change): Promise<Outcome> {
+export async function changeKeyState(tools: Tools, apex: string, change: Change): Promise<Outcome> {
   const { host, book } = tools.s;
   for await (const _ of attempts({ count: TRIES })) {
     await host.transfer.store({ method: "confirm" });
     host.store.poll();
-    const [base, state] = [baseOf(host), book.states.get(apex) ?? book.trouble()];
+    const [base, state] = [readChangeBase(host), book.states.get(apex) ?? book.trouble()];
     if (state !== null && !isKeyState(state)) return refused(state.detail);
 
     const next = await change(state);
@@ -63,30 +63,30 @@ export async function changeState(tools: Tools, apex: string, change: Change): P
     if (next === null || next === state) return DONE;
     if (!isKeyState(next)) return refused(next.detail);
 
-    if (await submit(host, base, [keyRowWrite(apex, next)])) {
-      dropSpare(tools, apex, next);
+    if (await submitKeyWrites(host, base, [keyRowWrite(apex, next)])) {
+      retireSpareKeys(tools, apex, next);
       return DONE;
     }
   }
   return BUSY;
 }
 
-export function rolling(tools: Tools, apex: string, kind: Rollover): Change {
+export function createRollChange(tools: Tools, apex: string, kind: Rollover): Change {
   return async (state) => {
     if (state === null || tools.s.zoneOf(apex) === undefined) return describeNoKeys(apex);
-    return rolloverRefusal(state, kind) || beginRollover(tools, apex, state, kind);
+    return findRolloverRefusal(state, kind) || beginRollover(tools, apex, state, kind);
   };
 }
 
-export function aborting(tools: Tools, apex: string): Change {
+export function createAbortChange(tools: Tools, apex: string): Change {
   return async (state) => {
     if (state === null) return describeNoKeys(apex);
 
     const answers = await tools.parents.ask(apex, state.policy);
-    const moment = momentOf(tools, apex);
+    const moment = getZoneMoment(tools, apex);
     // This may be the last chance to see the TTL of the new DS.
-    const view = { ...viewOf(answers, apex, state.keys), isComplete: false };
-    const next = withAbort(withParent(state, view, moment.now), moment);
+    const view = { ...matchDsToKeys(answers, apex, state.keys), isComplete: false };
+    const next = abortKeyRollover(withParent(state, view, moment.now), moment);
     if (typeof next === "string") return next;
 
     const keepsSigningKeys = (id: string) =>
@@ -100,7 +100,7 @@ export function aborting(tools: Tools, apex: string): Change {
   };
 }
 
-export function forgetting(tools: Tools, apex: string, isForced: boolean): Change {
+export function createForgetChange(tools: Tools, apex: string, isForced: boolean): Change {
   return async (state) => {
     if (state === null) return describeNoKeys(apex);
     if (state.phase === "off") return state;
@@ -110,32 +110,37 @@ export function forgetting(tools: Tools, apex: string, isForced: boolean): Chang
     if (exists && !isReplaced && !isForced) {
       return `the keys of ${apex} are still in use: first load the zone as signed by the other signer. Or use --force (API: force=true); the last signed version is then served without changes or renewals until you load it`;
     }
-    return withoutKeys(state, exists, momentOf(tools, apex));
+    return dropAllZoneKeys(state, exists, getZoneMoment(tools, apex));
   };
 }
 
-export function confirming(tools: Tools, apex: string, confirmation: DsConfirmation): Change {
+export function createConfirmChange(
+  tools: Tools,
+  apex: string,
+  confirmation: DsConfirmation,
+): Change {
   return async (state) => {
     const policy = tools.s.zoneOf(apex)?.dnssec;
     const isGone = confirmation.kind === "ds-gone";
     if (isGone && typeof policy === "object" && (state === null || state.phase === "off")) {
-      const recovered = state === null ? await recoveredState(tools, apex) : null;
-      return recovered ?? startingState(tools, apex, policy, state, true);
+      const recovered = state === null ? await recoverKeyState(tools, apex) : null;
+      return recovered ?? createFirstKeys(tools, apex, policy, state, true);
     }
 
     if (state === null) return describeNoKeys(apex);
-    if (isGone && state.isHandedOver) return withoutKeys(state, false, momentOf(tools, apex));
+    if (isGone && state.isHandedOver)
+      return dropAllZoneKeys(state, false, getZoneMoment(tools, apex));
 
-    const { now } = momentOf(tools, apex);
+    const { now } = getZoneMoment(tools, apex);
     // Without its keys the zone can never serve the CDS that asks for the removal.
     const isStuck = "place" in tools.s.keyring.privateKeysOf(apex, signingKeyIds(state));
     const isExcused = isStuck && isGone && state.isLeaving && state.servedAt === null;
-    const served = isExcused ? whenServed(state, state.zoneTtl.ttlSecs, now) : state;
-    return withConfirmation(served, confirmation, now);
+    const served = isExcused ? recordServedByAll(state, state.zoneTtl.ttlSecs, now) : state;
+    return applyDsConfirmation(served, confirmation, now);
   };
 }
 
-export function adopting(
+export function createAdoptChange(
   tools: Tools,
   apex: string,
   next: KeyState,
@@ -150,10 +155,10 @@ export function adopting(
     }
 
     if (isDryRun) return findImportRefusal(apex, next, pairs) || state;
-    const refusal = findImportRefusal(apex, next, pairs) || (await addKeys(tools, apex, pairs));
+    const refusal = findImportRefusal(apex, next, pairs) || (await saveNewKeys(tools, apex, pairs));
     if (refusal !== null) return refusal;
-    if (state === null) return beyondServed(tools, apex, next);
-    return succeeding(state, next, momentOf(tools, apex));
+    if (state === null) return raiseAboveServed(tools, apex, next);
+    return replaceKeyState(state, next, getZoneMoment(tools, apex));
   };
 }
 
@@ -172,16 +177,16 @@ function findImportRefusal(apex: string, state: KeyState, pairs: readonly KeyPai
 }
 
 /** Records that a server or secondary is gone, so that rollovers no longer wait for it. */
-export async function dismiss(tools: Tools, name: string): Promise<Outcome> {
+export async function dismissServer(tools: Tools, name: string): Promise<Outcome> {
   const { host, clock, zones } = tools.s;
   const fleet = await askFleet(host);
-  if (presentIn(fleet).some((server) => server.name === name)) {
+  if (listPresentServers(fleet).some((server) => server.name === name)) {
     return refused(`${name} can be reached, so it cannot be confirmed as absent`);
   }
 
   await host.transfer.store({ method: "confirm" });
   host.store.poll();
-  const [base, entry] = [baseOf(host), readRoster(host).get(name)];
+  const [base, entry] = [readChangeBase(host), readRoster(host).get(name)];
 
   const absent = [...(fleet?.members ?? []), ...(fleet?.absentSubscribers ?? [])];
   const isServer =
@@ -193,5 +198,5 @@ export async function dismiss(tools: Tools, name: string): Promise<Outcome> {
     return refused(`${name} is not a server, follower or notified secondary`);
 
   const dismissed = { absentSince: clock.nowSecs(), isDismissed: true, isSecondary: !isServer };
-  return (await submit(host, base, [rosterWrite(name, dismissed)])) ? DONE : BUSY;
+  return (await submitKeyWrites(host, base, [createRosterWrite(name, dismissed)])) ? DONE : BUSY;
 }

@@ -39,7 +39,7 @@ function decodeEntry(value: Uint8Array): RosterEntry {
   }
 }
 
-export function rosterWrite(name: string, entry: RosterEntry | null): Write {
+export function createRosterWrite(name: string, entry: RosterEntry | null): Write {
   const value = entry && new TextEncoder().encode(JSON.stringify(entry));
   return { kind: "put", scope: OTHER_ZONES_SCOPE, key: PREFIX + name, value };
 }
@@ -56,7 +56,7 @@ export async function askFleet(host: Host): Promise<ClusterDocument | null> {
  * Chooses the signer that makes the steps: the leader if it is a signer, or else the first by name.
  * Signers that cannot save keys come last. Returns "" while the cluster accepts no changes.
  */
-export function stepperOf({ members, leader, trouble }: ClusterDocument): string {
+export function chooseStepper({ members, leader, trouble }: ClusterDocument): string {
   const signers = members.filter(({ report }) => report?.signing === "signer");
   const able = signers.filter(({ report }) => !report?.cannotAddKeys);
   const names = (able.length > 0 ? able : signers).map(({ name }) => name).sort();
@@ -64,7 +64,7 @@ export function stepperOf({ members, leader, trouble }: ClusterDocument): string
   return names.includes(leader) ? leader : (names[0] ?? "");
 }
 
-export function presentIn(fleet: ClusterDocument | null) {
+export function listPresentServers(fleet: ClusterDocument | null) {
   const members = fleet?.members.filter(({ role }) => role !== "unreachable") ?? [];
   return [...members, ...(fleet?.subscribers ?? [])];
 }
@@ -73,13 +73,13 @@ export function presentIn(fleet: ClusterDocument | null) {
  * Returns the writes that bring the roster up to date. Servers that were absent for more than
  * `keptSecs` are removed.
  */
-export function rosterChanges(
+export function planRosterWrites(
   roster: Roster,
   fleet: ClusterDocument,
   now: number,
   keptSecs: number,
 ): Write[] {
-  const present = new Set(presentIn(fleet).map(({ name }) => name));
+  const present = new Set(listPresentServers(fleet).map(({ name }) => name));
   const members = new Set(fleet.members.map(({ name }) => name));
   const followers = [...(fleet.subscribers ?? []), ...(fleet.absentSubscribers ?? [])];
   const names = new Set([...roster.keys(), ...followers.map(({ name }) => name)]);
@@ -89,10 +89,10 @@ export function rosterChanges(
     const since = entry?.absentSince ?? null;
     if (entry?.isSecondary) return [];
     // A member has a row only while it is dismissed.
-    if (members.has(name)) return present.has(name) && entry ? rosterWrite(name, null) : [];
-    if (present.has(name)) return entry && since === null ? [] : rosterWrite(name, PRESENT);
-    if (since === null) return rosterWrite(name, { ...PRESENT, absentSince: now });
-    return now - since > keptSecs ? rosterWrite(name, null) : [];
+    if (members.has(name)) return present.has(name) && entry ? createRosterWrite(name, null) : [];
+    if (present.has(name)) return entry && since === null ? [] : createRosterWrite(name, PRESENT);
+    if (since === null) return createRosterWrite(name, { ...PRESENT, absentSince: now });
+    return now - since > keptSecs ? createRosterWrite(name, null) : [];
   });
 }
 
@@ -101,13 +101,13 @@ export function rosterChanges(
  * for. A follower is excused after `validitySecs`, when its signatures have expired. A member may
  * be a signer that renews its own, so it is excused only by a dismissal.
  */
-export function absentIn(
+export function classifyAbsentServers(
   roster: Roster,
   fleet: ClusterDocument,
   now: number,
   validitySecs: number,
 ): { readonly awaited: string[]; readonly excused: ReadonlySet<string> } {
-  const present = new Set(presentIn(fleet).map(({ name }) => name));
+  const present = new Set(listPresentServers(fleet).map(({ name }) => name));
   const members = fleet.members.map(({ name }) => name);
   const absentFollowers = (fleet.absentSubscribers ?? []).map(({ name }) => name);
   const absent = [...new Set([...members, ...absentFollowers, ...roster.keys()])].filter(

@@ -10,20 +10,32 @@ import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
 import type { Rollover } from "../../../serving/sign/key-rollovers.ts";
 import { isKeyState, type KeyState } from "../../../serving/sign/key-state.ts";
 import type { KeyImport } from "../import/adopt.ts";
-import { baseOf, type Confirmation, type Outcome, type Shared, submit } from "./context.ts";
-import { advanceKeyState } from "./look.ts";
-import { beyondServed } from "./new-keys.ts";
 import {
-  aborting,
-  adopting,
+  type Confirmation,
+  type Outcome,
+  readChangeBase,
+  type Shared,
+  submitKeyWrites,
+} from "./context.ts";
+import { advanceKeyState } from "./look.ts";
+import { raiseAboveServed } from "./new-keys.ts";
+import {
   type Change,
-  changeState,
-  confirming,
-  dismiss,
-  forgetting,
-  rolling,
+  changeKeyState,
+  createAbortChange,
+  createAdoptChange,
+  createConfirmChange,
+  createForgetChange,
+  createRollChange,
+  dismissServer,
 } from "./requests.ts";
-import { askFleet, type RosterEntry, readRoster, rosterChanges, stepperOf } from "./roster.ts";
+import {
+  askFleet,
+  chooseStepper,
+  planRosterWrites,
+  type RosterEntry,
+  readRoster,
+} from "./roster.ts";
 import { createTools, type Tools } from "./tools.ts";
 
 export interface Runner {
@@ -88,26 +100,29 @@ export function createRunner(shared: Shared): Runner {
   };
 
   const request = (apex: string, change: Change): Promise<Outcome> =>
-    runIfAble(shared, () => queueForZone(runner, apex, () => changeState(tools, apex, change)));
+    runIfAble(shared, () => queueForZone(runner, apex, () => changeKeyState(tools, apex, change)));
 
   return {
     run: () => scheduleChecks(runner),
     onRoster() {
       runner.isRosterDue = true;
     },
-    roll: (apex, kind) => request(apex, rolling(tools, apex, kind)),
-    abort: (apex) => request(apex, aborting(tools, apex)),
-    forget: (apex, isForced) => request(apex, forgetting(tools, apex, isForced)),
+    roll: (apex, kind) => request(apex, createRollChange(tools, apex, kind)),
+    abort: (apex) => request(apex, createAbortChange(tools, apex)),
+    forget: (apex, isForced) => request(apex, createForgetChange(tools, apex, isForced)),
     confirm: (apex, confirmation) =>
       confirmation.kind === "dismiss"
-        ? runIfAble(shared, () => dismiss(tools, confirmation.server))
-        : request(apex, confirming(tools, apex, confirmation)),
-    adopt: (apex, state, keys) => request(apex, adopting(tools, apex, state, keys)),
+        ? runIfAble(shared, () => dismissServer(tools, confirmation.server))
+        : request(apex, createConfirmChange(tools, apex, confirmation)),
+    adopt: (apex, state, keys) => request(apex, createAdoptChange(tools, apex, state, keys)),
     importKeys: async (apex, keyImport) =>
-      request(apex, (await import("../import/adopt.ts")).importing(tools, apex, keyImport)),
+      request(
+        apex,
+        (await import("../import/adopt.ts")).createImportChange(tools, apex, keyImport),
+      ),
     raiseSerial: (apex, step) =>
       request(apex, async (state) =>
-        state?.step === step ? beyondServed(tools, apex, state) : (state ?? "it has no keys"),
+        state?.step === step ? raiseAboveServed(tools, apex, state) : (state ?? "it has no keys"),
       ),
     close: tools.close,
   };
@@ -220,13 +235,13 @@ async function refreshClusterView(runner: RunnerState): Promise<boolean> {
   if (host.now() - runner.fleetAt < FLEET_MS.busy) return false;
 
   [runner.fleetAt, runner.isStepper] = [host.now(), false];
-  const base = baseOf(host);
+  const base = readChangeBase(host);
   // The cluster's thread starts later than this one, and reports its own failures.
   const fleet = await askFleet(host).catch(() => undefined);
   if (fleet === undefined) return true;
   tools.fleet = fleet;
 
-  runner.isStepper = tools.fleet === null || stepperOf(tools.fleet) === tools.fleet.name;
+  runner.isStepper = tools.fleet === null || chooseStepper(tools.fleet) === tools.fleet.name;
   if (tools.fleet === null || !runner.isStepper) return true;
 
   let keptSecs = ROSTER_SECS_MIN;
@@ -234,7 +249,7 @@ async function refreshClusterView(runner: RunnerState): Promise<boolean> {
   for (const state of hasAbsent ? book.states.values() : []) {
     if (isKeyState(state)) keptSecs = Math.max(keptSecs, state.staleUntil - state.since);
   }
-  const writes = rosterChanges(tools.roster, tools.fleet, clock.nowSecs(), keptSecs);
-  if (writes.length > 0) await submit(host, base, writes);
+  const writes = planRosterWrites(tools.roster, tools.fleet, clock.nowSecs(), keptSecs);
+  if (writes.length > 0) await submitKeyWrites(host, base, writes);
   return true;
 }

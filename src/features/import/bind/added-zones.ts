@@ -7,9 +7,9 @@
 import { createHash } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
-import { type Draft, note, type ReadText, wireName } from "../draft.ts";
+import { type Draft, normalizeImportedName, note, type ReadText } from "../draft.ts";
 import { isNo } from "./clients.ts";
-import { bindStatements, find, keyword, type Statement, wordOf } from "./text.ts";
+import { findStatement, keyword, parseBindFile, type Statement, wordOf } from "./text.ts";
 
 export interface AddedZonesSource {
   readonly view: string;
@@ -24,13 +24,13 @@ export interface AddedZonesSource {
  * Returns the `zone` statements of a view's .nzf file. If the file is missing or older than the
  * database, it adds a note and returns none.
  */
-export function addedZones(draft: Draft, source: AddedZonesSource): readonly Statement[] {
+export function readAddedZones(draft: Draft, source: AddedZonesSource): readonly Statement[] {
   const { view, scopes, base, read } = source;
-  const allowNewZones = find(scopes, "allow-new-zones");
+  const allowNewZones = findStatement(scopes, "allow-new-zones");
   if (allowNewZones === null || isNo(wordOf(allowNewZones.parts[1]))) return [];
 
   const stem = findFileStem(view, [
-    resolve(base, wordOf(find(scopes, "new-zones-directory")?.parts[1])),
+    resolve(base, wordOf(findStatement(scopes, "new-zones-directory")?.parts[1])),
     base,
   ]);
   const [textFile, databaseFile] = [`${stem}.nzf`, `${stem}.nzd`];
@@ -53,7 +53,7 @@ export function addedZones(draft: Draft, source: AddedZonesSource): readonly Sta
   }
 
   if (textModifiedMs !== undefined)
-    return bindStatements(textFile, read).filter((statement) => keyword(statement) === "zone");
+    return parseBindFile(textFile, read).filter((statement) => keyword(statement) === "zone");
 
   note(
     draft,
@@ -67,8 +67,8 @@ export function addedZones(draft: Draft, source: AddedZonesSource): readonly Sta
  * Notes each added zone of a view that is not converted as lost, like the other zones of that view.
  */
 export function noteAddedZones(draft: Draft, source: AddedZonesSource): void {
-  for (const { at, parts } of addedZones(draft, source)) {
-    const zone = `${wireName(wordOf(parts[1]))} of the view ${source.view}`;
+  for (const { at, parts } of readAddedZones(draft, source)) {
+    const zone = `${normalizeImportedName(wordOf(parts[1]))} of the view ${source.view}`;
     note(draft, at, `zone ${zone} is left out`, { kind: "lost", zone });
   }
 }

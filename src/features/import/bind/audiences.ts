@@ -19,12 +19,12 @@ import type { BindLists } from "./lists.ts";
 import {
   type Client,
   createListReader,
-  findAccepting,
+  findAcceptingList,
   type Leaf,
   listLeaves,
   type MatchList,
 } from "./match.ts";
-import { blockOf, find, type Statement } from "./text.ts";
+import { blockOf, findStatement, type Statement } from "./text.ts";
 
 export interface Audiences extends AddressClasses {
   /** The views whose only condition is `match-clients`, in the order of the file. */
@@ -50,11 +50,11 @@ const COUNTRY_RANGES_MIN = 64;
 
 export function readAudiences(views: readonly Statement[], bindLists: BindLists): Audiences {
   const readList = createListReader(bindLists);
-  const lists = views.map((view) => readList(find([blockOf(view)], "match-clients")));
+  const lists = views.map((view) => readList(findStatement([blockOf(view)], "match-clients")));
   const leaves = [...new Set(lists.flatMap((list) => listLeaves(list)))];
   const addresses = divideAddresses(leaves.filter((leaf) => leaf.kind === "networks"));
 
-  const usual = findAccepting(lists, { networks: addresses.unlisted.networks, place: NOWHERE });
+  const usual = findAcceptingList(lists, { networks: addresses.unlisted.networks, place: NOWHERE });
   const audiences = { ...addresses, views, lists, leaves, usual };
   return usual < 0 || hasManyAddresses(audiences, usual) ? audiences : { ...audiences, usual: -1 };
 }
@@ -63,7 +63,7 @@ export function readAudiences(views: readonly Statement[], bindLists: BindLists)
  * Returns the reason why a view other than the usual one is kept private, or null if it serves a
  * part of the public.
  */
-export function findGuard(
+export function findReasonToKeepPrivate(
   audiences: Audiences,
   view: number,
   places: readonly Client["place"][],
@@ -75,19 +75,19 @@ export function findGuard(
 
   // Private networks can also reach this view because an earlier view excluded them.
   const getsPrivateClass = ({ networks, isNamedPrivate }: AddressClass): boolean =>
-    isNamedPrivate && findAccepting(lists, { networks, place: NOWHERE }) === view;
+    isNamedPrivate && findAcceptingList(lists, { networks, place: NOWHERE }) === view;
 
   // The same holds for `localhost` and `localnets`, but their addresses are unknown, so no class
   // contains them.
   const { networks } = unlisted;
   const getsLocalClients =
-    findAccepting([lists[view]!], { networks, place: NOWHERE }) === 0 &&
+    findAcceptingList([lists[view]!], { networks, place: NOWHERE }) === 0 &&
     lists.slice(0, view).some((list) => listLeaves(list).some(({ kind }) => kind === "local"));
 
   if (admitting.some(isPrivateOrLocal) || classes.some(getsPrivateClass) || getsLocalClients)
     return "it admits private or local networks";
 
-  const hasPlace = places.some((place) => findAccepting(lists, { networks, place }) === view);
+  const hasPlace = places.some((place) => findAcceptingList(lists, { networks, place }) === view);
   if (hasPlace || hasManyAddresses(audiences, view)) return null;
 
   for (const leaf of admitting) {
@@ -100,7 +100,7 @@ export function findGuard(
 /** Whether more public addresses reach the view than a single organisation would have. */
 function hasManyAddresses({ classes, lists }: Audiences, view: number): boolean {
   const reaches = ({ networks, isPrivate }: AddressClass): boolean =>
-    !isPrivate && findAccepting(lists, { networks, place: NOWHERE }) === view;
+    !isPrivate && findAcceptingList(lists, { networks, place: NOWHERE }) === view;
   const reachingClasses = classes.filter(reaches);
 
   const size = reachingClasses.reduce((sum, part) => sum + part.size, 0);
@@ -109,7 +109,7 @@ function hasManyAddresses({ classes, lists }: Audiences, view: number): boolean 
 }
 
 /** Whether BIND refuses some clients on the Internet, because no view matches them. */
-export function refusesSome(
+export function refusesSomeClients(
   { classes, lists }: Audiences,
   places: readonly Client["place"][],
 ): boolean {
@@ -117,6 +117,6 @@ export function refusesSome(
     ({ networks, isPrivate, rangeCount }) =>
       rangeCount > 0 &&
       !isPrivate &&
-      places.some((place) => findAccepting(lists, { networks, place }) < 0),
+      places.some((place) => findAcceptingList(lists, { networks, place }) < 0),
   );
 }

@@ -10,9 +10,9 @@
  */
 import { type Prefix, parsePrefix } from "../../../steering/geo/prefix.ts";
 import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
-import { createDraft, type Draft, networkOf, note } from "../draft.ts";
+import { createDraft, type Draft, note, toNetworkText } from "../draft.ts";
 import { EVERYBODY } from "../everybody.ts";
-import { type BindLists, type Blackhole, mayEnter, rowsOf } from "./lists.ts";
+import { type BindLists, type Blackhole, flattenAccessList, mayExpandList } from "./lists.ts";
 import { blockOf, type Statement, splitNegation, wordOf } from "./text.ts";
 
 const prefixOf = (text: string): Prefix => parsePrefix(text) as Prefix;
@@ -22,7 +22,7 @@ const ALL_V4 = EVERYBODY[0]!;
  * Reads the networks of the option, and notes what Azimuth does differently. Returns undefined if
  * it is absent or empty.
  */
-export function blackholeOf(
+export function readBlackhole(
   draft: Draft,
   statement: Statement | null,
   lists: BindLists,
@@ -93,7 +93,7 @@ function listNestedNetworks(
   const nestedList = typeof first === "string" ? acl && blockOf(acl) : first;
   if (nestedList === undefined) return null;
   if (acl === undefined) return listMatchedNetworks(nestedList, lists, unknownNames, enclosingAcls);
-  if (!mayEnter(acl, enclosingAcls)) return null;
+  if (!mayExpandList(acl, enclosingAcls)) return null;
   return listMatchedNetworks(nestedList, lists, unknownNames, [...enclosingAcls, acl]);
 }
 
@@ -104,13 +104,14 @@ function readNetworks(
   unknownNames: string[],
 ): readonly Prefix[] {
   const scratchDraft = createDraft();
-  const rows = rowsOf({ draft: scratchDraft, lists, at: entry.at, what: "" }, [entry]) ?? [];
+  const rows =
+    flattenAccessList({ draft: scratchDraft, lists, at: entry.at, what: "" }, [entry]) ?? [];
   const isUnreadable = rows.length === 0 && scratchDraft.notes.length > 0;
   if (isUnreadable) unknownNames.push(wordOf(entry.parts[0]));
 
   return rows.flatMap(({ prefix, key }) => {
     if (prefix === null) return key === null ? EVERYBODY : [];
-    const network = networkOf(prefix);
+    const network = toNetworkText(prefix);
     if (network !== null) return [prefixOf(network)];
     unknownNames.push(prefix);
     return [];

@@ -7,8 +7,14 @@
  */
 
 import { type DraftZone } from "../draft.ts";
-import { accessOf, type BindLists, isConvertible, isOpen, type ListContext } from "./lists.ts";
-import { find, listText, type Statement } from "./text.ts";
+import {
+  type BindLists,
+  convertAccessStatement,
+  isConvertible,
+  isOpen,
+  type ListContext,
+} from "./lists.ts";
+import { findStatement, printArguments, type Statement } from "./text.ts";
 
 export const VIEW_LISTS = ["match-clients", "match-destinations"];
 const QUERY_LISTS = ["allow-query", "allow-query-on"];
@@ -25,15 +31,15 @@ type Scopes = readonly (readonly Statement[])[];
 
 /** The `allow-query` of a zone; null if it admits all clients that reach the server. */
 export function findQueryList(scopes: Scopes, lists: BindLists): Statement | null {
-  const list = find(scopes, "allow-query");
+  const list = findStatement(scopes, "allow-query");
   if (list === null || isOpen(lists, list)) return null;
 
-  return lists.audience && listText(list) === listText(lists.audience) ? null : list;
+  return lists.audience && printArguments(list) === printArguments(lists.audience) ? null : list;
 }
 
 /** Why the limit on the queries of a zone cannot be converted; null if it can, or if there is none. */
 export function findQueryObstacle(scopes: Scopes, lists: BindLists): string | null {
-  const destinations = find(scopes, "allow-query-on");
+  const destinations = findStatement(scopes, "allow-query-on");
   if (destinations !== null && !isOpen(lists, destinations))
     return "allow-query-on restricts queries by the address of the server, which allowQuery cannot";
   if (lists.blackhole?.isPrivate)
@@ -41,7 +47,7 @@ export function findQueryObstacle(scopes: Scopes, lists: BindLists): string | nu
 
   const list = findQueryList(scopes, lists);
   if (list === null || isConvertible(lists, list)) return null;
-  return `allow-query restricts queries in a way that allowQuery cannot: ${listText(list)}`;
+  return `allow-query restricts queries in a way that allowQuery cannot: ${printArguments(list)}`;
 }
 
 /**
@@ -56,7 +62,10 @@ export function convertQueryList(
 
   if (list === null) return {};
   return {
-    allowQuery: accessOf({ draft, lists, at: list.at, what: `${what}: allow-query` }, list),
+    allowQuery: convertAccessStatement(
+      { draft, lists, at: list.at, what: `${what}: allow-query` },
+      list,
+    ),
   };
 }
 

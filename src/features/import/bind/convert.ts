@@ -10,44 +10,50 @@ import { resolve } from "node:path";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import {
   addKey,
+  buildImport,
   type Draft,
   type DraftZone,
   folderOf,
   type Imported,
-  imported,
-  leaveZone,
   lostMembers,
+  normalizeImportedName,
   note,
+  noteZoneLeftOut,
+  omitEmptyZoneLists,
   putZone,
   type ReadText,
-  wireName,
-  zoneRules,
 } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
-import { nativeFile } from "../powerdns/zone-text.ts";
-import { type FormerSigner, signedZone } from "../signing.ts";
-import { addedZones, noteAddedZones } from "./added-zones.ts";
-import { blackholeOf } from "./blackhole.ts";
+import { resolveNativeZoneFile } from "../powerdns/zone-text.ts";
+import { convertSignedZone, type FormerSigner } from "../signing.ts";
+import { noteAddedZones, readAddedZones } from "./added-zones.ts";
+import { readBlackhole } from "./blackhole.ts";
 import { CLIENT_KEYS, convertQueryList, findQueryObstacle, isNo } from "./clients.ts";
-import { addForwarded, FORWARDED_TYPES, isOfResolver, noteResolver } from "./forward.ts";
+import { addForwarded, FORWARDED_TYPES, isResolverOption, noteResolver } from "./forward.ts";
 import { fillListen } from "./listen.ts";
 import {
   type AccessLists,
-  accessOf,
-  accessRows,
   type BindLists,
+  convertAccessEntries,
+  convertAccessStatement,
   type ListContext,
 } from "./lists.ts";
 import { GEOIP_FOLDER } from "./places.ts";
-import { notePeers, nsNotifyOf, type ServersContext, SOURCE_KEYS, serversOf } from "./servers.ts";
+import {
+  buildNotifyNsOption,
+  convertRemoteList,
+  notePeers,
+  type ServersContext,
+  SOURCE_KEYS,
+} from "./servers.ts";
 import { fillSettings, SETTING_KEYS } from "./settings.ts";
-import { SIGNING_KEYS, signerOf } from "./signing.ts";
-import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+import { readBindSigner, SIGNING_KEYS } from "./signing.ts";
+import { blockOf, findStatement, keyword, parseBindFile, type Statement, wordOf } from "./text.ts";
 import { readTls } from "./tls.ts";
-import { policyOf } from "./update-policy.ts";
+import { convertUpdatePolicy } from "./update-policy.ts";
 import { steerViews } from "./view-zones.ts";
-import { setApart, type View, viewOf } from "./views.ts";
-import { NATIVE, noteJournal, SECONDARY, typeOf, whyUnlike } from "./zone-types.ts";
+import { chooseBindView, configureSeparateServer, type View } from "./views.ts";
+import { findZoneObstacle, NATIVE, noteJournal, readZoneType, SECONDARY } from "./zone-types.ts";
 
 export function importBind(
   file: string,
@@ -55,7 +61,7 @@ export function importBind(
   zonesFolder?: string,
   view?: string,
 ): Imported {
-  return imported(file, (draft) => fillDraft(draft, file, read, view), zonesFolder);
+  return buildImport(file, (draft) => fillDraft(draft, file, read, view), zonesFolder);
 }
 
 /** The keywords of a named list of servers. */
@@ -116,13 +122,13 @@ function fillDraft(draft: Draft, file: string, read: ReadText, wantedView?: stri
 
   addKeys(draft, [...statements, ...view.statements]);
   if (view.apart === undefined) fillListen(draft, options, lists);
-  else setApart(draft, view.apart);
+  else configureSeparateServer(draft, view.apart);
   fillSettings(draft, scopes, lists);
 
   const zones = listZones(draft, conf, read);
   for (const zone of zones) addZone(draft, zone, [blockOf(zone), ...scopes], conf);
 
-  const catalogZones = find(scopes, "catalog-zones");
+  const catalogZones = findStatement(scopes, "catalog-zones");
   if (catalogZones !== null) addCatalogs(draft, catalogZones, scopes, lists);
 
   const viewSigners = steerViews({ draft, lists, options, base, read }, view, zones);
@@ -132,9 +138,9 @@ function fillDraft(draft: Draft, file: string, read: ReadText, wantedView?: stri
 
 /** Parses the file, chooses the view, and collects the lists that other statements refer to. */
 function readConf(draft: Draft, file: string, read: ReadText, wanted?: string): NamedConf {
-  const statements = bindStatements(file, read);
+  const statements = parseBindFile(file, read);
   const options = filterByKeyword(statements, "options").flatMap(blockOf);
-  const readOption = (key: string): string => wordOf(find([options], key)?.parts[1]);
+  const readOption = (key: string): string => wordOf(findStatement([options], key)?.parts[1]);
   const common = {
     acls: indexByName(statements, "acl"),
     primaries: indexByName(statements, ...SERVER_LISTS),
@@ -142,12 +148,15 @@ function readConf(draft: Draft, file: string, read: ReadText, wanted?: string): 
   };
   const base = resolve(folderOf(file), readOption("directory"));
   const databases = resolve(base, readOption("geoip-directory") || GEOIP_FOLDER);
-  const view = viewOf(draft, statements, { ...common, peers: [] }, { wanted, databases });
+  const view = chooseBindView(draft, statements, { ...common, peers: [] }, { wanted, databases });
 
   // If the view has `server` statements, they replace all global ones.
   const viewPeers = filterByKeyword(view.statements, "server");
   const peers = viewPeers.length > 0 ? viewPeers : filterByKeyword(statements, "server");
-  const blackhole = blackholeOf(draft, find([options], "blackhole"), { ...common, peers });
+  const blackhole = readBlackhole(draft, findStatement([options], "blackhole"), {
+    ...common,
+    peers,
+  });
   const tls = readTls(indexByName(statements, "tls"), options, base);
   const lists = { ...common, peers, blackhole, tls, audience: view.audience };
   return { statements, options, base, view, lists };
@@ -169,7 +178,7 @@ function listZones(
   read: ReadText,
 ): readonly Statement[] {
   const scopes = [view.statements, options];
-  const added = addedZones(draft, { view: view.name, scopes, base, read });
+  const added = readAddedZones(draft, { view: view.name, scopes, base, read });
   for (const other of view.others ?? [])
     noteAddedZones(draft, { view: other.name, scopes: [other.statements, options], base, read });
   return [...filterByKeyword([...statements, ...view.statements], "zone"), ...added];
@@ -184,14 +193,14 @@ function addSigning(
 ): void {
   const signing = { draft, policies: indexByName(statements, "dnssec-policy"), base };
   for (const zone of zones) {
-    const apex = wireName(wordOf(zone.parts[1]));
+    const apex = normalizeImportedName(wordOf(zone.parts[1]));
     const draftZone = draft.zones.get(apex);
     // On a catalog zone, `dnssec` would apply to its members.
     if (draftZone === undefined || draftZone.catalog !== undefined || draftZone.forward) continue;
     const signer =
-      signerOf(signing, [blockOf(zone), view.statements, options]) ?? viewSigners.get(apex);
+      readBindSigner(signing, [blockOf(zone), view.statements, options]) ?? viewSigners.get(apex);
     if (signer !== undefined)
-      draft.zones.set(apex, signedZone(draft, zone.at, apex, signer, draftZone));
+      draft.zones.set(apex, convertSignedZone(draft, zone.at, apex, signer, draftZone));
   }
 }
 
@@ -208,13 +217,13 @@ function noteUnhandled(
   }
 
   for (const option of options) {
-    if (HANDLED_OPTIONS.has(keyword(option)) || isOfResolver(option)) continue;
+    if (HANDLED_OPTIONS.has(keyword(option)) || isResolverOption(option)) continue;
     noteUnmapped(draft, option.at, `options: ${keyword(option)}`, keywordWithValue(option));
   }
 
   for (const statement of viewStatements) {
     const word = keyword(statement);
-    if (HANDLED_STATEMENTS.has(word) || HANDLED_OPTIONS.has(word) || isOfResolver(statement))
+    if (HANDLED_STATEMENTS.has(word) || HANDLED_OPTIONS.has(word) || isResolverOption(statement))
       continue;
     noteUnmapped(draft, statement.at, `view: ${keyword(statement)}`, keywordWithValue(statement));
   }
@@ -226,7 +235,7 @@ const keywordWithValue = (statement: Statement): string =>
 function addKeys(draft: Draft, statements: readonly Statement[]): void {
   for (const key of filterByKeyword(statements, "key")) {
     const block = blockOf(key);
-    const readValue = (name: string) => wordOf(find([block], name)?.parts[1]);
+    const readValue = (name: string) => wordOf(findStatement([block], name)?.parts[1]);
     const [algorithm, secret] = [readValue("algorithm"), readValue("secret")];
     addKey(draft, key.at, { name: wordOf(key.parts[1]), algorithm, secret });
   }
@@ -243,11 +252,11 @@ function noteDefaults(
 ): void {
   const served = zones.filter(
     (zone) =>
-      draft.zones.has(wireName(wordOf(zone.parts[1]))) &&
-      ![NATIVE, ...FORWARDED_TYPES].includes(typeOf(blockOf(zone))),
+      draft.zones.has(normalizeImportedName(wordOf(zone.parts[1]))) &&
+      ![NATIVE, ...FORWARDED_TYPES].includes(readZoneType(blockOf(zone))),
   );
   const unrestricted = served.find(
-    (zone) => find([blockOf(zone), ...outerScopes], "allow-transfer") === null,
+    (zone) => findStatement([blockOf(zone), ...outerScopes], "allow-transfer") === null,
   );
   if (unrestricted !== undefined) {
     const text =
@@ -263,14 +272,14 @@ function convertNsNotify(
   context: ServersContext,
   isSecondary: boolean,
 ): Pick<DraftZone, "notifyNs"> {
-  const isExplicit = /^explicit$/i.test(wordOf(find(context.scopes, "notify")?.parts[1]));
+  const isExplicit = /^explicit$/i.test(wordOf(findStatement(context.scopes, "notify")?.parts[1]));
   if (isExplicit || sendsNoNotify(context.scopes, isSecondary)) return {};
-  return { notifyNs: nsNotifyOf(context) };
+  return { notifyNs: buildNotifyNsOption(context) };
 }
 
 /** Whether the zone sends no NOTIFY. `notify primary-only` turns it off for secondary zones. */
 function sendsNoNotify(scopes: readonly (readonly Statement[])[], isSecondary: boolean): boolean {
-  const word = wordOf(find(scopes, "notify")?.parts[1]);
+  const word = wordOf(findStatement(scopes, "notify")?.parts[1]);
   return isNo(word) || (isSecondary && /^(?:primary|master)-only$/i.test(word));
 }
 
@@ -285,7 +294,7 @@ function addCatalogs(
   lists: BindLists,
 ): void {
   for (const catalog of blockOf(catalogZones)) {
-    const apex = wireName(wordOf(catalog.parts[1]));
+    const apex = normalizeImportedName(wordOf(catalog.parts[1]));
     const catalogZone = draft.zones.get(apex);
     const what = `catalog ${apex}`;
     const noteLeftOut = (why: string): void =>
@@ -308,7 +317,7 @@ function addCatalogs(
     const primaries =
       primariesIndex < 0
         ? []
-        : serversOf(
+        : convertRemoteList(
             { draft, lists, at: catalog.at, what, scopes },
             { ...catalog, parts: catalog.parts.slice(primariesIndex) },
           );
@@ -318,16 +327,19 @@ function addCatalogs(
     }
 
     const convertAccessList = (name: string): AccessLists => {
-      const statement = find(scopes, name);
+      const statement = findStatement(scopes, name);
       if (statement === null) return [];
-      return accessOf({ draft, lists, at: statement.at, what: `${what}: ${name}` }, statement);
+      return convertAccessStatement(
+        { draft, lists, at: statement.at, what: `${what}: ${name}` },
+        statement,
+      );
     };
 
-    const alsoNotify = sendsNoNotify(scopes, true) ? null : find(scopes, "also-notify");
+    const alsoNotify = sendsNoNotify(scopes, true) ? null : findStatement(scopes, "also-notify");
     const notify =
       alsoNotify === null
         ? []
-        : serversOf({ draft, lists, at: alsoNotify.at, what: apex, scopes }, alsoNotify);
+        : convertRemoteList({ draft, lists, at: alsoNotify.at, what: apex, scopes }, alsoNotify);
     const members = {
       primaries,
       notify,
@@ -337,7 +349,9 @@ function addCatalogs(
       ...convertQueryList({ draft, lists, what }, scopes),
       allowTransfer: convertAccessList("allow-transfer"),
       allowNotify: convertAccessList("allow-notify"),
-      ...zoneRules({ allowUpdateForwarding: convertAccessList("allow-update-forwarding") }),
+      ...omitEmptyZoneLists({
+        allowUpdateForwarding: convertAccessList("allow-update-forwarding"),
+      }),
     };
     putZone(draft, catalog.at, apex, { ...catalogZone, catalog: { members } });
   }
@@ -371,10 +385,10 @@ function addZone(
   scopes: readonly (readonly Statement[])[],
   { lists, base }: NamedConf,
 ): void {
-  const apex = wireName(wordOf(zone.parts[1]));
+  const apex = normalizeImportedName(wordOf(zone.parts[1]));
   const context = { draft, lists, at: zone.at, what: apex, scopes };
   const zoneBlock = scopes[0]!;
-  const type = typeOf(zoneBlock);
+  const type = readZoneType(zoneBlock);
 
   if (type === "hint" || (apex === "." && type === "mirror")) {
     note(draft, zone.at, `zone ${apex} is left out: type ${type}`, { kind: "none" });
@@ -386,9 +400,9 @@ function addZone(
     return;
   }
 
-  const refusal = whyUnlike(zone, scopes, lists);
+  const refusal = findZoneObstacle(zone, scopes, lists);
   if (refusal !== null) {
-    leaveZone(draft, zone.at, apex, refusal);
+    noteZoneLeftOut(draft, zone.at, apex, refusal);
     return;
   }
 
@@ -401,7 +415,7 @@ function addZone(
   const row = SECONDARY.has(type)
     ? convertSecondary(context, rules)
     : convertPrimary(context, zone, base, rules);
-  if (typeof row === "string") leaveZone(draft, zone.at, apex, row);
+  if (typeof row === "string") noteZoneLeftOut(draft, zone.at, apex, row);
   else putZone(draft, zone.at, apex, row);
 }
 
@@ -413,35 +427,38 @@ function convertZoneRules(context: ZoneContext, type: string): DraftZone {
   const { draft, lists, what: apex, scopes } = context;
   const isSecondary = SECONDARY.has(type);
   const isSilent = type === NATIVE || sendsNoNotify(scopes, isSecondary);
-  const notify = isSilent ? [] : convertServerList(context, find(scopes, "also-notify"));
+  const notify = isSilent ? [] : convertServerList(context, findStatement(scopes, "also-notify"));
   const allowTransfer = convertZoneAccess(context, "allow-transfer");
   const allowNotify = isSecondary ? convertZoneAccess(context, "allow-notify") : [];
   const nsNotify = type === NATIVE ? {} : convertNsNotify(context, isSecondary);
   const clients = convertQueryList({ draft, lists, what: `zone ${apex}` }, scopes);
-  return { ...clients, ...zoneRules({ notify, allowTransfer, allowNotify }), ...nsNotify };
+  return { ...clients, ...omitEmptyZoneLists({ notify, allowTransfer, allowNotify }), ...nsNotify };
 }
 
 function convertServerList(context: ZoneContext, list: Statement | null): readonly string[] {
-  return list === null ? [] : serversOf({ ...context, at: list.at }, list);
+  return list === null ? [] : convertRemoteList({ ...context, at: list.at }, list);
 }
 
 function convertZoneAccess(
   { draft, lists, what: apex, scopes }: ZoneContext,
   name: string,
 ): AccessLists {
-  const statement = find(scopes, name);
+  const statement = findStatement(scopes, name);
   if (statement === null) return [];
-  return accessOf({ draft, lists, at: statement.at, what: `zone ${apex}: ${name}` }, statement);
+  return convertAccessStatement(
+    { draft, lists, at: statement.at, what: `zone ${apex}: ${name}` },
+    statement,
+  );
 }
 
 /** Returns the settings of a secondary zone, or the reason why it is left out. */
 function convertSecondary(context: ZoneContext, rules: DraftZone): DraftZone | string {
   const zoneBlock = context.scopes[0]!;
-  const primaries = convertServerList(context, find([zoneBlock], "primaries", "masters"));
+  const primaries = convertServerList(context, findStatement([zoneBlock], "primaries", "masters"));
   if (primaries.length === 0) return "none of its primaries could be converted";
 
   const allowUpdateForwarding = convertZoneAccess(context, "allow-update-forwarding");
-  return { primaries, ...rules, ...zoneRules({ allowUpdateForwarding }) };
+  return { primaries, ...rules, ...omitEmptyZoneLists({ allowUpdateForwarding }) };
 }
 
 /** Returns the settings of a primary zone, or the reason why it is left out. */
@@ -453,30 +470,31 @@ function convertPrimary(
 ): DraftZone | string {
   const { draft, lists, what: apex, scopes } = context;
   const zoneBlock = scopes[0]!;
-  const file = wordOf(find([zoneBlock], "file")?.parts[1]);
+  const file = wordOf(findStatement([zoneBlock], "file")?.parts[1]);
   if (file === "") return "it has no file";
   const path = resolve(base, file);
 
   // A zone with an `update-policy` ignores `allow-update`.
-  const policy = find([zoneBlock], "update-policy");
+  const policy = findStatement([zoneBlock], "update-policy");
   const allowUpdate =
     policy === null
       ? convertAllowUpdate(context)
       : convertPolicyToAccess({ draft, lists, at: policy.at, what: apex }, policy);
-  const isDynamic = (policy ?? find(scopes, "allow-update")) !== null;
+  const isDynamic = (policy ?? findStatement(scopes, "allow-update")) !== null;
   if (isDynamic) noteJournal(draft, base, zone, `zone ${apex}`);
 
   return {
-    file: typeOf(zoneBlock) === NATIVE ? nativeFile(draft, apex, path, base) : path,
+    file:
+      readZoneType(zoneBlock) === NATIVE ? resolveNativeZoneFile(draft, apex, path, base) : path,
     ...rules,
-    ...zoneRules({ allowUpdate }),
+    ...omitEmptyZoneLists({ allowUpdate }),
   };
 }
 
 /** Converts the rules of `allow-update` that require a key, and notes the others. */
 function convertAllowUpdate(context: ZoneContext): AccessLists {
   const { draft, what: apex, scopes } = context;
-  const update = find(scopes, "allow-update");
+  const update = findStatement(scopes, "allow-update");
   if (update === null) return [];
 
   return convertZoneAccess(context, "allow-update").filter((row) => {
@@ -492,10 +510,10 @@ function convertAllowUpdate(context: ZoneContext): AccessLists {
  */
 function convertPolicyToAccess(context: ListContext, policy: Statement): AccessLists {
   const { draft, what: apex } = context;
-  const rules = policyOf(draft, apex, policy);
+  const rules = convertUpdatePolicy(draft, apex, policy);
   draft.updateRules.set(apex, rules);
 
   const names = [...draft.keys].filter(([, { id }]) => rules.has(id)).map(([name]) => name);
   const list = names.map((name) => ({ at: policy.at, parts: ["key", name] }));
-  return accessRows(context, list, false);
+  return convertAccessEntries(context, list, false);
 }

@@ -5,10 +5,10 @@
  */
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
-import { type Draft, leaveZone, networkOf, note, putZone } from "../draft.ts";
+import { type Draft, note, noteZoneLeftOut, putZone, toNetworkText } from "../draft.ts";
 import { isNo } from "./clients.ts";
-import { accessOf, isOpen, type ListContext } from "./lists.ts";
-import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+import { convertAccessStatement, isOpen, type ListContext } from "./lists.ts";
+import { blockOf, findStatement, findWordAfter, keyword, type Statement, wordOf } from "./text.ts";
 
 export const FORWARDED_TYPES = ["forward", "stub", "static-stub"];
 
@@ -16,7 +16,7 @@ type Scopes = readonly (readonly Statement[])[];
 
 const RESOLVER_KEYS = ["recursion", "forwarders", "allow-recursion", "allow-query-cache"];
 
-export const isOfResolver = (statement: Statement): boolean =>
+export const isResolverOption = (statement: Statement): boolean =>
   RESOLVER_KEYS.includes(keyword(statement));
 
 /**
@@ -26,7 +26,7 @@ export const isOfResolver = (statement: Statement): boolean =>
 export function noteResolver(draft: Draft, scopes: Scopes): void {
   const isEmpty = (list: Statement): boolean =>
     blockOf(list).every(({ parts }) => wordOf(parts[0]).toLowerCase() === "none");
-  const [recursion, forwarders, ...lists] = RESOLVER_KEYS.map((key) => find(scopes, key));
+  const [recursion, forwarders, ...lists] = RESOLVER_KEYS.map((key) => findStatement(scopes, key));
   if (isNo(wordOf(recursion?.parts[1])) || lists.some((list) => list && isEmpty(list))) return;
 
   const evidence = [recursion, ...lists, forwarders].find((option) => option);
@@ -39,8 +39,14 @@ export function noteResolver(draft: Draft, scopes: Scopes): void {
 /** Adds a forwarded zone to the draft, or notes why it is left out. `context.what` is the apex. */
 export function addForwarded(context: ListContext, type: string, scopes: Scopes): void {
   const { draft, at, what: zone } = context;
-  const serverList = find([scopes[0]!], "forwarders", "server-addresses", "primaries", "masters");
-  const isRecursionOff = isNo(wordOf(find(scopes, "recursion")?.parts[1]));
+  const serverList = findStatement(
+    [scopes[0]!],
+    "forwarders",
+    "server-addresses",
+    "primaries",
+    "masters",
+  );
+  const isRecursionOff = isNo(wordOf(findStatement(scopes, "recursion")?.parts[1]));
   if (
     isRecursionOff ||
     (type === "forward" && (serverList === null || blockOf(serverList).length === 0))
@@ -53,9 +59,13 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
   }
 
   const forward = (serverList === null ? [] : blockOf(serverList)).flatMap(({ parts }) => {
-    const isPlain = [parts, serverList!.parts].every((words) => after(words, "tls") === null);
+    const isPlain = [parts, serverList!.parts].every(
+      (words) => findWordAfter(words, "tls") === null,
+    );
     const port = Number(
-      after(parts, "port") ?? after(serverList!.parts, "port") ?? context.lists.port,
+      findWordAfter(parts, "port") ??
+        findWordAfter(serverList!.parts, "port") ??
+        context.lists.port,
     );
     const server = isPlain ? parseServer(wordOf(parts[0]), port) : "it uses TLS";
     if (typeof server !== "string") return printServer(server);
@@ -65,12 +75,12 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
 
   const restrictingOption = ["allow-query-on", "allow-recursion-on", "allow-query-cache-on"].find(
     (name) => {
-      const statement = find(scopes, name);
+      const statement = findStatement(scopes, name);
       return statement !== null && !isOpen(context.lists, statement);
     },
   );
   if (forward.length === 0 || restrictingOption !== undefined) {
-    leaveZone(
+    noteZoneLeftOut(
       draft,
       at,
       zone,
@@ -101,7 +111,7 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
  */
 function listAllowedClients(context: ListContext, scopes: Scopes): readonly string[] {
   const lists = ["allow-query", "allow-recursion", "allow-query-cache"].flatMap(
-    (name) => find(scopes, name) ?? [],
+    (name) => findStatement(scopes, name) ?? [],
   );
   if (lists.length === 0) {
     note(
@@ -114,12 +124,12 @@ function listAllowedClients(context: ListContext, scopes: Scopes): readonly stri
   }
 
   const listPrefixes = (list: Statement): readonly Prefix[] =>
-    accessOf(
+    convertAccessStatement(
       { ...context, at: list.at, what: `zone ${context.what}: ${wordOf(list.parts[0])}` },
       list,
     )
       .flatMap((row) =>
-        row === "any" ? ["0.0.0.0/0", "::/0"] : typeof row === "string" ? networkOf(row)! : [],
+        row === "any" ? ["0.0.0.0/0", "::/0"] : typeof row === "string" ? toNetworkText(row)! : [],
       )
       .map((text) => parsePrefix(text) as Prefix);
 

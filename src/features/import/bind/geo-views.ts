@@ -5,8 +5,8 @@
  * view.
  */
 import { type Draft, note } from "../draft.ts";
-import { type Audiences, findGuard, refusesSome } from "./audiences.ts";
-import { findAccepting, findContradiction, isTooLong, listLeaves } from "./match.ts";
+import { type Audiences, findReasonToKeepPrivate, refusesSomeClients } from "./audiences.ts";
+import { findAcceptingList, findContradiction, isTooLong, listLeaves } from "./match.ts";
 import { readPlaces } from "./places.ts";
 import { type Statement, wordOf } from "./text.ts";
 import { buildViewMap, type ViewMap } from "./view-map.ts";
@@ -33,7 +33,7 @@ export interface SortedViews {
 const NETWORKS_MAX = 200_000;
 
 /** `audiences` must have a usual view. `folder` holds BIND's GeoIP databases. */
-export function sortViews(draft: Draft, audiences: Audiences, folder: string): SortedViews {
+export function classifyViews(draft: Draft, audiences: Audiences, folder: string): SortedViews {
   const { views, lists, leaves, usual } = audiences;
   const { at, parts } = views[usual]!;
   const places = readPlaces(
@@ -41,7 +41,7 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
     folder,
   );
 
-  if (refusesSome(audiences, places.all))
+  if (refusesSomeClients(audiences, places.all))
     note(
       draft,
       at,
@@ -50,7 +50,7 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
 
   const guards = new Map<Statement, string>();
   for (const [i, view] of views.entries()) {
-    const reason = i === usual ? null : findGuard(audiences, i, places.all);
+    const reason = i === usual ? null : findReasonToKeepPrivate(audiences, i, places.all);
     if (reason !== null) guards.set(view, reason);
   }
 
@@ -63,7 +63,8 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
   const publicLists = publicViews.map((i) => lists[i]!);
   const map = buildViewMap(audiences, places, {
     names: ordered.map((i) => wordOf(views[i]!.parts[1])),
-    choose: (client) => ordered.indexOf(publicViews[findAccepting(publicLists, client)] ?? usual),
+    choose: (client) =>
+      ordered.indexOf(publicViews[findAcceptingList(publicLists, client)] ?? usual),
   });
   if (map.networkCount > NETWORKS_MAX) {
     const why = `the views need ${map.networkCount} networks, but the limit is ${NETWORKS_MAX}; match clients by geoip country instead`;

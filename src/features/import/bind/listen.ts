@@ -6,8 +6,8 @@
 
 import { type Draft, note } from "../draft.ts";
 import { addTlsListener } from "../tls.ts";
-import { type BindLists, rowsOf } from "./lists.ts";
-import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+import { type BindLists, flattenAccessList } from "./lists.ts";
+import { blockOf, findStatement, findWordAfter, keyword, type Statement, wordOf } from "./text.ts";
 
 /**
  * Converts each `listen-on port 53 { 192.0.2.1; };` of the options. Without one for a family, BIND
@@ -15,24 +15,24 @@ import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts
  */
 export function fillListen(draft: Draft, options: readonly Statement[], lists: BindLists): void {
   const listeners = options.filter((option) => /^listen-on(?:-v6)?$/.test(keyword(option)));
-  const isSecure = ({ parts }: Statement): boolean => after(parts, "tls") !== null;
+  const isSecure = ({ parts }: Statement): boolean => findWordAfter(parts, "tls") !== null;
 
   for (const listener of listeners) if (!isSecure(listener)) addListener(draft, listener, lists);
-  if (find([options], "listen-on") === null) draft.listen.push(`0.0.0.0:${lists.port}`);
-  if (find([options], "listen-on-v6") === null) draft.listen.push(`[::]:${lists.port}`);
+  if (findStatement([options], "listen-on") === null) draft.listen.push(`0.0.0.0:${lists.port}`);
+  if (findStatement([options], "listen-on-v6") === null) draft.listen.push(`[::]:${lists.port}`);
   for (const listener of listeners.filter(isSecure)) addListener(draft, listener, lists);
 }
 
 function addListener(draft: Draft, statement: Statement, lists: BindLists): void {
   const { at, parts } = statement;
   const what = `options: ${keyword(statement)}`;
-  const tls = lists.tls?.statements.get(after(parts, "tls")?.toLowerCase() ?? "");
+  const tls = lists.tls?.statements.get(findWordAfter(parts, "tls")?.toLowerCase() ?? "");
   const files = tls?.certificate && {
     certificate: tls.certificate,
     key: tls.key!,
     clientCa: tls.ca,
   };
-  const port = after(parts, "port") ?? (files ? lists.tls!.port : lists.port);
+  const port = findWordAfter(parts, "port") ?? (files ? lists.tls!.port : lists.port);
   const words = parts.slice(1).filter((part) => typeof part === "string");
 
   const noteLeftOut = (): void => {
@@ -45,13 +45,13 @@ function addListener(draft: Draft, statement: Statement, lists: BindLists): void
   };
 
   // `port N` and `tls NAME` have two words each. Any further word is an option that is not converted.
-  const understoodWordCount = (after(parts, "port") === null ? 0 : 2) + (files ? 2 : 0);
+  const understoodWordCount = (findWordAfter(parts, "port") === null ? 0 : 2) + (files ? 2 : 0);
   if (words.length > understoodWordCount) {
     noteLeftOut();
     return;
   }
 
-  const rows = rowsOf({ draft, lists, at, what }, blockOf(statement));
+  const rows = flattenAccessList({ draft, lists, at, what }, blockOf(statement));
   if (rows === null) {
     note(draft, at, `${what} is left out as a whole: it has exceptions (!)`);
     return;

@@ -10,19 +10,26 @@ import { append } from "../../../base/common/append.ts";
 import { type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
 import {
-  accessRow,
+  buildAccessRule,
   createDraft,
   type Draft,
   type DraftAccess,
   INCLUDE_DEPTH_MAX,
-  networkOf,
   note,
   type Place,
   requireCertificate,
+  toNetworkText,
 } from "../draft.ts";
 import { coversEverybody } from "../everybody.ts";
 import { noteMissingClientCa } from "../tls.ts";
-import { after, blockOf, type Part, type Statement, splitNegation, wordOf } from "./text.ts";
+import {
+  blockOf,
+  findWordAfter,
+  type Part,
+  type Statement,
+  splitNegation,
+  wordOf,
+} from "./text.ts";
 import type { BindTls } from "./tls.ts";
 
 /**
@@ -75,12 +82,12 @@ type Row = { readonly prefix: string | null; readonly key: string | null };
  * entries. Only TLS on the usual TLS port can be expressed, as in `allow-transfer port 853
  * transport tls { any; };`.
  */
-export function accessOf(context: ListContext, statement: Statement): AccessLists {
+export function convertAccessStatement(context: ListContext, statement: Statement): AccessLists {
   const words = statement.parts.slice(1).filter((part) => typeof part === "string");
-  if (words.length === 0) return accessRows(context, blockOf(statement), false);
+  if (words.length === 0) return convertAccessEntries(context, blockOf(statement), false);
 
-  const transport = after(statement.parts, "transport")?.toLowerCase();
-  const port = after(statement.parts, "port");
+  const transport = findWordAfter(statement.parts, "transport")?.toLowerCase();
+  const port = findWordAfter(statement.parts, "port");
   const tlsPort = context.lists.tls?.port ?? "853";
   const understoodWordCount = 2 * (Number(transport !== undefined) + Number(port !== null));
   if (
@@ -88,7 +95,7 @@ export function accessOf(context: ListContext, statement: Statement): AccessList
     (port ?? tlsPort) === tlsPort &&
     words.length === understoodWordCount
   ) {
-    const rows = accessRows(context, blockOf(statement), true);
+    const rows = convertAccessEntries(context, blockOf(statement), true);
     if (!context.lists.tls?.asksClients) return rows;
 
     noteMissingClientCa(context.draft, context.at);
@@ -101,13 +108,13 @@ export function accessOf(context: ListContext, statement: Statement): AccessList
 }
 
 /** Converts the entries of a list to access rules. With `tls`, each rule requires TLS. */
-export function accessRows(
+export function convertAccessEntries(
   context: ListContext,
   list: readonly Statement[],
   tls: boolean,
 ): AccessLists {
   const { draft, at, what } = context;
-  const rows = rowsOf(context, list);
+  const rows = flattenAccessList(context, list);
   if (rows === null) {
     note(draft, at, `${what} is left out as a whole: it has exceptions (!)`);
     return [];
@@ -115,7 +122,7 @@ export function accessRows(
 
   return rows
     .flatMap((row) => subtractBlackhole(context.lists.blackhole, row))
-    .flatMap((row) => accessRow(draft, at, { ...row, tls }) ?? []);
+    .flatMap((row) => buildAccessRule(draft, at, { ...row, tls }) ?? []);
 }
 
 /**
@@ -126,7 +133,7 @@ function subtractBlackhole(blackhole: Blackhole | undefined, row: Row): readonly
   if (blackhole === undefined) return [row];
   if (blackhole.isVague) return [];
 
-  const texts = row.prefix === null ? ["0.0.0.0/0", "::/0"] : [networkOf(row.prefix)];
+  const texts = row.prefix === null ? ["0.0.0.0/0", "::/0"] : [toNetworkText(row.prefix)];
   if (texts.includes(null)) return [row];
 
   const whole = texts.map((text) => parsePrefix(text!) as Prefix);
@@ -146,7 +153,10 @@ export function isOpen(lists: BindLists, statement: Statement): boolean {
   // An exception has no effect on the clients that the entries before it let in.
   const end = list.findIndex((element) => splitNegation(element).isNegated);
   const rows =
-    rowsOf(createScratchContext(lists, statement), end < 0 ? list : list.slice(0, end)) ?? [];
+    flattenAccessList(
+      createScratchContext(lists, statement),
+      end < 0 ? list : list.slice(0, end),
+    ) ?? [];
   const keylessPrefixes = rows.filter(({ key }) => key === null).map(({ prefix }) => prefix);
   return keylessPrefixes.includes(null) || coversEverybody(keylessPrefixes as string[]);
 }
@@ -154,14 +164,14 @@ export function isOpen(lists: BindLists, statement: Statement): boolean {
 /** False if the list has exceptions, or if all its clients would be lost, as with `localnets` alone. */
 export function isConvertible(lists: BindLists, statement: Statement): boolean {
   const context = createScratchContext(lists, statement);
-  return accessOf(context, statement).length > 0 || context.draft.notes.length === 0;
+  return convertAccessStatement(context, statement).length > 0 || context.draft.notes.length === 0;
 }
 
 /**
  * Whether to expand a reference to a named list. It refuses cycles, which would multiply at every
  * level, and deep nesting.
  */
-export function mayEnter(list: Statement, enclosingLists: readonly Statement[]): boolean {
+export function mayExpandList(list: Statement, enclosingLists: readonly Statement[]): boolean {
   return enclosingLists.length < INCLUDE_DEPTH_MAX && !enclosingLists.includes(list);
 }
 
@@ -169,7 +179,7 @@ export function mayEnter(list: Statement, enclosingLists: readonly Statement[]):
  * Flattens a list and its nested lists into rows. Returns null if it has an exception.
  * `enclosingLists` are the named lists being expanded.
  */
-export function rowsOf(
+export function flattenAccessList(
   context: ListContext,
   list: readonly Statement[],
   enclosingLists: readonly Statement[] = [],
@@ -184,7 +194,7 @@ export function rowsOf(
     const rows =
       typeof first === "string"
         ? flattenWordEntry(context, parts, enclosingLists)
-        : rowsOf(context, first, enclosingLists);
+        : flattenAccessList(context, first, enclosingLists);
     if (rows === null) return null;
     append(flattened, rows);
   }
@@ -207,16 +217,16 @@ function flattenWordEntry(
   }
 
   const acl = lists.acls.get(word);
-  if (acl !== undefined && mayEnter(acl, enclosingLists))
-    return rowsOf(context, blockOf(acl), [...enclosingLists, acl]);
-  if (/^[\d.]+(?:\/\d+)?$|:/.test(word)) return [{ prefix: wholePrefix(word), key: null }];
+  if (acl !== undefined && mayExpandList(acl, enclosingLists))
+    return flattenAccessList(context, blockOf(acl), [...enclosingLists, acl]);
+  if (/^[\d.]+(?:\/\d+)?$|:/.test(word)) return [{ prefix: expandShortPrefix(word), key: null }];
 
   note(draft, at, `${what}: ${word} is left out`);
   return [];
 }
 
 /** Completes an abbreviated IPv4 network: BIND reads `10/8` as 10.0.0.0/8. */
-export function wholePrefix(text: string): string {
+export function expandShortPrefix(text: string): string {
   const [address = "", size] = text.split("/");
   if (size === undefined || address.includes(":")) return text;
   const numbers = address.split(".").filter((part) => part !== "");

@@ -11,7 +11,7 @@ import { getOrCompute } from "../../../base/common/remembered.ts";
 import { type Prefix, parseNetwork, printPrefix } from "../../../steering/geo/prefix.ts";
 import type { GeoRecord } from "../../../steering/geo/types.ts";
 import { V6_LENGTH_MAX } from "../../../steering/translate/maps.ts";
-import { type BindLists, mayEnter, wholePrefix } from "./lists.ts";
+import { type BindLists, expandShortPrefix, mayExpandList } from "./lists.ts";
 import { blockOf, type Part, type Statement, splitNegation, wordOf } from "./text.ts";
 
 /**
@@ -72,7 +72,7 @@ export function createListReader({ acls }: BindLists): (statement: Statement | n
     const [first = ""] = parts;
     if (typeof first !== "string") return readList(first, enclosingAcls);
     const acl = acls.get(first.toLowerCase());
-    if (acl === undefined || !mayEnter(acl, enclosingAcls)) return readLeaf(parts.map(wordOf));
+    if (acl === undefined || !mayExpandList(acl, enclosingAcls)) return readLeaf(parts.map(wordOf));
     return getOrCompute(parsedAcls, acl, () => readList(blockOf(acl), [...enclosingAcls, acl]));
   };
 
@@ -113,7 +113,7 @@ function readLeaf(words: readonly string[]): Leaf {
   if (word === "localhost" || word === "localnets") return { kind: "local", text };
   if (word === "geoip") return readPlace(words.slice(1)) ?? { kind: "unknown", text };
 
-  const prefix = parseNetwork(wholePrefix(word));
+  const prefix = parseNetwork(expandShortPrefix(word));
   return typeof prefix === "string"
     ? { kind: "unknown", text }
     : { kind: "networks", prefixes: [prefix] };
@@ -147,7 +147,10 @@ function readPlace(words: readonly string[]): PlaceTest | null {
 export const isTooLong = ({ length }: Prefix): boolean => length > V6_LENGTH_MAX;
 
 /** The index of the first list that accepts the client; -1 if none does. */
-export function findAccepting(lists: readonly MatchList[], { networks, place }: Client): number {
+export function findAcceptingList(
+  lists: readonly MatchList[],
+  { networks, place }: Client,
+): number {
   // Results are cached, because lists that refer to the same named lists would take exponential
   // time.
   const decided = new Map<MatchList, boolean>();

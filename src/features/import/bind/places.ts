@@ -7,11 +7,11 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { continents, countries } from "../../../base/common/countries.ts";
 import { getOrCompute } from "../../../base/common/remembered.ts";
-import { packagedFile } from "../../../reconciler/compile/builtin-map.ts";
-import { stateCodesOf } from "../../../reconciler/compile/state-codes.ts";
+import { findPackagedDatabase } from "../../../reconciler/compile/builtin-map.ts";
+import { createStateCodeLookup } from "../../../reconciler/compile/state-codes.ts";
 import type { GeoRecord, WalkedDatabase } from "../../../steering/geo/types.ts";
 import { readMmdb } from "../../../steering/mmdb/mmdb.ts";
-import { readRecord } from "../../../steering/mmdb/record.ts";
+import { extractGeoRecord } from "../../../steering/mmdb/record.ts";
 import type { PlaceTest } from "./match.ts";
 
 export interface Places {
@@ -32,7 +32,7 @@ export interface Places {
 
 /** Where the packages of Debian and Red Hat look without `geoip-directory`. */
 export const GEOIP_FOLDER = "/usr/share/GeoIP";
-const UNKNOWN = readRecord({});
+const UNKNOWN = extractGeoRecord({});
 
 export function readPlaces(tests: readonly PlaceTest[], folder: string): Places {
   if (tests.length === 0) {
@@ -43,7 +43,7 @@ export function readPlaces(tests: readonly PlaceTest[], folder: string): Places 
   const { file, database, differences } = openDatabase(tests, folder);
   const hasRegions = tests.some(({ field }) => field === "subdivision");
   const cities = new Set(tests.flatMap(({ field, value }) => (field === "city" ? value : [])));
-  const findCode = file === null ? stateCodesOf(database) : () => null;
+  const findCode = file === null ? createStateCodeLookup(database) : () => null;
 
   const all = [UNKNOWN];
   const indices = new Map<string, number>();
@@ -96,5 +96,5 @@ function openDatabase(tests: readonly PlaceTest[], folder: string) {
     ? `${file} cannot be read (${opened.faults[0]!.detail})`
     : `${folder} has no GeoIP2 database that BIND would use`;
   const differences = [`${why}, so clients are located with the built-in database`];
-  return { file: null, database: readMmdb(packagedFile()).value!, differences };
+  return { file: null, database: readMmdb(findPackagedDatabase()).value!, differences };
 }

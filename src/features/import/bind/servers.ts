@@ -6,11 +6,11 @@
  * key, a zone would be accepted from any server at that address.
  */
 import { contains, covers, parseAddress, parsePrefix } from "../../../steering/geo/prefix.ts";
-import { type Draft, note, remoteId, sourceFor } from "../draft.ts";
+import { addRemoteAddress, chooseSourceAddress, type Draft, note } from "../draft.ts";
 import { isNo } from "./clients.ts";
 import type { ListContext } from "./lists.ts";
-import { mayEnter } from "./lists.ts";
-import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+import { mayExpandList } from "./lists.ts";
+import { blockOf, findStatement, findWordAfter, keyword, type Statement, wordOf } from "./text.ts";
 
 /** Options with the local address of transfers and of NOTIFY. */
 export const SOURCE_KEYS: readonly string[] = ["transfer-source", "notify-source"].flatMap(
@@ -26,7 +26,10 @@ export interface ServersContext extends ListContext {
  * Adds the servers of a statement like `also-notify port 53 { 192.0.2.1 key "k"; };` to the draft,
  * and returns their ids.
  */
-export function serversOf(context: ServersContext, statement: Statement): readonly string[] {
+export function convertRemoteList(
+  context: ServersContext,
+  statement: Statement,
+): readonly string[] {
   const option = keyword(statement) === "also-notify" ? "notify-source" : "transfer-source";
   return convertServers({ ...context, option }, statement, { key: null, tls: null }, []);
 }
@@ -44,8 +47,8 @@ function convertServers(
   const { draft, lists, at, what } = context;
   const ids = blockOf(statement).flatMap(({ parts }) => {
     const host = typeof parts[0] === "string" ? parts[0] : "";
-    const key = after(parts, "key") ?? inherited.key;
-    const tlsName = after(parts, "tls")?.toLowerCase() ?? inherited.tls;
+    const key = findWordAfter(parts, "key") ?? inherited.key;
+    const tlsName = findWordAfter(parts, "tls")?.toLowerCase() ?? inherited.tls;
     const isPlain = tlsName === null || tlsName === "none";
     const tls = isPlain ? undefined : lists.tls?.statements.get(tlsName);
     if (!isPlain && !tls?.hostname) {
@@ -56,7 +59,7 @@ function convertServers(
 
     const list = lists.primaries.get(host.toLowerCase());
     if (list !== undefined) {
-      if (!mayEnter(list, enclosingLists)) return [];
+      if (!mayExpandList(list, enclosingLists)) return [];
       return convertServers(context, list, { key, tls: tlsName }, [...enclosingLists, list]);
     }
 
@@ -68,9 +71,10 @@ function convertServers(
 
     const peer = findPeerBlock(lists.peers, host);
     const source = findSourceAddress(context, statement, peer, host);
-    const usualPort = after(statement.parts, "port") ?? (tls ? lists.tls!.port : lists.port);
-    const server = { host, port: Number(after(parts, "port") ?? usualPort), source, tls };
-    return remoteId(draft, at, { ...server, key: key ?? findPeerKey(peer) }) ?? [];
+    const usualPort =
+      findWordAfter(statement.parts, "port") ?? (tls ? lists.tls!.port : lists.port);
+    const server = { host, port: Number(findWordAfter(parts, "port") ?? usualPort), source, tls };
+    return addRemoteAddress(draft, at, { ...server, key: key ?? findPeerKey(peer) }) ?? [];
   });
   return [...new Set(ids)];
 }
@@ -79,7 +83,7 @@ function convertServers(
  * Returns the value of the option `notifyNs`. Servers with a key become remotes, whose keys sign
  * NOTIFY to their addresses.
  */
-export function nsNotifyOf(servers: ServersContext): true | object {
+export function buildNotifyNsOption(servers: ServersContext): true | object {
   const { draft, lists, at, scopes } = servers;
   const context = { ...servers, option: "notify-source" };
   const port = Number(lists.port);
@@ -92,7 +96,7 @@ export function nsNotifyOf(servers: ServersContext): true | object {
       note(draft, peer.at, `server ${host}: NOTIFY to NS records is not signed`);
     else {
       const source = findSourceAddress(context, peer, blockOf(peer), host);
-      remoteId(draft, peer.at, { host, port, key, source });
+      addRemoteAddress(draft, peer.at, { host, port, key, source });
     }
   }
 
@@ -100,7 +104,7 @@ export function nsNotifyOf(servers: ServersContext): true | object {
     return findSourceAddress(context, { at, parts: [] }, [], family) ?? [];
   });
 
-  const toSoa = find(scopes, "notify-to-soa");
+  const toSoa = findStatement(scopes, "notify-to-soa");
   const options = {
     ...(port === 53 ? {} : { port }),
     ...(toSoa === null || isNo(wordOf(toSoa.parts[1])) ? {} : { primary: true }),
@@ -120,15 +124,15 @@ function findSourceAddress(
   host: string,
 ): string | undefined {
   const suffix = host.includes(":") ? "-v6" : "";
-  const listSource = after(list.parts, `source${suffix}`);
-  if (listSource !== null) return sourceFor(draft, at, host, [listSource]);
+  const listSource = findWordAfter(list.parts, `source${suffix}`);
+  if (listSource !== null) return chooseSourceAddress(draft, at, host, [listSource]);
 
-  const statement = find([peer, ...scopes], option + suffix);
+  const statement = findStatement([peer, ...scopes], option + suffix);
   if (statement === null) return undefined;
 
-  const port = after(statement.parts, "port") ?? "*";
+  const port = findWordAfter(statement.parts, "port") ?? "*";
   if (port !== "*") note(draft, statement.at, `${keyword(statement)}: the port is not mapped`);
-  return sourceFor(draft, statement.at, host, [wordOf(statement.parts[1])]);
+  return chooseSourceAddress(draft, statement.at, host, [wordOf(statement.parts[1])]);
 }
 
 /** Returns the block of the most specific `server` statement that covers the address. */
@@ -150,7 +154,7 @@ function findPeerBlock(peers: readonly Statement[], host: string): readonly Stat
 }
 
 function findPeerKey(peer: readonly Statement[]): string | null {
-  const keys = find([peer], "keys");
+  const keys = findStatement([peer], "keys");
   if (keys === null) return null;
   return wordOf(keys.parts[1]) || wordOf(blockOf(keys)[0]?.parts[0]) || null;
 }

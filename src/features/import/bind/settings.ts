@@ -5,10 +5,10 @@
  */
 
 import { type Draft, note } from "../draft.ts";
-import { countOf, type Origin, setExempt, setIdentity, setOption } from "../settings.ts";
+import { type Origin, parseImportedCount, setExempt, setIdentity, setOption } from "../settings.ts";
 import { isNo } from "./clients.ts";
-import { type BindLists, rowsOf } from "./lists.ts";
-import { blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+import { type BindLists, flattenAccessList } from "./lists.ts";
+import { blockOf, findStatement, keyword, type Statement, wordOf } from "./text.ts";
 
 type Convert = (origin: Origin, value: string) => void;
 
@@ -18,12 +18,19 @@ const SIMPLE_OPTIONS: ReadonlyMap<string, Convert> = new Map<string, Convert>([
   ["version", (origin, value) => setIdentity(origin, "version", noneToEmpty(value))],
   ["answer-cookie", (origin, value) => setOption(origin, "cookies.enabled", !isNo(value))],
   ["require-server-cookie", (origin, value) => setOption(origin, "cookies.demand", !isNo(value))],
-  ["max-udp-size", (origin, value) => setOption(origin, "udpPayloadSizeMax", countOf(value))],
-  ["tcp-clients", (origin, value) => setOption(origin, "limits.tcpConnections", countOf(value))],
+  [
+    "max-udp-size",
+    (origin, value) => setOption(origin, "udpPayloadSizeMax", parseImportedCount(value)),
+  ],
+  [
+    "tcp-clients",
+    (origin, value) => setOption(origin, "limits.tcpConnections", parseImportedCount(value)),
+  ],
   [
     "tcp-idle-timeout",
     // BIND counts tenths of a second.
-    (origin, value) => setOption(origin, "limits.tcpIdleSecs", Math.ceil(countOf(value) / 10)),
+    (origin, value) =>
+      setOption(origin, "limits.tcpIdleSecs", Math.ceil(parseImportedCount(value) / 10)),
   ],
   [
     "cookie-algorithm",
@@ -50,17 +57,17 @@ export function fillSettings(
   lists: BindLists,
 ): void {
   for (const [name, convert] of SIMPLE_OPTIONS) {
-    const statement = find(scopes, name);
+    const statement = findStatement(scopes, name);
     if (statement !== null) convert(originOf(draft, statement), readValue(statement));
   }
 
-  fillServerNames(draft, find(scopes, "hostname"), find(scopes, "server-id"));
+  fillServerNames(draft, findStatement(scopes, "hostname"), findStatement(scopes, "server-id"));
   const secrets = scopes.flat().filter((statement) => keyword(statement) === "cookie-secret");
   if (secrets.length > 0) {
     setOption(originOf(draft, secrets[0]!), "cookies.secrets", secrets.map(readValue));
   }
 
-  const limit = find(scopes, "rate-limit");
+  const limit = findStatement(scopes, "rate-limit");
   if (limit !== null) fillRateLimit(draft, blockOf(limit), lists);
 }
 
@@ -115,7 +122,7 @@ const RATE_KEYS: ReadonlySet<string> = new Set([
 ]);
 
 function fillRateLimit(draft: Draft, block: readonly Statement[], lists: BindLists): void {
-  const findOption = (name: string): Statement | null => find([block], name);
+  const findOption = (name: string): Statement | null => findStatement([block], name);
   const origin = (statement: Statement): Origin => originOf(draft, statement, "rate-limit");
   const mode = isNo(readValue(findOption("log-only")) || "no") ? "on" : "dry-run";
   const [answers, allPerSecond, slip] = [
@@ -124,13 +131,17 @@ function fillRateLimit(draft: Draft, block: readonly Statement[], lists: BindLis
     findOption("slip"),
   ];
 
-  const rate = countOf(readValue(answers) || "0");
+  const rate = parseImportedCount(readValue(answers) || "0");
   if (answers !== null && rate !== 0) {
     setOption(origin(answers), "rateLimit.mode", mode);
     setOption(origin(answers), "rateLimit.answersPerSecond", rate);
     // BIND allows a burst of at most one second's answers.
     setOption(origin(answers), "rateLimit.answersAtOnce", rate);
-    setOption(origin(slip ?? answers), "rateLimit.slip", countOf(readValue(slip) || "2"));
+    setOption(
+      origin(slip ?? answers),
+      "rateLimit.slip",
+      parseImportedCount(readValue(slip) || "2"),
+    );
   }
 
   if (allPerSecond !== null && readValue(allPerSecond) !== "0") {
@@ -138,12 +149,12 @@ function fillRateLimit(draft: Draft, block: readonly Statement[], lists: BindLis
     setOption(
       origin(allPerSecond),
       "rateLimit.requestsPerAddress",
-      countOf(readValue(allPerSecond)),
+      parseImportedCount(readValue(allPerSecond)),
     );
     setOption(
       origin(allPerSecond),
       "rateLimit.requestsPerNetwork",
-      countOf(readValue(allPerSecond)),
+      parseImportedCount(readValue(allPerSecond)),
     );
   }
 
@@ -152,7 +163,7 @@ function fillRateLimit(draft: Draft, block: readonly Statement[], lists: BindLis
 
   for (const option of block) {
     const isImplied =
-      RESPONSE_KIND_LIMITS.test(keyword(option)) && countOf(readValue(option)) === rate;
+      RESPONSE_KIND_LIMITS.test(keyword(option)) && parseImportedCount(readValue(option)) === rate;
     if (RATE_KEYS.has(keyword(option)) || isImplied) continue;
     note(draft, option.at, `${origin(option).what} is not mapped`);
   }
@@ -160,7 +171,7 @@ function fillRateLimit(draft: Draft, block: readonly Statement[], lists: BindLis
 
 function fillExempt(origin: Origin, statement: Statement, lists: BindLists): void {
   const { draft, at, what } = origin;
-  const rows = rowsOf({ draft, lists, at, what }, blockOf(statement));
+  const rows = flattenAccessList({ draft, lists, at, what }, blockOf(statement));
   if (rows === null) note(draft, at, `${what} is left out as a whole: it has exceptions (!)`);
 
   const clients = (rows ?? []).flatMap(({ prefix, key }) => {

@@ -6,9 +6,9 @@
 import { resolve } from "node:path";
 import { DAY_SECS } from "../../../steering/resource/signing.ts";
 import { type Draft, note } from "../draft.ts";
-import { type FormerSigner, secondsOf, TIME_UNITS } from "../signing.ts";
+import { type FormerSigner, parseImportedDuration, TIME_UNITS } from "../signing.ts";
 import { isNo } from "./clients.ts";
-import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+import { blockOf, findStatement, findWordAfter, keyword, type Statement, wordOf } from "./text.ts";
 
 export const SIGNING_KEYS = ["dnssec-policy", "inline-signing", "auto-dnssec", "key-directory"];
 
@@ -40,11 +40,11 @@ export interface SigningContext {
 }
 
 /** Returns the key folder and the signing settings of a zone, or null if BIND does not sign it. */
-export function signerOf(
+export function readBindSigner(
   { draft, policies, base }: SigningContext,
   scopes: readonly (readonly Statement[])[],
 ): FormerSigner | null {
-  const readOption = (key: string): string => wordOf(find(scopes, key)?.parts[1]);
+  const readOption = (key: string): string => wordOf(findStatement(scopes, key)?.parts[1]);
   const keys = resolve(base, readOption("key-directory"));
   const name = readOption("dnssec-policy").toLowerCase();
 
@@ -60,7 +60,7 @@ export function signerOf(
   if (policy !== undefined)
     return { name, keys, ...readPolicySettings(draft, name, blockOf(policy)) };
 
-  const { at } = find(scopes, "dnssec-policy")!;
+  const { at } = findStatement(scopes, "dnssec-policy")!;
   if (name === "insecure") {
     note(
       draft,
@@ -84,24 +84,26 @@ function readPolicySettings(draft: Draft, name: string, block: readonly Statemen
     return secs;
   };
   const readSecs = (key: string): number | undefined => {
-    const setting = find([block], key);
+    const setting = findStatement([block], key);
     return setting === null ? undefined : parseSecs(setting, wordOf(setting.parts[1]));
   };
 
   const keys = block.filter((setting) => keyword(setting) === "keys").flatMap(blockOf);
   for (const key of keys) {
-    const store = after(key.parts, "key-store");
+    const store = findWordAfter(key.parts, "key-store");
     if (store !== null)
       addNote(key, `name the folder of key-store ${store} when you import the keys`);
   }
 
   const readLifetime = (...roles: string[]): number | undefined => {
-    const key = find([keys], ...roles);
-    return key === null ? undefined : parseSecs(key, after(key.parts, "lifetime") ?? "unlimited");
+    const key = findStatement([keys], ...roles);
+    return key === null
+      ? undefined
+      : parseSecs(key, findWordAfter(key.parts, "lifetime") ?? "unlimited");
   };
 
-  const nsec3 = find([block], "nsec3param");
-  if (nsec3 !== null && !isNo(after(nsec3.parts, "optout") ?? "no"))
+  const nsec3 = findStatement([block], "nsec3param");
+  if (nsec3 !== null && !isNo(findWordAfter(nsec3.parts, "optout") ?? "no"))
     addNote(nsec3, "optout is not mapped");
 
   const safetySecs = Math.max(
@@ -125,10 +127,14 @@ function readPolicySettings(draft: Draft, name: string, block: readonly Statemen
  */
 function parseDuration(written: string): number | undefined {
   const text = written.toLowerCase();
-  if (!text.startsWith("p")) return secondsOf(text, TIME_UNITS);
+  if (!text.startsWith("p")) return parseImportedDuration(text, TIME_UNITS);
 
   const [date, time] = text.slice(1).split("t");
-  const dateSecs = secondsOf(date || "0", { ...TIME_UNITS, m: 31 * DAY_SECS, y: 365 * DAY_SECS });
-  const timeSecs = secondsOf(time || "0", TIME_UNITS);
+  const dateSecs = parseImportedDuration(date || "0", {
+    ...TIME_UNITS,
+    m: 31 * DAY_SECS,
+    y: 365 * DAY_SECS,
+  });
+  const timeSecs = parseImportedDuration(time || "0", TIME_UNITS);
   return dateSecs === undefined || timeSecs === undefined ? undefined : dateSecs + timeSecs;
 }

@@ -10,7 +10,7 @@ import { append } from "../../../base/common/append.ts";
 import {
   folderOf,
   ImportError,
-  includedFiles,
+  listIncludedFiles,
   type Place,
   type ReadText,
   readIncluded,
@@ -31,7 +31,7 @@ export const blockOf = ({ parts }: Statement): readonly Statement[] =>
 export const wordOf = (part: Part | undefined): string => (typeof part === "string" ? part : "");
 
 /** Prints everything after the first word of a statement, in the syntax of named.conf. */
-export function listText({ parts }: Statement): string {
+export function printArguments({ parts }: Statement): string {
   const printParts = (someParts: readonly Part[]): string =>
     someParts
       .map((part) =>
@@ -50,7 +50,7 @@ export const keyword = ({ parts }: Statement): string => wordOf(parts[0]).toLowe
  * Finds the last statement with one of these keywords in the innermost scope that has any. `scopes`
  * begin with the innermost.
  */
-export function find(
+export function findStatement(
   scopes: readonly (readonly Statement[])[],
   ...names: string[]
 ): Statement | null {
@@ -75,7 +75,7 @@ export function splitNegation({ parts }: Statement): {
 }
 
 /** Returns the word that follows the word `name`, or null. */
-export function after(parts: readonly Part[], name: string): string | null {
+export function findWordAfter(parts: readonly Part[], name: string): string | null {
   const index = parts.findIndex((part) => wordOf(part).toLowerCase() === name);
   const next = index < 0 ? undefined : parts[index + 1];
   return typeof next === "string" ? next : null;
@@ -114,7 +114,7 @@ function tokenize(text: string, file: string): readonly Token[] {
 }
 
 /** All statements of a file and of what it includes. Throws an ImportError. */
-export function bindStatements(file: string, read: ReadText): readonly Statement[] {
+export function parseBindFile(file: string, read: ReadText): readonly Statement[] {
   const folder = folderOf(file);
   return parseFile(file, read, 0, { file, line: 0 }, { folder, directory: null });
 }
@@ -131,10 +131,10 @@ interface Bases {
 }
 
 function resolveInclude(pattern: string, { folder, directory }: Bases): readonly string[] {
-  const files = includedFiles(pattern, directory ?? folder);
+  const files = listIncludedFiles(pattern, directory ?? folder);
   return directory === null || files.some((file) => existsSync(file))
     ? files
-    : includedFiles(pattern, folder);
+    : listIncludedFiles(pattern, folder);
 }
 
 /** The limit on nested blocks, which are parsed by recursion. */

@@ -4,7 +4,7 @@
  */
 import { resolve } from "node:path";
 import type { RemoteTls } from "../draft.ts";
-import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+import { blockOf, findStatement, findWordAfter, keyword, type Statement, wordOf } from "./text.ts";
 
 export interface BindTls {
   /** By lower-case name. `hostname` is "" if the statement has none. */
@@ -23,7 +23,8 @@ export function readTls(
   base: string,
 ): BindTls {
   const convert = (statement: Statement): RemoteTls => {
-    const read = (name: string): string => wordOf(find([blockOf(statement)], name)?.parts[1]);
+    const read = (name: string): string =>
+      wordOf(findStatement([blockOf(statement)], name)?.parts[1]);
     const readPath = (name: string) => (read(name) === "" ? undefined : resolve(base, read(name)));
     const [certificate, key] = [readPath("cert-file"), readPath("key-file")];
     // Early releases of 9.18 call it `hostname`.
@@ -36,6 +37,10 @@ export function readTls(
 
   const asksClients = options
     .filter((option) => /^listen-on(?:-v6)?$/.test(keyword(option)))
-    .some(({ parts }) => statements.get(after(parts, "tls")?.toLowerCase() ?? "")?.ca);
-  return { statements, port: wordOf(find([options], "tls-port")?.parts[1]) || "853", asksClients };
+    .some(({ parts }) => statements.get(findWordAfter(parts, "tls")?.toLowerCase() ?? "")?.ca);
+  return {
+    statements,
+    port: wordOf(findStatement([options], "tls-port")?.parts[1]) || "853",
+    asksClients,
+  };
 }

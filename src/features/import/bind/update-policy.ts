@@ -7,8 +7,8 @@
  */
 import { isMetaType, Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
 import { isSubdomain, nameFromText } from "../../../dns/protocol/names.ts";
-import { type Draft, note, wireName } from "../draft.ts";
-import { patternsOf, type Reach, withNames, type ZoneRule } from "../rights.ts";
+import { type Draft, normalizeImportedName, note } from "../draft.ts";
+import { buildNamePatterns, type Reach, withNames, type ZoneRule } from "../rights.ts";
 import { blockOf, keyword, type Statement, wordOf } from "./text.ts";
 
 /** The kinds of rule that are converted, and which names each covers relative to its own name. */
@@ -27,7 +27,7 @@ const KERBEROS = /^(?:krb5|ms)-/;
 const NOT_BY_DEFAULT = ["SOA", "NS", "RRSIG"];
 
 /** Returns the rules of each key, by key id. A key that is granted nothing is omitted. */
-export function policyOf(
+export function convertUpdatePolicy(
   draft: Draft,
   apex: string,
   policy: Statement,
@@ -80,7 +80,7 @@ function convertRule(
 
   const base = kind === "wildcard" ? name.replace(/^\*\.?/, "") || "." : name;
   return matchingKeys.flatMap(([keyName, id]) => {
-    const names = patternsOf(kind.startsWith("self") ? keyName : base, reach, apex);
+    const names = buildNamePatterns(kind.startsWith("self") ? keyName : base, reach, apex);
     return rulesByType
       .flatMap((rule) => withNames(rule, names) ?? [])
       .map((rule) => [id, rule] as const);
@@ -95,8 +95,8 @@ function findMatchingKeys(
   identity: string,
 ): readonly (readonly [string, string])[] {
   if (!/^\*(?:\.|$)/.test(identity)) {
-    const key = keys.get(wireName(identity));
-    return key === undefined ? [] : [[wireName(identity), key.id]];
+    const key = keys.get(normalizeImportedName(identity));
+    return key === undefined ? [] : [[normalizeImportedName(identity), key.id]];
   }
 
   const parent = nameFromText(identity.slice(2) || ".");

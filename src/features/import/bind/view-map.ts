@@ -10,11 +10,11 @@
  */
 import { getOrCompute } from "../../../base/common/remembered.ts";
 import { stepsOfDatabase } from "../../../steering/geo/build.ts";
-import { combineSteps, coverOf, NONE } from "../../../steering/geo/partition.ts";
+import { combineSteps, coverFromSteps, NONE } from "../../../steering/geo/partition.ts";
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { embeddedPrefixes } from "../../../steering/geo/private.ts";
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import { prefixOfWords } from "../gdnsd/grain.ts";
 import type { AddressClasses } from "./address-classes.ts";
 import type { Client } from "./match.ts";
@@ -72,7 +72,7 @@ export function buildViewMap(
   if (!hasPlaces)
     for (const location of rows.keys()) if (location !== "default") rows.delete(location);
   for (const [view, prefixes] of byView) {
-    const id = freeId(names[view]!, networks);
+    const id = chooseFreeId(names[view]!, networks);
     networks.set(id, { prefixes });
     rows.set(`net/${id}`, view);
   }
@@ -123,7 +123,7 @@ function listNetworks({ classes, steps }: AddressClasses, places: Places, rows: 
   for (const family of [4, 6] as const) {
     const placed = stepsOfDatabase(places.database, family, places.byRecord, 0);
     const exceptions = combineSteps(steps[family], placed, findException);
-    const { highs, lows, lengths, values } = coverOf(exceptions, family === 4 ? 32 : 64);
+    const { highs, lows, lengths, values } = coverFromSteps(exceptions, family === 4 ? 32 : 64);
     for (const [i, view] of values.entries()) {
       if (view === NONE) continue;
       const words = family === 4 ? [highs[i]!] : [highs[i]!, lows[i]!, 0, 0];

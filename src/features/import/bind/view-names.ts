@@ -5,8 +5,8 @@
  * can be steered.
  */
 import { isSteerable, typeNumber } from "../../../dns/protocol/iana.ts";
-import { type RecordSet, setOf } from "../../../steering/translate/form.ts";
-import { wireName } from "../draft.ts";
+import { type RecordSet, recordSetFromData } from "../../../steering/translate/form.ts";
+import { normalizeImportedName } from "../draft.ts";
 import {
   createLookup,
   type Lookup,
@@ -155,7 +155,7 @@ function followAlias(lookup: Lookup, apex: string, start: OwnRecords): Answers {
     const target = alias.data[0]!.toLowerCase();
     ttl = Math.min(ttl, alias.ttl);
     if (!suffixesOf(target).includes(apex) || lookup.findCover(target) !== undefined) {
-      const host = { ttl, data: [wireName(target)], isHost: true } as const;
+      const host = { ttl, data: [normalizeImportedName(target)], isHost: true } as const;
       return new Map(["A", "AAAA"].map((type) => [type, host]));
     }
     records = lookup.find(target);
@@ -178,7 +178,7 @@ function toRecordSets(
     const { data, ttl, isHost } = answer;
     const set: RecordSet = isHost
       ? { members: [{ host: data[0]! }], choice: "all" }
-      : setOf(type, data);
+      : recordSetFromData(type, data);
     return { ...set, ttlSecs: ttl, label: versions[i]!.view.toLowerCase() };
   });
   return texts.map((text) => sets[texts.indexOf(text)] ?? null);

@@ -12,21 +12,28 @@ import { getOrCompute } from "../../../base/common/remembered.ts";
 import { readRegular } from "../../../base/system/file.ts";
 import { typeNumber } from "../../../dns/protocol/iana.ts";
 import type { Route, SteeredName } from "../../../steering/translate/form.ts";
-import { rowWriter } from "../../../steering/translate/ids.ts";
-import { type Draft, note, type ReadText, wireName } from "../draft.ts";
+import { createRowWriter } from "../../../steering/translate/ids.ts";
+import { type Draft, normalizeImportedName, note, type ReadText } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
 import { type FormerSigner, isFromSigner, isSignature } from "../signing.ts";
 import { writeSteering } from "../steering/write.ts";
 import { locateCopy, makeAbsolute, type Nodes, printNodes, scanNodes } from "../zone-records.ts";
-import { addedZones } from "./added-zones.ts";
+import { readAddedZones } from "./added-zones.ts";
 import { CLIENT_KEYS, findQueryList } from "./clients.ts";
-import { isOfResolver, noteResolver } from "./forward.ts";
+import { isResolverOption, noteResolver } from "./forward.ts";
 import type { GeoViews } from "./geo-views.ts";
 import type { BindLists } from "./lists.ts";
-import { blockOf, find, keyword, listText, type Statement, wordOf } from "./text.ts";
+import { blockOf, findStatement, keyword, printArguments, type Statement, wordOf } from "./text.ts";
 import { mergeVersions, type VaryingSet, type Version } from "./view-names.ts";
 import type { View } from "./views.ts";
-import { locateFile, noteJournal, PRIMARY, SECONDARY, typeOf, whyUnlike } from "./zone-types.ts";
+import {
+  findZoneObstacle,
+  locateFile,
+  noteJournal,
+  PRIMARY,
+  readZoneType,
+  SECONDARY,
+} from "./zone-types.ts";
 
 export interface ViewsContext {
   readonly draft: Draft;
@@ -59,7 +66,7 @@ export function steerViews(
 
   const zonesByView = usual.geo.others.map((view) => listZones(context, view, usual));
   for (const zone of zones) {
-    const apex = wireName(wordOf(zone.parts[1]));
+    const apex = normalizeImportedName(wordOf(zone.parts[1]));
     const otherVersions = usual.geo.others.map((view, i) => ({
       view,
       zone: zonesByView[i]!.get(apex),
@@ -71,11 +78,11 @@ export function steerViews(
     if (signer !== null) signers.set(apex, signer);
   }
 
-  const converted = new Set(zones.map(listText));
+  const converted = new Set(zones.map(printArguments));
   for (const [i, view] of usual.geo.others.entries()) {
     for (const zone of zonesByView[i]!.values()) {
       // A zone statement that the usual view has too was already noted there.
-      if (converted.has(listText(zone)) && !hasOwnQueryLimits(view, usual)) continue;
+      if (converted.has(printArguments(zone)) && !hasOwnQueryLimits(view, usual)) continue;
       noteLostVersion(draft, { zone, view }, `the view ${usual.name} does not serve it`);
     }
   }
@@ -89,18 +96,20 @@ function listZones(context: ViewsContext, view: View, usual: View): Map<string, 
   noteResolver(draft, scopes);
   noteOwnSettings(draft, `view ${view.name}`, view.statements, usual.statements);
 
-  const added = addedZones(draft, { view: view.name, scopes, base, read });
+  const added = readAddedZones(draft, { view: view.name, scopes, base, read });
   const zones = [...view.statements.filter((zone) => keyword(zone) === "zone"), ...added];
-  const served = zones.filter((zone) => typeOf(blockOf(zone)) !== "hint");
-  return new Map(served.map((zone) => [wireName(wordOf(zone.parts[1])), zone]));
+  const served = zones.filter((zone) => readZoneType(blockOf(zone)) !== "hint");
+  return new Map(served.map((zone) => [normalizeImportedName(wordOf(zone.parts[1])), zone]));
 }
 
 const printStatement = (statement: Statement): string =>
-  `${keyword(statement)} ${listText(statement)}`;
+  `${keyword(statement)} ${printArguments(statement)}`;
 
 const hasOwnQueryLimits = (view: View, usual: View): boolean =>
   ["allow-query", "allow-query-on"].some((key) => {
-    const [viewList, usualList] = [view, usual].map(({ statements }) => find([statements], key));
+    const [viewList, usualList] = [view, usual].map(({ statements }) =>
+      findStatement([statements], key),
+    );
     return (viewList && printStatement(viewList)) !== (usualList && printStatement(usualList));
   });
 
@@ -117,7 +126,7 @@ function noteOwnSettings(
   usualSettings: readonly Statement[],
 ): void {
   const isSetting = (statement: Statement) =>
-    !HANDLED_KEYS.has(keyword(statement)) && !isOfResolver(statement);
+    !HANDLED_KEYS.has(keyword(statement)) && !isResolverOption(statement);
   const shared = new Set(usualSettings.filter(isSetting).map(printStatement));
   for (const setting of settings.filter(isSetting)) {
     if (shared.has(printStatement(setting))) continue;
@@ -131,7 +140,7 @@ function noteOwnSettings(
 }
 
 function noteLostVersion(draft: Draft, { zone, view }: ZoneInView, why: string): void {
-  const subject = `${wireName(wordOf(zone.parts[1]))} of the view ${view.name}`;
+  const subject = `${normalizeImportedName(wordOf(zone.parts[1]))} of the view ${view.name}`;
   const text = `zone ${subject} is left out: ${why}. Convert it with --view ${view.name}`;
   note(draft, zone.at, text, { kind: "lost", zone: subject });
 }
@@ -148,7 +157,7 @@ function steerZone(
 ): FormerSigner | null {
   const { draft } = context;
   const { at, parts } = usual.zone;
-  const id = wireName(wordOf(parts[1]));
+  const id = normalizeImportedName(wordOf(parts[1]));
   const readVersion = createVersionReader(context, id);
 
   const differing = others.map(({ view, zone }): Version | null => {
@@ -168,7 +177,11 @@ function steerZone(
   const versions = [usualVersion, ...differing.map((version) => version ?? usualVersion)];
   const { nodes, varying, differences } = mergeVersions(makeAbsolute(id), versions);
   for (const { owner, kind, text } of differences)
-    note(draft, at, `${wireName(owner)}: ${text}`, { kind, zone: id, name: wireName(owner) });
+    note(draft, at, `${normalizeImportedName(owner)}: ${text}`, {
+      kind,
+      zone: id,
+      name: normalizeImportedName(owner),
+    });
   // The merge can add a name without steering it, if a wildcard answered it in the usual view. So
   // the sizes are compared too.
   if (varying.length === 0 && nodes.size === usualVersion.nodes.size) return null;
@@ -185,7 +198,7 @@ function writeZone(
   varying: readonly VaryingSet[],
 ): void {
   const { at, parts } = zone;
-  const id = wireName(wordOf(parts[1]));
+  const id = normalizeImportedName(wordOf(parts[1]));
   const draftZone = draft.zones.get(id)!;
 
   const file = locateCopy(draft.zonesFolder, makeAbsolute(id));
@@ -197,7 +210,7 @@ function writeZone(
   const names = varying.map((set) => ({ at, ...toSteeredName(draft, geo, set) }));
   draft.zones.set(id, { ...draftZone, file, steer: writeSteering(draft, id, names) });
   for (const { owner } of varying) {
-    const effect = { kind: "approximated", zone: id, name: wireName(owner) } as const;
+    const effect = { kind: "approximated", zone: id, name: normalizeImportedName(owner) } as const;
     for (const text of geo.differences) note(draft, geo.views[0]!.at, text, effect);
   }
 
@@ -235,7 +248,7 @@ function toSteeredName(
   { owner, type, sets }: VaryingSet,
 ): Omit<SteeredName, "at"> {
   const { map, routes } = getOrCompute(sharedSteering, geo, () => ({
-    map: rowWriter(draft.steering)("maps", ["views"], geo.map.fields),
+    map: createRowWriter(draft.steering)("maps", ["views"], geo.map.fields),
     routes: new Map(),
   }));
   const route = getOrCompute(routes, JSON.stringify(sets), () => {
@@ -258,7 +271,7 @@ function readDifferingVersion(
 ): Version | null | string {
   const { draft, lists, options } = context;
   const zoneBlock = blockOf(other.zone);
-  const id = wireName(wordOf(other.zone.parts[1]));
+  const id = normalizeImportedName(wordOf(other.zone.parts[1]));
 
   const findHome = ({ zone, view }: ZoneInView) => view.homes?.get(zone) ?? view.name;
   const hasSameSource =
@@ -268,11 +281,14 @@ function readDifferingVersion(
   if (hasSameSource && isForwarded) return null;
 
   const scopes = [zoneBlock, other.view.statements, options];
-  const refusal = whyUnlike(other.zone, scopes, lists);
+  const refusal = findZoneObstacle(other.zone, scopes, lists);
   if (refusal !== null) return refusal;
   // Otherwise its records would be served under the `allow-query` of the usual view.
   if (findQueryList(scopes, lists) !== null) return "allow-query restricts queries in this view";
-  if (!hasSameSource && ![other, usual].every(({ zone }) => PRIMARY.has(typeOf(blockOf(zone)))))
+  if (
+    !hasSameSource &&
+    ![other, usual].every(({ zone }) => PRIMARY.has(readZoneType(blockOf(zone))))
+  )
     return "its records may differ, but cannot be compared without the zone files of a primary";
   noteOwnSettings(
     draft,
@@ -293,15 +309,15 @@ function readDifferingVersion(
  */
 function describeSource({ base, options }: ViewsContext, { zone, view }: ZoneInView): string {
   const zoneBlock = blockOf(zone);
-  if (PRIMARY.has(typeOf(zoneBlock))) return locateFile(base, zone);
-  if (!SECONDARY.has(typeOf(zoneBlock))) return listText(zone);
+  if (PRIMARY.has(readZoneType(zoneBlock))) return locateFile(base, zone);
+  if (!SECONDARY.has(readZoneType(zoneBlock))) return printArguments(zone);
 
   const sources = ["transfer-source", "transfer-source-v6"].flatMap(
-    (key) => find([zoneBlock, view.statements, options], key) ?? [],
+    (key) => findStatement([zoneBlock, view.statements, options], key) ?? [],
   );
   const peers = view.statements.filter((statement) => keyword(statement) === "server");
-  const primaries = find([zoneBlock], "primaries", "masters") ?? [];
-  return String([primaries, sources, peers].flat().map(listText));
+  const primaries = findStatement([zoneBlock], "primaries", "masters") ?? [];
+  return String([primaries, sources, peers].flat().map(printArguments));
 }
 
 interface ReadVersion extends Version {

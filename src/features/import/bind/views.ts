@@ -8,14 +8,14 @@
  *   never-wider  A view that not all clients see listens on loopback only. The operator opens it, together with
  *       the firewall that has its condition (docs/migrate.md).
  */
-import { type Draft, ImportError, note, wireName } from "../draft.ts";
+import { type Draft, ImportError, normalizeImportedName, note } from "../draft.ts";
 import { isPrivateNetwork } from "./address-classes.ts";
 import { readAudiences } from "./audiences.ts";
 import { isNo, VIEW_LISTS } from "./clients.ts";
-import { type GeoViews, sortViews } from "./geo-views.ts";
+import { classifyViews, type GeoViews } from "./geo-views.ts";
 import { type BindLists, isOpen } from "./lists.ts";
 import { createListReader, listLeaves } from "./match.ts";
-import { blockOf, find, keyword, listText, type Statement, wordOf } from "./text.ts";
+import { blockOf, findStatement, keyword, printArguments, type Statement, wordOf } from "./text.ts";
 
 export interface View {
   readonly name: string;
@@ -58,7 +58,7 @@ const isClassIn = ({ parts }: Statement): boolean =>
   (wordOf(parts[2]).toLowerCase() || "in") === "in";
 
 /** Chooses the view to convert, and adds notes for the views that are left out. */
-export function viewOf(
+export function chooseBindView(
   draft: Draft,
   statements: readonly Statement[],
   lists: BindLists,
@@ -86,7 +86,9 @@ export function viewOf(
   }
   if (wanted !== undefined) return readWantedView(draft, views, chosen!, { lists, usual });
 
-  const { geo = null, guards = new Map() } = usual ? sortViews(draft, audiences, databases) : {};
+  const { geo = null, guards = new Map() } = usual
+    ? classifyViews(draft, audiences, databases)
+    : {};
   const isAfterOpen = usual !== undefined && listConditions(usual, lists).length === 0;
   const others: View[] = [];
   for (const view of allViews) {
@@ -113,7 +115,7 @@ function isBehindPublicView(
 ): boolean {
   const readList = createListReader(lists);
   return views.slice(0, views.indexOf(view)).some((earlier) => {
-    const destinations = find([blockOf(earlier)], "match-destinations");
+    const destinations = findStatement([blockOf(earlier)], "match-destinations");
     if (destinations === null || listConditions(earlier, lists).length !== 1) return false;
     if (isOpen(lists, destinations)) return false;
 
@@ -153,7 +155,7 @@ function readWantedView(
     wantedView.at,
     `view ${view.name} ${describeSeparateServer(apart)}: ${[conditions, exclusion].flat().join("; ")}`,
   );
-  return { ...view, apart, audience: find([view.statements], "match-clients") };
+  return { ...view, apart, audience: findStatement([view.statements], "match-clients") };
 }
 
 /**
@@ -162,10 +164,10 @@ function readWantedView(
  */
 function readImplicitView(draft: Draft, statements: readonly Statement[], lists: BindLists): View {
   const options = statements.filter((statement) => keyword(statement) === "options").map(blockOf);
-  const audience = find(options, "allow-query");
+  const audience = findStatement(options, "allow-query");
   if (audience === null || isOpen(lists, audience)) return { name: IMPLICIT, statements: [] };
 
-  const text = `view ${IMPLICIT} ${describeSeparateServer(1)}: allow-query ${listText(audience)}`;
+  const text = `view ${IMPLICIT} ${describeSeparateServer(1)}: allow-query ${printArguments(audience)}`;
   note(draft, audience.at, text);
   return { name: IMPLICIT, statements: [], apart: 1, audience };
 }
@@ -177,7 +179,7 @@ const describeSeparateServer = (number: number): string =>
  * Configures a separate server for a restricted view: on loopback, with its own state folder and no
  * API.
  */
-export function setApart(draft: Draft, number: number): void {
+export function configureSeparateServer(draft: Draft, number: number): void {
   draft.listen.push(`127.0.0.1:${PORT_BASE + number}`);
   draft.node.set("state", `./state-${number}`).set("api", "off");
 }
@@ -213,11 +215,11 @@ function noteOmittedView(
       ? "only the first view that is open to all clients is converted by default"
       : `it is only for some clients${guard === undefined ? "" : ` (${guard})`}`;
   const zones = listZones(view).filter(
-    (zone) => wordOf(find([blockOf(zone)], "type")?.parts[1]) !== "hint",
+    (zone) => wordOf(findStatement([blockOf(zone)], "type")?.parts[1]) !== "hint",
   );
   note(draft, view.at, `${title}: ${why}. Convert it with --view ${nameOf(view)}`);
   for (const zoneStatement of zones) {
-    const zone = `${wireName(nameOf(zoneStatement))} of the view ${nameOf(view)}`;
+    const zone = `${normalizeImportedName(nameOf(zoneStatement))} of the view ${nameOf(view)}`;
     note(draft, zoneStatement.at, `zone ${zone} is left out`, { kind: "lost", zone });
   }
   return true;
@@ -226,15 +228,16 @@ function noteOmittedView(
 /** Returns the text of each statement that restricts the clients of a view. */
 function listConditions(view: Statement, lists: BindLists, names = VIEW_LISTS): readonly string[] {
   const scopes = [blockOf(view)];
-  const recursive = find(scopes, "match-recursive-only");
+  const recursive = findStatement(scopes, "match-recursive-only");
   const limits = names
-    .flatMap((name) => find(scopes, name) ?? [])
+    .flatMap((name) => findStatement(scopes, name) ?? [])
     .filter((list) => !isOpen(lists, list));
   if (recursive !== null && !isNo(wordOf(recursive.parts[1]))) limits.push(recursive);
-  return limits.map((limit) => `${keyword(limit)} ${listText(limit)}`);
+  return limits.map((limit) => `${keyword(limit)} ${printArguments(limit)}`);
 }
 
-const findHome = (zone: Statement): string => wordOf(find([blockOf(zone)], "in-view")?.parts[1]);
+const findHome = (zone: Statement): string =>
+  wordOf(findStatement([blockOf(zone)], "in-view")?.parts[1]);
 
 /**
  * Resolves `in-view` to the zone's statement in that other view. Any other zone is returned
@@ -243,7 +246,9 @@ const findHome = (zone: Statement): string => wordOf(find([blockOf(zone)], "in-v
 function resolveInView(views: readonly Statement[], zone: Statement): Statement {
   const home = findHome(zone);
   const zones = views.filter((view) => nameOf(view) === home).flatMap(listZones);
-  const definition = zones.find((other) => wireName(nameOf(other)) === wireName(nameOf(zone)));
+  const definition = zones.find(
+    (other) => normalizeImportedName(nameOf(other)) === normalizeImportedName(nameOf(zone)),
+  );
   if (definition === undefined) return zone;
 
   // The zone keeps the access lists of the view that defines it.

@@ -10,23 +10,30 @@
 import { join, resolve } from "node:path";
 import type { SteeredName } from "../../../steering/translate/form.ts";
 import {
+  buildImport,
   type Draft,
   folderOf,
   ImportError,
   type Imported,
-  imported,
+  normalizeImportedName,
   note,
   type Place,
   type ReadText,
-  wireName,
 } from "../draft.ts";
 import { HARMLESS, type HeldNotes, holdNotes } from "./effects.ts";
-import { type GdnsdMap, type MapSource, mapOf, type ReadDatabase } from "./maps.ts";
+import { convertGdnsdMap, type GdnsdMap, type MapSource, type ReadDatabase } from "./maps.ts";
 import { fillOptions, type GdnsdOptions } from "./options.ts";
-import { placePops, steeringOf } from "./policies.ts";
-import { watchesOf } from "./probes.ts";
-import { linesOf, type ResourceContext } from "./resources.ts";
-import { emptyHash, type Hash, hashOf, type Value, vscfHash, vscfText } from "./text.ts";
+import { convertResourceToSteering, placePops } from "./policies.ts";
+import { createServiceTypeLookup } from "./probes.ts";
+import { type ResourceContext, resolveGdnsdResource } from "./resources.ts";
+import {
+  emptyHash,
+  expectHash,
+  type Hash,
+  parseGdnsdConfig,
+  readGdnsdConfig,
+  type Value,
+} from "./text.ts";
 import type { DynamicRecord } from "./zone.ts";
 import { fillZones } from "./zones.ts";
 
@@ -46,24 +53,24 @@ export function importGdnsd(
   read: ReadText,
   help: GdnsdHelp = DEFAULT_HELP,
 ): Imported {
-  return imported(file, (draft) => fillDraft(draft, file, read, help));
+  return buildImport(file, (draft) => fillDraft(draft, file, read, help));
 }
 
 const SECTIONS: ReadonlySet<string> = new Set(["options", "service_types", "plugins"]);
 
 function fillDraft(draft: Draft, file: string, read: ReadText, help: GdnsdHelp): void {
-  const config = vscfHash(file, read);
+  const config = readGdnsdConfig(file, read);
   for (const [name, { at }] of config.entries) {
     if (!SECTIONS.has(name)) throw new ImportError(at, `there is no section ${name} in gdnsd`);
   }
 
   const readSection = (name: string): Hash =>
-    hashOf(config.entries.get(name) ?? emptyHash({ file, line: 0 }), name);
+    expectHash(config.entries.get(name) ?? emptyHash({ file, line: 0 }), name);
   const options = fillOptions(draft, readSection("options"));
   const plugins = readSection("plugins");
 
   const held = holdNotes(draft);
-  const watches = watchesOf(held, readSection("service_types"), options.stateFolder);
+  const watches = createServiceTypeLookup(held, readSection("service_types"), options.stateFolder);
   const maps = createMapConverter(held, { file, read, readDatabase: help.readDatabase }, plugins);
   const context: ResourceContext = {
     draft: held.draft,
@@ -93,16 +100,17 @@ function fillDraft(draft: Draft, file: string, read: ReadText, help: GdnsdHelp):
 /** Creates the access to the maps of the plugin geoip. Each is converted when it is first used. */
 function createMapConverter(held: HeldNotes, source: Omit<MapSource, "draft">, plugins: Hash) {
   const geoip = plugins.entries.get("geoip");
-  const mapsValue = geoip === undefined ? undefined : hashOf(geoip, "geoip").entries.get("maps");
+  const mapsValue =
+    geoip === undefined ? undefined : expectHash(geoip, "geoip").entries.get("maps");
   const definitions =
-    mapsValue === undefined ? new Map<string, Value>() : hashOf(mapsValue, "maps").entries;
+    mapsValue === undefined ? new Map<string, Value>() : expectHash(mapsValue, "maps").entries;
   const converted = new Map<string, GdnsdMap>();
   return {
     mapOf: (name: string, at: Place): GdnsdMap => {
       const value = definitions.get(name);
       if (value === undefined) throw new ImportError(at, `geoip has no map ${name}`);
       const map = held.once(`map ${name}`, () =>
-        mapOf({ ...source, draft: held.draft }, name, value),
+        convertGdnsdMap({ ...source, draft: held.draft }, name, value),
       );
       converted.set(name, map);
       return map;
@@ -125,10 +133,10 @@ function createRecordConverter(held: HeldNotes, context: ResourceContext, option
     const [ttlMax, ttlMin] = [clamp(ttl.ttlMax), clamp(ttl.ttlMin)];
     const converted = held.once(`record ${source} ${ttlMax}/${ttlMin}`, () => {
       const [plugin = "", resource = ""] = source.split(/!(.*)/s);
-      const lines = linesOf(context, plugin, resource, at);
-      return steeringOf(draft, { ...options, source, ttlMax, ttlMin }, lines);
+      const lines = resolveGdnsdResource(context, plugin, resource, at);
+      return convertResourceToSteering(draft, { ...options, source, ttlMax, ttlMin }, lines);
     });
-    held.release({ zone, name: wireName(owner) });
+    held.release({ zone, name: normalizeImportedName(owner) });
     return { ...converted, at, owner };
   };
 }
@@ -154,7 +162,7 @@ const OTHER_PLUGINS = [
 function noteUnused(draft: Draft, plugins: Hash, used: ReadonlySet<string>): void {
   for (const [plugin, value] of plugins.entries) {
     if (plugin === "extmon") {
-      const hash = hashOf(value, plugin);
+      const hash = expectHash(value, plugin);
       const text = "the settings of extmon are not mapped";
       if (hash.entries.size > 0) note(draft, hash.at, text, HARMLESS);
       continue;
@@ -165,9 +173,9 @@ function noteUnused(draft: Draft, plugins: Hash, used: ReadonlySet<string>): voi
       throw new ImportError(value.at, `there is no plugin ${plugin} in gdnsd`);
     }
 
-    const hash = hashOf(value, plugin);
+    const hash = expectHash(value, plugin);
     const nested = hash.entries.get("resources");
-    const resources = isFlat ? hash : hashOf(nested ?? emptyHash(hash.at), "resources");
+    const resources = isFlat ? hash : expectHash(nested ?? emptyHash(hash.at), "resources");
     for (const [name, { at }] of resources.entries) {
       if (used.has(`${plugin}!${name}`) || (isFlat && PLUGIN_SETTINGS.includes(name))) continue;
       note(draft, at, `resource ${plugin}!${name} is left out: no zone uses it`, HARMLESS);
@@ -185,7 +193,7 @@ function noteForcedStates(draft: Draft, file: string, read: ReadText): void {
 
   let states: Hash;
   try {
-    states = vscfText(file, result.text, read);
+    states = parseGdnsdConfig(file, result.text, read);
   } catch (error) {
     // gdnsd also ignores a faulty file.
     if (!(error instanceof ImportError)) throw error;

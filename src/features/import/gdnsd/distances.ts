@@ -5,8 +5,13 @@
  * measures from one point for each city, region or country.
  */
 import { distanceKm } from "../../../steering/geo/distance.ts";
-import { ancestors } from "../../../steering/geo/location.ts";
-import { meansOf, type Point, pathOfRecord, pointOfPath } from "../../../steering/geo/regions.ts";
+import { listPathAncestors } from "../../../steering/geo/location.ts";
+import {
+  computeMeanCoordinates,
+  type Point,
+  pathOfRecord,
+  pointOfPath,
+} from "../../../steering/geo/regions.ts";
 import type { WalkedDatabase } from "../../../steering/geo/types.ts";
 
 /** Locations at granularity `city` in which some record gets another order of datacenters. */
@@ -16,7 +21,7 @@ export function findMovedPlaces(
   /** Whether the row of this name chooses by distance; undefined if there is no such row. */
   isByDistance: (row: string) => boolean | undefined,
 ): readonly string[] {
-  const means = meansOf(database);
+  const means = computeMeanCoordinates(database);
   const orderDatacenters = (from: Point | null): string => {
     const measure = ({ latitude, longitude }: Point): number =>
       from === null ? 0 : distanceKm(from.latitude, from.longitude, latitude, longitude);
@@ -28,7 +33,7 @@ export function findMovedPlaces(
   for (const record of database.records) {
     const { latitude, longitude } = record;
     const path = pathOfRecord(record, "city");
-    const rows = [...ancestors(path), "default"].map(isByDistance);
+    const rows = [...listPathAncestors(path), "default"].map(isByDistance);
     if (path === "" || !rows.find((row) => row !== undefined)) continue;
 
     // Without coordinates gdnsd takes the datacenters in their written order.

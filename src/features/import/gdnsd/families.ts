@@ -10,7 +10,7 @@ import { type Draft, note } from "../draft.ts";
 import type { Lines, Member, Stage } from "./sets.ts";
 
 /** Whether the policy gets `families: together`. `source` names the resource in notes. */
-export function isTogether(
+export function keepsFamiliesTogether(
   draft: Draft,
   source: string,
   { at, skip }: Lines,

@@ -12,10 +12,10 @@ import { REGIONS_MAX } from "../../../base/layout/limits.ts";
 import { type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import type { WalkedDatabase } from "../../../steering/geo/types.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import { type Draft, note, type Place } from "../draft.ts";
 import { HARMLESS } from "./effects.ts";
-import { cutTo } from "./nets.ts";
+import { maskAddressBits } from "./nets.ts";
 import type { Rows } from "./places.ts";
 
 /**
@@ -49,7 +49,9 @@ const GRANULARITY_BY_DEPTH = ["country", "continent", "country", "subdivision", 
  * Returns the granularity. If the database has too many cities, it also changes `rows` and
  * `networks`.
  */
-export function granularityOf(request: GranularityInput): (typeof GRANULARITY_BY_DEPTH)[number] {
+export function chooseMapGranularity(
+  request: GranularityInput,
+): (typeof GRANULARITY_BY_DEPTH)[number] {
   const { draft, at, map, database, byDistance, rows } = request;
   const cities = new Set(database?.records.map((record) => pathOfRecord(record, "city")));
   const hasFewCities = cities.size <= CITIES_MAX;
@@ -112,7 +114,7 @@ function replaceCitiesByNetworks({
       continue;
     }
 
-    const id = freeId(path.split("/").slice(1).join("-"), new Map(Object.entries(networks)));
+    const id = chooseFreeId(path.split("/").slice(1).join("-"), new Map(Object.entries(networks)));
     networks[id] = { prefixes };
     rows.set(`net/${id}`, datacenters);
     const text = "has a copy of networks from the database: import again when the database changes";
@@ -132,7 +134,7 @@ function createCoverTest(networks: readonly string[]): (prefix: string) => boole
   return (text) => {
     const { family, octets, length } = parsePrefix(text) as Prefix;
     return [...lengths].some((outerLength) => {
-      const prefix = { family, octets: cutTo(octets, outerLength), length: outerLength };
+      const prefix = { family, octets: maskAddressBits(octets, outerLength), length: outerLength };
       return outerLength <= length && taken.has(printPrefix(prefix));
     });
   };

@@ -13,25 +13,25 @@ import { countries } from "../../../base/common/countries.ts";
 import { listText } from "../../../base/common/list-text.ts";
 import { distanceKm } from "../../../steering/geo/distance.ts";
 import type { WalkedDatabase } from "../../../steering/geo/types.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import { UNINHABITED } from "../../../steering/translate/maps.ts";
 import { type Draft, folderOf, ImportError, note, type Place, type ReadText } from "../draft.ts";
 import { findMovedPlaces } from "./distances.ts";
-import { granularityOf } from "./grain.ts";
-import { networksOf } from "./nets.ts";
-import { type Rows, rowsOf } from "./places.ts";
-import { privateNetworks } from "./private.ts";
+import { chooseMapGranularity } from "./grain.ts";
+import { convertGdnsdNets } from "./nets.ts";
+import { convertGdnsdPlaces, type Rows } from "./places.ts";
+import { copyPrivateNetworks } from "./private.ts";
 import {
   emptyHash,
-  flagOf,
+  expectFlag,
+  expectHash,
+  expectInteger,
+  expectText,
+  expectTexts,
   type Hash,
-  hashOf,
-  integerOf,
   type List,
-  textOf,
-  textsOf,
+  readGdnsdConfig,
   type Value,
-  vscfHash,
 } from "./text.ts";
 
 /** Reads all networks and records of a GeoIP database, or returns the reason why it cannot. */
@@ -77,28 +77,32 @@ const KEYS: ReadonlySet<string> = new Set([
 ]);
 
 /** Reads a map, and adds its entry to the section `maps` of the draft. */
-export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
+export function convertGdnsdMap(source: MapSource, name: string, value: Value): GdnsdMap {
   const { draft } = source;
-  const hash = hashOf(value, `map ${name}`);
+  const hash = expectHash(value, `map ${name}`);
   const { at, entries } = hash;
   noteUnknownKeys(draft, name, hash);
 
   const written = entries.get("datacenters");
   if (written === undefined) throw new ImportError(at, `map ${name} has no datacenters`);
-  const datacenters = textsOf(written, "datacenters");
+  const datacenters = expectTexts(written, "datacenters");
   const points = readCoordinates(hash, name, datacenters);
   const listOf = createListReader(name, datacenters, points.size > 0);
 
   const database = openDatabase(source, name, entries.get("geoip2_db"));
   const defaultDatacenters = points.size > 0 ? AUTO : datacenters;
-  const places = hashOf(entries.get("map") ?? emptyHash(at), "map");
-  const rows = rowsOf({ draft, database: database.walked, listOf }, places, defaultDatacenters);
+  const places = expectHash(entries.get("map") ?? emptyHash(at), "map");
+  const rows = convertGdnsdPlaces(
+    { draft, database: database.walked, listOf },
+    places,
+    defaultDatacenters,
+  );
   const nets = readNets(source, entries.get("nets"));
-  const networks = { ...networksOf({ draft, map: name, rows, listOf }, nets) };
+  const networks = { ...convertGdnsdNets({ draft, map: name, rows, listOf }, nets) };
   noteAutoLimit(draft, name, hash, points.size);
 
-  const id = freeId(name, draft.steering.maps);
-  const byResolver = flagOf(entries.get("ignore_ecs"), "ignore_ecs");
+  const id = chooseFreeId(name, draft.steering.maps);
+  const byResolver = expectFlag(entries.get("ignore_ecs"), "ignore_ecs");
   const map: GdnsdMap = { id, at, datacenters, rows, points, byResolver };
   addMapEntry(draft, name, map, database, networks);
   return map;
@@ -118,17 +122,17 @@ function addMapEntry(
   name: string,
   map: GdnsdMap,
   { file, walked }: ReturnType<typeof openDatabase>,
-  networks: ReturnType<typeof networksOf>,
+  networks: ReturnType<typeof convertGdnsdNets>,
 ): void {
   const { id, at, rows, points } = map;
   const unknownClientPlace = choosePlaceForUnknown(map);
 
   const byDistance = points.size > 0;
   const request = { draft, at, map: name, database: walked, byDistance, rows, networks };
-  const granularity = granularityOf(request);
+  const granularity = chooseMapGranularity(request);
   if (byDistance && walked !== null && granularity === "city") noteMoved(draft, name, map, walked);
 
-  const allNetworks = { ...networks, ...privateNetworks(request, granularity) };
+  const allNetworks = { ...networks, ...copyPrivateNetworks(request, granularity) };
   draft.steering.maps.set(id, {
     ...(file === null ? {} : { [chooseDatabaseKind(file, walked, byDistance)]: file }),
     ...(granularity === "country" ? {} : { granularity }),
@@ -143,7 +147,7 @@ function addMapEntry(
  */
 function createListReader(name: string, datacenters: readonly string[], byDistance: boolean) {
   return (value: Value): readonly string[] => {
-    const list = textsOf(value, `an entry of map ${name}`);
+    const list = expectTexts(value, `an entry of map ${name}`);
     if (byDistance && list.length === 1 && list[0] === "auto") return AUTO;
     const unknownName = list.find((datacenter) => !datacenters.includes(datacenter));
     if (unknownName === undefined) return list;
@@ -157,7 +161,7 @@ const resolveGeoipPath = ({ file }: MapSource, path: string): string =>
 
 function openDatabase(source: MapSource, name: string, path: Value | undefined) {
   if (path === undefined) return { file: null, walked: null };
-  const file = resolveGeoipPath(source, textOf(path, "geoip2_db"));
+  const file = resolveGeoipPath(source, expectText(path, "geoip2_db"));
   const walked = source.readDatabase(file);
   if (typeof walked !== "string") return { file, walked };
   note(source.draft, path.at, `map ${name}: ${file} cannot be read: ${walked}`);
@@ -167,8 +171,8 @@ function openDatabase(source: MapSource, name: string, path: Value | undefined) 
 /** The pairs of networks and datacenters, from the map itself or a file that it names. */
 function readNets(source: MapSource, nets: Value | undefined): Hash {
   if (nets === undefined) return emptyHash({ file: source.file, line: 0 });
-  if (nets.kind !== "text") return hashOf(nets, "nets");
-  return vscfHash(resolveGeoipPath(source, nets.text), source.read);
+  if (nets.kind !== "text") return expectHash(nets, "nets");
+  return readGdnsdConfig(resolveGeoipPath(source, nets.text), source.read);
 }
 
 function readCoordinates(
@@ -178,12 +182,12 @@ function readCoordinates(
 ): ReadonlyMap<string, Point> {
   const coordinates = entries.get("auto_dc_coords");
   if (coordinates === undefined) return new Map();
-  const points = [...hashOf(coordinates, "auto_dc_coords").entries].map(
+  const points = [...expectHash(coordinates, "auto_dc_coords").entries].map(
     ([datacenter, value]): [string, Point] => {
       if (!datacenters.includes(datacenter)) {
         throw new ImportError(value.at, `map ${name}: ${datacenter} is not among its datacenters`);
       }
-      const [latitude = 91, longitude = 181] = textsOf(value, datacenter).map(Number);
+      const [latitude = 91, longitude = 181] = expectTexts(value, datacenter).map(Number);
       const isPoint = Math.abs(latitude) <= 90 && Math.abs(longitude) <= 180;
       if (isPoint && (value as List).items.length === 2)
         return [datacenter, { latitude, longitude }];
@@ -200,7 +204,7 @@ function noteAutoLimit(
   datacenterCount: number,
 ): void {
   const written = entries.get("auto_dc_limit");
-  const limit = integerOf(written, "auto_dc_limit", [0, 1_000_000], 3);
+  const limit = expectInteger(written, "auto_dc_limit", [0, 1_000_000], 3);
   if (limit === 0 || limit >= datacenterCount) return;
   const text = `after the nearest ${limit} datacenters Azimuth tries the others too`;
   note(draft, written?.at ?? at, `map ${name}: auto_dc_limit is not mapped: ${text}`);

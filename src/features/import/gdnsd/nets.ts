@@ -6,7 +6,7 @@ import {
   parsePrefix,
   printPrefix,
 } from "../../../steering/geo/prefix.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import { V6_LENGTH_MAX } from "../../../steering/translate/maps.ts";
 import { type Draft, note } from "../draft.ts";
 import type { Rows } from "./places.ts";
@@ -22,7 +22,7 @@ export interface NetContext {
 }
 
 /** Returns the networks by id. Prefixes with the same datacenters are joined into one network. */
-export function networksOf(
+export function convertGdnsdNets(
   { draft, map, rows, listOf }: NetContext,
   nets: Hash,
 ): Readonly<Record<string, { readonly prefixes: readonly string[] }>> {
@@ -37,7 +37,7 @@ export function networksOf(
 
     const datacenters = listOf(value);
     const existing = ids.get(datacenters.join());
-    const id = existing ?? freeId(datacenters.join("-") || "nobody", networks);
+    const id = existing ?? chooseFreeId(datacenters.join("-") || "nobody", networks);
     if (existing === undefined) {
       ids.set(datacenters.join(), id);
       rows.set(`net/${id}`, datacenters);
@@ -69,7 +69,7 @@ function parseGdnsdPrefix(text: string): Prefix | string {
 
   // gdnsd ignores the bits beyond the length.
   const length = Number(lengthText);
-  const octets = cutTo(parsed.octets, length);
+  const octets = maskAddressBits(parsed.octets, length);
   const isV4 =
     octets.length === 16 && length >= 96 && octets.slice(0, 12).every((octet) => octet === 0);
   if (isV4) return { family: 4, octets: octets.slice(12), length: length - 96 };
@@ -77,7 +77,7 @@ function parseGdnsdPrefix(text: string): Prefix | string {
 }
 
 /** Keeps the first `length` bits of an address, and clears the others. */
-export function cutTo(octets: Uint8Array, length: number): Uint8Array {
+export function maskAddressBits(octets: Uint8Array, length: number): Uint8Array {
   return octets.map((octet, i) => {
     const bits = Math.max(0, Math.min(8, length - i * 8));
     return octet & (0xff00 >> bits) & 0xff;

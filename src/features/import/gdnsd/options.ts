@@ -8,7 +8,14 @@ import { UDP_PLAIN_SIZE_MAX, UDP_SIZE_MAX } from "../../../base/layout/limits.ts
 import { parseListen } from "../../../state/config/listen.ts";
 import { type Draft, ImportError, note, type Place } from "../draft.ts";
 import { HARMLESS } from "./effects.ts";
-import { flagOf, type Hash, integerOf, textOf, textsOf, type Value } from "./text.ts";
+import {
+  expectFlag,
+  expectInteger,
+  expectText,
+  expectTexts,
+  type Hash,
+  type Value,
+} from "./text.ts";
 
 export interface GdnsdOptions {
   /** Whether clients are located by their client subnet (ECS). */
@@ -27,16 +34,16 @@ const TTL_LIMIT = 0x0fff_ffff;
 /** Options of the node that are converted, each by a function. */
 const CONVERTED: Readonly<Record<string, (draft: Draft, value: Value, name: string) => void>> = {
   tcp_timeout: (draft, value, name) => {
-    draft.node.set("limits", { tcpIdleSecs: integerOf(value, name, [5, 1800], 0) });
+    draft.node.set("limits", { tcpIdleSecs: expectInteger(value, name, [5, 1800], 0) });
   },
   nsid_ascii: (draft, value, name) => {
-    draft.node.set("identity", { ...identityOf(draft), nsid: textOf(value, name) });
+    draft.node.set("identity", { ...identityOf(draft), nsid: expectText(value, name) });
   },
   chaos_response: (draft, value, name) => {
-    draft.node.set("identity", { ...identityOf(draft), version: textOf(value, name) });
+    draft.node.set("identity", { ...identityOf(draft), version: expectText(value, name) });
   },
   disable_cookies: (draft, value, name) => {
-    if (flagOf(value, name)) draft.node.set("cookies", { enabled: false });
+    if (expectFlag(value, name)) draft.node.set("cookies", { enabled: false });
   },
   max_edns_response: keepSmallerUdpSize,
   max_edns_response_v6: keepSmallerUdpSize,
@@ -46,7 +53,7 @@ const identityOf = (draft: Draft): object => (draft.node.get("identity") ?? {}) 
 
 /** Azimuth has one size limit for both address families, so the smaller one is kept. */
 function keepSmallerUdpSize(draft: Draft, value: Value, name: string): void {
-  const size = integerOf(value, name, [512, 16_384], 0);
+  const size = expectInteger(value, name, [512, 16_384], 0);
   const current = (draft.node.get("udpPayloadSizeMax") ?? UDP_SIZE_MAX) as number;
   draft.node.set("udpPayloadSizeMax", Math.max(UDP_PLAIN_SIZE_MAX, Math.min(current, size)));
 }
@@ -95,19 +102,19 @@ export function fillOptions(draft: Draft, options: Hash): GdnsdOptions {
     }
   }
 
-  const port = integerOf(entries.get("dns_port"), "dns_port", [1, 65_535], 53);
+  const port = expectInteger(entries.get("dns_port"), "dns_port", [1, 65_535], 53);
   fillListen(draft, entries.get("listen"), port);
 
   const readTtl = (name: string, defaultSecs: number) =>
-    integerOf(entries.get(name), name, [0, TTL_LIMIT], defaultSecs);
+    expectInteger(entries.get(name), name, [0, TTL_LIMIT], defaultSecs);
   const subnet = entries.get("edns_client_subnet");
   const state = entries.get("state_dir");
   return {
-    clientSubnet: subnet === undefined || flagOf(subnet, "edns_client_subnet"),
+    clientSubnet: subnet === undefined || expectFlag(subnet, "edns_client_subnet"),
     ttlDefault: readTtl("zones_default_ttl", 86_400),
     ttlMin: readTtl("min_ttl", 5),
     ttlMax: readTtl("max_ttl", 3_600_000),
-    stateFolder: state === undefined ? "/var/lib/gdnsd" : textOf(state, "state_dir"),
+    stateFolder: state === undefined ? "/var/lib/gdnsd" : expectText(state, "state_dir"),
   };
 }
 
@@ -134,11 +141,11 @@ function fillListen(draft: Draft, listen: Value | undefined, port: number): void
       }
     }
   } else {
-    for (const address of textsOf(listen, "listen")) addListen(draft, listen.at, address, port);
+    for (const address of expectTexts(listen, "listen")) addListen(draft, listen.at, address, port);
   }
 }
 
-const isProxy = ({ entries }: Hash): boolean => flagOf(entries.get("tcp_proxy"), "tcp_proxy");
+const isProxy = ({ entries }: Hash): boolean => expectFlag(entries.get("tcp_proxy"), "tcp_proxy");
 
 const LISTEN = /^(?:\[([\da-f:.]+)\](?::(\d+))?|([\d.]+)(?::(\d+))?|([\da-f:.]+))$/i;
 

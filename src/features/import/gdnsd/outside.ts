@@ -2,7 +2,7 @@
 /** Converts the service types of the plugins extfile and extmon to probes of the kinds `file` and `command`. */
 import { basename, resolve } from "node:path";
 import { type Draft, ImportError, note } from "../draft.ts";
-import { flagOf, type Hash, integerOf, textOf, textsOf } from "./text.ts";
+import { expectFlag, expectInteger, expectText, expectTexts, type Hash } from "./text.ts";
 
 /** How often a service type is checked, as the keys of a probe. */
 export interface Pace {
@@ -32,7 +32,7 @@ const TTL_MAX = 268_435_455;
 const COMMANDS_FOLDER = "commands";
 
 /** Converts a service type of extfile. `stateFolder` is that of gdnsd. */
-export function fileProbeOf(service: ServiceType, stateFolder: string): ConvertedType {
+export function convertExtfileType(service: ServiceType, stateFolder: string): ConvertedType {
   const { draft, name, type, pace } = service;
   const { at, entries } = type;
   const file = entries.get("file");
@@ -40,24 +40,24 @@ export function fileProbeOf(service: ServiceType, stateFolder: string): Converte
 
   const probe = {
     kind: "file",
-    file: resolve(stateFolder, "extfile", textOf(file, "file")),
-    otherwise: flagOf(entries.get("def_down"), "def_down") ? "down" : "up",
+    file: resolve(stateFolder, "extfile", expectText(file, "file")),
+    otherwise: expectFlag(entries.get("def_down"), "def_down") ? "down" : "up",
   };
 
-  if (!flagOf(entries.get("direct"), "direct")) {
+  if (!expectFlag(entries.get("direct"), "direct")) {
     const { intervalMs, rise, fall } = pace;
     return { probe: { ...probe, intervalMs, rise, fall } };
   }
 
   note(draft, at, `service type ${name}: TTLs in its file are ignored; see ttlDegradedSecs`);
-  const ttlSecs = integerOf(entries.get("def_ttl"), "def_ttl", [1, TTL_MAX], Infinity);
+  const ttlSecs = expectInteger(entries.get("def_ttl"), "def_ttl", [1, TTL_MAX], Infinity);
   return { probe: { ...probe, intervalMs: DIRECT_MS }, ttlSecs };
 }
 
-export function commandProbeOf({ draft, name, type, pace }: ServiceType): ConvertedType {
+export function convertExtmonType({ draft, name, type, pace }: ServiceType): ConvertedType {
   const { at, entries } = type;
   const cmd = entries.get("cmd");
-  const [program, ...args] = cmd === undefined ? [] : textsOf(cmd, "cmd");
+  const [program, ...args] = cmd === undefined ? [] : expectTexts(cmd, "cmd");
   if (program === undefined) throw new ImportError(at, `service type ${name} has no cmd`);
 
   const link = chooseLinkName(draft, program);
@@ -78,7 +78,7 @@ export function commandProbeOf({ draft, name, type, pace }: ServiceType): Conver
 
   const command = [link, ...args.map((argument) => argument.replaceAll("%%ITEM%%", "{address}"))];
   const probe = { kind: "command", command, ...pace };
-  if (!flagOf(entries.get("direct"), "direct")) return { probe };
+  if (!expectFlag(entries.get("direct"), "direct")) return { probe };
   return { probe: { ...probe, rise: 1, fall: 1 }, ttlSecs: pace.intervalMs / 1000 };
 }
 

@@ -9,7 +9,7 @@
  * other keys get a note. As in gdnsd, the case of ASCII letters in a key does not matter.
  */
 import { continentOf, continents } from "../../../base/common/countries.ts";
-import { cleanPart } from "../../../steering/geo/location.ts";
+import { cleanPathPart } from "../../../steering/geo/location.ts";
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import type { GeoRecord, WalkedDatabase } from "../../../steering/geo/types.ts";
 import { type Draft, note } from "../draft.ts";
@@ -28,7 +28,11 @@ export interface PlaceContext {
 export type Rows = Map<string, readonly string[]>;
 
 /** Converts `map => { … }` to rows. `otherwise` applies if it has no `default`. */
-export function rowsOf(context: PlaceContext, map: Hash, otherwise: readonly string[]): Rows {
+export function convertGdnsdPlaces(
+  context: PlaceContext,
+  map: Hash,
+  otherwise: readonly string[],
+): Rows {
   const defaultValue = map.entries.get("default");
   const rows: Rows = new Map([
     ["default", defaultValue === undefined ? otherwise : context.listOf(defaultValue)],
@@ -211,7 +215,7 @@ function guessRegions(
     addRow(`${path}/${region}`, value);
     for (const [city, cityValue] of value.kind === "hash" ? value.entries : []) {
       // Normalize the name as our locations do, since two spaces in a row would be refused.
-      const name = cleanPart(city);
+      const name = cleanPathPart(city);
       if (city !== "default" && name !== "") addRow(`${path}/${region}/${name}`, cityValue);
     }
   }

@@ -19,9 +19,9 @@ import type {
   SteeredName,
   Tier,
 } from "../../../steering/translate/form.ts";
-import { NOWHERE, writtenPop } from "../../../steering/translate/ids.ts";
+import { findWrittenPop, NOWHERE } from "../../../steering/translate/ids.ts";
 import { type Draft, note, type Place } from "../draft.ts";
-import { isTogether } from "./families.ts";
+import { keepsFamiliesTogether } from "./families.ts";
 import type { GdnsdMap, Point } from "./maps.ts";
 import { type Lines, NOBODY, type Stage } from "./sets.ts";
 import { isEmpty } from "./stages.ts";
@@ -39,7 +39,11 @@ export interface SteerRequest {
 
 export type Steering = Omit<SteeredName, "at" | "owner">;
 
-export function steeringOf(draft: Draft, request: SteerRequest, lines: Lines): Steering {
+export function convertResourceToSteering(
+  draft: Draft,
+  request: SteerRequest,
+  lines: Lines,
+): Steering {
   const { source, ttlMax, ttlMin, clientSubnet } = request;
   const { usable, names: answersWithNames } = keepOneKind(draft, request, lines);
   noteThresholdWithoutFallback(draft, source, lines.at, usable);
@@ -88,7 +92,8 @@ function buildRoute(draft: Draft, request: SteerRequest, lines: Lines, usable: R
   return {
     ids: [name, `${name}-${ttlMax}`],
     rows,
-    isTogether: lines.together && isTogether(draft, source, lines, [...recordSets.keys()]),
+    isTogether:
+      lines.together && keepsFamiliesTogether(draft, source, lines, [...recordSets.keys()]),
     skipsNearest: lines.skip === true,
   };
 }
@@ -213,7 +218,7 @@ export function placePops(draft: Draft, maps: readonly GdnsdMap[]): void {
   const { pops } = draft.steering;
   for (const { at, points } of maps) {
     for (const [place, point] of points) {
-      const id = writtenPop(draft.steering, place);
+      const id = findWrittenPop(draft.steering, place);
       if (id === undefined) continue;
       const { latitude, longitude } = pops.get(id) as Point;
       const isUnplaced = latitude === NOWHERE.latitude && longitude === NOWHERE.longitude;

@@ -15,7 +15,7 @@ import { embeddedPrefixes, privatePrefixes } from "../../../steering/geo/private
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
 import type { MapRules } from "../../../steering/geo/types.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import { note } from "../draft.ts";
 import { HARMLESS } from "./effects.ts";
 import { type GranularityInput, prefixOfWords } from "./grain.ts";
@@ -30,7 +30,7 @@ const PRIVATE_BLOCKS = privatePrefixes.filter((text) => !AS_IPV4.includes(text))
  * Returns further entries for `networks`, by id. They exclude the map's own networks, which take
  * precedence over the database.
  */
-export function privateNetworks(
+export function copyPrivateNetworks(
   { draft, at, map, database, networks }: GranularityInput,
   granularity: MapRules["granularity"],
 ): Readonly<Record<string, object>> {
@@ -68,7 +68,7 @@ export function privateNetworks(
 
   const taken = new Map<string, object>(Object.entries(networks));
   const rows = [...byLocation].map(([location, prefixes]) => {
-    const id = freeId(`private-${location.replaceAll("/", "-")}`, taken);
+    const id = chooseFreeId(`private-${location.replaceAll("/", "-")}`, taken);
     taken.set(id, {});
     return [id, { prefixes, location }];
   });

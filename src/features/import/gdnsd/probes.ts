@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts the hash `service_types` of gdnsd, which defines its health checks, to probes. */
 
-import { freeId } from "../../../steering/translate/ids.ts";
-import { plainProbe } from "../../../steering/translate/pools.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
+import { omitProbeDefaults } from "../../../steering/translate/pools.ts";
 import type { Draft, Place } from "../draft.ts";
 import { ImportError, note } from "../draft.ts";
 import { HARMLESS, type HeldNotes } from "./effects.ts";
-import { type ConvertedType, commandProbeOf, fileProbeOf, type Pace } from "./outside.ts";
-import { type Hash, hashOf, integerOf, textOf, textsOf, type Value } from "./text.ts";
+import { type ConvertedType, convertExtfileType, convertExtmonType, type Pace } from "./outside.ts";
+import {
+  expectHash,
+  expectInteger,
+  expectText,
+  expectTexts,
+  type Hash,
+  type Value,
+} from "./text.ts";
 
 /** The combined effect of one or more service types on an address. */
 export interface Watch {
@@ -34,7 +41,7 @@ const ALWAYS_DOWN: Watch = { ...ALWAYS_UP, down: true };
  * Creates the lookup of service types. A probe is added to the draft when a resource first uses it.
  * `noteUnused` reports the other service types.
  */
-export function watchesOf(
+export function createServiceTypeLookup(
   held: HeldNotes,
   types: Hash,
   stateFolder: string,
@@ -57,7 +64,7 @@ export function watchesOf(
     used.add(name);
     const what = `service type ${name}`;
     return held.once(what, () =>
-      convertServiceType(held.draft, name, hashOf(type, what), stateFolder),
+      convertServiceType(held.draft, name, expectHash(type, what), stateFolder),
     );
   };
 
@@ -91,11 +98,13 @@ function convertServiceType(draft: Draft, name: string, type: Hash, stateFolder:
   const plugin = type.entries.get("plugin");
   if (plugin === undefined) throw new ImportError(type.at, `service type ${name} has no plugin`);
 
-  const kind = textOf(plugin, "plugin");
+  const kind = expectText(plugin, "plugin");
   if (kind === "null") return ALWAYS_DOWN;
   if (kind === "static") {
     const state = type.entries.get("state");
-    return state === undefined || /^up$/i.test(textOf(state, "state")) ? ALWAYS_UP : ALWAYS_DOWN;
+    return state === undefined || /^up$/i.test(expectText(state, "state"))
+      ? ALWAYS_UP
+      : ALWAYS_DOWN;
   }
 
   const keys = Object.hasOwn(KEYS_BY_PLUGIN, kind) ? KEYS_BY_PLUGIN[kind] : undefined;
@@ -107,25 +116,25 @@ function convertServiceType(draft: Draft, name: string, type: Hash, stateFolder:
     note(draft, at, `service type ${name}: ${key} is not mapped`, HARMLESS);
   }
 
-  const id = freeId(name, draft.steering.probes);
+  const id = chooseFreeId(name, draft.steering.probes);
   const service = { draft, name, type, pace: readPace(draft, name, type) };
   const convert = (): ConvertedType => {
-    if (kind === "extfile") return fileProbeOf(service, stateFolder);
-    if (kind === "extmon") return commandProbeOf(service);
+    if (kind === "extfile") return convertExtfileType(service, stateFolder);
+    if (kind === "extmon") return convertExtmonType(service);
     return { probe: { ...readProbeRequest(kind, name, type), ...service.pace } };
   };
 
   const { interval, fall } = readThresholds(type);
   const { probe, ttlSecs = interval * fall } = convert();
-  draft.steering.probes.set(id, plainProbe(probe));
+  draft.steering.probes.set(id, omitProbeDefaults(probe));
   return { probes: [id], down: false, ttlSecs };
 }
 
 function readThresholds({ entries }: Hash) {
   const count = (key: string, otherwise: number) =>
-    integerOf(entries.get(key), key, [1, 65_535], otherwise);
+    expectInteger(entries.get(key), key, [1, 65_535], otherwise);
   return {
-    interval: integerOf(entries.get("interval"), "interval", [1, 255], 10),
+    interval: expectInteger(entries.get("interval"), "interval", [1, 255], 10),
     rise: count("up_thresh", 20),
     fall: count("down_thresh", 10),
   };
@@ -133,7 +142,7 @@ function readThresholds({ entries }: Hash) {
 
 function readPace(draft: Draft, name: string, type: Hash): Pace {
   const { interval, rise, fall } = readThresholds(type);
-  const timeout = integerOf(type.entries.get("timeout"), "timeout", [1, 255], interval / 2);
+  const timeout = expectInteger(type.entries.get("timeout"), "timeout", [1, 255], interval / 2);
 
   const okThreshold = type.entries.get("ok_thresh");
   if (okThreshold !== undefined) {
@@ -143,7 +152,7 @@ function readPace(draft: Draft, name: string, type: Hash): Pace {
 
   for (const key of ["up_thresh", "down_thresh"]) {
     const value = type.entries.get(key);
-    if (value === undefined || integerOf(value, key, [1, 65_535], 0) <= RISE_MAX) continue;
+    if (value === undefined || expectInteger(value, key, [1, 65_535], 0) <= RISE_MAX) continue;
     note(draft, value.at, `service type ${name}: ${key} is lowered to ${RISE_MAX}, the maximum`);
   }
 
@@ -166,7 +175,7 @@ function readProbeRequest(kind: string, name: string, { at, entries }: Hash): ob
 
   const readText = (key: string): string | undefined => {
     const value = entries.get(key);
-    return value === undefined ? undefined : textOf(value, key);
+    return value === undefined ? undefined : expectText(value, key);
   };
   const codes = entries.get("ok_codes");
   const host = readText("vhost");
@@ -180,10 +189,10 @@ function readProbeRequest(kind: string, name: string, { at, entries }: Hash): ob
   };
 }
 
-const portOf = (value: Value): number => integerOf(value, "port", [1, 65_535], 0);
+const portOf = (value: Value): number => expectInteger(value, "port", [1, 65_535], 0);
 
 function readStatuses(codes: Value, name: string): readonly number[] {
-  const statuses = textsOf(codes, "ok_codes").map(Number);
+  const statuses = expectTexts(codes, "ok_codes").map(Number);
   if (statuses.length > 0 && statuses.every((status) => status >= 100 && status <= 599))
     return statuses;
   throw new ImportError(codes.at, `service type ${name}: ok_codes must be codes from 100 to 599`);

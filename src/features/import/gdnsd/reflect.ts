@@ -3,7 +3,7 @@
  * Converts the records of gdnsd's plugin reflect, which answer with the client's own address, to
  * REFLECT records (gdnsd-plugin-reflect(8)).
  */
-import { type Draft, ImportError, note, wireName } from "../draft.ts";
+import { type Draft, ImportError, normalizeImportedName, note } from "../draft.ts";
 import { describeShorterDenial } from "../reflect.ts";
 import type { GdnsdOptions } from "./options.ts";
 import type { DynamicRecord } from "./zone.ts";
@@ -41,7 +41,7 @@ export function writeReflectLine(record: DynamicRecord, zone: ReflectingZone): s
   if (!options.clientSubnet && mode === "subnet") return `${head} A 0.0.0.0\n`;
 
   const text = describeShorterDenial(ttl, zone.negativeTtlSecs);
-  const name = wireName(record.owner);
+  const name = normalizeImportedName(record.owner);
   if (text !== null)
     note(draft, record.at, `${name}: ${text}`, { kind: "approximated", zone: zone.id, name });
   return `${head} REFLECT ${options.clientSubnet ? mode : "resolver"}\n`;

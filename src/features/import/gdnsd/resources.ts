@@ -12,16 +12,31 @@
 import { ImportError, note, type Place } from "../draft.ts";
 import { type GdnsdMap, isAuto } from "./maps.ts";
 import {
-  addressOf,
+  convertSetToStages,
   type Lines,
+  parseAddressOrTarget,
   SET_PLUGINS,
   type SetContext,
   type SetSource,
   type Stage,
-  stagesOf,
 } from "./sets.ts";
-import { EMPTY, joined, linesFrom, nearStages, rowAt, type Whole } from "./stages.ts";
-import { emptyHash, flagOf, type Hash, hashOf, textOf, textsOf, type Value } from "./text.ts";
+import {
+  chainLines,
+  EMPTY,
+  listStagesAtRow,
+  markStagesWithSource,
+  mergeStagesByDistance,
+  type Whole,
+} from "./stages.ts";
+import {
+  emptyHash,
+  expectFlag,
+  expectHash,
+  expectText,
+  expectTexts,
+  type Hash,
+  type Value,
+} from "./text.ts";
 
 export interface ResourceContext extends SetContext {
   readonly plugins: Hash;
@@ -55,7 +70,12 @@ interface ResourceRequest {
 }
 
 /** Resolves `plugin!resource` for one record. A row without stages gets the stage EMPTY. */
-export function linesOf(context: ResourceContext, plugin: string, resource: string, at: Place) {
+export function resolveGdnsdResource(
+  context: ResourceContext,
+  plugin: string,
+  resource: string,
+  at: Place,
+) {
   context.lookups.count = 0;
   const lines = resolveResource(context, { plugin, resource, at, place: null, around: [] });
   const rows = [...lines.rows].map(([row, list]): [string, readonly Stage[]] => [
@@ -86,16 +106,22 @@ function resolveResource(context: ResourceContext, request: ResourceRequest): Li
   if (!isMeta && !SET_PLUGINS.has(plugin))
     throw new ImportError(at, `there is no plugin ${plugin}`);
 
-  const scope = config === undefined ? emptyHash(at) : hashOf(config, plugin);
+  const scope = config === undefined ? emptyHash(at) : expectHash(config, plugin);
   if (plugin === "null")
-    return linesWithoutMap(at, stagesOf(context, toSetSource(request, scope, emptyHash(at))));
+    return linesWithoutMap(
+      at,
+      convertSetToStages(context, toSetSource(request, scope, emptyHash(at))),
+    );
   if (!isMeta) {
     const value = scope.entries.get(resource);
     if (value === undefined) throw new ImportError(at, `${plugin} has no resource ${resource}`);
-    return linesWithoutMap(value.at, stagesOf(context, toSetSource(request, scope, value)));
+    return linesWithoutMap(
+      value.at,
+      convertSetToStages(context, toSetSource(request, scope, value)),
+    );
   }
 
-  const resources = hashOf(scope.entries.get("resources") ?? emptyHash(scope.at), "resources");
+  const resources = expectHash(scope.entries.get("resources") ?? emptyHash(scope.at), "resources");
   const [baseName = "", datacenter] = resource.split("/");
   context.used.add(`${plugin}!${baseName}`);
   const value = resources.entries.get(resource) ?? resources.entries.get(baseName);
@@ -104,7 +130,7 @@ function resolveResource(context: ResourceContext, request: ResourceRequest): Li
   const meta: Meta = {
     plugin,
     name: baseName,
-    hash: hashOf(value, baseName),
+    hash: expectHash(value, baseName),
     scope,
     around: [...around, name],
     place,
@@ -113,7 +139,7 @@ function resolveResource(context: ResourceContext, request: ResourceRequest): Li
   if (datacenter === undefined || resources.entries.has(resource)) {
     const lines = resolveMeta(context, meta);
     const mayGetOwnPolicy = place !== null && around.length < NAMED_DEPTH_MAX;
-    return mayGetOwnPolicy ? linesFrom(name, lines) : lines;
+    return mayGetOwnPolicy ? markStagesWithSource(name, lines) : lines;
   }
   return resolveDatacenter(context, meta, datacenter) ?? throwMissingDatacenter(meta, datacenter);
 }
@@ -162,13 +188,13 @@ function resolveMeta(context: ResourceContext, meta: Meta): Lines {
     const written = hash.entries.get("datacenters");
     if (written === undefined)
       throw new ImportError(hash.at, `resource ${name} has no datacenters`);
-    const chain = joined(whole, resolver.resolveList(textsOf(written, "datacenters")));
+    const chain = chainLines(whole, resolver.resolveList(expectTexts(written, "datacenters")));
     return { ...chain, together: true, at: hash.at };
   }
 
   const value = hash.entries.get("map");
   if (value === undefined) throw new ImportError(hash.at, `resource ${name} has no map`);
-  const map = context.mapOf(textOf(value, "map"), value.at);
+  const map = context.mapOf(expectText(value, "map"), value.at);
   const lines = { map, rows: resolveRows(whole, resolver, map), together: true, at: hash.at };
   return resolver.skipsFirst ? skipNearest(context, meta, map, lines) : lines;
 }
@@ -185,11 +211,11 @@ interface DatacenterResolver {
 /** Creates a resolver for the datacenters of a resource, which remembers its results. */
 function createDatacenterResolver(context: ResourceContext, meta: Meta): DatacenterResolver {
   const { hash, scope } = meta;
-  const skipsFirst = flagOf(
+  const skipsFirst = expectFlag(
     hash.entries.get("skip_first") ?? scope.entries.get("skip_first"),
     "skip_first",
   );
-  const undefinedOk = flagOf(
+  const undefinedOk = expectFlag(
     scope.entries.get("undefined_datacenters_ok"),
     "undefined_datacenters_ok",
   );
@@ -213,7 +239,7 @@ function createDatacenterResolver(context: ResourceContext, meta: Meta): Datacen
 function resolveRows(whole: Whole, resolver: DatacenterResolver, map: GdnsdMap): Lines["rows"] {
   const rows = [...map.rows].map(([location, list]): [string, readonly Stage[]] => {
     if (!isAuto(list)) {
-      const stages = rowAt(whole, resolver.resolveList(list), map, location);
+      const stages = listStagesAtRow(whole, resolver.resolveList(list), map, location);
       return [location, stages.length === 0 ? [EMPTY] : stages];
     }
 
@@ -221,7 +247,7 @@ function resolveRows(whole: Whole, resolver: DatacenterResolver, map: GdnsdMap):
       const resolved = resolver.resolveOne(datacenter);
       return resolved === null ? [] : [[datacenter, resolved]];
     });
-    return [location, nearStages(whole, candidates, map, location)];
+    return [location, mergeStagesByDistance(whole, candidates, map, location)];
   });
   return new Map(rows);
 }
@@ -248,7 +274,7 @@ function resolveDatacenter(context: ResourceContext, meta: Meta, datacenter: str
   const { name, hash, scope, around } = meta;
   const dcmap = hash.entries.get("dcmap");
   if (dcmap === undefined) throw new ImportError(hash.at, `resource ${name} has no dcmap`);
-  const value = hashOf(dcmap, "dcmap").entries.get(datacenter);
+  const value = expectHash(dcmap, "dcmap").entries.get(datacenter);
   if (value === undefined) return null;
 
   const ownScope = value.kind === "hash" ? [value] : [];
@@ -256,7 +282,7 @@ function resolveDatacenter(context: ResourceContext, meta: Meta, datacenter: str
   const defaultPlugin =
     scopeWithPlugin === undefined
       ? "multifo"
-      : textOf(scopeWithPlugin.entries.get("plugin")!, "plugin");
+      : expectText(scopeWithPlugin.entries.get("plugin")!, "plugin");
   const at = value.at;
   const request = { at, place: datacenter, around, resource: `${name}-${datacenter}` };
 
@@ -264,10 +290,10 @@ function resolveDatacenter(context: ResourceContext, meta: Meta, datacenter: str
     const [, plugin = defaultPlugin, resource] = /^(?:%([^!]*))?!(.+)$/.exec(value.text) ?? [];
     if (resource !== undefined)
       return resolveResource(context, { ...request, plugin: plugin || defaultPlugin, resource });
-    if (addressOf(value, value.text).target !== undefined) {
+    if (parseAddressOrTarget(value, value.text).target !== undefined) {
       return linesWithoutMap(
         at,
-        stagesOf(context, toSetSource({ ...request, plugin: "static" }, scope, value)),
+        convertSetToStages(context, toSetSource({ ...request, plugin: "static" }, scope, value)),
       );
     }
   }
@@ -292,7 +318,7 @@ function resolveDatacenter(context: ResourceContext, meta: Meta, datacenter: str
   const pluginScope = settings?.kind === "hash" ? settings : emptyHash(at);
   return linesWithoutMap(
     at,
-    stagesOf(context, toSetSource({ ...request, plugin }, pluginScope, withInherited)),
+    convertSetToStages(context, toSetSource({ ...request, plugin }, pluginScope, withInherited)),
   );
 }
 

@@ -11,7 +11,15 @@ import { parseAddress } from "../../../steering/geo/prefix.ts";
 import { type Draft, ImportError, note, type Place } from "../draft.ts";
 import type { GdnsdMap } from "./maps.ts";
 import type { WatchOf } from "./probes.ts";
-import { flagOf, type Hash, integerOf, type List, textOf, textsOf, type Value } from "./text.ts";
+import {
+  expectFlag,
+  expectInteger,
+  expectText,
+  expectTexts,
+  type Hash,
+  type List,
+  type Value,
+} from "./text.ts";
 
 /** An address, one of each family, or a name. */
 export interface Member {
@@ -112,14 +120,19 @@ const SETTINGS: ReadonlySet<string> = new Set([
 ]);
 
 /** Converts a resource to its stages, in failover order. */
-export function stagesOf(context: SetContext, source: SetSource): readonly Stage[] {
+export function convertSetToStages(context: SetContext, source: SetSource): readonly Stage[] {
   const { plugin, name, place, value } = source;
   const base = { place, name, probes: [], ttlSecs: Number.POSITIVE_INFINITY };
   if (plugin === "null") {
     return [{ ...base, ...NOBODY }];
   }
   if (plugin === "static") {
-    const member = { ...addressOf(value, textOf(value, name)), id: "1", weight: 1, down: false };
+    const member = {
+      ...parseAddressOrTarget(value, expectText(value, name)),
+      id: "1",
+      weight: 1,
+      down: false,
+    };
     return [{ ...base, members: [member], choice: "all" }];
   }
 
@@ -162,7 +175,7 @@ const findSetting = (scopes: readonly Hash[], key: string): Value | undefined =>
 function findWatch({ watchOf }: SetContext, { scopes, value }: Family) {
   const types = findSetting(scopes, "service_types");
   return watchOf(
-    types === undefined ? ["up"] : textsOf(types, "service_types"),
+    types === undefined ? ["up"] : expectTexts(types, "service_types"),
     types?.at ?? value.at,
   );
 }
@@ -200,7 +213,12 @@ function buildSimplefoStage(
   if (address === undefined) throw new ImportError(value.at, `simplefo: ${name} has no ${rank}`);
 
   const { probes, down, ttlSecs } = findWatch(context, family);
-  const member = { ...addressOf(address, textOf(address, rank)), id: rank, weight: 1, down };
+  const member = {
+    ...parseAddressOrTarget(address, expectText(address, rank)),
+    id: rank,
+    weight: 1,
+    down,
+  };
   return { place, name: `${name}-${rank}`, members: [member], probes, ttlSecs, choice: "all" };
 }
 
@@ -237,7 +255,7 @@ function readMultifoMembers(
       ? [...value.entries].filter(([key]) => !SETTINGS.has(key))
       : (value.kind === "array" ? value.items : [value]).map((item, i) => [`${i + 1}`, item]);
   const members = rows.map(([id, item]) => ({
-    ...addressOf(item, textOf(item, `${name}: ${id}`)),
+    ...parseAddressOrTarget(item, expectText(item, `${name}: ${id}`)),
     id,
     weight: 1,
   }));
@@ -262,7 +280,7 @@ function readWeightedMembers(
     });
   });
 
-  const multi = flagOf(findSetting(scopes, "multi"), "multi");
+  const multi = expectFlag(findSetting(scopes, "multi"), "multi");
   if (groups.length > 1) {
     const text = `the groups of ${name} are not mapped: each answer has one address, chosen from all groups`;
     note(draft, value.at, text);
@@ -282,12 +300,15 @@ function readWeightedMember(id: string, { at, items }: List): WrittenMember {
   if (address === undefined || weight === undefined || items.length > 2) {
     throw new ImportError(at, `${id} must be [ address, weight ]`);
   }
-  const share = integerOf(weight, `the weight of ${id}`, [1, 1_048_575], 0);
-  return { ...addressOf(address, textOf(address, id)), id, weight: share };
+  const share = expectInteger(weight, `the weight of ${id}`, [1, 1_048_575], 0);
+  return { ...parseAddressOrTarget(address, expectText(address, id)), id, weight: share };
 }
 
 /** Parses an address, or a name with its final dot. Throws an ImportError for anything else. */
-export function addressOf({ at }: Value, text: string): Pick<Member, "v4" | "v6" | "target"> {
+export function parseAddressOrTarget(
+  { at }: Value,
+  text: string,
+): Pick<Member, "v4" | "v6" | "target"> {
   const address = parseAddress(text);
   if (address !== null) {
     const printed = addressText(address.octets);
@@ -310,12 +331,12 @@ function readMinUpRatio(
   members: readonly Member[],
 ): number | undefined {
   const ignored = findSetting(scopes, "ignore_health");
-  if (flagOf(ignored, "ignore_health")) {
+  if (expectFlag(ignored, "ignore_health")) {
     note(draft, ignored!.at, "ignore_health is not mapped: only healthy addresses are in answers");
   }
 
   const written = findSetting(scopes, "up_thresh");
-  const threshold = written === undefined ? 0.5 : Number(textOf(written, "up_thresh"));
+  const threshold = written === undefined ? 0.5 : Number(expectText(written, "up_thresh"));
   if (!(threshold > 0 && threshold <= 1)) {
     throw new ImportError(written!.at, "up_thresh must be a number above 0 and up to 1");
   }

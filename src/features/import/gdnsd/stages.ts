@@ -16,7 +16,7 @@ export interface Whole {
 }
 
 /** Returns the same stages, each marked with the resource that it comes from. */
-export function linesFrom(source: string, lines: Lines): Lines {
+export function markStagesWithSource(source: string, lines: Lines): Lines {
   const from = { source, lines };
   const rows = [...lines.rows].map(([location, list]): [string, readonly Stage[]] => [
     location,
@@ -43,18 +43,18 @@ export function isEmpty({ members }: Stage): boolean {
  * Chains the stages of the parts in failover order. The result has the rows of the first map that a
  * part uses.
  */
-export function joined(resource: Whole, parts: readonly Lines[]): Pick<Lines, "map" | "rows"> {
+export function chainLines(resource: Whole, parts: readonly Lines[]): Pick<Lines, "map" | "rows"> {
   const map = parts.find((part) => part.map !== null)?.map ?? null;
   const locations = map === null ? ["default"] : [...map.rows.keys()];
   const rows = locations.map((location): [string, readonly Stage[]] => [
     location,
-    rowAt(resource, parts, map, location),
+    listStagesAtRow(resource, parts, map, location),
   ]);
   return { map, rows: new Map(rows) };
 }
 
 /** Returns the stages of all parts for the clients of one row, in failover order. */
-export function rowAt(
+export function listStagesAtRow(
   { draft, name, at }: Whole,
   parts: readonly Lines[],
   map: GdnsdMap | null,
@@ -74,7 +74,7 @@ export function rowAt(
  * Merges the first stages of all datacenters into one whose members are chosen by distance, then
  * the second stages, and so on.
  */
-export function nearStages(
+export function mergeStagesByDistance(
   resource: Whole,
   candidates: readonly (readonly [string, Lines])[],
   map: GdnsdMap,
@@ -83,7 +83,7 @@ export function nearStages(
   const { draft, name, at } = resource;
   const stagesByDatacenter = candidates.map(([datacenter, lines]) => ({
     datacenter,
-    stages: rowAt(resource, [lines], map, location),
+    stages: listStagesAtRow(resource, [lines], map, location),
   }));
 
   const stagesOfAll = stagesByDatacenter.flatMap(({ stages }) => stages);
@@ -129,7 +129,7 @@ export function nearStages(
       members,
       probes,
       ttlSecs: Math.min(...stages.map(({ ttlSecs }) => ttlSecs)),
-      choice: choiceOf(stages),
+      choice: pickNarrowestChoice(stages),
     };
   });
 }
@@ -138,7 +138,7 @@ export function nearStages(
  * Picks one way of choosing for stages that may differ in it: the one that gives the fewest
  * addresses.
  */
-export function choiceOf(stages: readonly Stage[]): Choice {
+export function pickNarrowestChoice(stages: readonly Stage[]): Choice {
   const choices = new Set(stages.filter(hasChoice).map(({ choice }) => choice));
   if (choices.has("one")) return "one";
   return choices.has("each") ? "each" : "all";

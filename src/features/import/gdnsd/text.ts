@@ -11,8 +11,8 @@ import { globSync } from "node:fs";
 import {
   folderOf,
   ImportError,
-  includedFiles,
   isFolder,
+  listIncludedFiles,
   type Place,
   type ReadText,
   readIncluded,
@@ -43,37 +43,37 @@ export type Value = Text | List | Hash;
 const DEPTH_MAX = 64;
 
 /** Returns `value` if it is a hash. `what` names it in the error message. */
-export function hashOf(value: Value, what: string): Hash {
+export function expectHash(value: Value, what: string): Hash {
   if (value.kind === "hash") return value;
   throw new ImportError(value.at, `${what} must be a hash: write ${what} => { … }`);
 }
 
-export function textOf(value: Value, what: string): string {
+export function expectText(value: Value, what: string): string {
   if (value.kind === "text") return value.text;
   throw new ImportError(value.at, `${what} must be a single value, not ${describeKind(value)}`);
 }
 
 /** The texts of an array. A single value is an array of one. */
-export function textsOf(value: Value, what: string): readonly string[] {
+export function expectTexts(value: Value, what: string): readonly string[] {
   const items = value.kind === "array" ? value.items : [value];
-  return items.map((item) => textOf(item, what));
+  return items.map((item) => expectText(item, what));
 }
 
-export function flagOf(value: Value | undefined, what: string): boolean {
-  const text = value === undefined ? "false" : textOf(value, what).toLowerCase();
+export function expectFlag(value: Value | undefined, what: string): boolean {
+  const text = value === undefined ? "false" : expectText(value, what).toLowerCase();
   if (text === "true" || text === "false") return text === "true";
   throw new ImportError(value!.at, `${what} must be true or false, not ${JSON.stringify(text)}`);
 }
 
 /** An integer from `least` to `most`; `otherwise` where there is no value. */
-export function integerOf(
+export function expectInteger(
   value: Value | undefined,
   what: string,
   [least, most]: readonly [number, number],
   otherwise: number,
 ): number {
   if (value === undefined) return otherwise;
-  const text = textOf(value, what);
+  const text = expectText(value, what);
   const number = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
   if (number >= least && number <= most) return number;
   const range = `an integer from ${least} to ${most}`;
@@ -85,13 +85,13 @@ const describeKind = ({ kind }: Value): string => (kind === "array" ? "an array"
 export const emptyHash = (at: Place): Hash => ({ kind: "hash", at, entries: new Map() });
 
 /** Reads and parses a configuration file, which is a hash without braces. Throws an ImportError. */
-export function vscfHash(file: string, read: ReadText): Hash {
+export function readGdnsdConfig(file: string, read: ReadText): Hash {
   const from = { file, line: 0 };
-  return vscfText(file, readIncluded(file, read, 0, from), read);
+  return parseGdnsdConfig(file, readIncluded(file, read, 0, from), read);
 }
 
 /** Parses the text of a configuration file that has already been read. */
-export function vscfText(file: string, text: string, read: ReadText): Hash {
+export function parseGdnsdConfig(file: string, text: string, read: ReadText): Hash {
   const value = parseFile({ file, text, read, depth: 0 });
   if (value.kind === "hash") return value;
   throw new ImportError(value.at, "the file must hold keys with values, not an array");
@@ -271,7 +271,7 @@ function parseIncludedFile({ read, depth }: Source, file: string, from: Place): 
 
 /** Parses an `$include` in place of a value. It must name exactly one file. */
 function includeValue(source: Source, path: string, from: Place): Value {
-  const files = includedFiles(path, folderOf(source.file));
+  const files = listIncludedFiles(path, folderOf(source.file));
   const [file] = files;
   if (file !== undefined && files.length === 1 && !isFolder(file))
     return parseIncludedFile(source, file, from);
@@ -284,12 +284,12 @@ function includeEntries(
   path: string,
   from: Place,
 ): readonly (readonly [string, Value])[] {
-  const matches = includedFiles(path, folderOf(source.file));
+  const matches = listIncludedFiles(path, folderOf(source.file));
   if (matches.length === 0) throw new ImportError(from, `$include{${path}} finds no file`);
   const files = matches.flatMap((match) =>
     isFolder(match) ? globSync(`${match}/*`).sort() : [match],
   );
   return files.flatMap((file) => [
-    ...hashOf(parseIncludedFile(source, file, from), `the content of ${file}`).entries,
+    ...expectHash(parseIncludedFile(source, file, from), `the content of ${file}`).entries,
   ]);
 }

@@ -87,7 +87,7 @@ interface Source {
 }
 
 /** Throws an ImportError if a file cannot be read. */
-export function gdnsdZone(file: string, options: ZoneOptions): GdnsdZone {
+export function readGdnsdZone(file: string, options: ZoneOptions): GdnsdZone {
   const { apex, ttlDefault } = options;
   const state: State = {
     options,

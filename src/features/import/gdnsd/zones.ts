@@ -10,11 +10,11 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import type { SteeredName } from "../../../steering/translate/form.ts";
-import { type Draft, isFolder, note, type ReadText, wireName } from "../draft.ts";
+import { type Draft, isFolder, normalizeImportedName, note, type ReadText } from "../draft.ts";
 import { writeSteering } from "../steering/write.ts";
 import type { GdnsdOptions } from "./options.ts";
 import { isReflecting, writeReflectLine } from "./reflect.ts";
-import { type DynamicRecord, gdnsdZone } from "./zone.ts";
+import { type DynamicRecord, readGdnsdZone } from "./zone.ts";
 
 export interface ZonesSource {
   readonly draft: Draft;
@@ -52,7 +52,7 @@ function apexFromFileName(name: string): string | null {
 function addZone(source: ZonesSource, name: string, file: string): void {
   const { draft, newFolder, read, options } = source;
   const apex = apexFromFileName(name);
-  const id = apex === null ? "" : wireName(apex);
+  const id = apex === null ? "" : normalizeImportedName(apex);
   if (apex === null || draft.zones.has(id)) {
     const why =
       apex === null ? "its name is not that of a zone" : `there is another file for ${id}`;
@@ -61,7 +61,7 @@ function addZone(source: ZonesSource, name: string, file: string): void {
     return;
   }
 
-  const zone = gdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
+  const zone = readGdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
   const { records, text, notes, negativeTtlSecs } = zone;
   for (const zoneNote of notes)
     note(draft, zoneNote.at, zoneNote.text, { kind: "approximated", zone: id });

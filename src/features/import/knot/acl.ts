@@ -9,16 +9,16 @@
  * it has a condition that is unknown or has no equivalent here. Updates are in update.ts.
  */
 import {
-  accessRow,
+  addRemoteServer,
+  buildAccessRule,
+  chooseSourceAddress,
   type Draft,
   type DraftAccess,
   note,
   requireCertificate,
-  serverId,
-  sourceFor,
 } from "../draft.ts";
 import { noteMissingClientCa } from "../tls.ts";
-import { type Block, type Item, isOn, lastOf } from "./text.ts";
+import { type Block, type Item, isOn, readLastValue } from "./text.ts";
 import type { KnotTls } from "./tls.ts";
 
 /** `forward` is the action `update` in a secondary zone. */
@@ -41,17 +41,17 @@ export interface KnotNames {
 /** The access rules that an acl grants, or null if it is a deny rule. */
 type Rule = AccessLists | null;
 
-export const wordsOf = (block: Block, key: string): readonly string[] =>
+export const listKnotValues = (block: Block, key: string): readonly string[] =>
   block.items.get(key)?.values ?? [];
 
 /** Returns the id and block of each remote that an item names, with groups expanded. */
-export function remotesOf(
+export function listKnotRemotes(
   names: KnotNames,
   item: Item | undefined,
 ): readonly (readonly [string, Block])[] {
   return (item?.values ?? []).flatMap((id) => {
     const group = names.groups.get(id);
-    return (group === undefined ? [id] : wordsOf(group, "remote")).flatMap((remoteId) => {
+    return (group === undefined ? [id] : listKnotValues(group, "remote")).flatMap((remoteId) => {
       const block = names.remotes.get(remoteId);
       if (block !== undefined) return [[remoteId, block] as const];
       note(names.draft, item!.at, `server ${remoteId} is left out: this remote does not exist`);
@@ -61,8 +61,8 @@ export function remotesOf(
 }
 
 /** Adds the servers that an item names to the draft, and returns their ids. */
-export function serversOf(names: KnotNames, item: Item | undefined): readonly string[] {
-  const ids = remotesOf(names, item).flatMap(([id, block]) => {
+export function convertKnotServers(names: KnotNames, item: Item | undefined): readonly string[] {
+  const ids = listKnotRemotes(names, item).flatMap(([id, block]) => {
     if (!names.ids.has(id)) names.ids.set(id, addRemote(names, id, block));
     return names.ids.get(id) ?? [];
   });
@@ -74,10 +74,10 @@ export function serversOf(names: KnotNames, item: Item | undefined): readonly st
  * become one for each family.
  */
 function addRemote({ draft, tls: files }: KnotNames, id: string, block: Block): readonly string[] {
-  const isSecure = isOn(lastOf(block, "tls"));
-  const [hostname] = wordsOf(block, "cert-hostname");
+  const isSecure = isOn(readLastValue(block, "tls"));
+  const [hostname] = listKnotValues(block, "cert-hostname");
   const canVerify = hostname !== undefined && !block.items.has("cert-key");
-  if (isOn(lastOf(block, "quic")) || (isSecure && !canVerify)) {
+  if (isOn(readLastValue(block, "quic")) || (isSecure && !canVerify)) {
     const text = `server ${id} is left out: add tls by hand, with the name in its certificate`;
     note(draft, block.at, text);
     return [];
@@ -90,17 +90,19 @@ function addRemote({ draft, tls: files }: KnotNames, id: string, block: Block): 
     } else if (!REMOTE_KEYS.has(key)) note(draft, at, `server ${id}: ${key} is not mapped`);
   }
 
-  const addresses = wordsOf(block, "address").map((text) => {
+  const addresses = listKnotValues(block, "address").map((text) => {
     const [host = "", port = tls ? "853" : "53"] = text.split("@");
     return { host, port: Number(port) };
   });
 
-  const key = lastOf(block, "key") || null;
-  const via = wordsOf(block, "via");
-  const bySource = Map.groupBy(addresses, ({ host }) => sourceFor(draft, block.at, host, via));
+  const key = readLastValue(block, "key") || null;
+  const via = listKnotValues(block, "via");
+  const bySource = Map.groupBy(addresses, ({ host }) =>
+    chooseSourceAddress(draft, block.at, host, via),
+  );
   return [...bySource].flatMap(
     ([source, sameSource]) =>
-      serverId(draft, block.at, { name: id, addresses: sameSource, key, source, tls }) ?? [],
+      addRemoteServer(draft, block.at, { name: id, addresses: sameSource, key, source, tls }) ?? [],
   );
 }
 
@@ -113,14 +115,14 @@ const REMOTE_KEYS = new Set(["id", "address", "via", "key", "tls", "automatic-ac
 const PEER_CONDITIONS = ["cert-key", "cert-hostname", "quic"];
 
 /** Returns the access rules that admit a remote: its addresses, with its key. */
-export function rowsOfRemote(
+export function convertRemoteToAccess(
   draft: Draft,
   id: string,
   block: Block,
   action: KnotAction,
 ): AccessLists {
   const unsupported = PEER_CONDITIONS.filter((key) => !isTransferCondition(key, action)).find(
-    (key) => (key === "quic" ? isOn(lastOf(block, key)) : block.items.has(key)),
+    (key) => (key === "quic" ? isOn(readLastValue(block, key)) : block.items.has(key)),
   );
   if (unsupported !== undefined) {
     note(
@@ -131,22 +133,24 @@ export function rowsOfRemote(
     return [];
   }
 
-  const hosts = wordsOf(block, "address").map((text) => text.split("@")[0]!);
-  const keys = wordsOf(block, "key").slice(-1);
-  return buildAccessRules(draft, block, hosts, keys, isOn(lastOf(block, "tls")));
+  const hosts = listKnotValues(block, "address").map((text) => text.split("@")[0]!);
+  const keys = listKnotValues(block, "key").slice(-1);
+  return buildAccessRules(draft, block, hosts, keys, isOn(readLastValue(block, "tls")));
 }
 
 const isTransferCondition = (key: string, action: KnotAction): boolean =>
   key === "cert-hostname" && action === "transfer";
 
 /** Converts the `acl` of a zone to the access list for one action. */
-export function accessOf(
+export function convertKnotAccess(
   names: KnotNames,
   apex: string,
   acl: Item | undefined,
   action: Exclude<KnotAction, "update">,
 ): AccessLists {
-  const rules = (acl?.values ?? []).map((id) => [id, allowedBy(names, acl!, id, action)] as const);
+  const rules = (acl?.values ?? []).map(
+    (id) => [id, convertKnotAcl(names, acl!, id, action)] as const,
+  );
   const denying = rules.find(([, rule]) => rule === null);
   const rows = rules.flatMap(([, rule]) => rule ?? []);
 
@@ -157,7 +161,7 @@ export function accessOf(
 }
 
 /** Returns the access rules that one acl grants for `action`, or null if it denies that action. */
-export function allowedBy(names: KnotNames, acl: Item, id: string, action: KnotAction): Rule {
+export function convertKnotAcl(names: KnotNames, acl: Item, id: string, action: KnotAction): Rule {
   const key = `${action} ${id}`;
   const cached = names.cachedRules.get(key);
   if (cached !== undefined) return cached;
@@ -184,9 +188,9 @@ const ACL_KEYS = new Set([
 
 function readRule(names: KnotNames, id: string, block: Block, action: KnotAction): Rule {
   const { draft } = names;
-  const actions = wordsOf(block, "action").map((word) => word.toLowerCase());
+  const actions = listKnotValues(block, "action").map((word) => word.toLowerCase());
   const coversAction = actions.includes(action === "forward" ? "update" : action);
-  if (isOn(lastOf(block, "deny"))) {
+  if (isOn(readLastValue(block, "deny"))) {
     // A deny rule without an action denies all actions.
     return actions.length === 0 || coversAction ? null : [];
   }
@@ -197,7 +201,7 @@ function readRule(names: KnotNames, id: string, block: Block, action: KnotAction
     isTransferCondition(key, action) ||
     (ACL_KEYS.has(key) && !(action === "forward" && RESTRICTIONS.includes(key)));
   const unsupported = [...block.items.keys()].find((key) => !isSupported(key));
-  const protocols = wordsOf(block, "protocol").map((word) => word.toLowerCase());
+  const protocols = listKnotValues(block, "protocol").map((word) => word.toLowerCase());
   const isPlain = protocols.includes("udp") && protocols.includes("tcp");
   const isSecure =
     protocols.includes("tls") && !protocols.some((protocol) => /^(?:udp|tcp)$/.test(protocol));
@@ -214,11 +218,11 @@ function readRule(names: KnotNames, id: string, block: Block, action: KnotAction
           draft,
           block,
           readAclAddresses(draft, id, block),
-          wordsOf(block, "key"),
+          listKnotValues(block, "key"),
           isSecure,
         )
-      : remotesOf(names, remote).flatMap(([name, remoteBlock]) =>
-          rowsOfRemote(draft, name, remoteBlock, action),
+      : listKnotRemotes(names, remote).flatMap(([name, remoteBlock]) =>
+          convertRemoteToAccess(draft, name, remoteBlock, action),
         );
   return action === "update" ? rows.filter((row) => checkHasKey(draft, id, block, row)) : rows;
 }
@@ -258,10 +262,10 @@ function buildAccessRules(
   const prefixes = addresses ?? [null];
   const signers = keys.length === 0 ? [null] : keys;
   const rows = prefixes.flatMap((prefix) =>
-    signers.flatMap((key) => accessRow(draft, at, { prefix, key, tls }) ?? []),
+    signers.flatMap((key) => buildAccessRule(draft, at, { prefix, key, tls }) ?? []),
   );
 
-  const hostnames = wordsOf(block, "cert-hostname");
+  const hostnames = listKnotValues(block, "cert-hostname");
   if (hostnames.length === 0) return rows;
   noteMissingClientCa(draft, at);
   return rows.flatMap((row) => hostnames.map((name) => requireCertificate(row, name)));

@@ -10,35 +10,45 @@ import { resolve } from "node:path";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import {
   addKey,
+  buildImport,
   type Draft,
   type DraftMembers,
   type DraftZone,
   type Imported,
-  imported,
-  leaveZone,
   lostMembers,
+  normalizeImportedName,
   note,
+  noteZoneLeftOut,
+  omitEmptyZoneLists,
   type Place,
   putZone,
   type ReadText,
-  wireName,
-  zoneRules,
 } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
-import { importCommand, policyId, signedZone } from "../signing.ts";
-import { accessOf, type KnotNames, remotesOf, rowsOfRemote, serversOf } from "./acl.ts";
+import { addSigningPolicy, buildKeyImportCommand, convertSignedZone } from "../signing.ts";
+import {
+  convertKnotAccess,
+  convertKnotServers,
+  convertRemoteToAccess,
+  type KnotNames,
+  listKnotRemotes,
+} from "./acl.ts";
 import { createGeoip, isGeoip, type SteerZone } from "./geoip.ts";
-import { noteMadeAnswers } from "./made-answers.ts";
+import { noteSynthesizedAnswers } from "./made-answers.ts";
 import { convertQueryModules, isQueryModule, QUERY_MODULE } from "./query-acl.ts";
 import { fillSettings, isMappedModule, SETTING_KEYS } from "./settings.ts";
 import { createSigners, SIGNING_SECTIONS, STORAGE } from "./signing.ts";
-import { type Block, type Item, isOn, knotSections, lastOf, type Section } from "./text.ts";
+import { type Block, type Item, isOn, parseKnotFile, readLastValue, type Section } from "./text.ts";
 import { fillTls, TLS_KEYS } from "./tls.ts";
-import { updatersOf } from "./update.ts";
+import { convertKnotUpdateAcls } from "./update.ts";
 import { convertForwarding, convertZonemd } from "./zone-options.ts";
 
 export function importKnot(file: string, read: ReadText, zonesFolder?: string): Imported {
-  return imported(file, (draft) => fillDraft(draft, knotSections(file, read), read), zonesFolder);
+  return buildImport(
+    file,
+    (draft) => fillDraft(draft, parseKnotFile(file, read), read),
+    zonesFolder,
+  );
 }
 
 const MAPPED_SECTIONS = new Set([
@@ -77,11 +87,11 @@ function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): 
   const listBlocks = (name: string) =>
     sections.filter((section) => section.name === name).flatMap((section) => section.blocks);
   const indexById = (name: string) =>
-    new Map(listBlocks(name).map((block) => [lastOf(block, "id"), block]));
+    new Map(listBlocks(name).map((block) => [readLastValue(block, "id"), block]));
 
   for (const keyBlock of listBlocks("key")) {
     const [name, algorithm, secret] = ["id", "algorithm", "secret"].map((key) =>
-      lastOf(keyBlock, key),
+      readLastValue(keyBlock, key),
     );
     addKey(draft, keyBlock.at, {
       name: name!,
@@ -100,7 +110,7 @@ function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): 
     groups: indexById("remotes"),
     acls: indexById("acl"),
     templates: indexById("template"),
-    automatic: servers.some((server) => isOn(lastOf(server, "automatic-acl"))),
+    automatic: servers.some((server) => isOn(readLastValue(server, "automatic-acl"))),
     signerOf: createSigners(draft, sections),
     steer: createGeoip(draft, sections, read),
     proxies: indexById("mod-dnsproxy"),
@@ -114,7 +124,7 @@ function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): 
   for (const [id, acl] of knot.acls) {
     const coversQueries =
       !acl.items.has("action") || acl.items.get("action")!.values.includes("query");
-    if (coversQueries && isOn(lastOf(acl, "deny"))) {
+    if (coversQueries && isOn(readLastValue(acl, "deny"))) {
       note(
         draft,
         acl.at,
@@ -199,35 +209,35 @@ type Items = ReadonlyMap<string, Item>;
 
 function addZone(knot: Knot, zone: Block): void {
   const { draft, templates } = knot;
-  const apex = wireName(lastOf(zone, "domain"));
+  const apex = normalizeImportedName(readLastValue(zone, "domain"));
   if (nameFromText(apex) === null || apex === "") {
-    leaveZone(draft, zone.at, JSON.stringify(apex), "it is not a domain name");
+    noteZoneLeftOut(draft, zone.at, JSON.stringify(apex), "it is not a domain name");
     return;
   }
 
   noteUnmappedItems(draft, `zone ${apex}`, zone);
-  const templateName = lastOf(zone, "template");
+  const templateName = readLastValue(zone, "template");
   const template = templates.get(templateName || "default");
   if (template === undefined && templateName !== "") {
-    leaveZone(draft, zone.at, apex, `template ${templateName} does not exist`);
+    noteZoneLeftOut(draft, zone.at, apex, `template ${templateName} does not exist`);
     return;
   }
 
   const items: Items = new Map([...(template?.items ?? []), ...zone.items]);
   const clients = convertClients(knot, items);
   if (typeof clients === "string") {
-    leaveZone(draft, zone.at, apex, clients);
+    noteZoneLeftOut(draft, zone.at, apex, clients);
     return;
   }
 
   const globalModules = templates.get("default")?.items.get("global-module");
-  noteMadeAnswers(draft, apex, items, globalModules, knot.proxies);
+  noteSynthesizedAnswers(draft, apex, items, globalModules, knot.proxies);
 
   const zoneSource = { zone, apex, items, role: readCatalogRole(items) };
   const signed = convertWithSigning(knot, zoneSource, clients);
   const converted = signed && knot.steer(apex, items.get("module"), signed);
   if (converted === null)
-    leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
+    noteZoneLeftOut(draft, zone.at, apex, "none of its primaries could be converted");
   else putByRole(knot, zoneSource, converted);
 }
 
@@ -241,7 +251,7 @@ interface ZoneSource {
 }
 
 const readCatalogRole = (items: Items): string =>
-  lastOf({ items }, "catalog-role").toLowerCase() || "none";
+  readLastValue({ items }, "catalog-role").toLowerCase() || "none";
 
 /** Like `convertZone`, but adds `allowQuery` and the signing settings. */
 function convertWithSigning(
@@ -261,7 +271,7 @@ function convertWithSigning(
   const signer = knot.signerOf({ items });
   if (signer && isCatalog) note(draft, zone.at, `catalog ${apex}: Azimuth does not sign catalogs`);
   if (!unsigned || !signer || isCatalog) return unsigned;
-  return signedZone(draft, zone.at, apex, signer, unsigned);
+  return convertSignedZone(draft, zone.at, apex, signer, unsigned);
 }
 
 /** Stores a converted zone as its role in a catalog requires. */
@@ -270,9 +280,9 @@ function putByRole(knot: Knot, { zone, apex, items, role }: ZoneSource, row: Dra
   if (role === "generate") {
     knot.generated.set(apex, { at: zone.at, row });
   } else if (role === "member") {
-    const catalog = wireName(lastOf({ items }, "catalog-zone"));
+    const catalog = normalizeImportedName(readLastValue({ items }, "catalog-zone"));
     knot.members.set(catalog, (knot.members.get(catalog) ?? new Set<string>()).add(apex));
-    const group = lastOf({ items }, "catalog-group");
+    const group = readLastValue({ items }, "catalog-group");
     put(group === "" ? row : { ...row, catalogGroups: [group] });
   } else if (role === "interpret") {
     put({ ...row, ...convertCatalogMembers(knot, apex, zone, items) });
@@ -313,29 +323,35 @@ type CatalogField = Pick<DraftZone, "catalog">;
 function convertZone(knot: Knot, apex: string, items: Items): DraftZone | null {
   const { draft } = knot;
   const acl = items.get("acl");
-  const notify = serversOf(knot, items.get("notify"));
+  const notify = convertKnotServers(knot, items.get("notify"));
   const automatic = knot.automatic ? listAutomaticTransferRules(knot, items.get("notify")) : [];
-  const allowTransfer = [...automatic, ...accessOf(knot, apex, acl, "transfer")];
-  const allowNotify = accessOf(knot, apex, acl, "notify");
-  const rules = { ...zoneRules({ notify, allowTransfer }), ...convertZonemd(draft, apex, items) };
+  const allowTransfer = [...automatic, ...convertKnotAccess(knot, apex, acl, "transfer")];
+  const allowNotify = convertKnotAccess(knot, apex, acl, "notify");
+  const rules = {
+    ...omitEmptyZoneLists({ notify, allowTransfer }),
+    ...convertZonemd(draft, apex, items),
+  };
 
   if ((items.get("master")?.values.length ?? 0) === 0) {
-    const { allowUpdate, rules: updateRules } = updatersOf(knot, apex, acl);
-    const file = resolve(lastOf({ items }, "storage") || STORAGE, expandFileName(items, apex));
+    const { allowUpdate, rules: updateRules } = convertKnotUpdateAcls(knot, apex, acl);
+    const file = resolve(
+      readLastValue({ items }, "storage") || STORAGE,
+      expandFileName(items, apex),
+    );
     draft.updateRules.set(apex, updateRules);
-    if (allowUpdate.length > 0 && (lastOf({ items }, "zonefile-sync") || "0") !== "0") {
+    if (allowUpdate.length > 0 && (readLastValue({ items }, "zonefile-sync") || "0") !== "0") {
       const text = `zone ${apex}: its file may lack updates that the journal has: run knotc -f zone-flush first`;
       note(draft, items.get("zonefile-sync")!.at, text);
     }
-    return { file, ...rules, ...zoneRules({ allowUpdate }) };
+    return { file, ...rules, ...omitEmptyZoneLists({ allowUpdate }) };
   }
 
-  const primaries = serversOf(knot, items.get("master"));
+  const primaries = convertKnotServers(knot, items.get("master"));
   if (primaries.length === 0) return null;
   return {
     ...convertForwarding(knot, apex, items, primaries),
     ...rules,
-    ...zoneRules({ allowNotify }),
+    ...omitEmptyZoneLists({ allowNotify }),
   };
 }
 
@@ -344,9 +360,9 @@ function convertZone(knot: Knot, apex: string, items: Items): DraftZone | null {
  * off.
  */
 function listAutomaticTransferRules(knot: Knot, notify: Item | undefined) {
-  return remotesOf(knot, notify)
-    .filter(([, remote]) => !/^(?:off|false)$/i.test(lastOf(remote, "automatic-acl")))
-    .flatMap(([id, remote]) => rowsOfRemote(knot.draft, id, remote, "transfer"));
+  return listKnotRemotes(knot, notify)
+    .filter(([, remote]) => !/^(?:off|false)$/i.test(readLastValue(remote, "automatic-acl")))
+    .flatMap(([id, remote]) => convertRemoteToAccess(knot.draft, id, remote, "transfer"));
 }
 
 /**
@@ -376,7 +392,7 @@ function convertCatalogMembers(knot: Knot, apex: string, zone: Block, items: Ite
 
     const signer = knot.signerOf(template);
     if (signer !== null) {
-      const command = importCommand(knot.draft, "MEMBER", signer);
+      const command = buildKeyImportCommand(knot.draft, "MEMBER", signer);
       note(
         knot.draft,
         template.at,
@@ -386,7 +402,7 @@ function convertCatalogMembers(knot: Knot, apex: string, zone: Block, items: Ite
 
     // Without `off`, a group would inherit the signing policy of the first template.
     const unsigned = settings[0]?.[1].dnssec === undefined ? {} : { dnssec: "off" };
-    const signing = signer === null ? unsigned : { dnssec: policyId(knot.draft, signer) };
+    const signing = signer === null ? unsigned : { dnssec: addSigningPolicy(knot.draft, signer) };
     settings.push([
       id,
       { primaries, notify, ...clients, allowTransfer, allowNotify, ...others, ...signing },
@@ -405,7 +421,7 @@ function convertCatalogMembers(knot: Knot, apex: string, zone: Block, items: Ite
  */
 function expandFileName(items: Items, apex: string): string {
   const labels = apex.split(".").reverse();
-  const pattern = lastOf({ items }, "file") || "%s.zone";
+  const pattern = readLastValue({ items }, "file") || "%s.zone";
   return pattern.replace(
     /%(?:([s%])|c\[(\d+)(?:-(\d+))?\]|l\[(\d+)\])/g,
     (_, sign?: string, from?: string, to?: string, label?: string) => {

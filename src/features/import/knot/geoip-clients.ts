@@ -12,7 +12,12 @@ import { Reader, type Response } from "maxmind";
 import { addressText } from "../../../base/common/address.ts";
 import { continents, countries } from "../../../base/common/countries.ts";
 import { readRegular } from "../../../base/system/file.ts";
-import { cut, type Prefix, parseAddress, printPrefix } from "../../../steering/geo/prefix.ts";
+import {
+  type Prefix,
+  parseAddress,
+  printPrefix,
+  truncateToPrefix,
+} from "../../../steering/geo/prefix.ts";
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import type { WalkedDatabase } from "../../../steering/geo/types.ts";
 import { walkMmdb } from "../../../steering/mmdb/mmdb.ts";
@@ -33,7 +38,7 @@ export interface Clients {
  * Finds the clients in the mode `subnet`. If both families have a view for all addresses, that of
  * IPv4 becomes the default.
  */
-export function subnetClients(views: readonly View[]): Clients {
+export function findSubnetClients(views: readonly View[]): Clients {
   const networks = new Map(views.map((view) => [view, [printPrefix(parseViewNetwork(view))]]));
   const findView = (text: string) => views.find((view) => networks.get(view)![0] === text);
   const [v4, v6] = [findView("0.0.0.0/0"), findView("::/0")];
@@ -49,7 +54,7 @@ function parseViewNetwork({ at, clients }: View): Prefix {
   const address = parseAddress(text);
   if (address === null || !/^\d*$/.test(length))
     throw new ImportError(at, `${clients} is not a network`);
-  return cut(address, Math.min(Number(length || 128), address.octets.length * 8));
+  return truncateToPrefix(address, Math.min(Number(length || 128), address.octets.length * 8));
 }
 
 type Values = readonly (string | undefined)[];
@@ -74,7 +79,7 @@ const KEY_PATTERN_BY_DEPTH = [
 ];
 
 /** `keys`: the paths of `geodb-key`. Throws an ImportError. */
-export function readDatabase(at: Place, file: string, keys: readonly string[]): GeoDatabase {
+export function readKnotGeoDatabase(at: Place, file: string, keys: readonly string[]): GeoDatabase {
   const octets = readRegular(file);
   if (typeof octets === "string") throw new ImportError(at, `${file}: ${octets}`);
   const { value: walked, faults } = walkMmdb(octets, file);
@@ -127,7 +132,7 @@ const listRequiredValues = ({ clients }: View): Values =>
  * Whether a view has `*` before a value, as in `*;Prague`. Knot finds such a view for some clients
  * only, depending on the order of its list.
  */
-export const hasGap = (view: View): boolean => {
+export const hasWildcardBeforeValue = (view: View): boolean => {
   const wanted = listRequiredValues(view);
   return wanted.some((part, i) => part !== undefined && wanted.slice(0, i).includes(undefined));
 };
@@ -149,7 +154,7 @@ const GRAINS = ["continent", "country", "subdivision", "city"] as const;
 type Grain = (typeof GRAINS)[number];
 
 /** Finds the clients in the mode `geodb`. */
-export function geoClients(database: GeoDatabase, views: readonly View[]): Clients {
+export function findGeodbClients(database: GeoDatabase, views: readonly View[]): Clients {
   const matchView = createViewMatcher(views);
   if (database.isByAsn) {
     const numbered = views.filter(({ clients }) => /^\d+$/.test(clients));

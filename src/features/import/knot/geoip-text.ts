@@ -27,7 +27,11 @@ const LINE = /^([ \t]*)(-[ \t]+)?([^\s:]+)[ \t]*:(?:[ \t]+(.*?))?[ \t]*$/s;
  * Returns the views of each absolute owner name. `key` is the word that begins a view, such as
  * `net`. Throws an ImportError.
  */
-export function viewsOf(file: string, text: string, key: string): ReadonlyMap<string, View[]> {
+export function parseGeoipViews(
+  file: string,
+  text: string,
+  key: string,
+): ReadonlyMap<string, View[]> {
   const names = new Map<string, View[]>();
   let owner: Uint8Array | null = null;
   let records: Map<string, string[]> | null = null;

@@ -32,7 +32,7 @@ export interface ZoneRecords {
  * Returns the reason as a string if the records cannot be read. `file` is undefined for a secondary
  * zone.
  */
-export function readZone(draft: Draft, apex: string, file?: string): ZoneRecords | string {
+export function readGeoipZone(draft: Draft, apex: string, file?: string): ZoneRecords | string {
   if (file === undefined) return "the zone is a secondary, so views cannot replace its records";
 
   // If the zone is signed, a copy without its signatures has just been added to the draft. Use that

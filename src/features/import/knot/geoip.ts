@@ -8,31 +8,37 @@
  */
 import { resolve } from "node:path";
 import {
+  createWeightedTier,
   type Geography,
-  routeOf,
+  recordSetFromData,
+  routeFromTiers,
   type SteeredName,
-  setOf,
   type Tier,
-  weightedOf,
 } from "../../../steering/translate/form.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import {
   type Draft,
   type DraftZone,
   folderOf,
   ImportError,
+  normalizeImportedName,
   note,
   type ReadText,
   readIncluded,
-  wireName,
 } from "../draft.ts";
-import { secondsOf, TIME_UNITS } from "../signing.ts";
+import { parseImportedDuration, TIME_UNITS } from "../signing.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type OwnRecords, suffixesOf } from "../zone-records.ts";
-import { type Clients, geoClients, hasGap, readDatabase, subnetClients } from "./geoip-clients.ts";
-import { type View, viewsOf } from "./geoip-text.ts";
-import { readZone, type ZoneRecords } from "./geoip-zone.ts";
-import { type Block, type Item, isOn, lastOf, type Section } from "./text.ts";
+import {
+  type Clients,
+  findGeodbClients,
+  findSubnetClients,
+  hasWildcardBeforeValue,
+  readKnotGeoDatabase,
+} from "./geoip-clients.ts";
+import { parseGeoipViews, type View } from "./geoip-text.ts";
+import { readGeoipZone, type ZoneRecords } from "./geoip-zone.ts";
+import { type Block, type Item, isOn, readLastValue, type Section } from "./text.ts";
 
 export const isGeoip = (name: string): boolean => /^mod-geoip(?:\/|$)/.test(name);
 
@@ -53,10 +59,10 @@ export function createGeoip(draft: Draft, sections: readonly Section[], read: Re
   const listBlocks = (name: string) =>
     sections.flatMap((section) => (section.name === name ? section.blocks : []));
   const byResolver = !listBlocks("server").some((server) =>
-    isOn(lastOf(server, "edns-client-subnet")),
+    isOn(readLastValue(server, "edns-client-subnet")),
   );
   const moduleBlocks = new Map(
-    listBlocks("mod-geoip").map((block) => [`mod-geoip/${lastOf(block, "id")}`, block]),
+    listBlocks("mod-geoip").map((block) => [`mod-geoip/${readLastValue(block, "id")}`, block]),
   );
   const parsedModules = new Map<string, Module>();
 
@@ -73,11 +79,11 @@ export function createGeoip(draft: Draft, sections: readonly Section[], read: Re
     );
     if (owners.size === 0) return row;
 
-    const zone = readZone(draft, absoluteApex, row.file);
+    const zone = readGeoipZone(draft, absoluteApex, row.file);
     const names = [...owners].flatMap((owner) => {
       const ownerModules = modules.filter(({ names }) => names.has(owner));
       const { at } = ownerModules[0]!.names.get(owner)![0]!;
-      const subject = { zone: apex, name: wireName(owner) };
+      const subject = { zone: apex, name: normalizeImportedName(owner) };
       if (typeof zone === "string") {
         note(draft, at, `the views of ${subject.name} are left out: ${zone}`, {
           kind: "lost",
@@ -109,26 +115,30 @@ const VIEW_KEYS = new Map([
 
 function readModule(block: Block, read: ReadText): Module {
   const { at, items } = block;
-  const readPath = (key: string): string => resolve(folderOf(at.file), lastOf(block, key));
-  const mode = lastOf(block, "mode").toLowerCase() || "subnet";
+  const readPath = (key: string): string => resolve(folderOf(at.file), readLastValue(block, key));
+  const mode = readLastValue(block, "mode").toLowerCase() || "subnet";
   if (!VIEW_KEYS.has(mode)) throw new ImportError(at, `mod-geoip has no mode ${mode}`);
 
   const file = readPath("config-file");
-  const names = viewsOf(file, readIncluded(file, read, 0, at), VIEW_KEYS.get(mode)!);
+  const names = parseGeoipViews(file, readIncluded(file, read, 0, at), VIEW_KEYS.get(mode)!);
   const suffixes = [...names.keys()].flatMap((owner) =>
     suffixesOf(owner).map((end) => ({ owner, end })),
   );
-  const ttlSecs = secondsOf(lastOf(block, "ttl"), TIME_UNITS) ?? 60;
+  const ttlSecs = parseImportedDuration(readLastValue(block, "ttl"), TIME_UNITS) ?? 60;
   const common = { ttlSecs, names, below: Map.groupBy(suffixes, ({ end }) => end) };
 
   if (mode !== "geodb")
-    return { ...common, clientsOf: mode === "subnet" ? subnetClients : null, geography: {} };
+    return { ...common, clientsOf: mode === "subnet" ? findSubnetClients : null, geography: {} };
 
   const path = readPath("geodb-file");
-  const database = readDatabase(at, path, items.get("geodb-key")?.values ?? ["country/iso_code"]);
+  const database = readKnotGeoDatabase(
+    at,
+    path,
+    items.get("geodb-key")?.values ?? ["country/iso_code"],
+  );
   const hasRegionsOrCities = database.depths.some((depth) => depth === 3 || depth === 4);
   const geography = { [database.isByAsn ? "asn" : hasRegionsOrCities ? "city" : "country"]: path };
-  return { ...common, clientsOf: (views) => geoClients(database, views), geography };
+  return { ...common, clientsOf: (views) => findGeodbClients(database, views), geography };
 }
 
 interface NameContext {
@@ -148,7 +158,7 @@ function convertOwner(
   const views = modules.flatMap(({ names }) => names.get(owner)!);
   const clients = modules.map(({ names, clientsOf }) => clientsOf?.(names.get(owner)!) ?? null);
 
-  if (views.some(hasGap))
+  if (views.some(hasWildcardBeforeValue))
     differs("a view has * before a value, which Knot matches for some clients only");
   if (zone.isCovering(owner))
     differs("Knot also uses its views for the names below it, Azimuth does not");
@@ -201,7 +211,7 @@ function convertOwner(
       networks: Object.fromEntries(groups.networks),
       asns: Object.fromEntries(groups.asns),
     });
-    const route = "rows" in tiers[0]! ? tiers[0] : routeOf(tiers);
+    const route = "rows" in tiers[0]! ? tiers[0] : routeFromTiers(tiers);
     return { types: [type], route, geography, ttlSecs: modules[0]!.ttlSecs };
   });
 }
@@ -228,14 +238,16 @@ function listSteeredTypes(
  * Returns the record set that answers `type`, following a CNAME if needed; null if there is none.
  */
 function buildAnswer({ zone }: NameContext, type: string, records: View["records"]) {
-  if (records.has(type)) return setOf(type, records.get(type)!);
+  if (records.has(type)) return recordSetFromData(type, records.get(type)!);
   const target = records.get("CNAME")?.[0]?.toLowerCase();
   if (target === undefined) return null;
   const targetRecords = zone.recordsOf(target);
-  if (targetRecords.has(type)) return setOf(type, targetRecords.get(type)!.data);
+  if (targetRecords.has(type)) return recordSetFromData(type, targetRecords.get(type)!.data);
   const isHost =
     (type === "A" || type === "AAAA") && (targetRecords.size === 0 || targetRecords.has("CNAME"));
-  return isHost ? { members: [{ host: wireName(target) }], choice: "all" as const } : null;
+  return isHost
+    ? { members: [{ host: normalizeImportedName(target) }], choice: "all" as const }
+    : null;
 }
 
 type TiersOf = (view: View | null) => readonly Tier[];
@@ -256,7 +268,7 @@ function buildWeightedTier(
   const branches = withWeight.filter(({ tiers }) => tiers.length > 0);
   if (branches.length < withWeight.length)
     differs(`Knot gives an empty answer to some queries for ${type}, Azimuth does not`);
-  return weightedOf(branches, "random");
+  return createWeightedTier(branches, "random");
 }
 
 interface Groups {
@@ -277,7 +289,7 @@ function buildRoute({ places, networks, asns }: Clients, groups: Groups, tiersOf
   );
   for (const group of byAnswer.values()) {
     const [view, [first]] = group[0]!;
-    const id = freeId(view?.clients.replace(/^\*$/, "others") ?? first!, groups.networks);
+    const id = chooseFreeId(view?.clients.replace(/^\*$/, "others") ?? first!, groups.networks);
     groups.networks.set(
       id,
       group.flatMap(([, prefixes]) => prefixes),

@@ -4,10 +4,10 @@
  * They are not in the zone file, so the import loses them.
  */
 import { type Draft, note } from "../draft.ts";
-import { type Block, type Item, isOn, lastOf } from "./text.ts";
+import { type Block, type Item, isOn, readLastValue } from "./text.ts";
 
 /** `proxies` has the blocks of mod-dnsproxy by id. */
-export function noteMadeAnswers(
+export function noteSynthesizedAnswers(
   draft: Draft,
   zone: string,
   items: ReadonlyMap<string, Item>,
@@ -38,4 +38,4 @@ export function noteMadeAnswers(
  */
 const reachesZones = (proxy: Block | undefined): boolean =>
   proxy !== undefined &&
-  (isOn(lastOf(proxy, "catch-nxdomain")) || !isOn(lastOf(proxy, "fallback") || "on"));
+  (isOn(readLastValue(proxy, "catch-nxdomain")) || !isOn(readLastValue(proxy, "fallback") || "on"));

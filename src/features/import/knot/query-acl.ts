@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts `mod-queryacl` to `allowQuery`. */
-import { accessRow, type Draft, type DraftZone } from "../draft.ts";
-import { wordsOf } from "./acl.ts";
+import { buildAccessRule, type Draft, type DraftZone } from "../draft.ts";
+import { listKnotValues } from "./acl.ts";
 import type { Block } from "./text.ts";
 
 export const QUERY_MODULE = "mod-queryacl";
@@ -25,15 +25,15 @@ export function convertQueryModules(
 
   const block = sections.get(name.slice(QUERY_MODULE.length + 1));
   if (block === undefined) return `${name} restricts queries, but its section is missing`;
-  if (wordsOf(block, "interface").length > 0)
+  if (listKnotValues(block, "interface").length > 0)
     return `${name} restricts queries by the address of the server, which allowQuery cannot`;
 
-  const addresses = wordsOf(block, "address");
+  const addresses = listKnotValues(block, "address");
   const range = addresses.find((text) => text.includes("-"));
   if (range !== undefined) return `${name} has the range ${range}: write it as networks`;
 
   // Knot answers everybody if the list is empty.
   if (addresses.length === 0) return {};
-  const convert = (prefix: string) => accessRow(draft, block.at, { prefix, key: null }) ?? [];
+  const convert = (prefix: string) => buildAccessRule(draft, block.at, { prefix, key: null }) ?? [];
   return { allowQuery: addresses.flatMap(convert) };
 }

@@ -7,15 +7,15 @@
  */
 import { type Draft, note } from "../draft.ts";
 import {
-  countOf,
   type Origin,
+  parseImportedCount,
   setExempt,
   setHexNsid,
   setIdentity,
   setOption,
   setUdpSize,
 } from "../settings.ts";
-import { type Block, type Item, isOn, lastOf, type Section } from "./text.ts";
+import { type Block, type Item, isOn, readLastValue, type Section } from "./text.ts";
 
 type Convert = (origin: Origin, value: string) => void;
 
@@ -31,7 +31,7 @@ const SERVER_ITEMS: ReadonlyMap<string, Convert> = new Map<string, Convert>([
   ],
   [
     "tcp-max-clients",
-    (origin, value) => setOption(origin, "limits.tcpConnections", countOf(value)),
+    (origin, value) => setOption(origin, "limits.tcpConnections", parseImportedCount(value)),
   ],
   [
     "tcp-idle-timeout",
@@ -57,11 +57,12 @@ export function fillSettings(draft: Draft, sections: readonly Section[]): void {
 
   const items = new Map(listBlocks("server").flatMap((server) => [...server.items]));
   const origin = ({ at, key }: Item): Origin => ({ draft, at, what: `server: ${key}` });
-  for (const [key, item] of items) SERVER_ITEMS.get(key)?.(origin(item), lastOf({ items }, key));
+  for (const [key, item] of items)
+    SERVER_ITEMS.get(key)?.(origin(item), readLastValue({ items }, key));
 
   const payload = PAYLOAD_KEYS.map((key) => items.get(key)).find((item) => item !== undefined);
   if (payload !== undefined) {
-    const [both, v4, v6] = PAYLOAD_KEYS.map((key) => lastOf({ items }, key));
+    const [both, v4, v6] = PAYLOAD_KEYS.map((key) => readLastValue({ items }, key));
     const parseSize = (familySize = ""): number =>
       parseWithUnit(familySize || both || "1232", SIZES);
     setUdpSize(origin(payload), parseSize(v4), parseSize(v6));
@@ -96,7 +97,7 @@ function fillModule(
     note(draft, other.at, `${other.what} is not mapped: ${what} applies to all zones`);
   }
 
-  const block = blocks.find((candidate) => `${name}/${lastOf(candidate, "id")}` === what);
+  const block = blocks.find((candidate) => `${name}/${readLastValue(candidate, "id")}` === what);
   const items = block?.items ?? new Map<string, Item>();
   const readKeys = new Set(["id", "comment"]);
   MODULES.get(name)!({
@@ -136,7 +137,8 @@ function fillRateLimit({ origin, values }: Module): void {
   const last = (key: string): string | undefined => values(key).at(-1);
   const copy = (key: string, option: string): void => {
     const value = last(key);
-    if (value !== undefined) setOption(origin(key), `rateLimit.${option}`, countOf(value));
+    if (value !== undefined)
+      setOption(origin(key), `rateLimit.${option}`, parseImportedCount(value));
   };
 
   const limitMode = isOn(last("dry-run") ?? "") ? "dry-run" : "on";
@@ -170,5 +172,7 @@ const SIZES: Readonly<Record<string, number>> = { B: 1, K: 1024 };
 /** A number that may end with a unit. */
 function parseWithUnit(text: string, units: Readonly<Record<string, number>>): number {
   const factor = units[text.slice(-1)];
-  return factor === undefined ? countOf(text) : countOf(text.slice(0, -1)) * factor;
+  return factor === undefined
+    ? parseImportedCount(text)
+    : parseImportedCount(text.slice(0, -1)) * factor;
 }

@@ -7,8 +7,8 @@ import { resolve } from "node:path";
 import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
 import { DAY_SECS } from "../../../steering/resource/signing.ts";
 import { type Draft, note } from "../draft.ts";
-import { type FormerSigner, secondsOf, TIME_UNITS } from "../signing.ts";
-import { type Block, isOn, lastOf, type Section } from "./text.ts";
+import { type FormerSigner, parseImportedDuration, TIME_UNITS } from "../signing.ts";
+import { type Block, isOn, readLastValue, type Section } from "./text.ts";
 
 export const SIGNING_SECTIONS = ["policy", "keystore", "submission"];
 
@@ -47,26 +47,26 @@ export function createSigners(draft: Draft, sections: readonly Section[]) {
   const listBlocks = (name: string) =>
     sections.filter((section) => section.name === name).flatMap((section) => section.blocks);
   const findById = (name: string, id: string): Settings =>
-    listBlocks(name).findLast((block) => lastOf(block, "id") === id) ?? NOTHING;
+    listBlocks(name).findLast((block) => readLastValue(block, "id") === id) ?? NOTHING;
 
   const database = { items: new Map(listBlocks("database").flatMap(({ items }) => [...items])) };
   const keysFolder = resolve(
-    lastOf(database, "storage") || STORAGE,
-    lastOf(database, "kasp-db") || "keys",
+    readLastValue(database, "storage") || STORAGE,
+    readLastValue(database, "kasp-db") || "keys",
   );
   const globalModules = findById("template", "default").items.get("global-module")?.values ?? [];
 
   return (zone: Settings): FormerSigner | null => {
     const modules = [...globalModules, ...(zone.items.get("module")?.values ?? [])];
     const isOnline = modules.some((name) => /^mod-onlinesign(?:\/|$)/.test(name));
-    if (!isOn(lastOf(zone, "dnssec-signing")))
+    if (!isOn(readLastValue(zone, "dnssec-signing")))
       return isOnline ? { name: "knot-online", keys: keysFolder } : null;
 
-    const id = lastOf(zone, "dnssec-policy") || "default";
+    const id = readLastValue(zone, "dnssec-policy") || "default";
     const policy = findById("policy", id);
-    const store = findById("keystore", lastOf(policy, "keystore") || "default");
+    const store = findById("keystore", readLastValue(policy, "keystore") || "default");
     const backend = store.items.get("backend");
-    const isHardware = lastOf(store, "backend").toLowerCase() === "pkcs11";
+    const isHardware = readLastValue(store, "backend").toLowerCase() === "pkcs11";
     if (isHardware)
       note(
         draft,
@@ -75,13 +75,14 @@ export function createSigners(draft: Draft, sections: readonly Section[]) {
       );
 
     const remotes = (
-      findById("submission", lastOf(policy, "ksk-submission")).items.get("parent")?.values ?? []
+      findById("submission", readLastValue(policy, "ksk-submission")).items.get("parent")?.values ??
+      []
     ).flatMap(
       (parentId) => findById("remotes", parentId).items.get("remote")?.values ?? [parentId],
     );
     return {
       name: id === "default" ? "knot" : id,
-      keys: isHardware ? null : resolve(keysFolder, lastOf(store, "config") || "keys"),
+      keys: isHardware ? null : resolve(keysFolder, readLastValue(store, "config") || "keys"),
       ...readPolicySettings(draft, id, policy),
       parents: remotes.flatMap((remoteId) => firstAddress(findById("remote", remoteId))),
     };
@@ -103,15 +104,18 @@ function readPolicySettings(draft: Draft, id: string, policy: Settings) {
   }
 
   const readSecs = (key: string): number | undefined => {
-    const [item, seconds] = [policy.items.get(key), secondsOf(lastOf(policy, key), UNITS)];
+    const [item, seconds] = [
+      policy.items.get(key),
+      parseImportedDuration(readLastValue(policy, key), UNITS),
+    ];
     if (item && seconds === undefined) note(draft, item.at, `policy ${id}: ${key} is not a time`);
     return seconds;
   };
 
-  const isManual = isOn(lastOf(policy, "manual"));
-  const rollsZsk = !isManual && !isOn(lastOf(policy, "single-type-signing"));
+  const isManual = isOn(readLastValue(policy, "manual"));
+  const rollsZsk = !isManual && !isOn(readLastValue(policy, "single-type-signing"));
   return {
-    hasNsec3: isOn(lastOf(policy, "nsec3")),
+    hasNsec3: isOn(readLastValue(policy, "nsec3")),
     validitySecs: readSecs("rrsig-lifetime"),
     refreshSecs: readSecs("rrsig-refresh"),
     zskSecs: rollsZsk ? (readSecs("zsk-lifetime") ?? 30 * DAY_SECS) : undefined,

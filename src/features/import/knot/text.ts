@@ -11,8 +11,8 @@ import { append } from "../../../base/common/append.ts";
 import {
   folderOf,
   ImportError,
-  includedFiles,
   isFolder,
+  listIncludedFiles,
   type Place,
   type ReadText,
   readIncluded,
@@ -41,7 +41,7 @@ export interface Section {
 }
 
 /** Returns the last value of a key, which is the effective one, or "" if there is none. */
-export const lastOf = ({ items }: Pick<Block, "items">, key: string): string =>
+export const readLastValue = ({ items }: Pick<Block, "items">, key: string): string =>
   items.get(key)?.values.at(-1) ?? "";
 
 export const isOn = (value: string): boolean => /^(?:on|true)$/i.test(value);
@@ -58,7 +58,7 @@ interface DraftSection {
 }
 
 /** All sections of a file and of what it includes. Throws an ImportError. */
-export function knotSections(file: string, read: ReadText): readonly Section[] {
+export function parseKnotFile(file: string, read: ReadText): readonly Section[] {
   const sections: DraftSection[] = [];
   readSections(file, read, 0, { file, line: 0 }, sections);
   return sections;
@@ -110,7 +110,7 @@ function readTopLevelLine(
   const [value = ""] = values;
   if (key === "include") {
     // Knot skips folders, whether they are named directly or matched by a pattern.
-    const files = includedFiles(value, folderOf(at.file)).filter((path) => !isFolder(path));
+    const files = listIncludedFiles(value, folderOf(at.file)).filter((path) => !isFolder(path));
     for (const file of files) readSections(file, read, depth + 1, at, sections);
   } else if (key === "clear") {
     if (value === "") throw new ImportError(at, "clear needs a pattern of section names");

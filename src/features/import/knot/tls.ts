@@ -6,7 +6,7 @@
 import { resolve } from "node:path";
 import { type Draft, note, type RemoteTls } from "../draft.ts";
 import { addTlsListener } from "../tls.ts";
-import { type Block, lastOf } from "./text.ts";
+import { type Block, readLastValue } from "./text.ts";
 
 export const TLS_KEYS: readonly string[] = ["listen-tls", "cert-file", "key-file", "ca-file"];
 
@@ -20,8 +20,8 @@ export type KnotTls = Omit<RemoteTls, "hostname">;
 export function fillTls(draft: Draft, servers: readonly Block[]): KnotTls {
   const items = new Map(servers.flatMap((server) => [...server.items]));
   const toPath = (path = "") => (path === "" ? undefined : resolve(CONFIG_FOLDER, path));
-  const certificate = toPath(lastOf({ items }, "cert-file"));
-  const key = toPath(lastOf({ items }, "key-file"));
+  const certificate = toPath(readLastValue({ items }, "cert-file"));
+  const key = toPath(readLastValue({ items }, "key-file"));
   const keyPair = certificate && key ? { certificate, key } : null;
 
   const authorities = items.get("ca-file");

@@ -7,10 +7,10 @@
  * gets fewer rights than it had, with a note.
  */
 import { isMetaType, Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
-import { type Draft, type DraftAccess, note, wireName } from "../draft.ts";
-import { patternsOf, type Reach, withNames, type ZoneRule } from "../rights.ts";
-import { allowedBy, type KnotNames, remotesOf, wordsOf } from "./acl.ts";
-import { type Block, type Item, lastOf } from "./text.ts";
+import { type Draft, type DraftAccess, normalizeImportedName, note } from "../draft.ts";
+import { buildNamePatterns, type Reach, withNames, type ZoneRule } from "../rights.ts";
+import { convertKnotAcl, type KnotNames, listKnotRemotes, listKnotValues } from "./acl.ts";
+import { type Block, type Item, readLastValue } from "./text.ts";
 
 export interface Updaters {
   readonly allowUpdate: readonly DraftAccess[];
@@ -27,10 +27,14 @@ interface KeyAcl {
   readonly rows: readonly DraftAccess[];
 }
 
-export function updatersOf(names: KnotNames, apex: string, acl: Item | undefined): Updaters {
+export function convertKnotUpdateAcls(
+  names: KnotNames,
+  apex: string,
+  acl: Item | undefined,
+): Updaters {
   const { draft } = names;
   const zoneAcls = (acl?.values ?? []).map((id) => {
-    return { id, rows: allowedBy(names, acl!, id, "update") as readonly DraftAccess[] | null };
+    return { id, rows: convertKnotAcl(names, acl!, id, "update") as readonly DraftAccess[] | null };
   });
   const admittedKeys = new Set(zoneAcls.flatMap(({ rows }) => rows?.map(({ key }) => key) ?? []));
 
@@ -61,9 +65,9 @@ export function updatersOf(names: KnotNames, apex: string, acl: Item | undefined
 
 /** Whether a rule that denies may apply to a key, from any address. */
 function deniesKey(names: KnotNames, id: string, block: Block, keyName: string): boolean {
-  const remotes = remotesOf(names, block.items.get("remote")).map(([, remote]) => remote);
+  const remotes = listKnotRemotes(names, block.items.get("remote")).map(([, remote]) => remote);
   const appliesToKey = (remotes.length > 0 ? remotes : [block]).some((source) => {
-    const keys = wordsOf(source, "key").map(wireName);
+    const keys = listKnotValues(source, "key").map(normalizeImportedName);
     return keys.length === 0 || keys.includes(keyName);
   });
 
@@ -152,7 +156,7 @@ function convertLimits(draft: Draft, source: RuleSource): ZoneRule | null {
     return deny ? unlimited : null;
   };
 
-  const words = wordsOf(block, "update-type");
+  const words = listKnotValues(block, "update-type");
   const isValid = (type: number): boolean => type > 0 && !isMetaType(type);
   const invalidType = words.find((word) => {
     const type = typeNumber(word);
@@ -170,11 +174,11 @@ function convertLimits(draft: Draft, source: RuleSource): ZoneRule | null {
 
 /** Returns the name patterns of an acl, or a string that names the unsupported setting. */
 function convertOwnerPatterns({ block, apex, keyName }: RuleSource): readonly string[] | string {
-  const owner = lastOf(block, "update-owner").toLowerCase() || "none";
+  const owner = readLastValue(block, "update-owner").toLowerCase() || "none";
   if (owner === "none") return ["**"];
 
-  const match = lastOf(block, "update-owner-match").toLowerCase() || "sub-or-equal";
-  const listed = wordsOf(block, "update-owner-name").map((name) =>
+  const match = readLastValue(block, "update-owner-match").toLowerCase() || "sub-or-equal";
+  const listed = listKnotValues(block, "update-owner-name").map((name) =>
     name.endsWith(".") || apex === "." ? name : `${name}.${apex}`,
   );
   if (owner === "name" && listed.length === 0) return ["**"];
@@ -191,5 +195,5 @@ function convertOwnerPatterns({ block, apex, keyName }: RuleSource): readonly st
   if (reach === undefined) return `update-owner-match ${match}`;
   if (!["name", "key", "zone"].includes(owner)) return `update-owner ${owner}`;
   const bases = owner === "name" ? listed : [owner === "key" ? keyName : apex];
-  return bases.flatMap((name) => patternsOf(name, reach, apex));
+  return bases.flatMap((name) => buildNamePatterns(name, reach, apex));
 }

@@ -3,9 +3,9 @@
  * Converts two settings of a zone or template in a knot.conf: the forwarding of updates, and
  * ZONEMD.
  */
-import { type Draft, type DraftZone, note, zoneRules } from "../draft.ts";
-import { accessOf, type KnotNames, serversOf } from "./acl.ts";
-import { type Item, isOn, lastOf } from "./text.ts";
+import { type Draft, type DraftZone, note, omitEmptyZoneLists } from "../draft.ts";
+import { convertKnotAccess, convertKnotServers, type KnotNames } from "./acl.ts";
+import { type Item, isOn, readLastValue } from "./text.ts";
 
 type Items = ReadonlyMap<string, Item>;
 
@@ -17,12 +17,12 @@ export function convertForwarding(
   primaries: readonly string[],
 ): DraftZone {
   const { draft } = names;
-  const allowUpdateForwarding = accessOf(names, apex, items.get("acl"), "forward");
+  const allowUpdateForwarding = convertKnotAccess(names, apex, items.get("acl"), "forward");
   if (allowUpdateForwarding.length === 0) return { primaries };
 
   const master = items.get("ddns-master");
   const updatePrimaries =
-    master && lastOf({ items }, "ddns-master") ? serversOf(names, master) : [];
+    master && readLastValue({ items }, "ddns-master") ? convertKnotServers(names, master) : [];
   if (
     master &&
     !(updatePrimaries.length > 0 && updatePrimaries.every((id) => primaries.includes(id)))
@@ -35,12 +35,12 @@ export function convertForwarding(
   note(draft, items.get("acl")!.at, text);
   return {
     primaries: [...new Set([...updatePrimaries, ...primaries])],
-    ...zoneRules({ allowUpdateForwarding }),
+    ...omitEmptyZoneLists({ allowUpdateForwarding }),
   };
 }
 
 export function convertZonemd(draft: Draft, apex: string, items: Items): Pick<DraftZone, "zonemd"> {
-  const digestMode = lastOf({ items }, "zonemd-generate").toLowerCase() || "none";
+  const digestMode = readLastValue({ items }, "zonemd-generate").toLowerCase() || "none";
   const generates = digestMode.startsWith("zonemd-");
   if (digestMode !== "none" && digestMode !== "zonemd-sha384") {
     const result = generates ? "becomes SHA-384" : "is not mapped";
@@ -51,11 +51,11 @@ export function convertZonemd(draft: Draft, apex: string, items: Items): Pick<Dr
     );
   }
 
-  let verifies = isOn(lastOf({ items }, "zonemd-verify"));
+  let verifies = isOn(readLastValue({ items }, "zonemd-verify"));
   // The import removes the signatures from such a file, and the digest covers them.
   if (
     verifies &&
-    isOn(lastOf({ items }, "dnssec-signing")) &&
+    isOn(readLastValue({ items }, "dnssec-signing")) &&
     !items.get("master")?.values.length
   ) {
     const text = `zone ${apex}: zonemd-verify is not mapped, because Azimuth signs the zone`;

@@ -10,8 +10,11 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import {
-  accessRow,
   addKey,
+  addRemoteAddress,
+  buildAccessRule,
+  buildImport,
+  chooseSourceAddress,
   type Draft,
   type DraftAccess,
   type DraftMembers,
@@ -20,27 +23,24 @@ import {
   ImportError,
   type Imported,
   INCLUDE_DEPTH_MAX,
-  imported,
-  includedFiles,
-  leaveZone,
+  listIncludedFiles,
   lostMembers,
+  normalizeImportedName,
   note,
+  noteZoneLeftOut,
+  omitEmptyZoneLists,
   type Place,
   putZone,
   type ReadText,
   readIncluded,
-  remoteId,
   requireCertificate,
-  sourceFor,
-  wireName,
-  zoneRules,
 } from "../draft.ts";
 import { coversEverybody } from "../everybody.ts";
 import { noteUnmapped } from "../harmless.ts";
 import { addTlsListener, noteMissingClientCa } from "../tls.ts";
 import { type Attribute, fillSettings, SETTING_KEYS } from "./settings.ts";
 import { readServerTls, readTlsAuths, type TlsAuths } from "./tls.ts";
-import { listedZones } from "./zone-list.ts";
+import { readNsdZoneList } from "./zone-list.ts";
 
 interface Section {
   readonly at: Place;
@@ -53,7 +53,7 @@ const SECTIONS = /^(?:server|key|pattern|zone|tls-auth|remote-control|dnstap|ver
 const ZONES_FOLDER = "/etc/nsd";
 
 export function importNsd(file: string, read: ReadText): Imported {
-  return imported(file, (draft) =>
+  return buildImport(file, (draft) =>
     fillDraft(draft, groupIntoSections(parseAttributes(file, read, 0, { file, line: 0 })), read),
   );
 }
@@ -91,7 +91,7 @@ function parseAttributes(file: string, read: ReadText, depth: number, from: Plac
   return attributes.flatMap((attribute) => {
     if (attribute.key !== "include") return [attribute];
     const pattern = (attribute.values[0] ?? "").replace(/^~(?=\/)/, homedir());
-    return includedFiles(pattern, folderOf(file)).flatMap((includedFile) =>
+    return listIncludedFiles(pattern, folderOf(file)).flatMap((includedFile) =>
       parseAttributes(includedFile, read, depth + 1, attribute.at),
     );
   });
@@ -157,7 +157,7 @@ function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): 
     [...patterns].map(([name, attributes]) => [name, resolveAttributes(attributes)]),
   );
   // A zone added with nsd-control needs a pattern, so without patterns there are none.
-  const added = patterns.size === 0 ? [] : listedZones(draft, server, folder, read);
+  const added = patterns.size === 0 ? [] : readNsdZoneList(draft, server, folder, read);
   for (const zone of [...added, ...listSections("zone")]) {
     addZone(draft, zone, resolveAttributes(zone.attributes), {
       folder,
@@ -294,15 +294,15 @@ function addZone(
   attributes: readonly Attribute[],
   { folder, patterns, auths }: ZoneContext,
 ): void {
-  const apex = wireName(readLastValue(attributes, "name"));
+  const apex = normalizeImportedName(readLastValue(attributes, "name"));
   if (nameFromText(apex) === null) {
-    leaveZone(draft, at, JSON.stringify(apex), "it is not a domain name");
+    noteZoneLeftOut(draft, at, JSON.stringify(apex), "it is not a domain name");
     return;
   }
 
   const clients = convertQueryList(draft, apex, attributes);
   if (clients === null) {
-    leaveZone(draft, at, apex, UNCONVERTED_QUERIES);
+    noteZoneLeftOut(draft, at, apex, UNCONVERTED_QUERIES);
     return;
   }
 
@@ -317,14 +317,14 @@ function addZone(
   }
 
   const { primaries = [], ...lists } = convertTransferSettings(draft, apex, attributes, auths);
-  const rules = { ...clients, ...zoneRules(lists) };
+  const rules = { ...clients, ...omitEmptyZoneLists(lists) };
   const catalog = convertCatalog(draft, apex, attributes, { patterns, auths });
 
   const file = readLastValue(attributes, "zonefile");
   if (attributes.some(({ key }) => key === "request-xfr")) {
     if (primaries.length > 0) putZone(draft, at, apex, { primaries, ...rules, ...catalog });
-    else leaveZone(draft, at, apex, "none of its primaries could be converted");
-  } else if (file === "") leaveZone(draft, at, apex, "it has no zonefile");
+    else noteZoneLeftOut(draft, at, apex, "none of its primaries could be converted");
+  } else if (file === "") noteZoneLeftOut(draft, at, apex, "it has no zonefile");
   else {
     const path = resolve(folder, expandFileName(file, readLastValue(attributes, "name")));
     putZone(draft, at, apex, { file: path, ...rules, ...catalog });
@@ -442,7 +442,7 @@ const ZONE_KEYS: ReadonlySet<string> = new Set([
  * characters, and %z %y %x its last labels. A missing one becomes `.`.
  */
 function expandFileName(pattern: string, apex: string): string {
-  const labels = wireName(apex).split(".").reverse();
+  const labels = normalizeImportedName(apex).split(".").reverse();
   const values: Readonly<Record<string, string | undefined>> = {
     s: apex,
     1: apex[0],
@@ -478,8 +478,8 @@ function convertServer(
 
   const [host = "", port = tls ? "853" : "53"] = spec.split("@");
   const written = sources.map((attribute) => attribute.values[0] ?? "");
-  const source = sourceFor(draft, sources[0]?.at ?? at, host, written);
-  return remoteId(draft, at, {
+  const source = chooseSourceAddress(draft, sources[0]?.at ?? at, host, written);
+  return addRemoteAddress(draft, at, {
     host,
     port: Number(port),
     key: key === "NOKEY" ? null : key,
@@ -531,7 +531,7 @@ function convertAccessList(
     }
 
     const prefix = spec.replace(/^::0\//, "::/");
-    const row = accessRow(draft, at, { prefix, key: key === "NOKEY" ? null : key });
+    const row = buildAccessRule(draft, at, { prefix, key: key === "NOKEY" ? null : key });
     if (row === null || name === undefined) return row ?? [];
 
     noteMissingClientCa(draft, at);

@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { type Draft, note, type Place } from "../draft.ts";
 import {
-  countOf,
   type Origin,
+  parseImportedCount,
   setHexNsid,
   setIdentity,
   setOption,
@@ -109,14 +109,14 @@ function fillCookies(findSetting: FindSetting): void {
 
 function fillLimits(findSetting: FindSetting): void {
   const readCount = (key: string, defaultCount: number): number =>
-    countOf(findSetting(key)?.value ?? `${defaultCount}`);
+    parseImportedCount(findSetting(key)?.value ?? `${defaultCount}`);
   const [connections, idle] = [findSetting("tcp-count"), findSetting("tcp-timeout")];
   if (connections) {
     // NSD's limit applies to each of its processes.
-    const total = countOf(connections.value) * readCount("server-count", 1);
+    const total = parseImportedCount(connections.value) * readCount("server-count", 1);
     setOption(connections, "limits.tcpConnections", total);
   }
-  if (idle) setOption(idle, "limits.tcpIdleSecs", countOf(idle.value));
+  if (idle) setOption(idle, "limits.tcpIdleSecs", parseImportedCount(idle.value));
 
   const size = findSetting("ipv4-edns-size") ?? findSetting("ipv6-edns-size");
   if (size) setUdpSize(size, readCount("ipv4-edns-size", 1232), readCount("ipv6-edns-size", 1232));

@@ -18,7 +18,7 @@ const ENTRY = /^(?:add (.+) (\S+)|cat (.+) (\S+) \S+)$/;
  * Returns each zone with the attributes that it would have in nsd.conf. `folder` is the working
  * folder of NSD.
  */
-export function listedZones(
+export function readNsdZoneList(
   draft: Draft,
   server: readonly Attribute[],
   folder: string,

@@ -5,16 +5,16 @@
  */
 import { parseServer } from "../../../steering/resource/server-address.ts";
 import {
-  accessRow,
+  addRemoteAddress,
+  buildAccessRule,
   type Draft,
   type DraftZone,
   note,
+  omitEmptyZoneLists,
   type Place,
-  remoteId,
-  zoneRules,
 } from "../draft.ts";
 import { coversEverybody } from "../everybody.ts";
-import { type FormerSigner, signedZone } from "../signing.ts";
+import { convertSignedZone, type FormerSigner } from "../signing.ts";
 
 /** The settings of pdns.conf, by name. */
 export type Settings = ReadonlyMap<string, string>;
@@ -50,7 +50,7 @@ export const KNOWN_METADATA: ReadonlySet<string> = new Set([
   "SOA-EDIT-DNSUPDATE",
 ]);
 
-export const listOf = (text = ""): readonly string[] => text.split(/[\s,]+/).filter(Boolean);
+export const splitPdnsList = (text = ""): readonly string[] => text.split(/[\s,]+/).filter(Boolean);
 
 /**
  * Whether a switch is on under any of its names (some have an older one too). A switch without a
@@ -60,7 +60,7 @@ export const isOn = (settings: Settings, ...names: readonly string[]): boolean =
   names.some((name) => !["no", "off"].includes(settings.get(name) ?? "no"));
 
 const listMetadata = ({ metadata }: ZoneSource, kind: string): readonly string[] =>
-  (metadata.get(kind) ?? []).flatMap((value) => listOf(value));
+  (metadata.get(kind) ?? []).flatMap((value) => splitPdnsList(value));
 
 function addRemotes(zone: ZoneSource, addresses: readonly string[], key?: string, source?: string) {
   const { draft, at } = zone;
@@ -68,11 +68,14 @@ function addRemotes(zone: ZoneSource, addresses: readonly string[], key?: string
     const server = parseServer(text, 53);
     if (typeof server === "string") note(draft, at, `server ${text} is left out: ${server}`);
     if (typeof server === "string") return [];
-    return remoteId(draft, at, { ...server, key: key ?? null, source }) ?? [];
+    return addRemoteAddress(draft, at, { ...server, key: key ?? null, source }) ?? [];
   });
 }
 
-export function primariesOf(zone: ZoneSource, masters: readonly string[]): readonly string[] {
+export function convertPdnsPrimaries(
+  zone: ZoneSource,
+  masters: readonly string[],
+): readonly string[] {
   const [key] = listMetadata(zone, "AXFR-MASTER-TSIG");
   return addRemotes(zone, masters, key, listMetadata(zone, "AXFR-SOURCE")[0]);
 }
@@ -81,14 +84,14 @@ export function primariesOf(zone: ZoneSource, masters: readonly string[]): reado
  * Converts the rules for transfers, updates and NOTIFY. `kind` is PowerDNS's kind of zone, such as
  * Native or Slave.
  */
-export function rulesOf(zone: ZoneSource, kind: string): DraftZone {
+export function convertPdnsZoneRules(zone: ZoneSource, kind: string): DraftZone {
   const { settings } = zone;
   const isSecondary = kind === "Slave" || kind === "Consumer";
   const notifies = isSecondary
     ? isOn(settings, "secondary-do-renotify", "slave-renotify")
     : kind !== "Native" && isOn(settings, "primary", "master");
   return {
-    ...zoneRules({
+    ...omitEmptyZoneLists({
       allowTransfer: convertTransferAccess(zone),
       allowUpdate: isSecondary ? [] : convertUpdateAccess(zone),
     }),
@@ -101,7 +104,7 @@ function convertTransferAccess(zone: ZoneSource) {
   if (isOn(settings, "disable-axfr")) return [];
 
   const prefixes = [
-    ...listOf(settings.get("allow-axfr-ips")),
+    ...splitPdnsList(settings.get("allow-axfr-ips")),
     ...listMetadata(zone, "ALLOW-AXFR-FROM"),
   ];
   const isAuto = (text: string): boolean => text.toUpperCase() === "AUTO-NS";
@@ -113,7 +116,7 @@ function convertTransferAccess(zone: ZoneSource) {
     ...prefixes.filter((prefix) => !isAuto(prefix)).map((prefix) => ({ prefix, key: null })),
     ...listMetadata(zone, "TSIG-ALLOW-AXFR").map((key) => ({ prefix: null, key })),
   ];
-  return rules.flatMap((rule) => accessRow(draft, at, rule) ?? []);
+  return rules.flatMap((rule) => buildAccessRule(draft, at, rule) ?? []);
 }
 
 /** PowerDNS requires one of the addresses, and also one of the keys if the zone has any. */
@@ -127,40 +130,43 @@ function convertUpdateAccess(zone: ZoneSource) {
 
   const keys = listMetadata(zone, "TSIG-ALLOW-DNSUPDATE");
   const zonePrefixes = listMetadata(zone, "ALLOW-DNSUPDATE-FROM");
-  const prefixes = [...listOf(settings.get("allow-dnsupdate-from")), ...zonePrefixes];
+  const prefixes = [...splitPdnsList(settings.get("allow-dnsupdate-from")), ...zonePrefixes];
   if (keys.length === 0 && prefixes.length > 0) {
     const where = zonePrefixes.length > 0 ? `zone ${name}` : "allow-dnsupdate-from";
     note(draft, at, `${where}: updates without a key are left out`);
   }
 
   return keys.flatMap((key) =>
-    prefixes.flatMap((prefix) => accessRow(draft, at, { prefix, key }) ?? []),
+    prefixes.flatMap((prefix) => buildAccessRule(draft, at, { prefix, key }) ?? []),
   );
 }
 
 function convertNotify(zone: ZoneSource): DraftZone {
   const { draft, at, settings } = zone;
-  const addresses = [...listOf(settings.get("also-notify")), ...listMetadata(zone, "ALSO-NOTIFY")];
+  const addresses = [
+    ...splitPdnsList(settings.get("also-notify")),
+    ...listMetadata(zone, "ALSO-NOTIFY"),
+  ];
   const [key] = isOn(settings, "send-signed-notify") ? listMetadata(zone, "TSIG-ALLOW-AXFR") : [];
 
-  const onlyNotify = listOf(settings.get("only-notify"));
+  const onlyNotify = splitPdnsList(settings.get("only-notify"));
   const notifiesAllNs = coversEverybody(onlyNotify);
   if (!notifiesAllNs && onlyNotify.length > 0) {
     note(draft, at, "only-notify is not mapped: write these servers in notify, or set notifyNs");
   }
 
   const notify = addRemotes(zone, addresses, key);
-  return { ...zoneRules({ notify }), ...(notifiesAllNs ? { notifyNs: true } : {}) };
+  return { ...omitEmptyZoneLists({ notify }), ...(notifiesAllNs ? { notifyNs: true } : {}) };
 }
 
 export const isPresigned = ({ metadata }: ZoneSource): boolean =>
   metadata.get("PRESIGNED")?.[0] === "1";
 
 export function withSigning(source: ZoneSource, row: DraftZone): DraftZone {
-  return signedZone(source.draft, source.at, source.name, signerOf(source), row);
+  return convertSignedZone(source.draft, source.at, source.name, readPdnsSigner(source), row);
 }
 
-export function signerOf(source: ZoneSource): FormerSigner {
+export function readPdnsSigner(source: ZoneSource): FormerSigner {
   const { draft, at, name, settings, metadata } = source;
   const database = settings.get("gsqlite3-database") || settings.get("bind-dnssec-db");
   const keys = isPresigned(source) ? null : database || null;

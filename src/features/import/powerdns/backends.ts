@@ -7,33 +7,40 @@ import { typeNumber } from "../../../dns/protocol/iana.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { rdataToText } from "../../../dns/protocol/rdata.ts";
 import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
-import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "../bind/text.ts";
+import {
+  blockOf,
+  findStatement,
+  keyword,
+  parseBindFile,
+  type Statement,
+  wordOf,
+} from "../bind/text.ts";
 import {
   addKey,
   type DraftZone,
   ImportError,
-  leaveZone,
+  normalizeImportedName,
   note,
+  noteZoneLeftOut,
   putZone,
-  wireName,
 } from "../draft.ts";
 import { readText } from "../read.ts";
-import { signedZone } from "../signing.ts";
+import { convertSignedZone } from "../signing.ts";
 import {
+  convertPdnsPrimaries,
+  convertPdnsZoneRules,
   isPresigned,
-  listOf,
   noteMetadata,
-  primariesOf,
-  rulesOf,
   runsLua,
   type Settings,
+  splitPdnsList,
   withSigning,
   type ZoneSource,
 } from "./access.ts";
-import { filesIn } from "./conf.ts";
+import { listPdnsFiles } from "./conf.ts";
 import { convertGeoDomain, readGeoDomains } from "./geoip.ts";
 import { convertLuaNames } from "./lua/names.ts";
-import { type Converter, steeredRow } from "./names.ts";
+import { type Converter, toSteerField } from "./names.ts";
 import { addCopy, addZoneFile, readZoneText, type WrittenRecord } from "./zone-text.ts";
 
 export interface Backend {
@@ -43,8 +50,8 @@ export interface Backend {
 }
 
 /** Lists the backends of `launch=bind,geoip:second`. Relative paths are resolved in `folder`. */
-export function backendsOf(settings: Settings, folder: string): readonly Backend[] {
-  return listOf(settings.get("launch")).map((word) => ({
+export function listPdnsBackends(settings: Settings, folder: string): readonly Backend[] {
+  return splitPdnsList(settings.get("launch")).map((word) => ({
     kind: word.split(":")[0]!,
     pathOf(setting) {
       const value = settings.get(`${word.replace(":", "-")}-${setting}`);
@@ -60,13 +67,20 @@ export async function addGeoZones(converter: Converter, backend: Backend): Promi
   // The backend may be launched only to give LUA records its databases.
   if (file === null) return;
 
-  const keyFiles = keyFolder === null ? [] : filesIn(keyFolder, /\.key$/);
-  const zoneOfKey = (path: string) => wireName(basename(path).replace(/(?:\.\d+){3}\.key$/, ""));
+  const keyFiles = keyFolder === null ? [] : listPdnsFiles(keyFolder, /\.key$/);
+  const zoneOfKey = (path: string) =>
+    normalizeImportedName(basename(path).replace(/(?:\.\d+){3}\.key$/, ""));
   const keyFilesByZone = Map.groupBy(keyFiles, zoneOfKey);
 
   for (const domain of readGeoDomains(file, folder)) {
     const { at } = domain;
-    const source = { draft, at, settings, name: wireName(domain.domain), metadata: new Map() };
+    const source = {
+      draft,
+      at,
+      settings,
+      name: normalizeImportedName(domain.domain),
+      metadata: new Map(),
+    };
     const { name } = source;
     if (!isUsable(source)) continue;
 
@@ -75,13 +89,13 @@ export async function addGeoZones(converter: Converter, backend: Backend): Promi
     const converted = await convertGeoDomain(converter, domain, traits);
     if (converted === null) continue;
 
-    const row = { ...steeredRow(converted.steer), ...rulesOf(source, "Native") };
+    const row = { ...toSteerField(converted.steer), ...convertPdnsZoneRules(source, "Native") };
     const signer = {
       name: "powerdns-nsec3",
       keys: keyFilesByZone.get(name) ?? null,
       hasNsec3: true,
     };
-    const signed = signer.keys === null ? row : signedZone(draft, at, name, signer, row);
+    const signed = signer.keys === null ? row : convertSignedZone(draft, at, name, signer, row);
     putZone(draft, at, name, { file: addZoneFile(draft, name, converted.text), ...signed });
   }
 }
@@ -92,7 +106,7 @@ export async function addGeoZones(converter: Converter, backend: Backend): Promi
  */
 function isUsable({ draft, at, name }: ZoneSource): boolean {
   if (draft.zones.has(name)) note(draft, at, `zone ${name}: only its first definition is used`);
-  else if (nameFromText(name) === null) leaveZone(draft, at, name, "not a domain name");
+  else if (nameFromText(name) === null) noteZoneLeftOut(draft, at, name, "not a domain name");
   else return true;
   return false;
 }
@@ -118,18 +132,18 @@ export async function addBindZones(converter: Converter, backend: Backend): Prom
   const file = backend.pathOf("config");
   if (file === null) return;
 
-  const statements = bindStatements(file, readText);
+  const statements = parseBindFile(file, readText);
   const options = statements
     .filter((statement) => keyword(statement) === "options")
     .flatMap(blockOf);
-  const directory = resolve(folder, wordOf(find([options], "directory")?.parts[1]));
+  const directory = resolve(folder, wordOf(findStatement([options], "directory")?.parts[1]));
   const stored = readKeyDatabase(converter, backend.pathOf("dnssec-db"));
 
   for (const zone of statements.filter((statement) => keyword(statement) === "zone")) {
     const { at } = zone;
     const zoneBlock = blockOf(zone);
-    const name = wireName(wordOf(zone.parts[1]));
-    const readValue = (key: string): string => wordOf(find([zoneBlock], key)?.parts[1]);
+    const name = normalizeImportedName(wordOf(zone.parts[1]));
+    const readValue = (key: string): string => wordOf(findStatement([zoneBlock], key)?.parts[1]);
 
     const metadata = new Map(stored.metadata.get(name));
     const notified = [options, zoneBlock].flatMap((scope) => listServers(scope, "also-notify"));
@@ -149,11 +163,11 @@ export async function addBindZones(converter: Converter, backend: Backend): Prom
         ? convertSecondary(source, listServers(zoneBlock, "primaries", "masters"))
         : await convertPrimary(converter, source, resolve(directory, readValue("file")), directory);
     if (typeof data === "string") {
-      leaveZone(draft, at, name, data);
+      noteZoneLeftOut(draft, at, name, data);
       continue;
     }
 
-    const row = { ...data, ...rulesOf(source, kind), allowUpdate: undefined };
+    const row = { ...data, ...convertPdnsZoneRules(source, kind), allowUpdate: undefined };
     // The signatures of a presigned zone are in its file, or come with its transfers.
     const signs = stored.signed.has(name) && !isPresigned(source);
     putZone(draft, at, name, signs ? withSigning(source, row) : row);
@@ -161,12 +175,12 @@ export async function addBindZones(converter: Converter, backend: Backend): Prom
 }
 
 function listServers(scope: readonly Statement[], ...names: string[]): readonly string[] {
-  const list = find([scope], ...names);
+  const list = findStatement([scope], ...names);
   return list === null ? [] : blockOf(list).map(({ parts }) => wordOf(parts[0]));
 }
 
 function convertSecondary(source: ZoneSource, masters: readonly string[]): DraftZone | string {
-  const primaries = primariesOf(source, masters);
+  const primaries = convertPdnsPrimaries(source, masters);
   return primaries.length === 0 ? "it has no primary that can be used" : { primaries };
 }
 
@@ -188,7 +202,7 @@ async function convertPrimary(
       withAbsoluteNames,
     );
     const text = textWithout(replaces) + lines.join("");
-    return { file: addCopy(converter.draft, source.name, file, text), ...steeredRow(steer) };
+    return { file: addCopy(converter.draft, source.name, file, text), ...toSteerField(steer) };
   } catch (error) {
     if (error instanceof ImportError) return error.message;
     throw error;
@@ -231,9 +245,10 @@ function readKeyDatabase({ draft }: Converter, file: string | null) {
   };
 
   for (const [zone, kind, value] of runQuery("SELECT domain, kind, content FROM domainmetadata")) {
-    const zoneMetadata = metadata.get(wireName(zone!)) ?? new Map<string, readonly string[]>();
+    const zoneMetadata =
+      metadata.get(normalizeImportedName(zone!)) ?? new Map<string, readonly string[]>();
     metadata.set(
-      wireName(zone!),
+      normalizeImportedName(zone!),
       zoneMetadata.set(kind!, [...(zoneMetadata.get(kind!) ?? []), value!]),
     );
   }
@@ -244,5 +259,5 @@ function readKeyDatabase({ draft }: Converter, file: string | null) {
   }
 
   const signed = runQuery("SELECT domain FROM cryptokeys WHERE active").flat();
-  return { metadata, signed: new Set(signed.map(wireName)) };
+  return { metadata, signed: new Set(signed.map(normalizeImportedName)) };
 }

@@ -88,7 +88,7 @@ const IDLE = { ms: 120_000, message: "PowerDNS has sent nothing for two minutes"
  * Encodes an id for a URL path. `=` is kept, because older versions of PowerDNS do not decode
  * `%3D`.
  */
-export const inPath = (id: string): string => encodeURIComponent(id).replaceAll("%3D", "=");
+export const encodePdnsId = (id: string): string => encodeURIComponent(id).replaceAll("%3D", "=");
 
 /** Throws an ImportError. */
 export function openClient(source: PowerDnsSource): Client {
@@ -138,7 +138,7 @@ export function openClient(source: PowerDnsSource): Client {
  * Lists the TSIG keys. If no backend can store keys, PowerDNS answers with status 500, and the list
  * is empty.
  */
-export async function keysOf(client: Client, draft: Draft) {
+export async function fetchTsigKeys(client: Client, draft: Draft) {
   try {
     return await client.get("/tsigkeys", shapes.keys);
   } catch (error) {
@@ -149,7 +149,7 @@ export async function keysOf(client: Client, draft: Draft) {
 }
 
 /** Fetches a zone's metadata, by kind. A backend that cannot store any answers with status 404. */
-export async function metadataOf(client: Client, zonePath: string) {
+export async function fetchZoneMetadata(client: Client, zonePath: string) {
   const rows = await client.get(`${zonePath}/metadata`, shapes.metadata).catch((error: Error) => {
     if (error instanceof StatusError && error.status === 404) return [];
     throw error;

@@ -11,14 +11,14 @@
 import { addressText } from "../../../base/common/address.ts";
 import {
   covers,
-  cut,
   type Prefix,
   parseAddress,
   printPrefix,
+  truncateToPrefix,
 } from "../../../steering/geo/prefix.ts";
 import { privatePrefixes } from "../../../steering/geo/private.ts";
 import type { Geography } from "../../../steering/translate/form.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import type { Databases, Location } from "./geography.ts";
 
 /** Thrown with the reason why a name cannot be converted. */
@@ -55,19 +55,19 @@ export interface Classes<T> {
  * Parses a network as PowerDNS does: a single address is allowed, and bits beyond the length are
  * ignored.
  */
-export function netmaskOf(text: string): Prefix {
+export function parsePdnsNetmask(text: string): Prefix {
   const [, host = "", length] = /^([^/]*)(?:\/(\d+))?$/.exec(text.trim()) ?? [];
   const address = parseAddress(host);
   const bits = (address?.octets.length ?? 0) * 8;
   if (address === null || Number(length) > bits)
     throw new Unconvertible(`${text} is not a network`);
-  return cut(address, Number(length ?? bits));
+  return truncateToPrefix(address, Number(length ?? bits));
 }
 
 /** Clients outside of all named networks are taken to use IPv4. */
-const ALL_V4 = netmaskOf("0.0.0.0/0");
-export const ALL_V6 = netmaskOf("::/0");
-const PRIVATE = privatePrefixes.map(netmaskOf);
+const ALL_V4 = parsePdnsNetmask("0.0.0.0/0");
+export const ALL_V6 = parsePdnsNetmask("::/0");
+const PRIVATE = privatePrefixes.map(parsePdnsNetmask);
 
 /** The properties of a synthetic client. `codes` are its continent, country and region. */
 interface Traits {
@@ -80,7 +80,7 @@ interface Traits {
  * Calls `evaluate` for each class of clients, and returns the results as rows of a map. `keyOf`
  * must return the same value for equal results.
  */
-export function classify<T>(
+export function classifyClients<T>(
   databases: () => Databases,
   evaluate: (client: Client) => T,
   keyOf: (result: T) => unknown,
@@ -291,7 +291,7 @@ function createGroups<Member, T>(kind: string, rows: Map<string, T>) {
   const ids = new Map<unknown, string>();
   const add = (member: Member, name: string, { key, result }: { key: unknown; result: T }) => {
     const id =
-      ids.get(key) ?? freeId(name, { has: (candidate) => Object.hasOwn(members, candidate) });
+      ids.get(key) ?? chooseFreeId(name, { has: (candidate) => Object.hasOwn(members, candidate) });
     ids.set(key, id);
     rows.set(`${kind}/${id}`, result);
     members[id] ??= [];

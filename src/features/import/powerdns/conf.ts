@@ -49,7 +49,7 @@ export function readSettings(draft: Draft, file: string): Settings {
 
   readFile(file);
   const folder = settings.get("include-dir");
-  const included = folder ? filesIn(resolve(folderOf(file), folder), /^[^.].*\.conf$/) : [];
+  const included = folder ? listPdnsFiles(resolve(folderOf(file), folder), /^[^.].*\.conf$/) : [];
   for (const path of included) readFile(path);
   return settings;
 }
@@ -58,7 +58,7 @@ export function readSettings(draft: Draft, file: string): Settings {
  * Lists the matching files of a folder, in the order in which PowerDNS reads them. Throws an
  * ImportError.
  */
-export function filesIn(folder: string, pattern: RegExp): readonly string[] {
+export function listPdnsFiles(folder: string, pattern: RegExp): readonly string[] {
   try {
     const names = readdirSync(folder).filter((name) => pattern.test(name));
     names.sort((a, b) => (a.toLowerCase() < b.toLowerCase() ? -1 : 1));

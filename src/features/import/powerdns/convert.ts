@@ -14,32 +14,32 @@ import {
   addKey,
   createDraft,
   type Draft,
-  draftYaml,
+  draftToYaml,
   folderOf,
   ImportError,
   type Imported,
-  leaveZone,
+  normalizeImportedName,
   note,
+  noteZoneLeftOut,
   type Place,
   putZone,
-  wireName,
 } from "../draft.ts";
 import {
+  convertPdnsPrimaries,
+  convertPdnsZoneRules,
   isPresigned,
-  listOf,
   noteMetadata,
-  primariesOf,
-  rulesOf,
   type Settings,
+  splitPdnsList,
   withSigning,
   type ZoneSource,
 } from "./access.ts";
-import { addBindZones, addGeoZones, backendsOf } from "./backends.ts";
+import { addBindZones, addGeoZones, listPdnsBackends } from "./backends.ts";
 import {
   type Client,
-  inPath,
-  keysOf,
-  metadataOf,
+  encodePdnsId,
+  fetchTsigKeys,
+  fetchZoneMetadata,
   openClient,
   type PowerDnsSource,
   shapes,
@@ -47,7 +47,7 @@ import {
   type ZoneEntry,
 } from "./client.ts";
 import { readSettings } from "./conf.ts";
-import { type Converter, createConverter, steeredRow } from "./names.ts";
+import { type Converter, createConverter, toSteerField } from "./names.ts";
 import { convertRecords } from "./zone-file.ts";
 import { addZoneFile } from "./zone-text.ts";
 
@@ -73,7 +73,7 @@ export async function importPowerDns(
 
     noteTransfers(draft, client?.name ?? String(source));
     const { files, notes, zones } = draft;
-    const yaml = draftYaml(draft, client?.name ?? String(source));
+    const yaml = draftToYaml(draft, client?.name ?? String(source));
     return { yaml, files, notes, zones: [...zones.keys()] };
   } catch (error) {
     if (!(error instanceof ImportError)) throw error;
@@ -102,7 +102,7 @@ async function convertFiles(draft: Draft, file: string): Promise<void> {
   const at = { file, line: 0 };
   const settings = readSettings(draft, file);
   const converter = createConverter(draft, settings, folderOf(file));
-  const backends = backendsOf(settings, converter.folder);
+  const backends = listPdnsBackends(settings, converter.folder);
 
   if (backends.length === 0)
     throw new ImportError(at, "it is not a pdns.conf, or launches no backend");
@@ -126,7 +126,7 @@ async function convertFiles(draft: Draft, file: string): Promise<void> {
  * same machine only.
  */
 async function addGeoFiles(server: Server): Promise<void> {
-  for (const backend of backendsOf(server.settings, server.folder)) {
+  for (const backend of listPdnsBackends(server.settings, server.folder)) {
     try {
       if (backend.kind === "geoip") await addGeoZones(server, backend);
     } catch (error) {
@@ -143,40 +143,41 @@ async function convertFromApi(draft: Draft, client: Client): Promise<void> {
   const server = { ...createConverter(draft, settings, "/"), at, client };
   addListeners(server);
 
-  for (const { id } of await keysOf(client, draft)) {
-    const { key, ...fields } = await client.get(`/tsigkeys/${inPath(id)}`, shapes.key);
+  for (const { id } of await fetchTsigKeys(client, draft)) {
+    const { key, ...fields } = await client.get(`/tsigkeys/${encodePdnsId(id)}`, shapes.key);
     addKey(draft, at, { ...fields, secret: key });
   }
   await addGeoFiles(server);
 
   const listed = await client.get("/zones?dnssec=false", shapes.zones);
-  const zones = listed.filter(({ name }) => !draft.zones.has(wireName(name)));
+  const zones = listed.filter(({ name }) => !draft.zones.has(normalizeImportedName(name)));
   zones.sort((a, b) => (a.name < b.name ? -1 : 1));
 
   const isConsumer = ({ kind }: ZoneEntry): boolean => kind === "Consumer";
   const isProducer = ({ kind }: ZoneEntry): boolean => kind === "Producer";
   // With an SQL backend the list does not have the catalog of a zone.
   for (const zone of zones.some((entry) => isConsumer(entry) || isProducer(entry)) ? zones : []) {
-    const path = `/zones/${inPath(zone.id)}?rrsets=false`;
+    const path = `/zones/${encodePdnsId(zone.id)}?rrsets=false`;
     zone.catalog = (await client.get(path, shapes.membership)).catalog;
   }
 
   for (const zone of zones.filter(isConsumer)) await addZone(server, zone);
   for (const zone of zones) {
-    draft.progress?.(`converting ${wireName(zone.name)}`);
+    draft.progress?.(`converting ${normalizeImportedName(zone.name)}`);
     // The members of a consumed catalog are skipped, because the catalog will add them again.
     const isMember =
-      zone.kind === "Slave" && draft.zones.get(wireName(zone.catalog ?? ""))?.catalog;
+      zone.kind === "Slave" && draft.zones.get(normalizeImportedName(zone.catalog ?? ""))?.catalog;
     if (!isConsumer(zone) && !isProducer(zone) && !isMember) await addZone(server, zone);
   }
 
   for (const producer of zones.filter(isProducer)) {
     const memberEntries = zones.filter(
       ({ kind, catalog }) =>
-        kind === "Master" && wireName(catalog ?? "") === wireName(producer.name),
+        kind === "Master" &&
+        normalizeImportedName(catalog ?? "") === normalizeImportedName(producer.name),
     );
     const members = memberEntries
-      .map(({ name }) => wireName(name))
+      .map(({ name }) => normalizeImportedName(name))
       .filter((name) => draft.zones.has(name));
     await addZone(server, producer, members);
   }
@@ -188,7 +189,7 @@ export function addListeners({
   settings,
 }: Pick<Server, "draft" | "at" | "settings">): void {
   const port = Number(settings.get("local-port") ?? 53);
-  for (const text of listOf(settings.get("local-address"))) {
+  for (const text of splitPdnsList(settings.get("local-address"))) {
     const address = parseServer(text, port);
     if (typeof address === "string") note(draft, at, `local-address ${text} is left out`);
     else draft.listen.push(printServer(address));
@@ -207,22 +208,22 @@ async function addZone(
 ): Promise<void> {
   const { draft, at, client } = server;
   const { kind } = entry;
-  const name = wireName(entry.name);
-  const leaveOut = (why: string): void => leaveZone(draft, at, name, why);
+  const name = normalizeImportedName(entry.name);
+  const leaveOut = (why: string): void => noteZoneLeftOut(draft, at, name, why);
   const apex = nameFromText(entry.name);
   if (apex === null) return leaveOut("its name is not a domain name");
 
-  const path = `/zones/${inPath(entry.id)}`;
-  const metadata = await metadataOf(client, path);
+  const path = `/zones/${encodePdnsId(entry.id)}`;
+  const metadata = await fetchZoneMetadata(client, path);
   const source: ZoneSource = { ...server, name, metadata };
   noteMetadata(source);
 
   if (kind === "Producer") return addCatalog(source, members);
   if (kind === "Slave" || kind === "Consumer") {
-    const primaries = primariesOf(source, entry.masters);
+    const primaries = convertPdnsPrimaries(source, entry.masters);
     if (primaries.length === 0) return leaveOut("it has no primary that can be used");
     const catalog = kind === "Consumer" ? { catalog: { members: {} } } : {};
-    const row = { primaries, ...rulesOf(source, kind), ...catalog };
+    const row = { primaries, ...convertPdnsZoneRules(source, kind), ...catalog };
     // The signatures of a presigned zone come with its transfers.
     const maySign = kind === "Slave" && !isPresigned(source);
     const signs = maySign && (await client.get(`${path}?rrsets=false`, shapes.membership)).dnssec;
@@ -232,7 +233,7 @@ async function addZone(
   const zone = await client.get(path, shapes.zone);
   const converted = await convertRecords(server, source, lowerName(apex), zone);
   if (converted === null) {
-    if (isOfGeoip(server.settings, zone))
+    if (isGeoipBackendZone(server.settings, zone))
       return leaveOut("the API of PowerDNS returns none of its records: import pdns.conf instead");
     // PowerDNS does not serve it either.
     return note(draft, at, `zone ${name}: it is left out: its SOA is missing or disabled`, {
@@ -242,14 +243,14 @@ async function addZone(
 
   const { text, steer } = converted;
   const file = addZoneFile(draft, name, text);
-  const row = { ...steeredRow(steer), ...rulesOf(source, kind) };
+  const row = { ...toSteerField(steer), ...convertPdnsZoneRules(source, kind) };
   putZone(draft, at, name, { file, ...(zone.dnssec ? withSigning(source, row) : row) });
 }
 
 /**
  * Whether a zone seems to belong to the backend geoip, for whose zones the API lists no records.
  */
-export const isOfGeoip = (settings: Settings, { rrsets }: ZoneData): boolean =>
+export const isGeoipBackendZone = (settings: Settings, { rrsets }: ZoneData): boolean =>
   rrsets.length === 0 && /geoip/.test(settings.get("launch") ?? "");
 
 function addCatalog(source: ZoneSource, members: readonly string[]): void {
@@ -261,7 +262,7 @@ function addCatalog(source: ZoneSource, members: readonly string[]): void {
   }
 
   addNote("its members get new ids, so secondaries fetch them again; their groups are not mapped");
-  const { notify, allowTransfer } = rulesOf(source, "Producer");
+  const { notify, allowTransfer } = convertPdnsZoneRules(source, "Producer");
   const zones = members.map((member) => member.replaceAll("*", "\\*"));
   draft.catalogs.set(name, { zones, notify, allowTransfer });
 }

@@ -10,7 +10,7 @@ import { readEdits } from "../../../runtime/powerdns/rrsets.ts";
 import { type Effect, note } from "../draft.ts";
 import { runsLua, type ZoneSource } from "./access.ts";
 import type { ZoneData } from "./client.ts";
-import { addressedNames, effectOfLeaving, SIGNING_TYPES } from "./zone-file.ts";
+import { judgeOmittedRecord, listNamesWithAddresses, SIGNING_TYPES } from "./zone-file.ts";
 
 type SentRRset = ZoneData["rrsets"][number];
 
@@ -20,7 +20,7 @@ const isServed = ({ records }: SentRRset): boolean => records.some(({ disabled }
  * Returns the record sets to send. Returns null if the zone has no SOA, in which case PowerDNS does
  * not serve it either.
  */
-export function acceptedRRsets(
+export function listAcceptedRRsets(
   source: ZoneSource,
   zone: string,
   { rrsets, edited_serial: serial }: ZoneData,
@@ -28,7 +28,7 @@ export function acceptedRRsets(
   const apex = nameFromText(zone.toLowerCase());
   if (apex === null) return null;
 
-  const context = { source, apex, addressed: addressedNames(rrsets) };
+  const context = { source, apex, addressed: listNamesWithAddresses(rrsets) };
   const accepted = rrsets.flatMap((original) => {
     if (SIGNING_TYPES.has(original.type)) return [];
     if (findRefusal(context, original) === null) return [original];
@@ -76,7 +76,7 @@ function dropRefusedRecords(context: ZoneContext, original: SentRRset): SentRRse
     }
 
     const isInactive = record.disabled || (original.type === "LUA" && !runsLua(source));
-    const effect = effectOfLeaving(source, apex, { ...original, disabled: isInactive });
+    const effect = judgeOmittedRecord(source, apex, { ...original, disabled: isInactive });
     addNote(source, `a record of ${original.name} ${original.type} is left out: ${why}`, effect);
   }
   return rrset;

@@ -21,31 +21,31 @@ import {
   type DraftAccess,
   ImportError,
   type ImportNote,
+  normalizeImportedName,
   note,
-  wireName,
 } from "../draft.ts";
-import { importCommand, policyId } from "../signing.ts";
+import { addSigningPolicy, buildKeyImportCommand } from "../signing.ts";
 import {
+  convertPdnsPrimaries,
+  convertPdnsZoneRules,
   isPresigned,
   KNOWN_METADATA,
-  primariesOf,
-  rulesOf,
-  signerOf,
+  readPdnsSigner,
   type ZoneSource,
 } from "./access.ts";
 import {
   type Client,
-  inPath,
-  keysOf,
-  metadataOf,
+  encodePdnsId,
+  fetchTsigKeys,
+  fetchZoneMetadata,
   openClient,
   type PowerDnsSource,
   shapes,
   type ZoneData,
   type ZoneEntry,
 } from "./client.ts";
-import { addListeners, isOfGeoip } from "./convert.ts";
-import { acceptedRRsets } from "./copy-records.ts";
+import { addListeners, isGeoipBackendZone } from "./convert.ts";
+import { listAcceptedRRsets } from "./copy-records.ts";
 
 /** Sends a request to Azimuth: a POST if there is a body, otherwise a GET. */
 export type Send = (path: string, body?: object) => Promise<ServerReply>;
@@ -123,9 +123,9 @@ async function copyKeys(context: CopyContext): Promise<void> {
   if (routeRefusal !== null)
     throw createServerError(`the server cannot take an import: ${routeRefusal.detail}`);
 
-  for (const { id } of await keysOf(client, draft)) {
-    const key = await client.get(`/tsigkeys/${inPath(id)}`, shapes.key);
-    const name = wireName(key.name);
+  for (const { id } of await fetchTsigKeys(client, draft)) {
+    const key = await client.get(`/tsigkeys/${encodePdnsId(id)}`, shapes.key);
+    const name = normalizeImportedName(key.name);
     addKey(draft, at, { ...key, secret: key.key });
     const draftKey = draft.keys.get(name);
     if (draftKey === undefined) continue;
@@ -143,7 +143,7 @@ async function copyZones(context: CopyContext, report: CopyReport): Promise<void
   );
   for (const entry of entries) {
     const addNote = (text: string): void => noteZone(context, entry, text);
-    const path = `/zones/${inPath(entry.id)}`;
+    const path = `/zones/${encodePdnsId(entry.id)}`;
     const exists = async () => (await sendForRefusal(context, `${path}?rrsets=false`)) === null;
     const existedBefore = await exists();
 
@@ -153,14 +153,14 @@ async function copyZones(context: CopyContext, report: CopyReport): Promise<void
 
     const source = {
       ...context,
-      name: wireName(entry.name),
-      metadata: await metadataOf(context.client, path),
+      name: normalizeImportedName(entry.name),
+      metadata: await fetchZoneMetadata(context.client, path),
     };
     if (existedBefore) {
       addNote("it already exists in Azimuth, and is not changed");
       await compareSerials(context, path, entry, zone);
       // Called only for its notes: the records that the first copy left out are still missing.
-      if (entry.kind !== "Slave") acceptedRRsets(source, entry.name, zone);
+      if (entry.kind !== "Slave") listAcceptedRRsets(source, entry.name, zone);
       continue;
     }
 
@@ -178,11 +178,11 @@ async function copyZones(context: CopyContext, report: CopyReport): Promise<void
 }
 
 function noteZone({ draft, at }: CopyContext, entry: ZoneEntry, text: string): void {
-  note(draft, at, `zone ${wireName(entry.name)}: ${text}`);
+  note(draft, at, `zone ${normalizeImportedName(entry.name)}: ${text}`);
 }
 
 function noteNotCopied({ draft, at }: CopyContext, entry: ZoneEntry, why: string): void {
-  const zone = wireName(entry.name);
+  const zone = normalizeImportedName(entry.name);
   note(draft, at, `zone ${zone}: it is not copied: ${why}`, { kind: "lost", zone });
 }
 
@@ -202,7 +202,7 @@ async function compareSerials(
   const [ours, theirs] = [(reply.document as { serial?: number }).serial, zone.edited_serial];
   if (!ours || !theirs || ours === theirs) return;
 
-  const name = wireName(entry.name);
+  const name = normalizeImportedName(entry.name);
   const text = `zone ${name}: its serial is ${theirs} in PowerDNS and ${ours} in Azimuth, so records may differ: delete it in Azimuth to copy it again`;
   note(context.draft, context.at, text, { kind: "approximated", zone: name });
 }
@@ -219,11 +219,11 @@ function buildZoneRequest(
     return "catalogs must be configured in azimuth.yaml";
 
   const isSecondary = kind === "Slave";
-  const primaries = isSecondary ? primariesOf(source, masters) : [];
+  const primaries = isSecondary ? convertPdnsPrimaries(source, masters) : [];
   if (isSecondary && primaries.length === 0) return "it has no primary that can be used";
 
-  const rrsets = isSecondary ? [] : acceptedRRsets(source, name, zone);
-  if (rrsets === null && isOfGeoip(source.settings, zone)) {
+  const rrsets = isSecondary ? [] : listAcceptedRRsets(source, name, zone);
+  if (rrsets === null && isGeoipBackendZone(source.settings, zone)) {
     return "the API of PowerDNS returns none of its records: import pdns.conf into files";
   }
   if (rrsets === null) return "its SOA is missing or disabled";
@@ -259,7 +259,7 @@ function buildZoneRequest(
  * are given by address.
  */
 function buildSettings(source: Source, kind: string, primaries: readonly string[]) {
-  const { notify = [], allowTransfer, ...rest } = rulesOf(source, kind);
+  const { notify = [], allowTransfer, ...rest } = convertPdnsZoneRules(source, kind);
   const findRemote = (id: string) =>
     source.draft.remotes.values().find((remote) => remote.id === id)!.fields;
   const [first] = [...primaries, ...notify].map(findRemote);
@@ -292,9 +292,9 @@ function metadataToAttributes({ metadata, say }: Source): Record<string, string>
  */
 function requireSigningPolicy(source: Source): string {
   const { draft, name, say } = source;
-  const signer = signerOf(source);
-  const id = policyId(draft, signer);
-  const command = importCommand(draft, name, signer).replace(/ --offline$/, "");
+  const signer = readPdnsSigner(source);
+  const id = addSigningPolicy(draft, signer);
+  const command = buildKeyImportCommand(draft, name, signer).replace(/ --offline$/, "");
   say(
     `it is signed. It needs \`${id}: ${JSON.stringify(draft.signing.get(id))}\` in section signing, and then its keys: ${command}`,
   );

@@ -11,8 +11,8 @@ import { continents, countries } from "../../../base/common/countries.ts";
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import type { GeoRecord } from "../../../steering/geo/types.ts";
 import { readMmdb } from "../../../steering/mmdb/mmdb.ts";
-import { readRecord } from "../../../steering/mmdb/record.ts";
-import { listOf } from "./access.ts";
+import { extractGeoRecord } from "../../../steering/mmdb/record.ts";
+import { splitPdnsList } from "./access.ts";
 
 export interface Location {
   /** Its row, such as `EU/DE`. */
@@ -36,14 +36,14 @@ export interface Databases {
  * driver.
  */
 function parseDatabaseFiles(setting: string | undefined, folder: string) {
-  return listOf(setting).map((text) => {
+  return splitPdnsList(setting).map((text) => {
     const [, driver, path = ""] = /^(?:(\w+):)?([^;]*)/.exec(text)!;
     return { isLegacy: (driver ?? path.split(".").at(-1)) === "dat", file: resolve(folder, path) };
   });
 }
 
 /** Reads the whole files, which takes seconds for a database of cities. */
-export function readDatabases(setting: string | undefined, folder: string): Databases {
+export function readPdnsDatabases(setting: string | undefined, folder: string): Databases {
   let problem: string | null = null;
   const usable = parseDatabaseFiles(setting, folder).flatMap(({ file, isLegacy }) => {
     const opened = isLegacy ? null : readMmdb(file);
@@ -67,7 +67,7 @@ export function readDatabases(setting: string | undefined, folder: string): Data
       : buildWorld(places?.records),
     lookUp(address) {
       readers ??= usable.map(({ file }) => new Reader(readFileSync(file)));
-      return readers.map((reader) => readRecord(reader.get(address)));
+      return readers.map((reader) => extractGeoRecord(reader.get(address)));
     },
   };
 }
@@ -112,7 +112,7 @@ function listIsoRegions(): readonly GeoRecord[] {
   const { iso31662 } = load("iso-3166/2.js") as Standard;
   return iso31662.flatMap(({ code, parent }) => {
     const [country = "", subdivision = ""] = code.split("-");
-    return parent === country ? { ...readRecord({}), country, subdivision } : [];
+    return parent === country ? { ...extractGeoRecord({}), country, subdivision } : [];
   });
 }
 
@@ -120,7 +120,7 @@ function listIsoRegions(): readonly GeoRecord[] {
  * Creates the function that expands `%co` for a country code. With a legacy database that gives
  * three letters.
  */
-export function countryNamer(setting: string | undefined): (code: string) => string {
+export function createCountryNamer(setting: string | undefined): (code: string) => string {
   if (!parseDatabaseFiles(setting, "/")[0]?.isLegacy) return (code) => code;
   const { iso31661Alpha2ToAlpha3: threeLetterCodes } = load("iso-3166/1-a2-to-1-a3.js") as Standard;
   return (code) => threeLetterCodes[code.toUpperCase()]?.toLowerCase() ?? code;

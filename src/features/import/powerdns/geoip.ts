@@ -6,16 +6,28 @@
 import { resolve } from "node:path";
 import { parseDocument } from "yaml";
 import * as z from "zod";
-import { ImportError, leaveZone, type Place, readIncluded, wireName } from "../draft.ts";
+import {
+  ImportError,
+  normalizeImportedName,
+  noteZoneLeftOut,
+  type Place,
+  readIncluded,
+} from "../draft.ts";
 import { readText } from "../read.ts";
 import { writeSteering } from "../steering/write.ts";
-import { type Client, netmaskOf, Unconvertible } from "./clients.ts";
-import { filesIn } from "./conf.ts";
-import { countryNamer } from "./geography.ts";
-import { type Converter, convertName, negativeTtlOf, type SourceZone, say } from "./names.ts";
-import { expand, type Mapping } from "./placeholders.ts";
-import { luaRecord, type SourceRecord } from "./record.ts";
-import { absolute } from "./zone-text.ts";
+import { type Client, parsePdnsNetmask, Unconvertible } from "./clients.ts";
+import { listPdnsFiles } from "./conf.ts";
+import { createCountryNamer } from "./geography.ts";
+import {
+  type Converter,
+  convertName,
+  notePdnsName,
+  readPdnsNegativeTtl,
+  type SourceZone,
+} from "./names.ts";
+import { expandPlaceholders, type Mapping } from "./placeholders.ts";
+import { parseLuaRecord, type SourceRecord } from "./record.ts";
+import { toAbsolutePdnsName } from "./zone-text.ts";
 
 /** All scalars are read as text, so that `no` is Norway and `1.10` keeps its zero. */
 const orEmpty = <T>(shape: z.ZodType<T>, empty: unknown) =>
@@ -80,7 +92,8 @@ function readYaml<T>(file: string, shape: z.ZodType<T>): T {
 /** Relative paths begin at `folder`. Throws an ImportError. */
 export function readGeoDomains(file: string, folder: string): readonly GeoDomain[] {
   const { domains, zones_dir: zonesFolder, ...mapping } = readYaml(file, fileShape);
-  const others = zonesFolder === undefined ? [] : filesIn(resolve(folder, zonesFolder), /\.ya?ml$/);
+  const others =
+    zonesFolder === undefined ? [] : listPdnsFiles(resolve(folder, zonesFolder), /\.ya?ml$/);
   const zoneShape = z.object({ zone: domainShape });
   return [
     ...domains.map((domain) => ({ ...domain, at: { file, line: 0 } })),
@@ -111,9 +124,9 @@ export async function convertGeoDomain(
   const { apex, records, services } = domain;
   const soa = records.get(apex)?.find(({ type }) => type === "SOA");
   const zone: SourceZone = {
-    name: wireName(apex),
+    name: normalizeImportedName(apex),
     ...traits,
-    negativeTtlSecs: negativeTtlOf(soa),
+    negativeTtlSecs: readPdnsNegativeTtl(soa),
     luaRecordsOf: (owner) => records.get(owner)?.filter(({ kind }) => kind === "lua") ?? [],
   };
 
@@ -121,7 +134,8 @@ export async function convertGeoDomain(
   // Names outside of the zone are only targets of services.
   for (const owner of new Set([apex, ...records.keys(), ...services.keys()])) {
     if (!isInZone(owner, apex)) continue;
-    const differs = (text: string) => say(converter, zone, { at, owner }, "approximated", text);
+    const differs = (text: string) =>
+      notePdnsName(converter, zone, { at, owner }, "approximated", text);
     const recordsFor = (client: Client) => lookUp(domain, owner, client, differs);
     const flatFor = (client: Client) => lookUpFlattened(domain, owner, client, differs);
     names.push(await convertName(converter, zone, { at, owner, recordsFor, flatFor }));
@@ -130,7 +144,7 @@ export async function convertGeoDomain(
   const lines = names.flatMap((name) => name.lines);
   const soaLine = lines.find((line) => line.split(" ")[3] === "SOA");
   if (soaLine === undefined) {
-    leaveZone(converter.draft, at, zone.name, "it has no SOA that can be read");
+    noteZoneLeftOut(converter.draft, at, zone.name, "it has no SOA that can be read");
     return null;
   }
 
@@ -144,24 +158,24 @@ const isInZone = (name: string, apex: string): boolean =>
 const parentOf = (name: string): string => name.replace(/^(?:\\.|[^.\\])*\.?/, "") || ".";
 
 function readDomain({ settings }: Converter, source: GeoDomain): Domain {
-  const apex = absolute(source.domain, ".");
+  const apex = toAbsolutePdnsName(source.domain, ".");
   const records = new Map<string, readonly SourceRecord[]>();
   for (const [name, rows] of Object.entries(source.records)) {
     const entries = rows.flatMap((row) => Object.entries(row).slice(0, 1));
     const isWeighted = entries.some(([, { weight }]) => weight !== undefined);
     const nameRecords = entries.map(([type, { content, ttl = source.ttl, weight = 100 }]) => {
       const plain = { type: type.toUpperCase(), ttl, content };
-      const record = plain.type === "LUA" ? luaRecord(content, ttl) : plain;
+      const record = plain.type === "LUA" ? parseLuaRecord(content, ttl) : plain;
       // If any record of a name has a weight, one record of each type is chosen at random.
       const isDrawn = isWeighted && entries.filter(([other]) => other === type).length > 1;
       return isDrawn ? { ...record, weight } : record;
     });
-    records.set(absolute(name, "."), nameRecords);
+    records.set(toAbsolutePdnsName(name, "."), nameRecords);
   }
 
   const services = new Map(
     Object.entries(source.services).map(([name, rows]) => [
-      absolute(name, "."),
+      toAbsolutePdnsName(name, "."),
       createTemplateChooser(rows),
     ]),
   );
@@ -179,7 +193,7 @@ function readDomain({ settings }: Converter, source: GeoDomain): Domain {
   const mapping = {
     formats: source.mapping_lookup_formats ?? [],
     values: new Map(Object.entries(source.custom_mapping ?? {})),
-    countryName: countryNamer(settings.get("geoip-database-files")),
+    countryName: createCountryNamer(settings.get("geoip-database-files")),
   };
   return { apex, ttl: source.ttl, records, services, mapping };
 }
@@ -193,7 +207,7 @@ function createTemplateChooser({
 }: Readonly<Record<string, readonly string[]>>) {
   const parseRows = () =>
     Object.entries(others)
-      .map(([text, list]) => ({ question: { networks: [netmaskOf(text)] }, list }))
+      .map(([text, list]) => ({ question: { networks: [parsePdnsNetmask(text)] }, list }))
       .sort((a, b) => b.question.networks[0]!.length - a.question.networks[0]!.length);
   // The networks are parsed on first use, so that an invalid one is reported for the DNS name that
   // has it.
@@ -227,7 +241,7 @@ function lookUp(domain: Domain, owner: string, client: Client, differs: Differs)
 
   let target: string | undefined;
   for (const template of services.get(owner)?.(client) ?? []) {
-    target = absolute(expand(template, client, mapping, differs), ".");
+    target = toAbsolutePdnsName(expandPlaceholders(template, client, mapping, differs), ".");
     if (records.has(target)) return [...ownRecords, ...expandRecords(target).filter(isNotRepeated)];
   }
 
@@ -246,7 +260,7 @@ function lookUp(domain: Domain, owner: string, client: Client, differs: Differs)
 function expandRecord(record: SourceRecord, client: Client, mapping: Mapping): SourceRecord {
   if (!record.content.includes("%")) return record;
   try {
-    return { ...record, content: expand(record.content, client, mapping) };
+    return { ...record, content: expandPlaceholders(record.content, client, mapping) };
   } catch (error) {
     if (!(error instanceof Unconvertible)) throw error;
     return { ...record, problem: error.message };
@@ -267,7 +281,7 @@ function lookUpFlattened(domain: Domain, owner: string, client: Client, differs:
       "a name cannot be a CNAME for some clients only, so these get the records of the target",
     );
 
-    const target = absolute(content, ".");
+    const target = toAbsolutePdnsName(content, ".");
     if (!isInZone(target, domain.apex)) {
       return ["A", "AAAA"].map(
         (type): SourceRecord => ({ type, ttl, content: target, kind: "host" }),

@@ -17,36 +17,36 @@ import { parseAddress } from "../../../steering/geo/prefix.ts";
 import {
   type ImportedPop,
   type Member,
-  memberOf,
+  memberFromRecord,
   type RecordSet,
+  recordSetFromData,
   type SteeredName,
-  setOf,
 } from "../../../steering/translate/form.ts";
 import {
   type Draft,
   type DraftZone,
   ImportError,
+  normalizeImportedName,
   note,
   type Place,
   readIncluded,
-  wireName,
 } from "../draft.ts";
 import { readText } from "../read.ts";
 import { describeShorterDenial } from "../reflect.ts";
 import { isOn, type Settings } from "./access.ts";
-import { type Client, classify, Unconvertible } from "./clients.ts";
-import { filesIn } from "./conf.ts";
-import { type Databases, readDatabases } from "./geography.ts";
+import { type Client, classifyClients, Unconvertible } from "./clients.ts";
+import { listPdnsFiles } from "./conf.ts";
+import { type Databases, readPdnsDatabases } from "./geography.ts";
 import {
   type Answer,
-  allOf,
   type Evaluate,
   openEvaluator,
-  outlineOf,
   type Selection,
+  selectAllValues,
+  summarizeSelection,
 } from "./lua/evaluate.ts";
-import { plainAddress } from "./lua/functions.ts";
-import { type SourceRecord, scriptOf } from "./record.ts";
+import { normalizeAddressText } from "./lua/functions.ts";
+import { joinLuaScript, type SourceRecord } from "./record.ts";
 import { isReflecting, writeReflectLine } from "./reflect.ts";
 
 /** What all zones of a server share. */
@@ -67,7 +67,8 @@ export function createConverter(draft: Draft, settings: Settings, folder: string
     draft,
     settings,
     folder,
-    databases: () => (databases ??= readDatabases(settings.get("geoip-database-files"), folder)),
+    databases: () =>
+      (databases ??= readPdnsDatabases(settings.get("geoip-database-files"), folder)),
     evaluator: () =>
       (evaluator ??= openEvaluator(
         readLuaLibrary(draft, settings, folder),
@@ -83,7 +84,7 @@ export function createConverter(draft: Draft, settings: Settings, folder: string
 function readLuaLibrary(draft: Draft, settings: Settings, folder: string): readonly string[] {
   const includeFolder = settings.get("lua-global-include-dir");
   try {
-    const files = includeFolder ? filesIn(resolve(folder, includeFolder), /\.lua$/) : [];
+    const files = includeFolder ? listPdnsFiles(resolve(folder, includeFolder), /\.lua$/) : [];
     return files.map((file) => readIncluded(file, readText, 0, { file, line: 0 }));
   } catch (error) {
     if (!(error instanceof ImportError)) throw error;
@@ -104,10 +105,10 @@ export interface SourceZone {
 }
 
 /** Returns the TTL of negative answers. The SOA's times must be plain numbers. */
-export const negativeTtlOf = (soa: SourceRecord | undefined): number =>
+export const readPdnsNegativeTtl = (soa: SourceRecord | undefined): number =>
   Math.min(soa?.ttl ?? 0, Number(soa?.content.trim().split(/\s+/).at(-1)) || 0);
 
-export const steeredRow = (steer: NonNullable<DraftZone["steer"]>): DraftZone =>
+export const toSteerField = (steer: NonNullable<DraftZone["steer"]>): DraftZone =>
   Object.keys(steer).length > 0 ? { steer } : {};
 
 export interface SourceName {
@@ -129,14 +130,14 @@ export interface ConvertedName {
   readonly steered: SteeredName[];
 }
 
-export function say(
+export function notePdnsName(
   { draft }: Converter,
   zone: SourceZone,
   { at, owner }: Pick<SourceName, "at" | "owner">,
   kind: "lost" | "approximated",
   text: string,
 ): void {
-  const name = wireName(owner);
+  const name = normalizeImportedName(owner);
   note(draft, at, `${name}: ${text}`, { kind, zone: zone.name, name });
 }
 
@@ -196,7 +197,7 @@ function tryConvert(
     return true;
   } catch (error) {
     if (!(error instanceof Unconvertible)) throw error;
-    say(converter, zone, name, "lost", `${what} is left out: ${error.message}`);
+    notePdnsName(converter, zone, name, "lost", `${what} is left out: ${error.message}`);
     return false;
   }
 }
@@ -204,7 +205,9 @@ function tryConvert(
 function listVariants(converter: Converter, zone: SourceZone, name: SourceName): Variants {
   const variants: (readonly SourceRecord[])[] = [];
   tryConvert({ converter, zone, name }, "it", () => {
-    variants.push(...classify(converter.databases, name.recordsFor, JSON.stringify).rows.values());
+    variants.push(
+      ...classifyClients(converter.databases, name.recordsFor, JSON.stringify).rows.values(),
+    );
   });
   return variants;
 }
@@ -234,7 +237,7 @@ function listServedTypes({
   if (types.delete("LUA") && types.size === 0) {
     const text =
       "it has only LUA code that other records include, so it gets NXDOMAIN instead of an empty answer";
-    say(converter, zone, name, "approximated", text);
+    notePdnsName(converter, zone, name, "approximated", text);
   }
   return types;
 }
@@ -274,7 +277,7 @@ function addReflecting(
   record: SourceRecord,
 ): void {
   const loss = `${record.type} is left out: it uses ${record.content}, which cannot be signed in advance`;
-  if (zone.isSigned) say(converter, zone, name, "lost", loss);
+  if (zone.isSigned) notePdnsName(converter, zone, name, "lost", loss);
   else reflecting.push(record);
 }
 
@@ -292,10 +295,10 @@ function addReflectLine(
   const ttls = reflecting.map(({ ttl }) => ttl);
   const denial = describeShorterDenial(Math.min(...ttls), zone.negativeTtlSecs);
   if (denial !== null && reflecting.some(({ type }) => type !== "TXT"))
-    say(converter, zone, name, "approximated", denial);
+    notePdnsName(converter, zone, name, "approximated", denial);
   if (new Set(ttls).size > 1) {
     const text = "all records that return the client's address get the lowest of their TTLs";
-    say(converter, zone, name, "approximated", text);
+    notePdnsName(converter, zone, name, "approximated", text);
   }
 }
 
@@ -325,7 +328,7 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
   const { at, owner } = name;
   const outcomeFor = (client: Client) =>
     computeOutcome(conversion, name.recordsFor(client), client);
-  const classes = classify(converter.databases, outcomeFor, serializeOutcome);
+  const classes = classifyClients(converter.databases, outcomeFor, serializeOutcome);
   const outcomes = [...classes.rows.values()];
   const defaultOutcome = outcomes[0]!;
 
@@ -367,7 +370,7 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
     ...outcomes.flatMap((outcome) => outcome.differences),
     ...selections.flatMap(({ kind }) => APPROXIMATIONS[kind] ?? []),
   ];
-  for (const text of differences) say(converter, zone, name, "approximated", text);
+  for (const text of differences) notePdnsName(converter, zone, name, "approximated", text);
 }
 
 const UNSTEERED = /^(?:NS|SOA|DNAME|ALIAS|C?DS|C?DNSKEY|RRSIG|NSEC.*)$/;
@@ -387,9 +390,9 @@ function computeOutcome(
 ): Outcome {
   for (const { problem } of records) if (problem !== undefined) throw new Unconvertible(problem);
 
-  const readCode = (record: SourceRecord) => scriptOf(record, converter.settings);
+  const readCode = (record: SourceRecord) => joinLuaScript(record, converter.settings);
   const include = (label: string) =>
-    zone.luaRecordsOf(`${wireName(label)}.${zone.name}.`).map(readCode);
+    zone.luaRecordsOf(`${normalizeImportedName(label)}.${zone.name}.`).map(readCode);
   const answers = records.flatMap((record): Answer | [] => {
     if (record.kind !== "lua") return [];
     return evaluate!({ code: readCode(record), zone: zone.name, include }, client);
@@ -402,7 +405,8 @@ function computeOutcome(
   const items = weighted.map(({ content, weight = 1 }) => ({ value: content, weight }));
   const answerWithTier = (tier: Selection) => ({ tiers: [tier], differences: [] });
   if (weighted.length > 0) answers.push(answerWithTier({ kind: "random", count: 1, items }));
-  if (fixed.length > 0) answers.push(answerWithTier(allOf(fixed.map(({ content }) => content))));
+  if (fixed.length > 0)
+    answers.push(answerWithTier(selectAllValues(fixed.map(({ content }) => content))));
 
   const ttl = Math.min(...records.map((record) => record.ttl));
   const isHost = records.some(({ kind }) => kind === "host");
@@ -414,7 +418,7 @@ function computeOutcome(
   }
   const values = tiers.flatMap((tier) => tier.items.map(({ value }) => value));
   const differences = answers.flatMap((answer) => answer.differences);
-  return { tiers: [allOf(values)], differences, ttl, isHost };
+  return { tiers: [selectAllValues(values)], differences, ttl, isHost };
 }
 
 /**
@@ -429,7 +433,9 @@ function buildRecordSets(
 ): RecordSet[] {
   const { tiers, ttl: ttlSecs, isHost } = outcome;
   const isLastImplied =
-    !endsEmpty && tiers.length > 1 && outlineOf(tiers[0]!) === outlineOf(tiers.at(-1)!);
+    !endsEmpty &&
+    tiers.length > 1 &&
+    summarizeSelection(tiers[0]!) === summarizeSelection(tiers.at(-1)!);
   const usedTiers = (isLastImplied ? tiers.slice(0, -1) : tiers).filter(
     ({ items }) => items.length > 0,
   );
@@ -462,13 +468,15 @@ function tierToSet(
 ): RecordSet {
   if (kind === "all" && !isHost && !hasChecks(items)) {
     const data = items.map(({ value }) => contentToRdata(type, value));
-    return setOf(type, data);
+    return recordSetFromData(type, data);
   }
 
   const isNearest = kind === "nearest";
   const members = items.map(({ value, ...rest }): Member => {
     const site = isNearest && { site: locateSite(converter.databases(), value) };
-    const data = isHost ? { host: wireName(value) } : memberOf(type, contentToRdata(type, value));
+    const data = isHost
+      ? { host: normalizeImportedName(value) }
+      : memberFromRecord(type, contentToRdata(type, value));
     return { ...data, ...rest, ...site };
   });
   return { members, choice: isNearest ? "random" : kind, answers: count, isNearest };
@@ -494,7 +502,8 @@ function locateSite(databases: Databases, address: string): ImportedPop {
 function contentToRdata(type: string, content: string): string {
   // Addresses take a fast path: each row repeats them, and the general parser is slow to start.
   const family = parseAddress(content)?.family;
-  if (family !== undefined && type === (family === 4 ? "A" : "AAAA")) return plainAddress(content);
+  if (family !== undefined && type === (family === 4 ? "A" : "AAAA"))
+    return normalizeAddressText(content);
 
   const number = typeNumber(type);
   if (number <= 0) throw new Unconvertible("Azimuth does not support this type");

@@ -21,7 +21,7 @@ const TOO_FINE = ["%ci", "%as", "%na"];
  * If `differs` is given, placeholders finer than a region become "unknown" and are reported to it.
  * Otherwise they throw Unconvertible, like all others that are not known at import.
  */
-export function expand(
+export function expandPlaceholders(
   text: string,
   client: Client,
   mapping: Mapping,
@@ -39,7 +39,7 @@ export function expand(
     if (word === "%mp") {
       for (const format of mapping.formats) {
         const value = mapping.values.get(
-          expand(format, client, { ...mapping, formats: [] }, differs),
+          expandPlaceholders(format, client, { ...mapping, formats: [] }, differs),
         );
         if (value !== undefined) return value;
       }

@@ -19,7 +19,7 @@ export interface SourceRecord {
   readonly problem?: string;
 }
 
-export function luaRecord(content: string, ttl: number): SourceRecord {
+export function parseLuaRecord(content: string, ttl: number): SourceRecord {
   const [, type = "", script = ""] = /^\s*([^\s"]*)\s*(.*)$/s.exec(content)!;
   return { type: type.toUpperCase(), ttl, content: script, kind: "lua" };
 }
@@ -37,7 +37,7 @@ const scripts = new WeakMap<SourceRecord, string>();
  * version, so without the setting a space is added except after a part that was cut, where it would
  * do harm.
  */
-export function scriptOf(record: SourceRecord, settings: Settings): string {
+export function joinLuaScript(record: SourceRecord, settings: Settings): string {
   if (scripts.has(record)) return scripts.get(record)!;
   const parts = record.content.split('"').filter((_, i) => i % 2 === 1);
   const isSpaced = (part: string): boolean =>

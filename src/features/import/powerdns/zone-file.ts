@@ -17,21 +17,21 @@ import {
   ROOT_NAME,
 } from "../../../dns/protocol/names.ts";
 import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
-import { linesOf } from "../../../dns/zone/master.ts";
+import { rrsetToLines } from "../../../dns/zone/master.ts";
 import { soaWithSerial } from "../../../dns/zone/serial.ts";
-import { readDynamic } from "../../../steering/translate/octodns/dynamic.ts";
+import { parseDynamicRecord } from "../../../steering/translate/octodns/dynamic.ts";
 import {
-  dynamicRows,
+  buildDynamicPolicyId,
+  buildDynamicRows,
   POP_ROW,
-  policyIdOf,
 } from "../../../steering/translate/octodns/dynamic-rows.ts";
 import { SharedMaps } from "../../../steering/translate/octodns/shared-maps.ts";
-import { type Draft, type Effect, note, wireName } from "../draft.ts";
+import { type Draft, type Effect, normalizeImportedName, note } from "../draft.ts";
 import type { ZoneSource } from "./access.ts";
 import type { ZoneData } from "./client.ts";
 import { convertLuaNames } from "./lua/names.ts";
 import type { Converter } from "./names.ts";
-import { absolute } from "./zone-text.ts";
+import { toAbsolutePdnsName } from "./zone-text.ts";
 
 /**
  * The types that are left out of a signed zone. PowerDNS keeps no NSEC of a zone that was signed
@@ -67,7 +67,7 @@ export async function convertRecords(
 
   // PowerDNS lists the RRsets in reverse order. The SOA must come first.
   const rrsets = zone.rrsets.toReversed().sort((a, b) => Number(isSoa(b)) - Number(isSoa(a)));
-  const addressed = addressedNames(rrsets);
+  const addressed = listNamesWithAddresses(rrsets);
   const scripts = await convertLuaNames(converter, source, listServed(source, apex, rrsets));
 
   const serial = zone.edited_serial;
@@ -85,7 +85,7 @@ function listServed({ at }: ZoneSource, apex: Uint8Array, rrsets: readonly RRset
   const served = rrsets.flatMap(({ name, type, ttl, records }) =>
     records
       .filter(({ content, disabled }) => !disabled && !isOfOctoDns(content))
-      .map(({ content }) => ({ at, owner: absolute(name, "."), type, ttl, content })),
+      .map(({ content }) => ({ at, owner: toAbsolutePdnsName(name, "."), type, ttl, content })),
   );
   return served.filter(({ owner }) => isSubdomain(nameFromText(owner) ?? ROOT_NAME, apex));
 }
@@ -148,7 +148,7 @@ function addRecord(
   const parsed = rdataFromText(type, content, ROOT_NAME);
   if ("error" in parsed) return parsed.error;
   const rdata = type === Type.SOA && serial ? soaWithSerial(parsed.rdata, serial) : parsed.rdata;
-  lines.push(linesOf({ owner, type, ttl, rdatas: [rdata] }));
+  lines.push(rrsetToLines({ owner, type, ttl, rdatas: [rdata] }));
   return null;
 }
 
@@ -162,12 +162,12 @@ function noteLeftOut(
   why: string,
 ): void {
   const what = SIGNING_TYPES.has(type) ? `each ${type}` : `a record of ${name} ${type}`;
-  const effect = effectOfLeaving(source, apex, { name, type, disabled });
+  const effect = judgeOmittedRecord(source, apex, { name, type, disabled });
   note(source.draft, source.at, `zone ${source.name}: ${what} is left out: ${why}`, effect);
 }
 
 /** Returns the effect on clients of leaving out this record. */
-export function effectOfLeaving(
+export function judgeOmittedRecord(
   source: ZoneSource,
   apex: Uint8Array,
   { name, type, disabled }: { name: string; type: string; disabled: boolean },
@@ -176,14 +176,14 @@ export function effectOfLeaving(
   // PowerDNS does not answer with these either.
   if (disabled || !isInZone || SIGNING_TYPES.has(type)) return { kind: "none" };
   const kind = type === "ALIAS" ? "approximated" : "lost";
-  return { kind, zone: source.name, name: wireName(name) };
+  return { kind, zone: source.name, name: normalizeImportedName(name) };
 }
 
 /** Whether a LUA record was written by octoDNS, which stores its pools and rules in a comment. */
 const isOfOctoDns = (content: string): boolean => content.includes(`";-- octodns-dynamic:`);
 
 /** Returns the names that have an enabled A or AAAA record. */
-export function addressedNames(rrsets: ZoneData["rrsets"]): ReadonlySet<string> {
+export function listNamesWithAddresses(rrsets: ZoneData["rrsets"]): ReadonlySet<string> {
   return new Set(
     rrsets.flatMap(({ name, type, records }) =>
       /^A(?:AAA)?$/.test(type) && records.some(({ disabled }) => !disabled) ? name : [],
@@ -209,13 +209,13 @@ function addDynamic(
   { apex, owner, ttl, content }: LuaRecord,
 ): string | null {
   const name = nameToText(owner);
-  const dynamic = readDynamic(content);
+  const dynamic = parseDynamicRecord(content);
   if (typeof dynamic === "string") return dynamic;
   if (Object.hasOwn(steer, name)) return "a name can have only one dynamic record";
 
-  const policy = policyIdOf(nameToText(apex), name);
+  const policy = buildDynamicPolicyId(nameToText(apex), name);
   const surroundings = { database: { country: "default" }, hasProbe: false };
-  const rows = dynamicRows(policy, dynamic, ttl, surroundings);
+  const rows = buildDynamicRows(policy, dynamic, ttl, surroundings);
   if (typeof rows === "string") return rows;
 
   steering.pops.set(OCTODNS, POP_ROW);

@@ -19,15 +19,15 @@ import {
   TOKEN_QUOTED,
   type TokenList,
 } from "../../../dns/protocol/tokens.ts";
-import { idOf } from "../../../runtime/powerdns/fields.ts";
+import { nameToPowerDnsId } from "../../../runtime/powerdns/fields.ts";
 import {
   type Draft,
   folderOf,
   ImportError,
+  normalizeImportedName,
   note,
   type Place,
   readIncluded,
-  wireName,
 } from "../draft.ts";
 import { readOctets } from "../read.ts";
 
@@ -76,7 +76,7 @@ const FILES_MAX = 1000;
 
 /** Throws an ImportError if a file cannot be read. */
 export function readZoneText(file: string, zone: string, directory: string): ZoneText {
-  const origin = absolute(zone, ".");
+  const origin = toAbsolutePdnsName(zone, ".");
   const state: State = {
     directory,
     folder: folderOf(file),
@@ -108,18 +108,23 @@ export function readZoneText(file: string, zone: string, directory: string): Zon
 
 /** Adds a zone file to the files that the import writes, and returns its path. */
 export function addZoneFile({ files, zonesFolder }: Draft, zone: string, text: string): string {
-  const path = join(zonesFolder, `${idOf(absolute(zone, "."))}zone`);
+  const path = join(zonesFolder, `${nameToPowerDnsId(toAbsolutePdnsName(zone, "."))}zone`);
   files.push({ path, text });
   return path;
 }
 
 /** For `import bind`: returns the file of a zone of type `native`, or a copy if it needs one. */
-export function nativeFile(draft: Draft, zone: string, file: string, directory: string): string {
+export function resolveNativeZoneFile(
+  draft: Draft,
+  zone: string,
+  file: string,
+  directory: string,
+): string {
   try {
     const { records, needsCopy, textWithout } = readZoneText(file, zone, directory);
     if (!needsCopy) return file;
     for (const { at, owner } of records.filter(({ type }) => type === "LUA")) {
-      const name = wireName(owner);
+      const name = normalizeImportedName(owner);
       const text = `${name}: LUA is left out: \`azimuth import powerdns pdns.conf\` converts it`;
       note(draft, at, text, { kind: "lost", zone, name });
     }
@@ -147,7 +152,7 @@ export function addCopy(draft: Draft, zone: string, file: string, text: string):
  * Returns a name in lower case, with its final dot. An invalid name is kept, so that the check
  * reports it.
  */
-export function absolute(name: string, origin: string): string {
+export function toAbsolutePdnsName(name: string, origin: string): string {
   if (name === "@") return origin;
   const isAbsolute = /(?:^|[^\\])\.$/.test(name);
   const text = isAbsolute ? name : `${name}.${origin === "." ? "" : origin}`;
@@ -197,7 +202,7 @@ function handleDirective(state: State, list: TokenList, { text, at, depth }: Wri
   }
 
   if (word === "$TTL") state.ttl = Math.max(0, tokenTtl(list, 1));
-  if (word === "$ORIGIN") state.origin = absolute(tokenText(list, 1), ".");
+  if (word === "$ORIGIN") state.origin = toAbsolutePdnsName(tokenText(list, 1), ".");
   const isRelative = word === "$ORIGIN" && !tokenText(list, 1).endsWith(".");
   if (isRelative) state.needsCopy = true;
   state.pieces.push({ text: isRelative ? `$ORIGIN ${state.origin}\n` : text });
@@ -205,7 +210,7 @@ function handleDirective(state: State, list: TokenList, { text, at, depth }: Wri
 
 function handleRecord(state: State, list: TokenList, { text, at }: WrittenEntry): void {
   const isBlank = /^\s/.test(text);
-  if (!isBlank) state.owner = absolute(tokenText(list, 0), state.origin);
+  if (!isBlank) state.owner = toAbsolutePdnsName(tokenText(list, 0), state.origin);
   const previous = state.pieces.findLast((piece) => piece.record)?.record;
   if (isBlank && previous !== undefined && previous.at.file !== at.file) state.needsCopy = true;
 

@@ -24,7 +24,7 @@ export const PUSH_ADVICE =
 const PROBES_MAX = 16;
 
 /** Returns the member with the health check `id` added to the checks that it has. */
-export function checked(context: CheckContext, id: string, member: Member): Member {
+export function addRoute53Check(context: CheckContext, id: string, member: Member): Member {
   const health = convertHealthCheck(context, id, member);
   const bothHaveChecks = member.checks !== undefined && typeof health !== "string" && health.checks;
   const canCombine = (added: Health): boolean =>

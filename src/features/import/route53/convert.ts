@@ -7,37 +7,43 @@
  * become records as in any import of a zone.
  */
 import { join } from "node:path";
-import { lineOf } from "../../../dns/formats/records.ts";
+import { formatPlainRecord } from "../../../dns/formats/records.ts";
 import type { Route53Set } from "../../../dns/formats/route53.ts";
-import { familiesAt, plainRecords } from "../../../dns/formats/route53-plain.ts";
+import { findTargetFamilies, flattenRoute53Sets } from "../../../dns/formats/route53-plain.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { zoneFileName } from "../../../runtime/keys/key-folder.ts";
 import {
+  collectTiers,
+  listRecordSets,
   type Route,
-  routeOf,
+  routeFromTiers,
   type SteeredName,
-  setsIn,
   type Tier,
-  tiersIn,
 } from "../../../steering/translate/form.ts";
 import {
+  buildImport,
   type Draft,
   ImportError,
   type Imported,
-  imported,
-  leaveZone,
+  normalizeImportedName,
   note,
+  noteZoneLeftOut,
   type Place,
   type ReadText,
-  wireName,
 } from "../draft.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type Export, readExport } from "./export.ts";
-import { CLOUDFRONT, isCloudFront, type RoutingContext, tiersOf, Unservable } from "./routing.ts";
+import {
+  CLOUDFRONT,
+  convertRoute53Sets,
+  isCloudFront,
+  type RoutingContext,
+  Unservable,
+} from "./routing.ts";
 import { notePrivateTargets } from "./targets.ts";
 
 export function importRoute53(path: string, read: ReadText, zonesFolder?: string): Imported {
-  return imported(path, (draft) => fillDraft(draft, path, readExport(path, read)), zonesFolder);
+  return buildImport(path, (draft) => fillDraft(draft, path, readExport(path, read)), zonesFolder);
 }
 
 /** The name server in the SOA of every private zone of Route 53. */
@@ -77,9 +83,14 @@ function fillDraft(draft: Draft, path: string, { zones, checks, collections }: E
       throw new ImportError(at, "the file has no SOA record, so it is only a part of a zone");
     }
 
-    const apex = wireName(soa.name);
+    const apex = normalizeImportedName(soa.name);
     if (soa.values[0]?.startsWith(PRIVATE_SERVER)) {
-      leaveZone(draft, at, apex, "it is private, and the networks that may query it are not known");
+      noteZoneLeftOut(
+        draft,
+        at,
+        apex,
+        "it is private, and the networks that may query it are not known",
+      );
     } else if (draft.zones.has(apex)) {
       throw new ImportError(at, `another file has the zone ${apex} too`);
     } else {
@@ -102,9 +113,9 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
   const names = ordered.flatMap((sets) => convertSteeredName(zone, sets) ?? []);
   const steer = writeSteering(draft, apex, names);
 
-  const { records, notes } = plainRecords(groups.filter((sets) => !steered.has(sets)).flat());
+  const { records, notes } = flattenRoute53Sets(groups.filter((sets) => !steered.has(sets)).flat());
   for (const { kind, reason, record } of notes) {
-    const name = wireName(record.split(" ")[0]!);
+    const name = normalizeImportedName(record.split(" ")[0]!);
     if (kind === "dangling")
       note(draft, at, `${record} gives no address: the zone lacks its target`);
     if (kind !== "left-out") continue;
@@ -119,14 +130,17 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
 
   const file = join(draft.zonesFolder, `${zoneFileName(`${apex}.`)}.zone`);
   const lines = records.toSorted((a, b) => Number(b.type === "SOA") - Number(a.type === "SOA"));
-  draft.files.push({ path: file, text: lines.map((record) => `${lineOf(record)}\n`).join("") });
+  draft.files.push({
+    path: file,
+    text: lines.map((record) => `${formatPlainRecord(record)}\n`).join(""),
+  });
   draft.zones.set(apex, { file, ...(names.length > 0 && { steer }) });
 }
 
 /** Route 53 has an alias for each type, but an ALIAS record answers both. */
 function noteOtherFamily(zone: Zone, name: string, target: string): void {
   const { find } = zone.source;
-  for (const type of familiesAt(target, find) ?? ["A", "AAAA"]) {
+  for (const type of findTargetFamilies(target, find) ?? ["A", "AAAA"]) {
     if (find(name, type)) continue;
     noteDifference(
       zone,
@@ -167,13 +181,13 @@ function convertSteeredName(zone: Zone, sets: Sets): SteeredName | null {
   };
 
   try {
-    const tiers = tiersOf(context, sets);
-    const route = tiers.length === 1 && "rows" in tiers[0]! ? tiers[0] : routeOf(tiers);
+    const tiers = convertRoute53Sets(context, sets);
+    const route = tiers.length === 1 && "rows" in tiers[0]! ? tiers[0] : routeFromTiers(tiers);
     if (networks.size > 0 && usesLocationTwice(route)) {
       context.differs("all clients of a CIDR location are treated as being in one place");
     }
 
-    const ttlSecs = setsIn(route)[0]?.ttlSecs ?? 0;
+    const ttlSecs = listRecordSets(route)[0]?.ttlSecs ?? 0;
     return {
       at,
       owner,
@@ -185,7 +199,7 @@ function convertSteeredName(zone: Zone, sets: Sets): SteeredName | null {
     };
   } catch (error) {
     if (!(error instanceof Unservable)) throw error;
-    const name = wireName(owner);
+    const name = normalizeImportedName(owner);
     note(draft, at, `${name} ${type} is left out: ${error.message}`, {
       kind: "lost",
       zone: apex,
@@ -202,28 +216,28 @@ function convertSteeredName(zone: Zone, sets: Sets): SteeredName | null {
  */
 function canKeepWithoutIpv6(route: Route, differs: (text: string) => void): boolean {
   const hasHost = (tier: Tier): boolean =>
-    setsIn(tier).some(({ members }) => members.some(({ host }) => host !== undefined));
-  if (!hasHost(route) || setsIn(route).length === 1) return false;
+    listRecordSets(tier).some(({ members }) => members.some(({ host }) => host !== undefined));
+  if (!hasHost(route) || listRecordSets(route).length === 1) return false;
 
   // With `families: together`, a branch that has IPv4 would take the share of one with plain AAAA records.
   const isMixed = (tier: Tier): boolean =>
     "branches" in tier &&
     hasHost(tier) &&
-    tier.branches.some(({ tiers }) => !tiers.flatMap(setsIn).every(hasHost));
-  if (![...tiersIn(route)].some(isMixed)) return true;
+    tier.branches.some(({ tiers }) => !tiers.flatMap(listRecordSets).every(hasHost));
+  if (![...collectTiers(route)].some(isMixed)) return true;
   differs("if the target of an alias has no IPv6, its clients get the other AAAA records");
   return false;
 }
 
 /** Whether more than one part of a route depends on the client's location. */
 function usesLocationTwice(route: Route): boolean {
-  const byLocation = [...tiersIn(route)].filter((tier) =>
+  const byLocation = [...collectTiers(route)].filter((tier) =>
     "rows" in tier ? tier.rows.size > 1 : "members" in tier && tier.isNearest,
   );
   return byLocation.length > 1;
 }
 
 function noteDifference({ draft, at, apex }: Zone, owner: string, text: string): void {
-  const name = wireName(owner);
+  const name = normalizeImportedName(owner);
   note(draft, at, `${name}: ${text}`, { kind: "approximated", zone: apex, name });
 }

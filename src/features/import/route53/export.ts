@@ -6,8 +6,8 @@
 import { readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import * as z from "zod";
-import { parseJson, shaped, Unreadable } from "../../../dns/formats/records.ts";
-import { type Route53Set, route53Sets } from "../../../dns/formats/route53.ts";
+import { parseJson, parseWithShape, Unreadable } from "../../../dns/formats/records.ts";
+import { type Route53Set, readRoute53Sets } from "../../../dns/formats/route53.ts";
 import { ImportError, isFolder, type ReadText } from "../draft.ts";
 
 const configShape = z.object({
@@ -77,7 +77,7 @@ export function readExport(path: string, read: ReadText): Export {
 function addList(exported: Export, file: string, document: unknown): void {
   const has = (key: string): boolean => Object.hasOwn(document as object, key);
   if (Array.isArray(document) || has("ResourceRecordSets")) {
-    exported.zones.push({ file, sets: route53Sets(document) });
+    exported.zones.push({ file, sets: readRoute53Sets(document) });
   } else if (has("HealthChecks")) {
     const { HealthChecks: checks } = parseCompleteList(checksShape, document);
     for (const { Id, HealthCheckConfig } of checks) exported.checks.set(Id, HealthCheckConfig);
@@ -99,7 +99,7 @@ function parseCompleteList<T extends z.infer<typeof pageShape>>(
   shape: z.ZodType<T>,
   document: unknown,
 ): T {
-  const list = shaped(shape, document, "a list of Route 53");
+  const list = parseWithShape(shape, document, "a list of Route 53");
   if (!list.IsTruncated && !list.NextToken) return list;
   throw new Unreadable("is only one page of a list of Route 53: list it without --max-items");
 }

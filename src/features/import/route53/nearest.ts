@@ -68,7 +68,7 @@ export interface NearBranch extends Omit<Branch, "weight"> {
 /**
  * Returns the tiers that are chosen by distance, then those of the sites whose location is unknown.
  */
-export function nearestTiers(
+export function buildNearestTiers(
   branches: readonly NearBranch[],
   differs: (text: string) => void,
 ): readonly Tier[] {

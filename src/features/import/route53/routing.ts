@@ -8,21 +8,21 @@
 import { continentOf, continents } from "../../../base/common/countries.ts";
 import { ANSWERS_MAX } from "../../../base/layout/limits.ts";
 import type { Route53Set } from "../../../dns/formats/route53.ts";
-import { familiesAt } from "../../../dns/formats/route53-plain.ts";
-import { ancestors } from "../../../steering/geo/location.ts";
+import { findTargetFamilies } from "../../../dns/formats/route53-plain.ts";
+import { listPathAncestors } from "../../../steering/geo/location.ts";
 import {
+  createWeightedTier,
   hasChecks,
+  listRecordSets,
   type Member,
   type RecordSet,
-  setOf,
-  setsIn,
+  recordSetFromData,
   type Tier,
-  weightedOf,
 } from "../../../steering/translate/form.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
-import { type CheckContext, checked, PUSH_ADVICE, PUSHED } from "./checks.ts";
+import { chooseFreeId } from "../../../steering/translate/ids.ts";
+import { addRoute53Check, type CheckContext, PUSH_ADVICE, PUSHED } from "./checks.ts";
 import type { Collection } from "./export.ts";
-import { type NearBranch, nearestTiers } from "./nearest.ts";
+import { buildNearestTiers, type NearBranch } from "./nearest.ts";
 
 export interface RoutingContext extends CheckContext {
   /** The sets of a name and type in this zone. */
@@ -46,7 +46,11 @@ const DEPTH_MAX = 8;
 type Sets = readonly Route53Set[];
 
 /** The tiers of the sets of one name and type. Throws `Unservable`. */
-export function tiersOf(context: RoutingContext, sets: Sets, depth = 0): readonly Tier[] {
+export function convertRoute53Sets(
+  context: RoutingContext,
+  sets: Sets,
+  depth = 0,
+): readonly Tier[] {
   const kind = sets[0]!.routing?.kind;
   if (sets.some(({ routing }) => routing?.kind !== kind)) {
     throw new Unservable("its records have different routing policies");
@@ -71,14 +75,14 @@ export function tiersOf(context: RoutingContext, sets: Sets, depth = 0): readonl
     case "weighted": {
       const weightOf = ({ routing }: Branch): number => ("weight" in routing ? routing.weight : 0);
       return [
-        weightedOf(
+        createWeightedTier(
           branches.map((branch) => ({ ...branch, weight: weightOf(branch) })),
           "random",
         ),
       ];
     }
     case "multivalue": {
-      const tier = weightedOf(
+      const tier = createWeightedTier(
         branches.map((branch) => ({ ...branch, weight: 1 })),
         "random",
       );
@@ -88,7 +92,7 @@ export function tiersOf(context: RoutingContext, sets: Sets, depth = 0): readonl
     }
     case "latency":
     case "geoproximity":
-      return nearestTiers(branches as NearBranch[], context.differs);
+      return buildNearestTiers(branches as NearBranch[], context.differs);
     default:
       return [buildLocationRoute(context, branches)];
   }
@@ -112,7 +116,7 @@ function buildLocationRoute(context: RoutingContext, branches: readonly Branch[]
   );
 
   const rows = [...tiersByLocation.keys()].map((location) => {
-    const wider = new Set([...ancestors(location), "default"]);
+    const wider = new Set([...listPathAncestors(location), "default"]);
     return [location, [...wider].flatMap((place) => tiersByLocation.get(place) ?? [])] as const;
   });
   return { rows: new Map(rows) };
@@ -129,9 +133,9 @@ function convertLocation(context: RoutingContext, routing: Branch["routing"]): s
       differs(`the location ${location} is left out: it needs \`${command}\``);
     if (prefixes === undefined) return null;
 
-    const plainId = freeId(location, new Set());
+    const plainId = chooseFreeId(location, new Set());
     const id =
-      (networks.get(plainId) ?? prefixes) === prefixes ? plainId : freeId(plainId, networks);
+      (networks.get(plainId) ?? prefixes) === prefixes ? plainId : chooseFreeId(plainId, networks);
     networks.set(id, prefixes);
     return `net/${id}`;
   }
@@ -162,13 +166,16 @@ function convertSet(
     throw new Unservable("its aliases form a loop, or lead through too many records");
   }
 
-  const withCheck = (member: Member): Member => (id ? checked(context, id, member) : member);
+  const withCheck = (member: Member): Member =>
+    id ? addRoute53Check(context, id, member) : member;
   const target = alias && context.find(alias.target, type);
   if (target !== undefined) {
-    const targetTiers = tiersOf(context, target, depth + 1);
+    const targetTiers = convertRoute53Sets(context, target, depth + 1);
     // Without EvaluateTargetHealth a failed target keeps its clients, as if it were healthy.
     const keepsClientsWhenDown =
-      !alias!.evaluatesHealth && hasAlternatives && targetTiers.flatMap(setsIn).some(hasChecks);
+      !alias!.evaluatesHealth &&
+      hasAlternatives &&
+      targetTiers.flatMap(listRecordSets).some(hasChecks);
     const tiers = keepsClientsWhenDown
       ? [...targetTiers, ...mapMembers(targetTiers, withoutChecks, "unchecked")]
       : targetTiers;
@@ -182,7 +189,7 @@ function convertSet(
 
   const plain = alias
     ? convertExternalAlias(context, set, hasAlternatives || depth > 0)
-    : setOf(type, values);
+    : recordSetFromData(type, values);
   const label = set.id === undefined ? {} : { label: set.id.toLowerCase() };
   return [{ ...plain, ...label, members: plain.members.map(withCheck), ttlSecs: ttl }];
 }
@@ -201,7 +208,7 @@ function convertExternalAlias(
     throw new Unservable(`its alias ${target} is not in the zone, and is not for addresses`);
   }
 
-  if (familiesAt(target, find)?.includes(set.type) === false)
+  if (findTargetFamilies(target, find)?.includes(set.type) === false)
     differs(`the zone lacks ${target} ${set.type}, so that alias gives no address`);
   if (isCloudFront(target)) differs(CLOUDFRONT);
 

@@ -5,8 +5,8 @@
  * it can only judge by the name of a target.
  */
 import type { Route53Set } from "../../../dns/formats/route53.ts";
-import { familiesAt } from "../../../dns/formats/route53-plain.ts";
-import { type Draft, note, noteUncertain, type Place, wireName } from "../draft.ts";
+import { findTargetFamilies } from "../../../dns/formats/route53-plain.ts";
+import { type Draft, normalizeImportedName, note, noteUncertain, type Place } from "../draft.ts";
 import type { RoutingContext } from "./routing.ts";
 
 const INTERNAL = /(?:^|\.)(?:internal|vpce)-.*\.(?:amazonaws\.com(?:\.cn)?|on\.aws)\.$/;
@@ -22,9 +22,9 @@ export function notePrivateTargets(
 ): void {
   for (const { name: owner, type, alias } of sets) {
     if (alias === undefined || (type !== "A" && type !== "AAAA")) continue;
-    if (familiesAt(alias.target, find) !== null) continue;
+    if (findTargetFamilies(alias.target, find) !== null) continue;
 
-    const [name, target] = [wireName(owner), wireName(alias.target)];
+    const [name, target] = [normalizeImportedName(owner), normalizeImportedName(alias.target)];
     if (INTERNAL.test(alias.target)) {
       const text = `${name}: ${target} has private addresses, which are not served until you ${REMEDY}`;
       note(draft, at, text, { kind: "lost", zone: apex, name });

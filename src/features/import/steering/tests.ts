@@ -12,18 +12,18 @@ import { defaultCountryFile } from "../../../base/system/default-country.ts";
 import { type Trial, trySteered } from "../../../reconciler/what-if/trial.ts";
 import { loadConfig } from "../../../state/config/load.ts";
 import { geoLayers } from "../../../steering/geo/layers.ts";
-import { ancestors, matchLocation } from "../../../steering/geo/location.ts";
+import { listPathAncestors, matchLocation } from "../../../steering/geo/location.ts";
 import type { Region } from "../../../steering/geo/types.ts";
-import { namedPolicy } from "../../../steering/resource/chain.ts";
-import { stepsOf } from "../../../steering/resource/shares.ts";
-import { namesIn } from "../../../steering/resource/steered-names.ts";
+import { policyIdFromEntry } from "../../../steering/resource/chain.ts";
+import { listRuleSteps } from "../../../steering/resource/shares.ts";
+import { iterateSteeredNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy, Pool } from "../../../steering/resource/types.ts";
 
 /** Each expectation takes a moment to run, and an operator would not read more. */
 const EXPECTATIONS_MAX = 500;
 
 /** The text of azimuth.tests.yaml; null if there is nothing to expect. */
-export async function failoverTests(config: string): Promise<string | null> {
+export async function generateFailoverTests(config: string): Promise<string | null> {
   const { value: loaded } = loadConfig(config, { defaultCountryFile: defaultCountryFile() });
   const trial = loaded && trySteered(loaded.node, loaded.state, []).trial;
   if (loaded === null || trial === null) return null;
@@ -65,7 +65,7 @@ function* generateExpectations(trial: Trial, desired: DesiredState): Generator<o
   const pops = new Set(desired.pops.map(({ id }) => id));
 
   const clients = new Map<string, readonly Region[]>();
-  const steered = [...desired.zones].flatMap((zone) => [...namesIn(zone.steered)]);
+  const steered = [...desired.zones].flatMap((zone) => [...iterateSteeredNames(zone.steered)]);
   const owners = Map.groupBy(steered, ({ owner }) => owner);
   for (const [id, [name]] of Map.groupBy(steered, ({ policy }) => policy)) {
     const { owner, types } = name!;
@@ -134,7 +134,7 @@ function listClientRegions(
     sizes.set(name, (sizes.get(name) ?? 0) + size);
   }
 
-  const enclosing = new Set(names.flatMap((name) => ancestors(name).slice(1)));
+  const enclosing = new Set(names.flatMap((name) => listPathAncestors(name).slice(1)));
   return regions
     .filter(({ name }) => sizes.has(name) && !enclosing.has(name))
     .sort((a, b) => sizes.get(b.name)! - sizes.get(a.name)!);
@@ -171,7 +171,7 @@ function findServingPools(
   down: ReadonlySet<string>,
 ): readonly string[] {
   const resolveEntry = (entry: string): readonly string[] => {
-    const named = namedPolicy(entry);
+    const named = policyIdFromEntry(entry);
     if (named !== null) return findServingPools(rows, rows.policies.get(named)!, question, down);
 
     const family = ({ A: "v4", AAAA: "v6" } as const)[question.type];
@@ -184,7 +184,7 @@ function findServingPools(
     return isUp && !down.has(entry) ? [entry] : [];
   };
 
-  for (const step of stepsOf(policy.match[matchLocation(question.region, policy.match)]!)) {
+  for (const step of listRuleSteps(policy.match[matchLocation(question.region, policy.match)]!)) {
     const branches = typeof step === "string" ? [{ entry: step, weight: 1 }] : step;
     for (const isStandby of [false, true]) {
       const candidates = branches.filter(({ weight }) => (weight === 0) === isStandby);

@@ -5,17 +5,17 @@
  */
 
 import {
+  collectTiers,
   type RecordSet,
   type Route,
   type SteeredName,
   type Tier,
-  tiersIn,
 } from "../../../steering/translate/form.ts";
-import { rowWriter, type Sections } from "../../../steering/translate/ids.ts";
+import { createRowWriter, type Sections } from "../../../steering/translate/ids.ts";
 import { writeMap } from "../../../steering/translate/maps.ts";
 import { writePolicy } from "../../../steering/translate/policies.ts";
-import { mapRows, withoutInherited } from "../../../steering/translate/rows.ts";
-import { type Draft, note, wireName } from "../draft.ts";
+import { mapRouteRows, withoutInherited } from "../../../steering/translate/rows.ts";
+import { type Draft, normalizeImportedName, note } from "../draft.ts";
 
 /**
  * Writes the steered names of one zone into the draft, and returns the zone's option `steer`.
@@ -27,7 +27,7 @@ export function writeSteering(
   zone: string,
   names: readonly SteeredName[],
 ): Record<string, string | object> {
-  const apex = wireName(zone);
+  const apex = normalizeImportedName(zone);
   const owners = [...Map.groupBy(names, ({ owner }) => owner)].map(([owner, ownerNames]) => {
     const entries = ownerNames.map((name) => buildEntry(name.types, writeName(draft, apex, name)));
     return [toSteerKey(apex, owner), entries.length === 1 ? abbreviateEntry(entries[0]!) : entries];
@@ -67,7 +67,7 @@ function writeName(draft: Draft, zone: string, name: SteeredName): string {
   const written = canReuse ? last : writeRoute(draft.steering, zone, name);
   lastOfRoute.set(name.route, written);
 
-  const effect = { kind: "approximated", zone, name: wireName(name.owner) } as const;
+  const effect = { kind: "approximated", zone, name: normalizeImportedName(name.owner) } as const;
   for (const text of written.differences) note(draft, name.at, `${effect.name}: ${text}`, effect);
   return written.policy;
 }
@@ -76,12 +76,12 @@ function writeRoute(sections: Sections, zone: string, name: SteeredName): Writte
   const { geography = {} } = name;
   const differences: string[] = [];
   const target = {
-    put: rowWriter(sections),
+    put: createRowWriter(sections),
     stem: chooseIdStem(sections, zone, name),
     differs: (text: string) => void differences.push(text),
   };
 
-  const minimalRoute = mapRows(name.route, withoutInherited);
+  const minimalRoute = mapRouteRows(name.route, withoutInherited);
   const { map, route } =
     typeof geography === "string"
       ? { map: geography, route: minimalRoute }
@@ -112,7 +112,7 @@ function canBeEmpty({ route, types, allDown }: SteeredName): boolean {
     if (!("rows" in tier)) return false;
     return !tier.rows.has("default") || [...tier.rows.values()].some(({ length }) => length === 0);
   };
-  return allDown === "none" || [...tiersIn(route)].some(isEmpty);
+  return allDown === "none" || [...collectTiers(route)].some(isEmpty);
 }
 
 /** For each short stem, the zone that used it first. */
@@ -126,7 +126,7 @@ function chooseIdStem(sections: Sections, zone: string, { owner, types }: Steere
   const zones = stems.get(sections) ?? new Map<string, string>();
   stems.set(sections, zones);
 
-  const fullName = wireName(owner).replace(/^\*/, "any");
+  const fullName = normalizeImportedName(owner).replace(/^\*/, "any");
   const label = fullName.endsWith(`.${zone}`) ? fullName.slice(0, -zone.length - 1) : fullName;
   if (!zones.has(label)) zones.set(label, zone);
   const stem = zones.get(label) === zone ? label : fullName;
@@ -141,7 +141,7 @@ function chooseIdStem(sections: Sections, zone: string, { owner, types }: Steere
  * name.
  */
 function toSteerKey(apex: string, owner: string): string {
-  if (wireName(owner) === apex) return "@";
+  if (normalizeImportedName(owner) === apex) return "@";
   const end = apex === "." ? "." : `.${apex}.`;
   const relative = owner.slice(0, -end.length);
   return owner.endsWith(end) && !/[.\\]/.test(relative) ? relative : owner;

@@ -6,10 +6,10 @@
 import type { Call } from "../../../runtime/terminal/command.ts";
 import { printable } from "../../../runtime/terminal/table.ts";
 import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
-import { serverIn } from "../../../runtime/threads/claim.ts";
+import { findServerPid } from "../../../runtime/threads/claim.ts";
 import { NodeEditor } from "../node-editor.ts";
 import { findSite, type Installation, loadText, type SetupOptions } from "../site.ts";
-import { bringUp, isRunning, prepare } from "../start.ts";
+import { bringUpServer, isRunning, prepareInstallation } from "../start.ts";
 import { canUseSystemd, isServiceProcess, removeDropIn } from "../systemd.ts";
 import { listPorts, readLinks } from "./cards.ts";
 import { listSuspects } from "./driver.ts";
@@ -27,7 +27,7 @@ export async function runXdp(call: XdpCall, file: string): Promise<number> {
 
 /** Keeps the way in which a running server was started: as a service, or in the background. */
 function withPresentStart(site: Installation): Installation {
-  const pid = serverIn(site.loaded.node.stateFolder);
+  const pid = findServerPid(site.loaded.node.stateFolder);
   if (pid === null || site.start === "no") return site;
   return { ...site, start: isServiceProcess(pid) ? "service" : "background" };
 }
@@ -37,7 +37,7 @@ function withPresentStart(site: Installation): Installation {
  * writes nothing, and throws if something prevents XDP.
  */
 export async function withXdp(call: XdpCall, original: Installation): Promise<Installation> {
-  const pid = serverIn(original.loaded.node.stateFolder);
+  const pid = findServerPid(original.loaded.node.stateFolder);
   const site = planXdp(call, original, pid === null ? null : await readStatus(call, original));
   if (pid === null || hasXdpCapabilities(pid) || site.start === "no")
     return { ...site, grantsXdp: true };
@@ -56,8 +56,8 @@ async function turnOn(call: XdpCall, original: Installation): Promise<boolean> {
   const isInUse = xdp?.refusal === null && xdp.interfaces.every(({ refusal }) => refusal === null);
 
   if (!isInUse || site.text !== original.text) {
-    await prepare(call, site);
-    await bringUp(call, site);
+    await prepareInstallation(call, site);
+    await bringUpServer(call, site);
   }
   if (site.start !== "no") return reportXdp(call, site);
 
@@ -76,7 +76,7 @@ async function turnOff(call: XdpCall, site: Installation): Promise<boolean> {
   const isInUse = Boolean((await readStatus(call, site))?.xdp);
   const start = isRunning(site) ? site.start : "no";
   if (text !== site.text || isInUse)
-    await bringUp(call, { ...site, text, start, loaded: loadText(site.file, text) });
+    await bringUpServer(call, { ...site, text, start, loaded: loadText(site.file, text) });
 
   if (site.start === "service" && canUseSystemd()) removeDropIn(XDP_DROP_IN);
   print(

@@ -14,7 +14,7 @@ import type {
   XdpInterfaceDocument,
 } from "../../../state/documents/documents.ts";
 import type { Installation } from "../site.ts";
-import { logOf, socketOf, waitFor } from "../start.ts";
+import { controlSocketPath, serverLogLocation, waitFor } from "../start.ts";
 import { type Link, listPorts, listRelatives, readLinks } from "./cards.ts";
 import { listSuspects } from "./driver.ts";
 
@@ -25,7 +25,7 @@ const WATCH_MS = 3000;
 
 /** Null if no server answers. */
 export async function readStatus(call: Call, site: Installation): Promise<StatusDocument | null> {
-  const reply = await request({ ...call, socketPath: socketOf(site) }, "/api/v1/status");
+  const reply = await request({ ...call, socketPath: controlSocketPath(site) }, "/api/v1/status");
   return reply.kind === "document" ? (reply.document as StatusDocument) : null;
 }
 
@@ -40,7 +40,7 @@ export async function reportXdp(call: Call, site: Installation): Promise<boolean
   const first = await readXdp();
   if (first === null || first.interfaces.length === 0) {
     print(
-      `XDP is not used: ${first?.refusal ?? `the server has not loaded it; see ${logOf(site)}`}.`,
+      `XDP is not used: ${first?.refusal ?? `the server has not loaded it; see ${serverLogLocation(site)}`}.`,
     );
     return false;
   }

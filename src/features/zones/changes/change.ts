@@ -66,7 +66,7 @@ export function evaluateChange(
 
   // May this zone, and these names, be changed at all?
   const denial = request.guard?.(view) ?? whyReadOnly(context, request);
-  if (denial !== null) return refuse(Rcode.REFUSED, denial);
+  if (denial !== null) return refuseChange(Rcode.REFUSED, denial);
   const steeredRefusal = checkSteeredNames(request, oldSteering, steering);
   if (steeredRefusal !== null) return steeredRefusal;
 
@@ -122,7 +122,7 @@ function reviewAndApply(
   const needsHealthCheck = effects.repointed !== undefined && !request.allowsRepointed;
   const mayHarm = harms.length > 0 || needsHealthCheck;
   if (mayHarm && request.refusesHarm && !request.dryRun)
-    return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms, ...effects };
+    return { ...refuseChange(Rcode.REFUSED, NEEDS_FORCE), warnings: harms, ...effects };
 
   const findings = request.author ? listNewFindings(pending, hidden) : [];
   const warnings = [...(hidden ? [hidden.reason] : []), ...harms, ...findings];
@@ -140,10 +140,10 @@ function reviewAndApply(
   if (soa === undefined) return { ...success, serial, isChange: false };
 
   const error = findZoneError(context, pending);
-  if (error !== null) return { ...refuse(Rcode.SERVFAIL, error), about: { field: "data" } };
+  if (error !== null) return { ...refuseChange(Rcode.SERVFAIL, error), about: { field: "data" } };
 
   const shortage = context.takeRoom(diff, !request.dryRun);
-  if (shortage !== null) return refuse(Rcode.REFUSED, shortage);
+  if (shortage !== null) return refuseChange(Rcode.REFUSED, shortage);
 
   if (!request.dryRun) stored.apply(diff);
   return { ...success, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
@@ -152,7 +152,7 @@ function reviewAndApply(
 /** Refuses a request that expects another serial, or another version of an RRset. */
 function checkConditions(view: UpdateView, serial: number, request: ChangeRequest): Applied | null {
   if (request.serial !== null && request.serial !== serial) {
-    return refuse(
+    return refuseChange(
       Rcode.NXRRSET,
       `the zone has the serial ${serial}, but the request expects ${request.serial}: read the records again`,
       "conflict",
@@ -165,7 +165,7 @@ function checkConditions(view: UpdateView, serial: number, request: ChangeReques
   if (changed === undefined) return null;
 
   const reason = `${rrsetText(changed)} has changed since you read it`;
-  return { ...refuse(Rcode.NXRRSET, reason, "conflict"), about: aboutSet(changed, "ifTag") };
+  return { ...refuseChange(Rcode.NXRRSET, reason, "conflict"), about: aboutSet(changed, "ifTag") };
 }
 
 /** Refuses an RRset that is given twice, or that exists although the request may only create sets. */
@@ -175,15 +175,16 @@ function checkSets(
   { onlyNew }: ChangeRequest,
 ): Applied | null {
   const duplicate = findDuplicate(sets);
-  if (duplicate !== null) return refuse(Rcode.REFUSED, `${rrsetText(duplicate)} is given twice`);
+  if (duplicate !== null)
+    return refuseChange(Rcode.REFUSED, `${rrsetText(duplicate)} is given twice`);
 
   const existing = onlyNew && sets.find(({ owner, type }) => view.rrset(lowerName(owner), type));
   return existing
-    ? refuse(Rcode.YXRRSET, `${rrsetText(existing)} exists already`, "conflict")
+    ? refuseChange(Rcode.YXRRSET, `${rrsetText(existing)} exists already`, "conflict")
     : null;
 }
 
-export const refuse = (
+export const refuseChange = (
   rcode: number,
   reason: string,
   outcome: ChangeResult["outcome"] = "refused",
@@ -197,12 +198,12 @@ function aboutSet({ owner, type }: SetKey, field: About["field"]): About {
 }
 
 function refuseSet(set: SetKey, field: About["field"], reason: string): Applied {
-  return { ...refuse(Rcode.REFUSED, reason), about: aboutSet(set, field) };
+  return { ...refuseChange(Rcode.REFUSED, reason), about: aboutSet(set, field) };
 }
 
 /** Turns an RCODE of `evaluateUpdate` into a refusal that names the wrong field. */
 function explainRcode(rcode: number, records: readonly ResourceRecord[]): Applied {
-  const refusal = refuse(rcode, RCODE_REASONS[rcode] ?? rcodeText(rcode));
+  const refusal = refuseChange(rcode, RCODE_REASONS[rcode] ?? rcodeText(rcode));
   const ofForbiddenType = records.find(
     ({ type, class: cls }) => cls === Class.IN && (SIGNER_TYPES.has(type) || isMetaType(type)),
   );

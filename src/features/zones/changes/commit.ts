@@ -29,12 +29,12 @@ import { measureVolume } from "../../../dns/zone/volume.ts";
 import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
 import { TooLarge } from "../../../runtime/threads/transfer/store-log.ts";
-import type { Made, Unserved } from "../../../state/store/progress.ts";
+import type { StoredChange, Unserved } from "../../../state/store/progress.ts";
 import type { Result } from "../../../state/store/transaction.ts";
 import { zoneScope } from "../../../state/store/zone-rows.ts";
 import { isPrimary, isSecondary } from "../../../steering/resource/roles.ts";
-import { type Applied, type ChangeRequest, refuse } from "./change.ts";
-import { type Prepared, type PreparedChanges, prepare } from "./prepare.ts";
+import { type Applied, type ChangeRequest, refuseChange } from "./change.ts";
+import { type Prepared, type PreparedChanges, prepareTransaction } from "./prepare.ts";
 
 export interface Commits {
   /** Resolves when the change is served, or refused. Never rejects. */
@@ -57,7 +57,7 @@ interface StoredBatch {
   /** One for each request. */
   readonly results: readonly Applied[];
   /** The version of the store that must be served before the client gets the outcome "done". */
-  readonly made: Made | null;
+  readonly made: StoredChange | null;
 }
 
 /** The most requests in one transaction. */
@@ -130,7 +130,9 @@ function commitWithinBudget(apex: string, request: ChangeRequest, commit: () => 
   return withWork(order, commit).catch((error) => {
     const reason = `nothing has changed, because ${reasonOf(error)}`;
     const isBusy = findRefusal(error)?.kind === "busy";
-    return isBusy ? refuse(Rcode.SERVFAIL, reason, "unavailable") : refuse(Rcode.REFUSED, reason);
+    return isBusy
+      ? refuseChange(Rcode.SERVFAIL, reason, "unavailable")
+      : refuseChange(Rcode.REFUSED, reason);
   });
 }
 
@@ -208,13 +210,13 @@ async function storeOrRefuse(
     return await storeWithRetries(context, apex, requests);
   } catch (error) {
     const reason = reasonOf(error);
-    if (error instanceof TooLarge) return refuseAll(refuse(Rcode.REFUSED, reason));
+    if (error instanceof TooLarge) return refuseAll(refuseChange(Rcode.REFUSED, reason));
 
     const failedCount = requests.filter(({ pin }) => !pin).length;
     context.count(COUNTER_UPDATE_FAILED, failedCount);
     if (failedCount > 0)
       context.log.warn({ zone: apex, reason }, "a change of records could not be stored");
-    return refuseAll(refuse(Rcode.SERVFAIL, reason, "unavailable"));
+    return refuseAll(refuseChange(Rcode.SERVFAIL, reason, "unavailable"));
   }
 }
 
@@ -222,11 +224,14 @@ function refuseNonPrimary(context: TransferContext, zone: WantedZone | undefined
   if (zone === undefined) {
     // A server without any zone has not loaded its configuration yet, so the client may try again.
     const outcome = context.wanted().zones.length === 0 ? "unavailable" : "refused";
-    return refuse(Rcode.NOTAUTH, "the zone does not exist", outcome);
+    return refuseChange(Rcode.NOTAUTH, "the zone does not exist", outcome);
   }
   return isSecondary(zone)
-    ? refuse(Rcode.REFUSED, "the zone is received from a primary server: change its records there")
-    : refuse(Rcode.SERVFAIL, "the zone has no data", "unavailable");
+    ? refuseChange(
+        Rcode.REFUSED,
+        "the zone is received from a primary server: change its records there",
+      )
+    : refuseChange(Rcode.SERVFAIL, "the zone has no data", "unavailable");
 }
 
 /**
@@ -248,7 +253,7 @@ async function storeWithRetries(
     if (typeof basis === "string") throw new Error(basis);
     if (zone === undefined) throw new Error("the zone was removed");
 
-    const prepared = prepare(context, zone, basis, requests);
+    const prepared = prepareTransaction(context, zone, basis, requests);
     if (prepared.kind === "behind") {
       if (basis.trouble !== undefined) throw new Error(basis.trouble);
     } else if (prepared.transaction.writes.length > 0) {
@@ -318,7 +323,7 @@ function finishBatch(
 async function awaitServed(
   { storeLog, log }: TransferContext,
   zone: string,
-  made: Made,
+  made: StoredChange,
 ): Promise<readonly Unserved[]> {
   const unserved = await storeLog
     .served(made)
@@ -342,5 +347,5 @@ function withUnserved(result: Applied, unserved: readonly Unserved[]): Applied {
 
   const where = failing.map(({ name, reason }) => `${name} (${reason})`).join(", ");
   const reason = `the change was saved, but is not served yet by ${where}`;
-  return { ...refuse(Rcode.SERVFAIL, reason, "unavailable"), unserved, isSaved: true };
+  return { ...refuseChange(Rcode.SERVFAIL, reason, "unavailable"), unserved, isSaved: true };
 }

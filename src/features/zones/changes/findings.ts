@@ -50,7 +50,7 @@ const IGNORED_LINE = 1;
  * Lists the warnings that the zone has after the change but not before, except those about the
  * RRset `ignored`.
  */
-export function newFindings(
+export function listNewCheckWarnings(
   [before, after]: readonly [UpdateView, UpdateView],
   changed: readonly Uint8Array[],
   steeredAt: (owners: readonly Uint8Array[]) => readonly SteeredOwner[],

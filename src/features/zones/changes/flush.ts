@@ -17,11 +17,11 @@ import {
   COUNTER_UPDATE_FLUSHED,
 } from "../../../base/layout/gen/counters.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
-import { masterFile } from "../../../dns/zone/master.ts";
-import { digestOfFiles, stampOf } from "../../../reconciler/compile/zone.ts";
+import { generateMasterFile } from "../../../dns/zone/master.ts";
+import { digestOfFiles, readFileStamp } from "../../../reconciler/compile/zone.ts";
 import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
-import { sourceZone, zoneRRsets, zoneSoa } from "../../../serving/table/zone-records.ts";
+import { readZoneRRsets, sourceZone, zoneSoa } from "../../../serving/table/zone-records.ts";
 import { beginFile } from "../../../state/files/write-file.ts";
 import {
   putFile,
@@ -46,7 +46,7 @@ export async function flushZone(
 
   try {
     return await commits.alone(apex, async (settle) => {
-      const stamp = stampOf(zone.file);
+      const stamp = readFileStamp(zone.file);
       const head = await awaitServedHead(context, zone, settle);
       if (typeof head === "string") return head;
       if (isInFile(context, apex, head)) return null;
@@ -124,7 +124,10 @@ async function rewriteZoneFile(
     const hash = createHash("sha256");
     watch.read((root) => {
       const header = sourceZone(table, root, nameFromText(apex)!)!;
-      for (const piece of masterFile(zoneSoa(table, header), zoneRRsets(table, header))) {
+      for (const piece of generateMasterFile(
+        zoneSoa(table, header),
+        readZoneRRsets(table, header),
+      )) {
         hash.update(piece);
         writer.write(piece);
       }
@@ -135,7 +138,7 @@ async function rewriteZoneFile(
       putFile(zoneScope(apex), { ...head.file!, flushed: digestOfFiles([hash.digest()]) }),
     ];
     const result = await storeLog.submit({ base: store.head().version, reads: [], writes });
-    if (result.kind !== "done" || stampOf(file) !== stamp) return false;
+    if (result.kind !== "done" || readFileStamp(file) !== stamp) return false;
 
     writer.commit();
     return true;

@@ -15,8 +15,8 @@ import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
 import type { Log } from "../../../runtime/telemetry/log.ts";
 import { type UpdateView } from "../../../serving/transfer/update.ts";
 import { baseOf } from "../../../state/store/zone-rows.ts";
-import { rightsIn } from "../../../steering/resource/rights.ts";
-import { namesAt, ownersBelow } from "../../../steering/resource/steered-names.ts";
+import { evaluateZoneRights } from "../../../steering/resource/rights.ts";
+import { findSteeredRows, listOwnersBelow } from "../../../steering/resource/steered-names.ts";
 import type { Rights, SteeredNames } from "../../../steering/resource/types.ts";
 import type { StoredZone } from "./stored-zone.ts";
 
@@ -39,7 +39,7 @@ export function hideForeignZones(
   apex: Uint8Array,
 ): ChangeContext {
   const { children, served } = context;
-  const isShown = (name: Uint8Array): boolean => rightsIn(rights, name).mayRead;
+  const isShown = (name: Uint8Array): boolean => evaluateZoneRights(rights, name).mayRead;
   return {
     ...context,
     children: filterChildren(children, apex, isShown),
@@ -68,7 +68,7 @@ export interface Steering extends Pick<SteeredTypes, "typesOf"> {
 
 export function createSteering(names: SteeredNames = []): Steering {
   const typesOf = (owner: Uint8Array): readonly number[] =>
-    names.length === 0 ? [] : typesOfKind(steeredKind(namesAt(names, nameToText(owner))));
+    names.length === 0 ? [] : typesOfKind(steeredKind(findSteeredRows(names, nameToText(owner))));
   return { names, typesOf };
 }
 
@@ -142,8 +142,8 @@ export function listSteeredNear(
   const ownerNames = owners.map((owner) => nameToText(lowerName(owner)));
   const below = owners
     .filter(hidesNames)
-    .flatMap((owner) => ownersBelow(names, nameToText(lowerName(owner))));
+    .flatMap((owner) => listOwnersBelow(names, nameToText(lowerName(owner))));
   return [...new Set([...ownerNames, ...below])]
-    .flatMap((name) => namesAt(names, name))
+    .flatMap((name) => findSteeredRows(names, name))
     .map(steeredOwner);
 }

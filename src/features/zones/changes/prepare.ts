@@ -15,7 +15,7 @@ import { estimateObjects } from "../../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../../base/system/budget/room.ts";
 import { Rcode } from "../../../dns/protocol/iana.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
-import { childrenOf } from "../../../reconciler/review/children.ts";
+import { createChildZoneView } from "../../../reconciler/review/children.ts";
 import { zonesInTable } from "../../../reconciler/review/served-names.ts";
 import type { WantedZone, ZoneBasis } from "../../../runtime/dataplane/transfer-link.ts";
 import { digest } from "../../../runtime/keys/key-pair.ts";
@@ -25,9 +25,9 @@ import { sourceZone } from "../../../serving/table/zone-records.ts";
 import { measureZone } from "../../../serving/table/zone-volume.ts";
 import { STAGED_KEYS } from "../../../state/merge/records/past.ts";
 import {
-  formerNotes,
-  formerSets,
+  collectFormerNotes,
   type HistoryEntry,
+  listFormerSets,
   withHistory,
 } from "../../../state/store/history-rows.ts";
 import { unpackPuts } from "../../../state/store/packed-puts.ts";
@@ -48,7 +48,7 @@ import {
   type ZoneHead,
   zoneScope,
 } from "../../../state/store/zone-rows.ts";
-import { type Applied, type ChangeRequest, evaluateChange, refuse } from "./change.ts";
+import { type Applied, type ChangeRequest, evaluateChange, refuseChange } from "./change.ts";
 import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";
 
 export type Prepared =
@@ -67,7 +67,7 @@ export interface PreparedChanges {
   readonly head: ZoneHead;
 }
 
-export function prepare(
+export function prepareTransaction(
   context: TransferContext,
   zone: WantedZone,
   basis: ZoneBasis,
@@ -158,7 +158,7 @@ function openForChanges(
   if (zone.strict) requireRoom(estimateObjects(measureZone(table, header)));
 
   const stored = openStoredZone({ table, header, store, scope: zoneScope(zone.apex), head, basis });
-  const children = childrenOf(table, () => root, header.apex, digest);
+  const children = createChildZoneView(table, () => root, header.apex, digest);
   const served = zonesInTable(table, root);
   const takeRoom = createRoomTaker(table, root, header.apex, basis.room);
   const changeContext = { zone, isSigned: header.signed, children, served, log, takeRoom };
@@ -197,13 +197,17 @@ function makeHistoryEntries(
     if (!isChange && !also) return [];
 
     const part = also || requests.length === 1 ? undefined : i + 1;
-    const notes = also && formerNotes(store, apex, also.writes);
-    return { ...author, part, apex, sets: formerSets(diff), ...notes };
+    const notes = also && collectFormerNotes(store, apex, also.writes);
+    return { ...author, part, apex, sets: listFormerSets(diff), ...notes };
   });
 }
 
 const OUTDATED: Applied = {
-  ...refuse(Rcode.SERVFAIL, "another change has modified the same data: try again", "conflict"),
+  ...refuseChange(
+    Rcode.SERVFAIL,
+    "another change has modified the same data: try again",
+    "conflict",
+  ),
   isOutdated: true,
 };
 

@@ -20,8 +20,8 @@ import {
   reviewRecords,
 } from "../../../reconciler/review/records.ts";
 import type { ChangeResult } from "../../../state/documents/documents.ts";
-import { changedNames } from "../../../steering/resource/steered-names.ts";
-import { newFindings } from "./findings.ts";
+import { diffSteeredNames } from "../../../steering/resource/steered-names.ts";
+import { listNewCheckWarnings } from "./findings.ts";
 import {
   type ChangeContext,
   listChangedOwners,
@@ -49,7 +49,7 @@ export function reviewHarms(
   { stored, before, after, diff }: PendingChange,
 ): Harms {
   const changed = withoutSerial(diff);
-  const changedSteering = changedNames(before.steering.names, after.steering.names);
+  const changedSteering = diffSteeredNames(before.steering.names, after.steering.names);
   const resteered = Array.from(changedSteering, ([owner]) => owner);
   if (resteered.length === 0 && onlyReplacesValues(changed)) return NO_HARMS;
 
@@ -98,7 +98,12 @@ export function listNewFindings(
   const steeredAt = (owners: readonly Uint8Array[]) => listSteeredNear(after, owners);
   // `hidden` already warns that its RRset is not served.
   const ignored = hidden?.about?.set;
-  return newFindings([before.view, after.view], listChangedOwners(diff), steeredAt, ignored);
+  return listNewCheckWarnings(
+    [before.view, after.view],
+    listChangedOwners(diff),
+    steeredAt,
+    ignored,
+  );
 }
 
 /** Most changes only replace the addresses or texts of existing RRsets. They need no review. */

@@ -18,7 +18,7 @@ import type { ZoneBasis } from "../../../runtime/dataplane/transfer-link.ts";
 import type { TableViews } from "../../../serving/table/reader.ts";
 import { readNames } from "../../../serving/table/shard-nodes.ts";
 import type { ZoneHeader } from "../../../serving/table/table-image.ts";
-import { wholeNode, zoneNode, zoneRRsets } from "../../../serving/table/zone-records.ts";
+import { readZoneRRsets, wholeNode, zoneNode } from "../../../serving/table/zone-records.ts";
 import type { UpdateView } from "../../../serving/transfer/update.ts";
 import { putStaged, putTtls } from "../../../state/merge/records/past.ts";
 import type { StoreReader } from "../../../state/store/reader.ts";
@@ -134,7 +134,7 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
     },
     *all() {
       noteWholeZoneRead();
-      for (const rrset of zoneRRsets(table, header))
+      for (const rrset of readZoneRRsets(table, header))
         if (!owners.has(ownerKeys(rrset.owner))) yield rrset;
       for (const { now } of owners.values()) yield* now.values();
     },

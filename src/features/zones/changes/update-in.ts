@@ -15,7 +15,11 @@ import { soaSerial, soaWithSerial } from "../../../dns/zone/serial.ts";
 import { listAliasTargets } from "../../../reconciler/review/aliases.ts";
 import { concernsSigning } from "../../../reconciler/review/signed-zones.ts";
 import type { ZoneChange } from "../../../runtime/dataplane/transfer-link.ts";
-import { addressOf, askerOf, mayAsk } from "../../../runtime/threads/transfer/asker.ts";
+import {
+  formatSenderAddress,
+  identifyRequestSender,
+  mayAsk,
+} from "../../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
 import type { Asked, Handler } from "../../../runtime/threads/transfer/requests.ts";
 import { servedZone } from "../../../serving/table/zone-records.ts";
@@ -23,7 +27,7 @@ import type { ChangeResult } from "../../../state/documents/documents.ts";
 import type { ChangeRequest } from "./change.ts";
 import { type Commits, createCommits } from "./commit.ts";
 import { flushZone } from "./flush.ts";
-import { auditUpdate, guardOf } from "./update-rights.ts";
+import { auditUpdate, createUpdateGuard } from "./update-rights.ts";
 
 /** Extended error "Prohibited" (RFC 8914 §4.19). */
 const PROHIBITED = 18;
@@ -70,7 +74,7 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
     }
 
     if (asked.key === null || !mayAsk(context, zone.transfer.allowUpdate, asked)) {
-      context.log.info({ zone: apex, from: addressOf(asked) }, "UPDATE refused");
+      context.log.info({ zone: apex, from: formatSenderAddress(asked) }, "UPDATE refused");
       await refuse(Rcode.REFUSED, PROHIBITED);
       return;
     }
@@ -80,7 +84,7 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
     const clusterReply = context.passUpdate && (await context.passUpdate(asked.job.request.octets));
     if (clusterReply) return void (await asked.job.send(clusterReply, true));
 
-    const { guard, mayDeleteDs, reportDenial } = guardOf(context, asked, apex);
+    const { guard, mayDeleteDs, reportDenial } = createUpdateGuard(context, asked, apex);
     const { rcode, diff, isChange, isSaved } = await commit(apex, {
       ...buildChangeRequest(context, asked),
       guard,
@@ -99,7 +103,7 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
 
 function buildChangeRequest(context: TransferContext, asked: Asked): ChangeRequest {
   const { answers, authorities } = asked.message;
-  const by = { key: askerOf(context, asked).key, from: addressOf(asked) };
+  const by = { key: identifyRequestSender(context, asked).key, from: formatSenderAddress(asked) };
   const author = { by: nameWithFollower(`key ${by.key}`, asked.job.follower) };
   const commonFields = { serial: null, sets: [], isStrict: false, author };
   const toSourceSerial = (record: ResourceRecord) => withSourceSerial(context, record);

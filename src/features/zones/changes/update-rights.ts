@@ -8,11 +8,14 @@
 import { Type, typeText } from "../../../dns/protocol/iana.ts";
 import type { ResourceRecord } from "../../../dns/protocol/message.ts";
 import { isSubdomain, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
-import { addressOf, askerOf } from "../../../runtime/threads/transfer/asker.ts";
+import {
+  formatSenderAddress,
+  identifyRequestSender,
+} from "../../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
 import type { Asked } from "../../../runtime/threads/transfer/requests.ts";
 import type { UpdateView } from "../../../serving/transfer/update.ts";
-import { rightsIn } from "../../../steering/resource/rights.ts";
+import { evaluateZoneRights } from "../../../steering/resource/rights.ts";
 import type { Rights } from "../../../steering/resource/types.ts";
 
 /**
@@ -20,8 +23,8 @@ import type { Rights } from "../../../steering/resource/types.ts";
  * because the types at a name may change between attempts. If the last attempt was denied,
  * `reportDenial` logs the reason and returns it.
  */
-export function guardOf(context: TransferContext, asked: Asked, apex: string) {
-  const id = askerOf(context, asked).key!;
+export function createUpdateGuard(context: TransferContext, asked: Asked, apex: string) {
+  const id = identifyRequestSender(context, asked).key!;
   const rights = context.wanted().keys.find((key) => key.id === id)?.rights;
   let reason: string | null = null;
 
@@ -43,7 +46,10 @@ export function guardOf(context: TransferContext, asked: Asked, apex: string) {
     reportDenial(): string | null {
       if (reason === null) return null;
 
-      context.log.info({ zone: apex, key: id, from: addressOf(asked), reason }, "UPDATE refused");
+      context.log.info(
+        { zone: apex, key: id, from: formatSenderAddress(asked), reason },
+        "UPDATE refused",
+      );
       auditUpdate(context, asked, apex, reason);
       return reason;
     },
@@ -60,7 +66,10 @@ export function auditUpdate(
   const names = asked.message.authorities.map(
     ({ owner, type }) => `${nameToText(owner)} ${typeText(type)}`,
   );
-  const sender = { key: askerOf(context, asked).key!, from: addressOf(asked) };
+  const sender = {
+    key: identifyRequestSender(context, asked).key!,
+    from: formatSenderAddress(asked),
+  };
   const { follower } = asked.job;
   const rrsets = [...new Set(names)].join("; ");
   context.report({ kind: "update-audited", apex, ...sender, follower, denial, rrsets });
@@ -74,7 +83,7 @@ export function whyDenied(
   view: Pick<UpdateView, "types">,
 ): string | null {
   const apex = nameFromText(zone)!;
-  const rights = rightsIn(key.rights, apex);
+  const rights = evaluateZoneRights(key.rights, apex);
 
   // Names outside the zone are left to the UPDATE itself, which answers NOTZONE.
   const inZone = changes.filter(({ owner }) => isSubdomain(owner, apex));

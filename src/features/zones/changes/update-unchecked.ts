@@ -8,9 +8,12 @@
 import { Opcode, Rcode } from "../../../dns/protocol/iana.ts";
 import { isMessage, readMessage } from "../../../dns/protocol/message.ts";
 import { lowerName, nameToText } from "../../../dns/protocol/names.ts";
-import { checksOf, describeClient } from "../../../runtime/threads/transfer/asker.ts";
+import { describeClient, parseAccessRules } from "../../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
-import { replyTo, type UnknownKeyHandler } from "../../../runtime/threads/transfer/requests.ts";
+import {
+  buildBareReply,
+  type UnknownKeyHandler,
+} from "../../../runtime/threads/transfer/requests.ts";
 import type { SlowJob } from "../../../runtime/threads/transfer/slow-jobs.ts";
 import { mayPass } from "../../../serving/transfer/access.ts";
 
@@ -32,7 +35,7 @@ export function createUncheckedUpdates(context: TransferContext): UnknownKeyHand
     const reply = passing > PASSING_MAX ? null : await passUpdate(octets);
     passing -= 1;
 
-    await job.send(reply ?? replyTo(octets, Rcode.SERVFAIL), true);
+    await job.send(reply ?? buildBareReply(octets, Rcode.SERVFAIL), true);
     return true;
   };
 }
@@ -48,5 +51,5 @@ function isAllowedUpdate(context: TransferContext, job: SlowJob, keyName: Uint8A
 
   const [question] = message.questions;
   const zone = question && context.zoneOf(nameToText(lowerName(question.name)));
-  return mayPass(checksOf(zone?.transfer.allowUpdate ?? []), describeClient(job, key.id));
+  return mayPass(parseAccessRules(zone?.transfer.allowUpdate ?? []), describeClient(job, key.id));
 }

@@ -11,14 +11,14 @@
 import { ZONE_ALIASES_MAX } from "../../../base/common/alias-id.ts";
 import { Type } from "../../../dns/protocol/iana.ts";
 import { equalName, lowerName } from "../../../dns/protocol/names.ts";
-import { aliasError, aliasKey, tooManyAliases } from "../../../dns/zone/aliases.ts";
+import { aliasKey, findAliasError, tooManyAliases } from "../../../dns/zone/aliases.ts";
 import { checkRecords } from "../../../dns/zone/check-records.ts";
 import type { ZoneDiff } from "../../../dns/zone/diff.ts";
 import { isAliasTarget } from "../../../dns/zone/exclusion.ts";
 import { indexZone } from "../../../dns/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../../dns/zone/records.ts";
 import { refusesZone } from "../../../dns/zone/strict.ts";
-import { steeredIndex } from "../../../reconciler/compile/steered-owners.ts";
+import { buildIndexOfSteeredNames } from "../../../reconciler/compile/steered-owners.ts";
 import { patchRRsets } from "../../../serving/transfer/steps.ts";
 import { type UpdateView } from "../../../serving/transfer/update.ts";
 import {
@@ -47,12 +47,15 @@ export function findZoneError(
 
   const value = zoneOfRRsets(view.apex, rrsets, file);
   const index = indexZone(value);
-  const steered = strict ? steeredIndex(steering.names) : listSteeredNear(after, owners);
+  const steered = strict
+    ? buildIndexOfSteeredNames(steering.names)
+    : listSteeredNear(after, owners);
   const faults = checkRecords(value, index, { steered });
 
   let detail = faults.find((fault) => refusesZone(fault, strict))?.detail ?? null;
   const touchesAlias = diff.added.some((set) => concernsAlias(set, view));
-  if (touchesAlias) detail ??= aliasError(value, index, steered) ?? checkAliasLimit(stored, diff);
+  if (touchesAlias)
+    detail ??= findAliasError(value, index, steered) ?? checkAliasLimit(stored, diff);
   if (detail === null) return null;
 
   log.warn({ zone: apex, detail }, "an update was refused, because the zone would have an error");

@@ -8,7 +8,7 @@
  * zones.
  */
 import { LABELS_MAX, NAME_SIZE_MAX } from "../../../dns/protocol/names.ts";
-import { type OwnerPlace, wholeName } from "./record-match.ts";
+import { type OwnerPlace, ownerPlaceToName } from "./record-match.ts";
 
 export interface FirstNames {
   /**
@@ -59,7 +59,7 @@ export function createFirstNames(apex: Uint8Array, from: Uint8Array, count: numb
       return (upperBound === null || compareTo(upperBound) < 0) && compareTo(lowerBound) >= 0;
     },
     take(owner) {
-      if (kept.set(keyText(), wholeName(owner, apex)).size === 2 * count) trimKept();
+      if (kept.set(keyText(), ownerPlaceToName(owner, apex)).size === 2 * count) trimKept();
     },
     names: () => trimKept().map((keptKey) => kept.get(keptKey)!),
   };

@@ -21,7 +21,7 @@ import {
 } from "../../../dns/protocol/names.ts";
 import { rdataToText } from "../../../dns/protocol/rdata.ts";
 import { get16, RDATA_SIZE_MAX } from "../../../dns/protocol/sink.ts";
-import { copyEnd } from "../../../serving/table/build/name-ends.ts";
+import { expandNameEnd } from "../../../serving/table/build/name-ends.ts";
 import type { TableViews } from "../../../serving/table/reader.ts";
 import { RR_FIXED_SIZE } from "../../../serving/table/rrset.ts";
 import { readRRset } from "../../../serving/table/shard-nodes.ts";
@@ -101,7 +101,7 @@ export function createMatcher(find: string, apex: Uint8Array): Matcher {
       const isStrings = type === Type.TXT || type === Type.SPF;
       // Uncommon types are decoded and printed.
       if (type !== Type.A && type !== Type.AAAA && !isStrings && numberCount === undefined) {
-        const { rdatas } = readRRset(views, at, wholeName(owner, apex), apex);
+        const { rdatas } = readRRset(views, at, ownerPlaceToName(owner, apex), apex);
         return rdatas.some((rdata) => inText(rdataToText(type, rdata)));
       }
 
@@ -135,7 +135,7 @@ export function createMatcher(find: string, apex: Uint8Array): Matcher {
 }
 
 /** Copies the labels, and appends the apex. */
-export function wholeName({ octets, at, size }: OwnerPlace, apex: Uint8Array): Uint8Array {
+export function ownerPlaceToName({ octets, at, size }: OwnerPlace, apex: Uint8Array): Uint8Array {
   const name = new Uint8Array(size + apex.length);
   name.set(octets.subarray(at, at + size));
   name.set(apex, size);
@@ -225,7 +225,7 @@ function putName(
   for (let i = 0; i <= end - at; i += 1) buffer[to + i] = u8[at + i]!;
   if (u8[end]! > 0) {
     const labels = owner.octets.subarray(owner.at, owner.at + owner.size);
-    copyEnd(u8, first, end, labels, apex, buffer, to + end - at);
+    expandNameEnd(u8, first, end, labels, apex, buffer, to + end - at);
   }
 
   const size = replaceLengthsWithDots(buffer, to);

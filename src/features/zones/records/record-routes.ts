@@ -39,18 +39,25 @@ import {
 import { inSlices } from "../../../runtime/http/work-queue.ts";
 import type { ChangeResult, RecordSet } from "../../../state/documents/documents.ts";
 import { baseOf } from "../../../state/store/zone-rows.ts";
-import { apexIn, changeQuery, NO_ZONE, serialOf, withApex, zoneParam } from "../requests.ts";
+import {
+  changeQuery,
+  NO_ZONE,
+  parseApex,
+  parseIfMatchSerial,
+  withApex,
+  zoneParam,
+} from "../requests.ts";
 import type { Imported } from "../schemas.ts";
 import { type RecordsChange, service, type ZoneService } from "../service.ts";
 import {
   dataShape,
   domainName,
   namedShape,
-  readSets,
+  parseRecordSets,
   SINGLE_TYPES,
   typeName,
 } from "./record-sets.ts";
-import { setOf } from "./records.ts";
+import { rrsetToRecordSet } from "./records.ts";
 
 const route = routeOf(service);
 
@@ -108,7 +115,7 @@ const setParams = {
 const readRouteFields = { method: "GET", role: "read", rights: "read", tagOf: "own" } as const;
 
 /** The fields that all routes for changes share. */
-export const changing = {
+export const changeRouteFields = {
   role: "operate",
   rights: "read",
   tagOf: "own",
@@ -140,7 +147,7 @@ export const recordRoutes: readonly RouteRow[] = [
     ],
     handle(zones, { name, type, cursor, limit = LIMIT_DEFAULT }, { params }) {
       const zone = params["zone"] ?? "";
-      const apex = apexIn(zone);
+      const apex = parseApex(zone);
       const page = apex && zones.records(apex, { name: name ?? null, type, cursor, limit });
       if (!page) return problemReply(404, `There is no zone ${zone}.`);
 
@@ -150,7 +157,7 @@ export const recordRoutes: readonly RouteRow[] = [
     },
   }),
   route({
-    ...changing,
+    ...changeRouteFields,
     id: "changeRecords",
     needsMember: true,
     method: "POST",
@@ -167,7 +174,7 @@ export const recordRoutes: readonly RouteRow[] = [
       ),
   }),
   route({
-    ...changing,
+    ...changeRouteFields,
     id: "putRecords",
     needsMember: true,
     method: "PUT",
@@ -184,7 +191,7 @@ export const recordRoutes: readonly RouteRow[] = [
       ),
   }),
   route({
-    ...changing,
+    ...changeRouteFields,
     id: "deleteRecords",
     needsMember: true,
     method: "DELETE",
@@ -220,7 +227,7 @@ export const recordRoutes: readonly RouteRow[] = [
       }),
   }),
   route({
-    ...changing,
+    ...changeRouteFields,
     id: "addRecords",
     needsMember: true,
     method: "POST",
@@ -234,7 +241,7 @@ export const recordRoutes: readonly RouteRow[] = [
       ),
   }),
   route({
-    ...changing,
+    ...changeRouteFields,
     id: "removeRecords",
     needsMember: true,
     method: "POST",
@@ -315,12 +322,12 @@ function applyChanges(
   updateClass?: number,
 ): Reply | Promise<Reply> {
   return withApex(request, async (apex) => {
-    const serial = serialOf(request.ifMatch);
+    const serial = parseIfMatchSerial(request.ifMatch);
     if (typeof serial === "object") return serial;
 
     const replacesSets = updateClass === undefined;
     const isLenient = replacesSets && !PREFERS_STRICT.test(request.prefer ?? "");
-    const parsed = await readSets(changes, nameFromText(apex)!, nameField, isLenient);
+    const parsed = await parseRecordSets(changes, nameFromText(apex)!, nameField, isLenient);
     if ("errors" in parsed) return errorsReply("A record is not valid.", parsed.errors);
 
     const forbidden = refuseWrite(request, apex, parsed.sets);
@@ -346,10 +353,10 @@ function applyChanges(
     const needsTags = expected.length > 0 && (result.outcome === "done" || result.isSaved);
     const tags = needsTags ? await computeTags(changes, parsed.sets) : undefined;
     if (result.outcome !== "done")
-      return refusalReply(result, STATUSES[result.outcome], changes, nameField, tags);
+      return refusalReply(result, OUTCOME_STATUSES[result.outcome], changes, nameField, tags);
 
     const warnings = [...describeLikelyMistakes(parsed.warnings), ...(result.warnings ?? [])];
-    return doneReply(zones, apex, { ...result, tags, warnings }, dryRun);
+    return makeChangeReply(zones, apex, { ...result, tags, warnings }, dryRun);
   });
 }
 
@@ -421,10 +428,10 @@ function toSingleRecords(
   return { sets: [], records };
 }
 
-export const STATUSES = { conflict: 412, refused: 422, unavailable: 503 } as const;
+export const OUTCOME_STATUSES = { conflict: 412, refused: 422, unavailable: 503 } as const;
 
 /** The reply to an accepted change. A dry run shows the difference, and has no ETag. */
-export function doneReply(
+export function makeChangeReply(
   zones: ZoneService,
   zone: string,
   done: ChangeResult & {
@@ -440,7 +447,7 @@ export function doneReply(
     servedSerial: zones.servedSerial(zone, serial),
     ...(removed.length + added.length === 0 && { unchanged: true }),
     ...(unserved.length > 0 && listAbsent(unserved)),
-    ...(dryRun && { removed: removed.map(setOf), added: added.map(setOf) }),
+    ...(dryRun && { removed: removed.map(rrsetToRecordSet), added: added.map(rrsetToRecordSet) }),
     tags: done.tags,
     imported: done.imported,
     ...(done.warnings?.length && { warnings: done.warnings }),

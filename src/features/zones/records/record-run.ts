@@ -21,7 +21,7 @@ import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
 import type { RecordSet } from "../../../state/documents/documents.ts";
 import { recordSetShape, zoneVersionShape } from "../../../state/documents/schemas.ts";
 import { zonePath } from "../run.ts";
-import { absentText, changePath, DRY_RUN_TEXT, warningsText } from "../text.ts";
+import { absentText, DRY_RUN_TEXT, warningsText, withChangeFlags } from "../text.ts";
 
 type RecordCall = Call<{
   readonly type?: string;
@@ -34,7 +34,7 @@ type Version = z.infer<typeof zoneVersionShape>;
 
 export function runRecordList(call: RecordCall): Outcome | Promise<Outcome> {
   const [zone, nameArgument] = call.args as [string, string | undefined];
-  const name = nameArgument === undefined ? undefined : absoluteName(nameArgument, zone);
+  const name = nameArgument === undefined ? undefined : makeNameAbsolute(nameArgument, zone);
   if (name === null) return rejectName(nameArgument!);
 
   const { type, find } = call.options;
@@ -102,7 +102,7 @@ function withSetPath(
   run: (server: ServerContext, path: string) => Promise<number>,
 ): Outcome | Promise<Outcome> {
   const [zone, nameArgument, type] = call.args as [string, string, string];
-  const name = absoluteName(nameArgument, zone);
+  const name = makeNameAbsolute(nameArgument, zone);
   if (name === null) return rejectName(nameArgument);
 
   const path = `${zonePath(zone)}/records/${encodeURIComponent(name)}/${encodeURIComponent(type)}`;
@@ -118,7 +118,7 @@ const rejectName = (text: string): Outcome => ({
  * already ends in the zone's name, such as `www.example.org` in example.org, gets no suffix, as for
  * steered names. The spelling is preserved, so that the server can refuse a name that is not ASCII.
  */
-export function absoluteName(written: string, zone: string): string | null {
+export function makeNameAbsolute(written: string, zone: string): string | null {
   const origin = nameFromText(zone)!;
   if (written === "@") return nameToText(origin);
   const parsedName = nameFromText(written);
@@ -145,15 +145,20 @@ function sendChange(
       const isRemoval = question.code !== undefined;
       if (unchanged)
         return isRemoval ? "There is no such record.\n" : "The zone already has these records.\n";
-      if (options.dryRun) return differenceText(version, colour) + DRY_RUN_TEXT;
+      if (options.dryRun) return formatRecordDifference(version, colour) + DRY_RUN_TEXT;
       return `${printable(zone)} is served with serial ${servedSerial}.\n${absentText(version)}`;
     },
   };
-  return askForChange(server, fullQuestion, options, (flags) => changePath(question.path, flags));
+  return askForChange(server, fullQuestion, options, (flags) =>
+    withChangeFlags(question.path, flags),
+  );
 }
 
 /** Formats the records that a change removes and adds, as lines that begin with `-` and `+`. */
-export function differenceText({ removed = [], added = [] }: Version, colour: boolean): string {
+export function formatRecordDifference(
+  { removed = [], added = [] }: Version,
+  colour: boolean,
+): string {
   const onlyIn = (sets: readonly RecordSet[], others: readonly RecordSet[]): string[] => {
     const otherLines = new Set(others.flatMap(formatRecordLines));
     return sets

@@ -18,8 +18,8 @@ import { Type, typeText } from "../../../dns/protocol/iana.ts";
 import { equalName, nameToText } from "../../../dns/protocol/names.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
 import type { Memory } from "../../../runtime/dataplane/memory.ts";
-import { policyIds } from "../../../serving/table/alias-nodes.ts";
-import { nsec3At, readDenial } from "../../../serving/table/denial-entries.ts";
+import { readPolicyIds } from "../../../serving/table/alias-nodes.ts";
+import { findNsec3ByOwner, readDenial } from "../../../serving/table/denial-entries.ts";
 import { currentEpoch, currentRoot } from "../../../serving/table/publish.ts";
 import type { TableViews } from "../../../serving/table/reader.ts";
 import { findNode, labelsAt } from "../../../serving/table/shard-nodes.ts";
@@ -29,7 +29,7 @@ import { baseOf } from "../../../state/store/zone-rows.ts";
 import type { RecordRow } from "../schemas.ts";
 import { createFirstNames, type FirstNames } from "./first-names.ts";
 import { createMatcher, type Matcher, type OwnerPlace } from "./record-match.ts";
-import { setOf } from "./records.ts";
+import { rrsetToRecordSet } from "./records.ts";
 
 /** The parameters of a search. All names are in the zone, and in lower case. */
 export interface Search {
@@ -158,7 +158,7 @@ function createScanSource(
       wanted === null ? dnssec || !isOfSigning(type) : type === wanted;
 
     const owner = { octets: views.u8, at: 0, size: 0 };
-    const policies = policyIds(views, root, served.policies);
+    const policies = readPolicyIds(views, root, served.policies);
     return { views, source, zone, policies, matcher, isWanted, isOfSigning, owner };
   };
 
@@ -252,7 +252,7 @@ function readRows(scan: Scan, owner: Uint8Array): (readonly [type: number, row: 
     matchTypes(scan, shard, node, types);
   }
 
-  const chain = nsec3At(views, zone, owner).filter(({ type }) => scan.isWanted(type));
+  const chain = findNsec3ByOwner(views, zone, owner).filter(({ type }) => scan.isWanted(type));
   const [sourceNode, signedNode] = [source, zone].map((header) =>
     wholeNode(views, { ...header, aliases: policies }, owner),
   );
@@ -266,7 +266,7 @@ function readRows(scan: Scan, owner: Uint8Array): (readonly [type: number, row: 
   const rows = [...Map.groupBy([...sets, ...chain], ({ type }) => type)].map(([type, group]) => {
     const set = { ...group[0]!, rdatas: group.flatMap(({ rdatas }) => rdatas) };
     const extraFields = isOfSigning(type) ? { bySigning: true } : { tag: baseOf(set) };
-    return [type, { ...setOf(set), ...extraFields }] as const;
+    return [type, { ...rrsetToRecordSet(set), ...extraFields }] as const;
   });
 
   const steered = (sourceNode?.steered ?? [])

@@ -6,9 +6,9 @@
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import {
+  describeNonAsciiName,
   hasOriginSign,
   isAscii,
-  notAscii,
   ORIGIN_SIGN,
   readRecordData,
 } from "../../../dns/formats/record-data.ts";
@@ -55,7 +55,7 @@ interface ReadSets {
  * `nameField` returns the path of a field in the request, for messages. With `isLenient`, likely
  * mistakes are warnings instead of errors.
  */
-export async function readSets(
+export async function parseRecordSets(
   requestSets: readonly RecordSet[],
   apex: Uint8Array,
   nameField: (index: number, field: string) => string,
@@ -128,7 +128,7 @@ function* fillSets(
 
 /** Reports a name that is valid, but probably not what the client means. */
 function checkNameText(index: number, name: string, owner: Uint8Array, report: Report): void {
-  if (!isAscii(name)) report(index, "name", notAscii(name));
+  if (!isAscii(name)) report(index, "name", describeNonAsciiName(name));
   else if (hasOriginSign(name, owner)) report(index, "name", ORIGIN_SIGN);
 }
 

@@ -14,10 +14,10 @@ import { requireRoom } from "../../../base/system/budget/room.ts";
 import { typeNumber, typeText } from "../../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import { rdataToText } from "../../../dns/protocol/rdata.ts";
-import { masterFile } from "../../../dns/zone/master.ts";
+import { generateMasterFile } from "../../../dns/zone/master.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
 import type { Memory } from "../../../runtime/dataplane/memory.ts";
-import { policyIds, writtenNode } from "../../../serving/table/alias-nodes.ts";
+import { readPolicyIds, restoreAliasNode } from "../../../serving/table/alias-nodes.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import { readShard } from "../../../serving/table/shard-nodes.ts";
 import { sourceOf } from "../../../serving/table/table-image.ts";
@@ -31,7 +31,7 @@ import {
 import { measureZone } from "../../../serving/table/zone-volume.ts";
 import type { RecordPart, RecordSet, RecordsQuery } from "../../../state/documents/documents.ts";
 import { isSecondary } from "../../../steering/resource/roles.ts";
-import { namesIn } from "../../../steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../../steering/resource/steered-names.ts";
 import type { SteeredNames, Zone } from "../../../steering/resource/types.ts";
 import type { RecordState } from "../schemas.ts";
 
@@ -56,7 +56,7 @@ export function readRecords(
     const node = zoneNode(table, header, lowerName(nameFromText(name)!));
     return {
       serial,
-      sets: [...(node?.rrsets.values() ?? [])].filter(isWanted).map(setOf),
+      sets: [...(node?.rrsets.values() ?? [])].filter(isWanted).map(rrsetToRecordSet),
       next: null,
     };
   }
@@ -73,13 +73,13 @@ export function readRecords(
     const nodes = [...readShard(table, shardRefs[i]!, apex).values()];
     namesRead += nodes.length;
     const keyed = nodes
-      .flatMap((node) => [...writtenNode(node, header.aliases).rrsets.values()])
+      .flatMap((node) => [...restoreAliasNode(node, header.aliases).rrsets.values()])
       .filter(isWanted)
       .map((rrset) => ({ key: `${nameToText(rrset.owner)}/${rrset.type}`, rrset }))
       .filter(({ key }) => !isCursorValid || i > firstShard || key > after)
       .sort((a, b) => (a.key < b.key ? -1 : 1));
     for (const { key, rrset } of keyed) {
-      sets.push(setOf(rrset));
+      sets.push(rrsetToRecordSet(rrset));
       if (sets.length === limit) return { serial, sets, next: `${shardBits} ${i} ${key}` };
     }
   }
@@ -90,7 +90,7 @@ export function readRecords(
  * Describes the version of a zone's records, and why they are read-only if they are. Returns null
  * if the zone has no data.
  */
-export function recordState(
+export function readRecordState(
   { table, control }: Pick<Memory, "table" | "control">,
   zone: Zone,
 ): Omit<RecordState, "defaultTtl"> | null {
@@ -99,7 +99,7 @@ export function recordState(
   if (served === null) return null;
 
   const { serial, signed: isSignedElsewhere } = sourceOf(served);
-  const policies = policyIds(table, root, served.policies).join();
+  const policies = readPolicyIds(table, root, served.policies).join();
   const digest = createHash("sha256").update(served.shardDigests).update(policies).digest("hex");
   const state = { serial, digest: digest.slice(0, 16), signed: served.signed };
 
@@ -112,7 +112,7 @@ export function recordState(
  * Copies the current zone, and returns it as pieces of a master file that can be read later.
  * Returns null if the zone has no data.
  */
-export function zoneFile(
+export function dumpZoneFile(
   { table, control }: Pick<Memory, "table" | "control">,
   zone: string,
   steered: SteeredNames = [],
@@ -121,16 +121,16 @@ export function zoneFile(
   if (header === null) return null;
 
   requireRoom(measureZone(table, header).octets);
-  const records = masterFile(zoneSoa(table, header), copiedRRsets(table, header));
+  const records = generateMasterFile(zoneSoa(table, header), copiedRRsets(table, header));
   return (function* () {
     yield* records;
-    for (const { owner, types, policy } of namesIn(steered)) {
+    for (const { owner, types, policy } of iterateSteeredNames(steered)) {
       yield `; ${owner} ${types.join(" ")}: answered by policy ${policy}\n`;
     }
   })();
 }
 
-export function setOf({ owner, type, ttl, rdatas }: RRset): RecordSet {
+export function rrsetToRecordSet({ owner, type, ttl, rdatas }: RRset): RecordSet {
   const data = rdatas.map((rdata) => rdataToText(type, rdata));
   return { name: nameToText(owner), type: typeText(type), ttl, data };
 }

@@ -15,7 +15,7 @@ import {
   routeOf,
 } from "../../../runtime/http/route.ts";
 import { finishInSlices } from "../../../runtime/http/work-queue.ts";
-import { unicodeOf, withApex, zoneParam } from "../requests.ts";
+import { punycodeToUnicode, withApex, zoneParam } from "../requests.ts";
 import { type RecordRow, recordRowDocument, recordStateDocument } from "../schemas.ts";
 import { service, type ZoneService } from "../service.ts";
 import type { SetKey } from "./record-search.ts";
@@ -100,7 +100,7 @@ async function answerSearch(
     type: query.type === undefined ? null : typeNumber(query.type),
     dnssec: query.dnssec === "true",
   });
-  const page = await finishInSlices(whileWanted(search, request));
+  const page = await finishInSlices(runWhileConnected(search, request));
   if (page === null) return noZone(zone);
 
   const next = page.next && `${page.next.type} ${nameToText(page.next.owner)}`;
@@ -114,7 +114,7 @@ async function answerSearch(
  * Runs `work` until the client disconnects, and then returns null. An editor sends a new search as
  * the user types, and abandons the previous one.
  */
-export function* whileWanted<T>(
+export function* runWhileConnected<T>(
   work: Generator<void, T>,
   { isGone }: Pick<RouteRequest, "isGone">,
 ): Generator<void, T | null> {
@@ -140,5 +140,5 @@ function parseCursor(cursor: string, apex: Uint8Array): SetKey | null {
 function annotateRow(row: RecordRow, zone: string, request: RouteRequest): RecordRow {
   const set = { owner: nameFromText(row.name)!, type: typeNumber(row.type) };
   const isDenied = refuseWrite(request, zone, [set]) !== null;
-  return { ...row, unicode: unicodeOf(row.name), ...(isDenied && { denied: true }) };
+  return { ...row, unicode: punycodeToUnicode(row.name), ...(isDenied && { denied: true }) };
 }

@@ -36,7 +36,7 @@ export function keepTable(
   rmSync(link, { force: true });
   linkSync(file, link);
 
-  const tables = earlierTables(stateFolder);
+  const tables = listEarlierTables(stateFolder);
   const { bavail, bsize } = statfsSync(folder);
   // New changes need the disk more than the history does, so the history leaves at least as much
   // space free as it uses.
@@ -52,12 +52,12 @@ export function keepTable(
 }
 
 /** Finds the table that was in force at a time; null if it is no longer kept. */
-export function tableAt(stateFolder: string, atSecs: number): EarlierTable | null {
-  return earlierTables(stateFolder).find(({ savedAtSecs }) => savedAtSecs <= atSecs) ?? null;
+export function findTableAtTime(stateFolder: string, atSecs: number): EarlierTable | null {
+  return listEarlierTables(stateFolder).find(({ savedAtSecs }) => savedAtSecs <= atSecs) ?? null;
 }
 
 /** Lists the kept tables, newest first. */
-export function earlierTables(stateFolder: string): readonly EarlierTable[] {
+export function listEarlierTables(stateFolder: string): readonly EarlierTable[] {
   const folder = join(stateFolder, HISTORY_FOLDER);
   let names: readonly string[];
   try {

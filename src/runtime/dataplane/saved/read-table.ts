@@ -14,22 +14,22 @@ import { reasonOf } from "../../../base/common/reason.ts";
 import { sha256 } from "../../../base/system/digest.ts";
 import {
   checkImage,
+  checkImageFits,
   IMAGE_HEADER_SIZE,
   type ImageHeader,
   imageFault,
-  imageFits,
   imageSize,
   readImageHeader,
 } from "../../../serving/table/image.ts";
 import {
   applyIncrement,
-  headerAfter,
   INCREMENT_HEAD_SIZE,
-  incrementSize,
+  readHeaderAfterIncrement,
+  readIncrementSize,
 } from "../../../serving/table/increment.ts";
 import { EARLIER_LAYOUTS, migrateTable } from "../../../serving/table/migrate.ts";
 import type { Memory } from "../memory.ts";
-import { clearTable, memoriesOf, partsOf, type TableRead } from "./saved.ts";
+import { clearTable, type TableRead, viewImageParts, viewTableMemories } from "./saved.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";
 
 /** Octets that are read and hashed at once; four times as many take a tenth longer. */
@@ -67,10 +67,10 @@ export function readTableFile(
     const { value: header, faults } = readImageHeader(head, size, EARLIER_LAYOUTS);
     if (header === null) return { header, faults };
 
-    const sizeFault = imageFits(header, memory.table, memory.plans);
+    const sizeFault = checkImageFits(header, memory.table, memory.plans);
     if (sizeFault !== null) return { header: null, faults: [sizeFault] };
 
-    const { table, rows } = partsOf(memory, header);
+    const { table, rows } = viewImageParts(memory, header);
     const digests = [hashed(table), hashed(rows)] as const;
     const damage = checkImage(header, ...digests, sha256);
 
@@ -102,7 +102,7 @@ function readIncrements(
   for (let left = size; left > 0; ) {
     const head = new Uint8Array(INCREMENT_HEAD_SIZE);
     readFully(fd, head);
-    const length = incrementSize(head, left);
+    const length = readIncrementSize(head, left);
     if (length === "unfinished") break;
     if (length === "damaged") return damaged();
 
@@ -111,14 +111,14 @@ function readIncrements(
     readFully(fd, octets.subarray(head.length));
     left -= length;
 
-    const next = headerAfter(octets, last, sha256);
+    const next = readHeaderAfterIncrement(octets, last, sha256);
     if (next === null && left > 0) return damaged();
     if (next === null || next.savedAtSecs > untilSecs) break;
 
-    const sizeFault = imageFits(next, memory.table, memory.plans);
+    const sizeFault = checkImageFits(next, memory.table, memory.plans);
     if (sizeFault !== null) return { last, wrong: sizeFault };
     last = next;
-    if (!applyIncrement(octets, next, memoriesOf(memory))) return damaged();
+    if (!applyIncrement(octets, next, viewTableMemories(memory))) return damaged();
   }
   return { last };
 }

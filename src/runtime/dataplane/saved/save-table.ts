@@ -27,8 +27,8 @@ import {
   outlineImage,
 } from "../../../serving/table/image.ts";
 import { replaceFile } from "../../../state/files/write-file.ts";
-import { isHeld, type Publisher, planRuns, releaseHold, takeHold } from "../publisher.ts";
-import { partsOf } from "./saved.ts";
+import { isHeld, listRunsInUse, type Publisher, releaseHold, takeHold } from "../publisher.ts";
+import { viewImageParts } from "./saved.ts";
 
 /** Octets that are copied, hashed and written at once: half a millisecond of the thread. */
 const SLICE_SIZE = 512 * 1024;
@@ -61,7 +61,7 @@ export async function saveTable(
   publisher: Publisher,
   savedAtSecs: number,
 ): Promise<SavedTable | null> {
-  const outline = outlineImage(publisher.image, planRuns(publisher));
+  const outline = outlineImage(publisher.image, listRunsInUse(publisher));
   if (outline === null) return null;
 
   const hold = takeHold(publisher);
@@ -70,7 +70,7 @@ export async function saveTable(
   const timer = setTimeout(release, HOLD_MS_MAX + slices * SLICE_MS_MAX);
   const mayRead = (): boolean => isHeld(publisher, hold);
 
-  const { table, rows } = partsOf(publisher.memory, outline);
+  const { table, rows } = viewImageParts(publisher.memory, outline);
   try {
     const saved = await replaceFile(file, 0o640, async (handle) => {
       const digests = [

@@ -24,19 +24,19 @@ export type TableRead =
   | { readonly header: null; readonly faults: readonly Fault[] };
 
 /** Returns table memory and plan memory as octets. */
-export function memoriesOf({ table, plans }: Memory): Memories {
+export function viewTableMemories({ table, plans }: Memory): Memories {
   return [table.u8, new Uint8Array(plans.buffer, plans.byteOffset, plans.byteLength)];
 }
 
 /**
  * Returns the regions of memory for the two parts of the file. The caller has checked that they fit
- * (`imageFits`).
+ * (`checkImageFits`).
  */
-export function partsOf(
+export function viewImageParts(
   memory: Memory,
   header: ImageOutline,
 ): { table: Uint8Array; rows: Uint8Array } {
-  const [table, plans] = memoriesOf(memory);
+  const [table, plans] = viewTableMemories(memory);
   return { table: table.subarray(0, header.used), rows: plans.subarray(0, planOctets(header)) };
 }
 
@@ -52,7 +52,7 @@ export function publishTable(memory: Memory, header: ImageHeader): void {
 
 /** Erases the table that `readTable` has read. No reader may be using it. */
 export function clearTable(memory: Memory, header: ImageHeader): void {
-  const { table, rows } = partsOf(memory, header);
+  const { table, rows } = viewImageParts(memory, header);
   table.fill(0);
   rows.fill(0);
 }

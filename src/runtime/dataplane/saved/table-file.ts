@@ -18,8 +18,8 @@ import type { ImageOutline } from "../../../serving/table/image.ts";
 import { buildIncrement } from "../../../serving/table/increment.ts";
 import type { Publisher } from "../publisher.ts";
 import { saveTable } from "./save-table.ts";
-import { memoriesOf } from "./saved.ts";
-import { createUnsaved, unsavedChange } from "./unsaved.ts";
+import { viewTableMemories } from "./saved.ts";
+import { createUnsaved, describeUnsavedChange } from "./unsaved.ts";
 
 /** Only one call at a time. Times are UNIX time in seconds. */
 export interface TableFile {
@@ -104,14 +104,14 @@ function takeIncrement(
   savedAtSecs: number,
   before: FileState,
 ): { readonly octets: Uint8Array; readonly outline: ImageOutline } | null {
-  const change = unsavedChange(publisher.unsaved, before.outline);
+  const change = describeUnsavedChange(publisher.unsaved, before.outline);
   if (change === null) return null;
 
   publisher.unsaved = createUnsaved(false);
   const { ranges, ...sizes } = change;
   const outline = { ...sizes, root: publisher.image.directory!.ref };
   const increment = { ...outline, savedAtSecs, ranges };
-  const memories = memoriesOf(publisher.memory);
+  const memories = viewTableMemories(publisher.memory);
   return { octets: buildIncrement(increment, memories, before.digest, sha256), outline };
 }
 

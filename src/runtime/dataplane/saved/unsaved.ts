@@ -54,7 +54,7 @@ function hasRoom(unsaved: Unsaved, addedParts: number): boolean {
 }
 
 /** Describes the increment that follows the saved table `before`; null if a full save is needed. */
-export function unsavedChange(
+export function describeUnsavedChange(
   { isAll, segments, rows }: Unsaved,
   before: Omit<ImageOutline, "root">,
 ): Omit<Increment, "root" | "savedAtSecs"> | null {

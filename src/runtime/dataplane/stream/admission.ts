@@ -55,7 +55,10 @@ const ENTRY_WORDS = 6;
 /** Room for new connections that have not yet displaced an older one. */
 const SPARE_CONNECTIONS = 8;
 
-export function createAdmitted(connectionsMax: number, threads: number): Omit<Admitted, "thread"> {
+export function createAdmissionTables(
+  connectionsMax: number,
+  threads: number,
+): Omit<Admitted, "thread"> {
   const entries = 1 + 2 ** Math.ceil(Math.log2(4 * (connectionsMax + SPARE_CONNECTIONS)));
   const tables = new SharedArrayBuffer(threads * entries * ENTRY_WORDS * 4);
   return { tables, threads, seed: randomInt(2 ** 32) };

@@ -38,7 +38,10 @@ export function originForm(target: string): string {
 }
 
 /** Examines the request line and headers. `path` is the path at which the server offers DNS. */
-export function readHead({ method, target, contentType }: HttpQuery, path: string): HttpHead {
+export function readHttpsQueryHead(
+  { method, target, contentType }: HttpQuery,
+  path: string,
+): HttpHead {
   const queryStart = target.indexOf("?");
   if ((queryStart < 0 ? target : target.slice(0, queryStart)) !== path) return refused(404);
 
@@ -51,11 +54,11 @@ export function readHead({ method, target, contentType }: HttpQuery, path: strin
   const text = queryStart < 0 ? null : new URLSearchParams(target.slice(queryStart + 1)).get("dns");
   // base64url has no padding here (RFC 8484 §6), and a single character left over encodes no octet.
   if (text === null || !/^[\w-]+$/.test(text) || text.length % 4 === 1) return refused(400);
-  return readBody(Buffer.from(text, "base64url"));
+  return readHttpsQueryBody(Buffer.from(text, "base64url"));
 }
 
 /** Checks the size of a message, from a complete body or from the URI. */
-export function readBody(octets: Uint8Array): HttpHead {
+export function readHttpsQueryBody(octets: Uint8Array): HttpHead {
   if (octets.length > TCP_SIZE_MAX) return refused(413);
   return octets.length < HEADER_SIZE ? refused(400) : { kind: "message", octets };
 }

@@ -15,7 +15,7 @@
  * "The PROXY protocol", HAProxy, versions 1 and 2, §2.1, §2.2.
  */
 import { addressFromText } from "../../../base/common/address.ts";
-import { unmapped } from "../../../steering/geo/prefix.ts";
+import { unmapAddress } from "../../../steering/geo/prefix.ts";
 
 /** The result of reading a header: the header, a need for more octets, or an error. */
 export type ProxyHeader =
@@ -88,7 +88,7 @@ export function readProxyHeader(octets: Uint8Array): ProxyHeader {
  * one network.
  */
 function createProxyClient(source: Uint8Array, port: number): ProxyClient {
-  const address = unmapped({ family: source.length === 4 ? 4 : 6, octets: source });
+  const address = unmapAddress({ family: source.length === 4 ? 4 : 6, octets: source });
   const octets = new Uint8Array(16);
   octets.set(address.octets);
   return { family: address.family, octets, port };

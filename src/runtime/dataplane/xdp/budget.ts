@@ -44,7 +44,7 @@ export interface Interval {
   readonly dropped: number;
 }
 
-export function nextBudget(previous: Budget, { secs, busiest, lost, dropped }: Interval): Budget {
+export function adaptBudget(previous: Budget, { secs, busiest, lost, dropped }: Interval): Budget {
   const takenRate = busiest / secs;
   const isLoss =
     lost >= busiest * LOST_PART_MIN && (previous.rate > 0 ? lost > 0 : takenRate >= RATE_MIN);
@@ -91,7 +91,7 @@ export function createBudgetKeeper(words: Uint32Array, sources: BudgetSources): 
     const totalLost = budget.rate > 0 || busiest >= RATE_MIN * secs ? sources.lost() : null;
     const lost = totalLost === null || lastLost === null ? 0 : totalLost - lastLost;
 
-    budget = nextBudget(budget, { secs, busiest, lost, dropped: next.dropped - last.dropped });
+    budget = adaptBudget(budget, { secs, busiest, lost, dropped: next.dropped - last.dropped });
     [last, lastLost] = [next, totalLost];
   };
 
@@ -108,7 +108,7 @@ export function createBudgetKeeper(words: Uint32Array, sources: BudgetSources): 
 const LOSS_COUNTERS = ["rx_missed_errors", "rx_fifo_errors", "rx_over_errors"];
 
 /** Sums the frames for which these interfaces had no room. A missing interface counts as 0. */
-export function lostFrames(interfaces: readonly string[], folder = "/sys/class/net"): number {
+export function countLostFrames(interfaces: readonly string[], folder = "/sys/class/net"): number {
   const readCounter = (name: string, counter: string): number => {
     try {
       return Number(readFileSync(`${folder}/${name}/statistics/${counter}`, "utf8"));

@@ -45,7 +45,7 @@ export function writeRequest(type: number, flags: number, body: Uint8Array): Buf
  * Lists the kernel objects that match `filter`, which has the layout of their `head`. Returns null
  * if there are too many.
  */
-export function dump(
+export function dumpNetlinkObjects(
   ask: AskNetlink,
   type: number,
   filter: Uint8Array,

@@ -7,7 +7,7 @@ import {
   type AskNetlink,
   type Attributes,
   align,
-  dump,
+  dumpNetlinkObjects,
   type Message,
   NETLINK,
   readAttributes,
@@ -91,12 +91,12 @@ export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
   const dumpIpObjects = (type: number, table = 0): Message[] => {
     const filter = new Uint8Array(12);
     filter[4] = table;
-    const messages = dump(ask, type, filter);
+    const messages = dumpNetlinkObjects(ask, type, filter);
     if (messages === null) throw new Error(TOO_MANY_ROUTES);
     return messages.filter(({ head }) => head[0] === AF[4] || head[0] === AF[6]);
   };
 
-  const links = dump(ask, RTM.GETLINK, new Uint8Array(16));
+  const links = dumpNetlinkObjects(ask, RTM.GETLINK, new Uint8Array(16));
   if (links === null) throw new Error("the machine has too many interfaces to track");
   const routes = dumpIpObjects(RTM.GETROUTE, needsRoutes ? 0 : RT_TABLE.LOCAL);
   if (needsRoutes && routes.length > ROUTES_MAX) throw new Error(TOO_MANY_ROUTES);
@@ -295,7 +295,12 @@ const POLICY = {
 
 /** XDP cannot encrypt, so each policy of IPsec counts as a rule without a route. */
 function readIpsecRules(ask: AskNetlink): Rule[] {
-  const policies = dump(ask, XFRM_MSG_GETPOLICY, new Uint8Array(POLICY.SIZE), NETLINK.XFRM);
+  const policies = dumpNetlinkObjects(
+    ask,
+    XFRM_MSG_GETPOLICY,
+    new Uint8Array(POLICY.SIZE),
+    NETLINK.XFRM,
+  );
   if (policies === null) throw new Error("the machine has too many IPsec policies to track");
 
   return policies.flatMap(({ head, attributes }) => {

@@ -23,7 +23,7 @@ import { COUNTER_DROPPED_LATE } from "../../../base/layout/gen/counters.ts";
 import type { BoundAddress } from "../../../base/system/address.ts";
 import { currentEpoch, encodeEpoch, observeEpoch } from "../../../serving/table/publish.ts";
 import type { XdpLink, XdpStatus } from "../threads.ts";
-import { createBudgetKeeper, lostFrames } from "./budget.ts";
+import { countLostFrames, createBudgetKeeper } from "./budget.ts";
 import type { DoorSettings } from "./doors.ts";
 import { InterfaceKeeper } from "./interfaces.ts";
 import { LinkSet } from "./links.ts";
@@ -74,7 +74,7 @@ export function startXdpReader(
   });
   const updateBudget = createBudgetKeeper(settings.overload, {
     takeBusiest: program.takeBusiest,
-    lost: () => lostFrames(names),
+    lost: () => countLostFrames(names),
     dropped: () => counters[COUNTER_DROPPED_LATE]!,
     now: () => performance.now(),
   });

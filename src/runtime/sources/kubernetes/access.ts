@@ -19,9 +19,9 @@ import { SHARED_FOLDER, STAGED_FOLDER } from "../../../state/revision/revision.t
 import type { KubernetesLookup } from "../../../steering/resource/listings.ts";
 import { systemAuthorities } from "../../net/authorities.ts";
 import { PEM_SIZE_MAX, tls } from "../../net/tls-files.ts";
-import { tokenOf } from "../http.ts";
-import { listOf, shaped } from "../shapes.ts";
-import { createPlugin, execFields } from "./exec.ts";
+import { requireFileToken } from "../http.ts";
+import { listOf, requireShape } from "../shapes.ts";
+import { createCredentialPlugin, execFields } from "./exec.ts";
 
 export interface Access {
   readonly server: string;
@@ -100,7 +100,7 @@ export function createAccess(
   pod: PodEnvironment = OWN_POD,
 ): AccessKeeper {
   const folder = dirname(kubeconfig);
-  const plugin = createPlugin(folder, signal);
+  const plugin = createCredentialPlugin(folder, signal);
   const provideSecureContext = createSecureContextCache();
   const locate = (file: string): string => locateNamedFile(kubeconfig, file, stateFolder);
   const loadPem = (data?: string | null, file?: string | null): string => {
@@ -117,7 +117,9 @@ export function createAccess(
 
       if (user.exec) requireOutsideStateFolder(kubeconfig, stateFolder);
       const pluginCredential = user.exec ? await plugin.get(user.exec, cluster.server, ca) : {};
-      const configuredToken = user.tokenFile ? tokenOf(locate(user.tokenFile)) : user.token;
+      const configuredToken = user.tokenFile
+        ? requireFileToken(locate(user.tokenFile))
+        : user.token;
       const token = (configuredToken || pluginCredential.token || "").trim();
       if (!/^[!-~]*$/.test(token)) throw new Error("the token has characters that are not allowed");
 
@@ -221,7 +223,7 @@ function chooseInFile(file: string, context: string): ChosenContext {
   const firstError = faults.find((fault) => severityOf(fault) === "error");
   if (firstError !== undefined) throw new Error(`${file}:${firstError.place.line}: not valid YAML`);
   try {
-    return chooseContext(shaped(kubeconfigFields, value), context);
+    return chooseContext(requireShape(kubeconfigFields, value), context);
   } catch (error) {
     throw new Error(`${file}: ${reasonOf(error)}`);
   }
@@ -238,7 +240,7 @@ function chooseContext(
   ) => {
     const found = config[`${kind}s`].find((candidate) => candidate.name === name);
     if (found === undefined) throw new Error(`there is no ${kind} ${JSON.stringify(name)}`);
-    return shaped(z.object({ [kind]: fields }), { [kind]: found[kind] ?? {} })[kind] as T;
+    return requireShape(z.object({ [kind]: fields }), { [kind]: found[kind] ?? {} })[kind] as T;
   };
 
   const name = contextName || config["current-context"];

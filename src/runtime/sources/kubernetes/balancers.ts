@@ -10,19 +10,25 @@ import { sameValue } from "../../../base/common/same-value.ts";
 import type { Phase } from "../../../steering/discovery/types.ts";
 import type { KubernetesLookup } from "../../../steering/resource/listings.ts";
 import { listOf, mapping } from "../shapes.ts";
-import { joinLocations, locationOf, locationText, pickLabels, prefixedLabels } from "../targets.ts";
+import {
+  joinLocations,
+  locationText,
+  parseTargetLocation,
+  pickLabels,
+  prefixedLabels,
+} from "../targets.ts";
 import { type ApiObject, type Collection, metadataFields } from "./follow.ts";
 import { setOrDelete, type Table } from "./merge.ts";
 import {
-  idOf,
+  buildKubernetesTargetId,
+  buildSliceCollection,
+  findNamedPort,
   type Mention,
   type Mentions,
   phaseOfPod,
-  portOf,
   ports,
   SERVICE_NAME,
   serviceSelectors,
-  slicesOf,
   text,
 } from "./objects.ts";
 
@@ -50,7 +56,9 @@ const KINDS_BY_ROLE = {
 } as const;
 
 /** Describes which balancers to watch for a lookup. */
-export function balancersOf(lookup: KubernetesLookup): Collection<Balancer, BalancerMentions> {
+export function buildBalancerCollection(
+  lookup: KubernetesLookup,
+): Collection<Balancer, BalancerMentions> {
   const common = { hasNamespace: true, fields: balancerFields };
   if (lookup.role !== "ingress" && lookup.role !== "gateway") {
     const keep = (service: Balancer) => listServiceMentions(service, lookup);
@@ -82,7 +90,7 @@ function listServiceMentions(service: Balancer, lookup: KubernetesLookup): Balan
       : warnWithoutMentions("Service", service, "is not of the type LoadBalancer");
   }
 
-  const port = portOf(service.spec.ports, lookup.port);
+  const port = findNamedPort(service.spec.ports, lookup.port);
   if (port === null) return warnWithoutMentions("Service", service, `has no port ${lookup.port}`);
   const hasSelector = Object.keys(service.spec.selector ?? {}).length > 0;
   return {
@@ -103,7 +111,7 @@ function listBalancerMentions(
     ...(loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip || hostname),
     // Other types are names that only the provider knows.
     ...addresses.map(({ type, value }) => /^(?:IPAddress|Hostname)?$/.test(type ?? "") && value),
-  ].flatMap((address) => locationOf(address || "") ?? []);
+  ].flatMap((address) => parseTargetLocation(address || "") ?? []);
   if (locations.length === 0) return warnWithoutMentions(kind, balancer, "has no address yet");
 
   const isDualStack =
@@ -112,7 +120,7 @@ function listBalancerMentions(
   const builtInLabels = { namespace, service: kind === "Service" ? name : lookup.service };
   const mentions = (isDualStack ? [joinLocations(locations)!] : locations).map(
     (location): Mention => ({
-      id: `${idOf(name, namespace, lookup)}.${locationText(location)}`,
+      id: `${buildKubernetesTargetId(name, namespace, lookup)}.${locationText(location)}`,
       location,
       port,
       phase: deletionTimestamp ? "leaving" : "ready",
@@ -133,8 +141,8 @@ interface Backend {
 const chooseBestPhase = (phases: readonly Phase[]): Phase =>
   (["ready", "leaving"] as const).find((phase) => phases.includes(phase)) ?? "failing";
 
-export function backendsOf(lookup: KubernetesLookup) {
-  const slices = slicesOf(lookup);
+export function buildBackendCollection(lookup: KubernetesLookup) {
+  const slices = buildSliceCollection(lookup);
   const keep = ({ metadata, endpoints }: Parameters<typeof slices.keep>[0]): Backend => ({
     service: `${metadata.namespace}/${metadata.labels?.[SERVICE_NAME]}`,
     phase: chooseBestPhase(endpoints.map(({ conditions }) => phaseOfPod(conditions))),

@@ -9,7 +9,7 @@ import { resolve } from "node:path";
 import * as z from "zod";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { dropCapabilities } from "../../../base/system/capabilities.ts";
-import { listOf, parseJson, shaped } from "../shapes.ts";
+import { listOf, parseJson, requireShape } from "../shapes.ts";
 
 const RUN_MS_MAX = 30_000;
 const OUTPUT_SIZE_MAX = 1024 * 1024;
@@ -38,7 +38,7 @@ const output = z.object({
 type Credential = z.infer<typeof output>["status"];
 
 /** `folder` is that of the kubeconfig. The watches of one source share a run. */
-export function createPlugin(folder: string, signal: AbortSignal) {
+export function createCredentialPlugin(folder: string, signal: AbortSignal) {
   let cached: { key: string; untilMs: number; credential: Promise<Credential> } | null = null;
   return {
     forget(): void {
@@ -96,7 +96,7 @@ async function runPlugin(exec: Exec, folder: string, info: string, signal: Abort
   });
 
   try {
-    const { status } = shaped(output, parseJson(printed));
+    const { status } = requireShape(output, parseJson(printed));
     if (status.token || status.clientCertificateData) return status;
     throw new Error("neither a token nor a certificate");
   } catch (error) {

@@ -16,7 +16,7 @@ import * as z from "zod";
 import type { KubernetesLookup } from "../../../steering/resource/listings.ts";
 import { exchange, quoted, readJson, readRefusal } from "../http.ts";
 import { RefusalError, repeat } from "../repeat.ts";
-import { listOf, mapping, parseJson, shaped } from "../shapes.ts";
+import { listOf, mapping, parseJson, requireShape } from "../shapes.ts";
 import type { AccessKeeper } from "./access.ts";
 
 const PAGE_SIZE = 250;
@@ -90,7 +90,7 @@ const statusFields = z.object({ code: z.number().optional(), message: z.string()
 
 const objectKey = ({ metadata }: ApiObject): string => `${metadata.namespace}/${metadata.name}`;
 
-export function follow<T extends ApiObject, Kept>(
+export function followCollection<T extends ApiObject, Kept>(
   cluster: Cluster,
   collection: Collection<T, Kept>,
   follower: Follower<Kept>,
@@ -99,19 +99,19 @@ export function follow<T extends ApiObject, Kept>(
   let emptyWatches = 0;
 
   const onEvent = (line: string): void => {
-    const { type, object } = shaped(eventFields, parseJson(line));
+    const { type, object } = requireShape(eventFields, parseJson(line));
     if (type === "ERROR") {
-      const { code, message } = shaped(statusFields, object);
+      const { code, message } = requireShape(statusFields, object);
       if (code === 410) throw new ExpiredError();
       throw new Error(`Kubernetes has ended the watch: ${quoted(message)}`);
     }
 
     if (type !== "BOOKMARK") {
-      const changed = shaped(collection.fields, object);
+      const changed = requireShape(collection.fields, object);
       follower.onChange(objectKey(changed), type === "DELETED" ? null : collection.keep(changed));
     }
 
-    version = shaped(versionFields, object).metadata.resourceVersion;
+    version = requireShape(versionFields, object).metadata.resourceVersion;
     if (emptyWatches >= EMPTY_WATCHES_MAX) follower.onProblem(null);
     emptyWatches = 0;
   };
@@ -164,7 +164,7 @@ async function listAll<T extends ApiObject, Kept>(
   for (let pages = 0; pages < PAGES_MAX && objects.size <= OBJECTS_MAX; pages += 1) {
     const query = { limit: String(PAGE_SIZE), continue: continueToken };
     const page = await requestCollection(cluster, collection, "list", query, readJson);
-    const { metadata, items } = shaped(fields, page);
+    const { metadata, items } = requireShape(fields, page);
     // Any Kubernetes object has `metadata`, and must not be mistaken for an empty list.
     if (!Object.hasOwn(page as object, "items")) throw new Error("the reply is not a list");
     for (const item of items) {
@@ -302,7 +302,7 @@ function buildCollectionUrl(
 
 function readStatusMessage(body: string): string {
   try {
-    return shaped(statusFields, parseJson(body)).message;
+    return requireShape(statusFields, parseJson(body)).message;
   } catch {
     return "";
   }

@@ -6,7 +6,7 @@
 import * as z from "zod";
 import { sameValue } from "../../../base/common/same-value.ts";
 import { listOf } from "../shapes.ts";
-import { joinLocations, type Location, locationOf } from "../targets.ts";
+import { joinLocations, type Location, parseTargetLocation } from "../targets.ts";
 import { type Collection, metadataFields } from "./follow.ts";
 import { setOrDelete, type Table } from "./merge.ts";
 import type { Mentions } from "./objects.ts";
@@ -26,7 +26,9 @@ export const NODES: Collection<z.infer<typeof nodeFields>, Location> = {
   fields: nodeFields,
   keep({ status }) {
     const external = status?.addresses.filter(({ type }) => /^External(?:IP|DNS)$/.test(type));
-    return joinLocations(external?.flatMap(({ address }) => locationOf(address) ?? []) ?? []);
+    return joinLocations(
+      external?.flatMap(({ address }) => parseTargetLocation(address) ?? []) ?? [],
+    );
   },
 };
 

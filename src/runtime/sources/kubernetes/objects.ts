@@ -8,7 +8,13 @@ import * as z from "zod";
 import type { Phase } from "../../../steering/discovery/types.ts";
 import type { KubernetesLookup } from "../../../steering/resource/listings.ts";
 import { listOf, type Mapping } from "../shapes.ts";
-import { type Location, locationOf, locationText, pickLabels, prefixedLabels } from "../targets.ts";
+import {
+  type Location,
+  locationText,
+  parseTargetLocation,
+  pickLabels,
+  prefixedLabels,
+} from "../targets.ts";
 import { type ApiObject, type Collection, metadataFields } from "./follow.ts";
 
 export const SERVICE_NAME = "kubernetes.io/service-name";
@@ -57,7 +63,7 @@ const sliceFields = z.object({
 });
 type Slice = z.infer<typeof sliceFields>;
 
-export function slicesOf(lookup: KubernetesLookup): Collection<Slice, Mentions> {
+export function buildSliceCollection(lookup: KubernetesLookup): Collection<Slice, Mentions> {
   const { service, selector } = lookup;
   // A slice has the labels of its Service.
   const terms = [service === "" ? "" : `${SERVICE_NAME}=${service}`, selector];
@@ -75,7 +81,7 @@ function listSliceMentions(slice: Slice, lookup: KubernetesLookup): Mentions | n
   const { name, namespace, labels, annotations } = slice.metadata;
   if (slice.endpoints.length === 0) return null;
 
-  const port = portOf(slice.ports, lookup.port);
+  const port = findNamedPort(slice.ports, lookup.port);
   const subject = `EndpointSlice ${namespace}/${name}`;
   if (port === null) return { mentions: [], warning: `${subject} has no port ${lookup.port}` };
 
@@ -83,14 +89,14 @@ function listSliceMentions(slice: Slice, lookup: KubernetesLookup): Mentions | n
   const mentions = slice.endpoints.flatMap((endpoint): Mention | readonly [] => {
     const { addresses, conditions, targetRef, nodeName: node, zone } = endpoint;
     // Kubernetes gives no meaning to further addresses.
-    const location = locationOf(addresses[0] ?? "");
+    const location = parseTargetLocation(addresses[0] ?? "");
     if (location === null) return [];
 
     const pod = targetRef?.kind === "Pod" ? targetRef.name : null;
     const podNamespace = targetRef?.namespace || namespace;
     const builtInLabels = { "topology.kubernetes.io/zone": zone, zone, node, namespace, service };
     return {
-      id: pod ? idOf(pod, podNamespace, lookup) : locationText(location),
+      id: pod ? buildKubernetesTargetId(pod, podNamespace, lookup) : locationText(location),
       location,
       port,
       phase: phaseOfPod(conditions),
@@ -125,7 +131,7 @@ export function serviceSelectors({ service, selector }: KubernetesLookup) {
  * Describes the watch for one kind of owner. Returns null if no wanted label comes from that kind,
  * which then needs no permission.
  */
-export function ownersOf(
+export function buildOwnerCollection(
   owner: Owner,
   lookup: KubernetesLookup,
 ): Collection<ApiObject, Mapping> | null {
@@ -149,7 +155,11 @@ export function ownersOf(
 }
 
 /** Includes the namespace only if the lookup covers all namespaces. */
-export function idOf(name: string, namespace: string, lookup: KubernetesLookup): string {
+export function buildKubernetesTargetId(
+  name: string,
+  namespace: string,
+  lookup: KubernetesLookup,
+): string {
   return lookup.namespace === "*" ? `${name}.${namespace}` : name;
 }
 
@@ -157,7 +167,10 @@ export function idOf(name: string, namespace: string, lookup: KubernetesLookup):
  * Finds a port by name, or the only port if `name` is "". Returns null if the name does not exist,
  * and undefined if there is no number.
  */
-export function portOf(portList: z.infer<typeof ports>, name: string): number | undefined | null {
+export function findNamedPort(
+  portList: z.infer<typeof ports>,
+  name: string,
+): number | undefined | null {
   if (name === "") return (portList.length === 1 && portList[0]!.port) || undefined;
   const match = portList.find((entry) => entry.name === name);
   return match === undefined ? null : match.port || undefined;

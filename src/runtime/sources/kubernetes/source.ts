@@ -18,11 +18,11 @@ import { ENDPOINTS_MAX } from "../../../base/layout/limits.ts";
 import type { Sink, Source, Target } from "../../../steering/discovery/types.ts";
 import type { KubernetesLookup } from "../../../steering/resource/listings.ts";
 import { createAccess } from "./access.ts";
-import { backendsOf, balancersOf, joinBackends } from "./balancers.ts";
-import { type ApiObject, type Collection, type Follower, follow } from "./follow.ts";
+import { buildBackendCollection, buildBalancerCollection, joinBackends } from "./balancers.ts";
+import { type ApiObject, type Collection, type Follower, followCollection } from "./follow.ts";
 import { createMerger, type Merger, type Table } from "./merge.ts";
 import { joinNodes, NODES } from "./nodes.ts";
-import { OWNERS, ownersOf, slicesOf } from "./objects.ts";
+import { buildOwnerCollection, buildSliceCollection, OWNERS } from "./objects.ts";
 
 /** Events within this time are combined into one report. */
 const GATHER_MS = 10;
@@ -66,7 +66,7 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
       unlisted.delete(collection);
       reportSoon();
     };
-    follow(cluster, collection, {
+    followCollection(cluster, collection, {
       onList,
       onChange(key, object) {
         table.set(key, object);
@@ -91,21 +91,25 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
 
 function startWatches(lookup: KubernetesLookup, merger: Merger, start: StartWatch): void {
   for (const owner of OWNERS) {
-    const collection = ownersOf(owner, lookup);
+    const collection = buildOwnerCollection(owner, lookup);
     if (collection !== null) start(collection, merger.owner(owner));
   }
 
   if (lookup.role === "endpoints") {
-    start(slicesOf(lookup), merger.mentions);
+    start(buildSliceCollection(lookup), merger.mentions);
   } else if (lookup.role === "nodes") {
     const { slices, nodes } = joinNodes(merger.mentions);
-    start(slicesOf(lookup), slices);
+    start(buildSliceCollection(lookup), slices);
     start(NODES, nodes);
   } else {
     const { balancers, backends, hideSlices } = joinBackends(merger.mentions, lookup);
-    start(balancersOf(lookup), balancers);
+    start(buildBalancerCollection(lookup), balancers);
     // Up to version 0.3 this role needed no right for slices.
-    start(backendsOf(lookup), backends, lookup.role === "loadBalancers" ? hideSlices : undefined);
+    start(
+      buildBackendCollection(lookup),
+      backends,
+      lookup.role === "loadBalancers" ? hideSlices : undefined,
+    );
   }
 }
 

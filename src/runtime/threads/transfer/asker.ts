@@ -16,7 +16,7 @@ import type { TransferContext } from "./context.ts";
 import type { Asked } from "./requests.ts";
 import type { SlowJob } from "./slow-jobs.ts";
 
-export function askerOf(context: TransferContext, { job, key }: Asked): Client {
+export function identifyRequestSender(context: TransferContext, { job, key }: Asked): Client {
   const name = key === null ? null : nameToText(key.name);
   const configuredKey =
     name === null ? undefined : context.wanted().keys.find((candidate) => candidate.name === name);
@@ -41,7 +41,7 @@ function isValidFor(der: Uint8Array, name: string): boolean {
 }
 
 /** Returns the sender's address as text, in the same form as the addresses of remotes. */
-export function addressOf({ job }: Pick<Asked, "job">): string {
+export function formatSenderAddress({ job }: Pick<Asked, "job">): string {
   const { client, family } = job.request;
   return addressText(client.subarray(0, family === 4 ? 4 : 16));
 }
@@ -52,13 +52,13 @@ export function mayAsk(
   rules: readonly AccessRule[],
   asked: Asked,
 ): boolean {
-  return mayPass(checksOf(rules), askerOf(context, asked));
+  return mayPass(parseAccessRules(rules), identifyRequestSender(context, asked));
 }
 
 /** Each list is parsed only once, because forwarded queries are frequent. */
 const parsedLists = new WeakMap<readonly AccessRule[], readonly AccessCheck[]>();
 
-export function checksOf(rules: readonly AccessRule[]): readonly AccessCheck[] {
+export function parseAccessRules(rules: readonly AccessRule[]): readonly AccessCheck[] {
   const checks = parsedLists.get(rules) ?? rules.map(parseAccessRule);
   parsedLists.set(rules, checks);
   return checks;

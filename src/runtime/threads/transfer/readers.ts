@@ -12,7 +12,7 @@ import type { AccessRule } from "../../../steering/resource/types.ts";
 import type { SlowSecondaries } from "../../dataplane/slow.ts";
 import type { WantedZone } from "../../dataplane/transfer-link.ts";
 import type { Log } from "../../telemetry/log.ts";
-import { replyTo } from "./requests.ts";
+import { buildBareReply } from "./requests.ts";
 import { dropJob, type SlowHandler, serveReader } from "./slow-jobs.ts";
 import { waitUntil } from "./work.ts";
 
@@ -57,7 +57,7 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
       port.on("close", () => ports.get(name) === port && ports.delete(name));
       serveReader(port, handleCounted, ({ octets }, error) => {
         log.error({ err: error }, "a request failed and gets SERVFAIL");
-        return replyTo(octets, Rcode.SERVFAIL);
+        return buildBareReply(octets, Rcode.SERVFAIL);
       });
       if (secondaries !== null) port.postMessage(secondaries);
     },

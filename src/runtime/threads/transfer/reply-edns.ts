@@ -71,7 +71,7 @@ const OPT_LENGTH_AT = 9;
  * Pads a message whose last record is OPT to whole blocks, but not beyond `room`. A message without
  * OPT is returned unchanged.
  */
-export function padded(octets: Uint8Array, room: number): Uint8Array {
+export function padReply(octets: Uint8Array, room: number): Uint8Array {
   const message = readMessage(octets);
   if (!isMessage(message) || message.edns === null) return octets;
   const { options } = message.edns;

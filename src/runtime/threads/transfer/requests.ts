@@ -29,7 +29,7 @@ import {
   verifyRequest,
 } from "../../../dns/protocol/tsig.ts";
 import { tsigCrypto } from "../../net/tsig.ts";
-import { padded, type ReplyEdns, wantsPadding } from "./reply-edns.ts";
+import { padReply, type ReplyEdns, wantsPadding } from "./reply-edns.ts";
 import type { SlowHandler, SlowJob } from "./slow-jobs.ts";
 
 /** A request that was read, and whose signature is good if it has one. */
@@ -89,7 +89,7 @@ export function createRequestHandler(options: RequestHandlerOptions): SlowHandle
     const check = verifyRequest(octets, options.keyOf, now, tsigCrypto);
     if (check.status === "malformed") {
       options.onBadSignature(0);
-      await job.send(replyTo(octets, Rcode.FORMERR), true);
+      await job.send(buildBareReply(octets, Rcode.FORMERR), true);
       return;
     }
     if (check.status === "failed") {
@@ -97,13 +97,13 @@ export function createRequestHandler(options: RequestHandlerOptions): SlowHandle
       if (isUnknown && (await options.onUnknownKey?.(job, check.record.keyName))) return;
 
       options.onBadSignature(check.error);
-      const reply = replyTo(octets.subarray(0, check.record.at), Rcode.NOTAUTH);
+      const reply = buildBareReply(octets.subarray(0, check.record.at), Rcode.NOTAUTH);
       await job.send(signError(reply, check, now, tsigCrypto), true);
       return;
     }
 
     const asked = parseRequest(options, job, check);
-    if (asked === null) await job.send(replyTo(octets, Rcode.FORMERR), true);
+    if (asked === null) await job.send(buildBareReply(octets, Rcode.FORMERR), true);
     else if ((asked.message.edns?.version ?? 0) > 0) await asked.refuse(Rcode.BADVERS);
     else await chooseHandler(options.handlers, asked.message)(asked);
   };
@@ -132,7 +132,7 @@ function parseRequest(
   const room = limit - (key === null ? 0 : tsigSize(key));
   let padsNextReply = wantsPadding(message, job.request.transport);
   const reply: Asked["reply"] = (unpadded, last = true) => {
-    const outgoing = padsNextReply ? padded(unpadded, room) : unpadded;
+    const outgoing = padsNextReply ? padReply(unpadded, room) : unpadded;
     padsNextReply = false;
     return job.send(signer === null ? outgoing : signer.sign(outgoing, options.nowSecs()), last);
   };
@@ -146,8 +146,10 @@ function parseRequest(
     reply,
     room,
     refuse(rcode, extended = null, text = "") {
-      const withText = refusal(message, edns(), rcode, extended, text);
-      return reply(withText.length <= room ? withText : refusal(message, edns(), rcode, extended));
+      const withText = composeRefusal(message, edns(), rcode, extended, text);
+      return reply(
+        withText.length <= room ? withText : composeRefusal(message, edns(), rcode, extended),
+      );
     },
   };
 }
@@ -190,7 +192,7 @@ function chooseHandler(handlers: Handlers, { opcode, questions }: Message): Hand
  * Composes a reply to `message` that has only an RCODE, and optionally an extended error (RFC
  * 8914).
  */
-export function refusal(
+export function composeRefusal(
   message: Message,
   edns: Edns | null,
   rcode: number,
@@ -218,7 +220,7 @@ export function refusal(
  * Builds an error reply to a request that cannot be parsed, or whose signature is bad. It has the
  * header, and the question if that is readable.
  */
-export function replyTo(octets: Uint8Array, rcode: number): Uint8Array {
+export function buildBareReply(octets: Uint8Array, rcode: number): Uint8Array {
   const questionEndOffset = findQuestionEnd(octets);
   const out = octets.slice(0, questionEndOffset < 0 ? HEADER_SIZE : questionEndOffset);
   // Set QR, and keep opcode and RD.

@@ -13,18 +13,18 @@ import type { TransferContext } from "./context.ts";
  * Returns null if the table has no such zone, or no data for it. `find` selects the zone as served
  * or as received.
  */
-export function soaInForce(
+export function readSoaInForce(
   { watch, memory }: Pick<TransferContext, "watch" | "memory">,
   apex: Uint8Array,
   find: typeof servedZone,
 ): TransferRecord | null {
   return watch.read((root) => {
     const header = find(memory.table, root, apex);
-    return header === null ? null : recordOf(zoneSoa(memory.table, header));
+    return header === null ? null : rrsetToTransferRecord(zoneSoa(memory.table, header));
   });
 }
 
 /** Converts an RRset of one record. */
-export function recordOf({ owner, type, ttl, rdatas }: RRset): TransferRecord {
+export function rrsetToTransferRecord({ owner, type, ttl, rdatas }: RRset): TransferRecord {
   return { owner, type, ttl, rdata: rdatas[0]! };
 }

@@ -27,12 +27,12 @@ import { apexAt } from "../../../serving/table/find-zone.ts";
 import { tableViews } from "../../../serving/table/reader.ts";
 import { mayPass } from "../../../serving/transfer/access.ts";
 import { createAnswerer } from "../../dataplane/answerer.ts";
-import { planRowsOf } from "../../dataplane/memory.ts";
+import { countPlanMemoryRows } from "../../dataplane/memory.ts";
 import { createSettingsMirror } from "../../dataplane/settings-mirror.ts";
 import { putQuestion } from "../../dataplane/slow-link.ts";
-import { askerOf, checksOf } from "./asker.ts";
+import { identifyRequestSender, parseAccessRules } from "./asker.ts";
 import { type TransferContext } from "./context.ts";
-import { type Asked, type Handler, replyTo } from "./requests.ts";
+import { type Asked, buildBareReply, type Handler } from "./requests.ts";
 
 export function createQueryHandler(
   context: TransferContext,
@@ -47,7 +47,7 @@ export function createQueryHandler(
     plans,
     settings: mirror.words,
     counters,
-    planRows: planRowsOf(plans.buffer),
+    planRows: countPlanMemoryRows(plans.buffer),
   };
 
   /** The request that the kernel is answering. */
@@ -91,9 +91,9 @@ function maySendSignedQuery(context: TransferContext, apex: string, asked: Asked
   const rules = context.zoneOf(apex)?.transfer.allowQuery;
   if (rules === undefined || asked.key === null) return false;
 
-  const client = askerOf(context, asked);
+  const client = identifyRequestSender(context, asked);
   const tls = client.tls || asked.job.request.transport === TRANSPORT_HTTPS;
-  return mayPass(checksOf(rules), { ...client, tls });
+  return mayPass(parseAccessRules(rules), { ...client, tls });
 }
 
 /**
@@ -119,7 +119,7 @@ function putExpire(answer: Uint8Array, expireOf: (apex: string) => number | null
 
 /** Returns only header and question, with TC set. */
 function truncateAnswer(answer: Uint8Array): Uint8Array {
-  const out = replyTo(answer, answer[3]! & 15);
+  const out = buildBareReply(answer, answer[3]! & 15);
   out.set(answer.subarray(0, HEADER_SIZE - 8));
   out[2]! |= 0x02;
   return out;

@@ -9,11 +9,11 @@
  */
 import { setImmediate as turn } from "node:timers/promises";
 import {
+  checkChangeServed,
   compileMsOf,
-  type Made,
   NO_PROGRESS,
   type Progress,
-  servingOf,
+  type StoredChange,
   type Unserved,
 } from "../../../state/store/progress.ts";
 import type { Result, Transaction } from "../../../state/store/transaction.ts";
@@ -28,7 +28,7 @@ export interface StoreBackend {
   /**
    * Waits until the other servers and the followers serve a change, and lists those that do not.
    */
-  served(change: Made): Promise<readonly Unserved[]>;
+  served(change: StoredChange): Promise<readonly Unserved[]>;
   close(): void;
 }
 
@@ -37,7 +37,7 @@ export interface StoreLog extends Omit<StoreBackend, "apply"> {
   readonly name: string;
   submit(transaction: Transaction): Promise<Result>;
   /** Waits for this server too. */
-  served(change: Made): Promise<readonly Unserved[]>;
+  served(change: StoredChange): Promise<readonly Unserved[]>;
   /** How much of the store this server serves, as last reported by the control thread. */
   progress(): Progress;
   /** Records a new report of that progress. */
@@ -71,7 +71,7 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
   let progress = NO_PROGRESS;
   const waiters = new Set<() => void>();
 
-  const waitUntilServedHere = (change: Made): Promise<readonly Unserved[]> =>
+  const waitUntilServedHere = (change: StoredChange): Promise<readonly Unserved[]> =>
     new Promise((resolve) => {
       const end = (reason: string | null): void => {
         clearTimeout(timer);
@@ -79,7 +79,7 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
         resolve(reason === null ? [] : [{ name, reason, isAbsent: false }]);
       };
       const check = (): void => {
-        const serving = servingOf(progress, change);
+        const serving = checkChangeServed(progress, change);
         if (serving !== false) end(serving === true ? null : serving);
       };
 

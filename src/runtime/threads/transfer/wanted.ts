@@ -4,12 +4,12 @@
  * that the control thread sends, whole or as changes. Handlers look them up here.
  */
 import { restoreKnownPages } from "../../../base/common/packed-map.ts";
-import { changesOf, findRow, withChanges } from "../../../base/common/sorted-list.ts";
+import { diffSortedLists, findRow, withChanges } from "../../../base/common/sorted-list.ts";
 import { nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import type { TsigKey } from "../../../dns/protocol/tsig.ts";
-import { remoteAt } from "../../../steering/resource/address-remote.ts";
+import { remoteFromAddressId } from "../../../steering/resource/address-remote.ts";
 import { apexOf } from "../../../steering/resource/changes.ts";
-import { packedNames } from "../../../steering/resource/steered-names.ts";
+import { toPackedNames } from "../../../steering/resource/steered-names.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
 import type { TransferOrder, TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
 import type { TransferContext, WantedChanges } from "./context.ts";
@@ -36,7 +36,7 @@ export function createWantedState(): WantedState {
     lookups: {
       wanted: () => wanted,
       zoneOf: (apex) => zones.get(apex),
-      remoteOf: (id) => remotes.get(id) ?? remoteAt(id),
+      remoteOf: (id) => remotes.get(id) ?? remoteFromAddressId(id),
       keyOf: (name) => keys.get(nameToText(name)) ?? null,
     },
     isConfigured: () => wanted !== NOTHING,
@@ -78,7 +78,7 @@ function computeZoneChanges(order: WantedOrder, before: TransferWanted): WantedC
     const put = order.changes.put.map((zone) => {
       const pages = order.names.get(zone.apex);
       if (pages === undefined) return zone;
-      const known = packedNames(findRow(before.zones, zone.apex, apexOf)!.steeredNames!);
+      const known = toPackedNames(findRow(before.zones, zone.apex, apexOf)!.steeredNames!);
       return { ...zone, steeredNames: restoreKnownPages(known, pages) };
     });
     return { ...order.changes, put, isWhole: false };
@@ -86,7 +86,7 @@ function computeZoneChanges(order: WantedOrder, before: TransferWanted): WantedC
 
   const { zones } = order.wanted;
   return {
-    removed: changesOf(before.zones, zones, apexOf).removed,
+    removed: diffSortedLists(before.zones, zones, apexOf).removed,
     put: [...zones],
     isWhole: true,
   };

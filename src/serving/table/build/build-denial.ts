@@ -28,11 +28,16 @@ import { Type } from "../../../dns/protocol/iana.ts";
 import { nameToText } from "../../../dns/protocol/names.ts";
 import { findRRset, type ZoneIndex } from "../../../dns/zone/owner-index.ts";
 import { recordRdata, recordType } from "../../../dns/zone/records.ts";
-import { type DenialForm, denialForm, isOfChain, signaturesOf } from "../../../dns/zone/signed.ts";
+import {
+  type DenialForm,
+  findDenialForm,
+  findSignatureRange,
+  isOfChain,
+} from "../../../dns/zone/signed.ts";
 import type { ZoneValue } from "../../../dns/zone/value.ts";
 import { keyPrefix, putNameKey } from "../denial-key.ts";
 import type { Digest } from "../digest.ts";
-import { createSource, putSigned, type RRsetSource } from "../rrset.ts";
+import { createRRsetSource, putSigned, type RRsetSource } from "../rrset.ts";
 import { zoneFault } from "./build-shard.ts";
 import {
   align,
@@ -78,7 +83,7 @@ export function buildDenial(
   index: ZoneIndex,
   digest: Digest,
 ): BuiltDenial | Fault {
-  const form = denialForm(zone, index);
+  const form = findDenialForm(zone, index);
   if (form === null) return NO_DENIAL;
 
   const segments = buildChain(zone, index, form, digest);
@@ -99,12 +104,12 @@ export function buildChain(
 ): BuiltSegment[] | Fault {
   const chain = gatherChain(zone, index, form);
   const { keys, keyAt } = chain;
-  const job = { source: createSource(zone), index, form, chain };
+  const job = { source: createRRsetSource(zone), index, form, chain };
 
   const segments: BuiltSegment[] = [];
   const order = sortKeys(keys, keyAt);
   const begins = (i: number) => beginsSegment(keys, keyAt[order[i]!]!, keySizeAt(keyAt, order[i]!));
-  for (const { from, to } of cutKeys(order.length, begins)) {
+  for (const { from, to } of splitKeysIntoSegments(order.length, begins)) {
     const built = putSegment(job, order.subarray(from, to), digest);
     if ("key" in built) return built;
     segments.push(built);
@@ -122,7 +127,7 @@ export function sortKeys(keys: Uint8Array, keyAt: Uint32Array): Uint32Array {
 }
 
 /** Splits `count` ascending keys into segments. `begins(i)` is true if key `i` starts a new one. */
-export function cutKeys(
+export function splitKeysIntoSegments(
   count: number,
   begins: (i: number) => boolean,
 ): { from: number; to: number }[] {
@@ -254,7 +259,7 @@ function putNsec3(job: Job, w: Writer, entry: number, owner: number): Fault | nu
   const { source, index, form } = job;
   const { zone } = source;
   const records = listChainRecords(zone, index, owner, form);
-  const [from, to] = signaturesOf(zone, index, owner, Type.NSEC3);
+  const [from, to] = findSignatureRange(zone, index, owner, Type.NSEC3);
   const order = Uint32Array.from([...records, ...index.order.subarray(from, to)]);
   const signaturesStart = records.length;
   const rrset = putSigned(w, source, order, [0, signaturesStart], [signaturesStart, order.length]);

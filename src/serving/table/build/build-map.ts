@@ -93,7 +93,7 @@ export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
 /**
  * Writes the two texts about regions (M3). The first has a line for each region whose location is
  * not its name, the second one for each subdivision that has a name beside its code. No name has a
- * tab or a line end (cleanPart of src/steering/geo/location.ts).
+ * tab or a line end (cleanPathPart of src/steering/geo/location.ts).
  */
 function putPlaces(w: Writer, regions: readonly Region[]): void {
   const places = regions.filter(({ name, location }) => name !== location);

@@ -41,7 +41,7 @@ import { checkShard } from "../open/open-zone.ts";
 import { putOverflow } from "../overflow.ts";
 import { viewsOf } from "../reader.ts";
 import {
-  createSource,
+  createRRsetSource,
   hintsFlagOf,
   putSigned,
   RR_FIXED_SIZE,
@@ -65,9 +65,9 @@ import {
   writerOver,
 } from "./writer.ts";
 import {
+  createZoneDraft,
   type DealtNodes,
   dealNodes,
-  draftOf,
   gatherRange,
   type RangeNodes,
   type ZoneDraft,
@@ -99,7 +99,7 @@ export interface ShardInput {
 const COPY_SIZE_MAX = 64 * 1024;
 
 /** Estimates the octets that shards need. The writer grows if that is too little. */
-export function roomFor(records: number, nodes: number): number {
+export function estimateShardOctets(records: number, nodes: number): number {
   return records * 40 + nodes * 48 + 4096;
 }
 
@@ -122,9 +122,9 @@ export function buildRange(
   const first = range * count;
   const ends = new Uint32Array(count);
   const digests = new Uint8Array(count * DIGEST_SIZE);
-  const room = roomFor(nodes.zone.recordCount, nodes.count);
+  const room = estimateShardOctets(nodes.zone.recordCount, nodes.count);
   const w = writerOver(memory ?? scratchOctets(room));
-  const job: Job = { w, nodes, source: createSource(nodes.zone), hinted: false };
+  const job: Job = { w, nodes, source: createRRsetSource(nodes.zone), hinted: false };
 
   const context = {
     apexHash: nameHash(apex, 0, apex.length),
@@ -172,10 +172,10 @@ export function buildShard(
   whole: ZoneNodes,
 ): BuiltSegment | Fault {
   const { zone, index } = input;
-  const draft = { ...draftOf(whole), rangeBits: 0 };
+  const draft = { ...createZoneDraft(whole), rangeBits: 0 };
   const nodes = gatherRange(zone, draft, [dealNodes(zone, index, draft, 0, whole.count)], 0);
-  const w = createWriter(roomFor(zone.recordCount, nodes.count));
-  const job: Job = { w, nodes, source: createSource(nodes.zone), hinted: false };
+  const w = createWriter(estimateShardOctets(zone.recordCount, nodes.count));
+  const job: Job = { w, nodes, source: createRRsetSource(nodes.zone), hinted: false };
   const fault = putShard(job, 0, nodes.count);
   return fault ?? sealLeaf(w, input.digest);
 }

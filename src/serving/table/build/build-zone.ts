@@ -39,11 +39,11 @@ import {
 } from "../../../dns/zone/owner-index.ts";
 import { type RRset, recordRdata, TTL_MAX, zoneOfRRsets } from "../../../dns/zone/records.ts";
 import { soaSerial } from "../../../dns/zone/serial.ts";
-import { denialForm, signaturesOf, withoutNsec3 } from "../../../dns/zone/signed.ts";
+import { findDenialForm, findSignatureRange, withoutNsec3 } from "../../../dns/zone/signed.ts";
 import type { Steered } from "../../../dns/zone/steered.ts";
 import type { ZoneValue } from "../../../dns/zone/value.ts";
 import { DIGEST_SIZE, type Digest } from "../digest.ts";
-import { createSource, putSigned } from "../rrset.ts";
+import { createRRsetSource, putSigned } from "../rrset.ts";
 import type { SignedFacts } from "../signed-facts.ts";
 import { type BuiltDenial, buildDenial, NO_DENIAL } from "./build-denial.ts";
 import { buildRange, type ShardRange, zoneFault } from "./build-shard.ts";
@@ -56,7 +56,13 @@ import {
   skip,
   writerOver,
 } from "./writer.ts";
-import { dealNodes, draftOf, type MakeWords, ownWords, type ZoneDraft } from "./zone-draft.ts";
+import {
+  createZoneDraft,
+  dealNodes,
+  type MakeWords,
+  ownWords,
+  type ZoneDraft,
+} from "./zone-draft.ts";
 import { gatherNodes } from "./zone-nodes.ts";
 
 /**
@@ -132,7 +138,7 @@ export interface ZoneInput {
 
 /** Builds a checked zone. Faults: no SOA, an RRset or node beyond its bound, colliding names. */
 export function buildZone(input: ZoneInput): Result<BuiltZone> {
-  const served = { ...input, ...servedPart(input.zone, input.index) };
+  const served = { ...input, ...selectNodeRecords(input.zone, input.index) };
   const draft = prepareZone(served);
   if ("key" in draft) return bad([draft]);
 
@@ -150,12 +156,12 @@ export function buildZone(input: ZoneInput): Result<BuiltZone> {
 }
 
 /** The part of a zone that becomes nodes: everything but its NSEC3 chain. */
-export function servedPart(
+export function selectNodeRecords(
   zone: ZoneValue,
   index: ZoneIndex,
   make?: MakeBuffer,
 ): { readonly zone: ZoneValue; readonly index: ZoneIndex } {
-  return denialForm(zone, index)?.kind === "nsec3" ? withoutNsec3(zone, make) : { zone, index };
+  return findDenialForm(zone, index)?.kind === "nsec3" ? withoutNsec3(zone, make) : { zone, index };
 }
 
 /** The nodes of a zone in the order of the table; a fault if it has no SOA. */
@@ -168,7 +174,7 @@ export function prepareZone(
   if (findRRset(zone, index, apex, Type.SOA) < 0) {
     return zoneFault("TABLE_NO_SOA", zone, -1, nameToText(zone.apex));
   }
-  return draftOf(gatherNodes(zone, index, input.steered, makeWords));
+  return createZoneDraft(gatherNodes(zone, index, input.steered, makeWords));
 }
 
 /** Assembles the zone from all its ranges, which have equally many shards and are in order. */
@@ -250,8 +256,8 @@ function describeSoa(zone: ZoneValue, index: ZoneIndex, apex: number): SoaFields
   const negative = writerOver(scratchOctets(512));
   const rdata = recordRdata(zone, index.order[soa]!);
   const minimum = Math.min(get32(rdata, rdata.length - 4), TTL_MAX);
-  const signatures = signaturesOf(zone, index, apex, Type.SOA);
-  putSigned(negative, createSource(zone), index.order, [soa, soa + 1], signatures, minimum);
+  const signatures = findSignatureRange(zone, index, apex, Type.SOA);
+  putSigned(negative, createRRsetSource(zone), index.order, [soa, soa + 1], signatures, minimum);
   return {
     serial: soaSerial(rdata),
     negativeSoa: negative.octets.slice(0, negative.at),

@@ -43,7 +43,7 @@ export function createNameEnds(): NameEnds {
 }
 
 /** Remembers that the name octets[at, at + size) begins at `place` of the template. */
-export function rememberEnd(
+export function rememberNameEnd(
   ends: NameEnds,
   at: number,
   size: number,
@@ -63,7 +63,7 @@ export function rememberEnd(
  * The place of an equal suffix, or −1. The comparison is case-sensitive, so that an answer keeps
  * the case that the zone has. It skips the `tail`, whose case comes from the question anyway.
  */
-export function placeOfEnd(
+export function findNameEnd(
   ends: NameEnds,
   octets: Uint8Array,
   at: number,
@@ -90,7 +90,7 @@ export function placeAt(octets: Uint8Array, at: number): number {
  * `first` is the offset of the template's first RR. `labels` are those of its owner in front of the
  * apex, and `apex` is written for the apex.
  */
-export function copyEnd(
+export function expandNameEnd(
   octets: Uint8Array,
   first: number,
   at: number,

@@ -16,8 +16,8 @@ import { sameValue } from "../../../base/common/same-value.ts";
 import {
   alignRows,
   arrayWithChanges,
-  changesOf,
-  placeOf,
+  diffSortedLists,
+  findLowerBound,
 } from "../../../base/common/sorted-list.ts";
 import { plainId } from "../../../base/common/staged-id.ts";
 import {
@@ -32,7 +32,7 @@ import { listOuterPolicies } from "../../../steering/resource/chain.ts";
 import { listPolicyKinds } from "../../../steering/resource/equal-policies.ts";
 import { withBranches } from "../../../steering/resource/shares.ts";
 import type { DesiredState, Policy } from "../../../steering/resource/types.ts";
-import { bundledFamilies, mayBundle } from "../../../steering/rules/bundles.ts";
+import { createBundledFamiliesFinder, mayBundle } from "../../../steering/rules/bundles.ts";
 import type { Digest } from "../digest.ts";
 import { put8, put16, put32, putOctets, putText, skip, type Writer } from "./writer.ts";
 
@@ -70,7 +70,11 @@ const idOf = ({ id }: Policy): string => id;
 export function putPolicies(w: Writer, listAt: number, input: PolicyInput): WrittenPolicies {
   const { state, maps, before } = input;
   const old = before?.written.policies ?? [];
-  const policies = arrayWithChanges(old, changesOf(old, withBranches(state.policies), idOf), idOf);
+  const policies = arrayWithChanges(
+    old,
+    diffSortedLists(old, withBranches(state.policies), idOf),
+    idOf,
+  );
   // Earlier versions refuse POLICY_FLAG_TARGET_HASH, so it is set only where it can matter.
   const picksByName = listPolicyKinds(state.policies).some(
     ({ sample }) => sample.picker === "name",
@@ -82,7 +86,7 @@ export function putPolicies(w: Writer, listAt: number, input: PolicyInput): Writ
   const oldIndices = alignRows(sameValue(basis, before?.written.basis) ? old : [], policies, idOf);
   // The flags of a chain also depend on the policies that it names.
   for (const { id } of listOuterPolicies(state.policies))
-    oldIndices[placeOf(policies, id, idOf)] = -1;
+    oldIndices[findLowerBound(policies, id, idOf)] = -1;
 
   const rows: number[] = [];
   const written = { policies, rows, basis, listAt, tails: new Uint32Array(policies.length + 1) };
@@ -131,7 +135,7 @@ const CLIENT_FLAGS = { ecs: 0, resolver: POLICY_FLAG_IGNORE_ECS, site: POLICY_FL
 /** Returns a function that writes one policy at an offset and returns its number of regions. */
 function createPolicyWriter(w: Writer, { state, maps, digest }: PolicyInput, picksByName: boolean) {
   const mapIndex = new Map(maps.map(({ id }, i) => [id, i]));
-  const bundledOf = bundledFamilies(state);
+  const bundledOf = createBundledFamiliesFinder(state);
 
   return (at: number, policy: Policy): number => {
     const target = picksByName && policy.target !== undefined ? nameFromText(policy.target) : null;

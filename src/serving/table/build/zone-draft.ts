@@ -29,7 +29,7 @@ import {
 } from "../../../dns/zone/value.ts";
 import { shardOf, sortByHash } from "../slots.ts";
 import { bitsFor } from "./writer.ts";
-import { poolOf, type SteeredType, type ZoneNodes } from "./zone-nodes.ts";
+import { namePoolOf, type SteeredType, type ZoneNodes } from "./zone-nodes.ts";
 
 /**
  * The mean number of nodes in a range. With names, records and their shards they fit the inner
@@ -81,7 +81,10 @@ export const ownWords: MakeWords = scratchMemory;
  * Decides the number of shards and ranges. `rangeNodes` is the highest mean number of nodes in a
  * range.
  */
-export function draftOf(whole: ZoneNodes, rangeNodes: number = RANGE_NODES_MEAN): ZoneDraft {
+export function createZoneDraft(
+  whole: ZoneNodes,
+  rangeNodes: number = RANGE_NODES_MEAN,
+): ZoneDraft {
   const { apex: _apex, parent: _parent, ...nodes } = whole;
   const bits = bitsFor(nodes.count, SHARD_OWNERS_MAX);
   const rangeBits = Math.min(bits, bitsFor(nodes.count, rangeNodes));
@@ -173,7 +176,7 @@ function copyNodes(
     const base = out.octetStarts[range]!;
     const nameAt = octetNext[range]!;
     const size = nodes.size[node]!;
-    const pool = node < owners ? zone.octets : poolOf(nodes, node);
+    const pool = node < owners ? zone.octets : namePoolOf(nodes, node);
     copyOctets(octets, nameAt, pool, nodes.at[node]!, size);
 
     let writeAt = nameAt + size;

@@ -54,7 +54,7 @@ export interface ZoneNodes {
   /** Nodes below this number are the owners of the ZoneIndex. */
   readonly owners: number;
   readonly apex: number;
-  /** Offset and size of a node's name in poolOf(node). */
+  /** Offset and size of a node's name in namePoolOf(node). */
   at: Uint32Array;
   size: Uint8Array;
   /** Name hash, and the same spread by mixHash. */
@@ -79,7 +79,7 @@ export interface ZoneNodes {
 }
 
 /** The buffer that holds the name of `node`. */
-export function poolOf(
+export function namePoolOf(
   nodes: { owners: number; pools: readonly Uint8Array[]; poolNumber: Uint32Array },
   node: number,
 ): Uint8Array {
@@ -120,7 +120,10 @@ export function gatherNodes(
  * Lists the types of a kind of steered owner, sorted. `policyOf` gives a policy's index in the
  * zone's list.
  */
-export function steeredTypes(kind: SteeredKind, policyOf: (id: string) => number): SteeredType[] {
+export function listSteeredTypes(
+  kind: SteeredKind,
+  policyOf: (id: string) => number,
+): SteeredType[] {
   return kind
     .flatMap(({ types, policy }) => types.map((type) => ({ type, policy: policyOf(policy) })))
     .sort((a, b) => a.type - b.type);
@@ -158,7 +161,7 @@ function createNodes(
     steered: makeWords(steered.count === 0 ? 0 : owners + steered.count),
     steeredKinds: [
       [],
-      ...steered.kinds.map((kind) => steeredTypes(kind, (id) => numbers.get(id)!)),
+      ...steered.kinds.map((kind) => listSteeredTypes(kind, (id) => numbers.get(id)!)),
     ],
     policies,
   };
@@ -226,7 +229,7 @@ function hasName(
   size: number,
 ): boolean {
   if (nodes.size[node] !== size) return false;
-  const pool = poolOf(nodes, node);
+  const pool = namePoolOf(nodes, node);
   const from = nodes.at[node]!;
   if (pool === octets && from === at) return true;
   for (let i = 0; i < size; i += 1) if (pool[from + i] !== octets[at + i]) return false;

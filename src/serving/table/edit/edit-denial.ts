@@ -24,7 +24,13 @@ import {
   sealLeaf,
   skip,
 } from "../build/writer.ts";
-import { bodyAt, entryAt, entryCount, entryKey, placeOfKey } from "../denial-entries.ts";
+import {
+  bodyAt,
+  denialEntryAt,
+  denialEntryCount,
+  denialEntryKey,
+  locateDenialKey,
+} from "../denial-entries.ts";
 import { DIGEST_SIZE, type Digest } from "../digest.ts";
 import { type TableViews, viewsOf } from "../reader.ts";
 import type { ZoneHeader } from "../table-image.ts";
@@ -103,11 +109,11 @@ function groupChangesBySegment(input: DenialEditInput): Map<number, Change[]> | 
   };
   // Additions go first, so that each precedes the removal of the entry at the same position.
   for (const link of added) {
-    const { segment, entry } = placeOfKey(views, header.denialRefs, firstKeyOf(link));
+    const { segment, entry } = locateDenialKey(views, header.denialRefs, firstKeyOf(link));
     ensureChanges(segment).push({ entry, link });
   }
   for (const link of removed) {
-    const { segment, entry, isThere } = placeOfKey(views, header.denialRefs, firstKeyOf(link));
+    const { segment, entry, isThere } = locateDenialKey(views, header.denialRefs, firstKeyOf(link));
     if (!isThere) return null;
     ensureChanges(segment).push({ entry, link: null });
     // Without its first key a segment joins the one before it.
@@ -117,7 +123,7 @@ function groupChangesBySegment(input: DenialEditInput): Map<number, Change[]> | 
 }
 
 function firstKeyOf({ views, ref, from }: Run): Uint8Array {
-  return entryKey(views, ref, from);
+  return denialEntryKey(views, ref, from);
 }
 
 /** Builds a run of one entry for each link, sorted by key. Null if one of them is too large. */
@@ -131,7 +137,7 @@ function buildLinkRuns(
   if ("key" in built) return null;
   return built.flatMap(({ octets }) => {
     const views = viewsOf(octets);
-    const length = entryCount(views, 0);
+    const length = denialEntryCount(views, 0);
     return Array.from({ length }, (_, from) => ({ views, ref: 0, from, to: from + 1 }));
   });
 }
@@ -145,7 +151,7 @@ function applyChanges(views: TableViews, ref: number, changes: readonly Change[]
     if (link !== null) runs.push(link);
     from = link === null ? entry + 1 : entry;
   }
-  runs.push({ views, ref, from, to: entryCount(views, ref) });
+  runs.push({ views, ref, from, to: denialEntryCount(views, ref) });
   return runs.filter((run) => run.from < run.to);
 }
 
@@ -174,9 +180,9 @@ function writeSegment(runs: readonly Run[], digest: Digest): BuiltSegment {
     const { u8, u32 } = views;
     const start = bodyAt(views, ref, from);
     const shift = putOctets(w, u8.subarray(ref + start, ref + bodyAt(views, ref, to))) - start;
-    const end = entryAt(ref, to);
-    w.octets.set(u8.subarray(entryAt(ref, from), end), writeAt);
-    for (let entry = entryAt(ref, from); entry < end; entry += layout.DENIAL_ENTRY_SIZE) {
+    const end = denialEntryAt(ref, to);
+    w.octets.set(u8.subarray(denialEntryAt(ref, from), end), writeAt);
+    for (let entry = denialEntryAt(ref, from); entry < end; entry += layout.DENIAL_ENTRY_SIZE) {
       const data = u32[(entry + layout.DENIAL_ENTRY_DATA) >> 2]!;
       put32(
         w,

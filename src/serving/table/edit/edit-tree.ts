@@ -171,7 +171,7 @@ function pruneEmptyNodes(tree: NodeTree, owner: Uint8Array): void {
 }
 
 /** Applies an edit's changes to the child counts. */
-export function moveChildren({ counts }: Children, deltas: ReadonlyMap<string, number>): void {
+export function updateChildCounts({ counts }: Children, deltas: ReadonlyMap<string, number>): void {
   if (counts === null) return;
   for (const [key, delta] of deltas) {
     const count = (counts.get(key) ?? 0) + delta;

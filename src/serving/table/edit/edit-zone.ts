@@ -37,7 +37,7 @@ import { type BuiltDenial, NO_DENIAL } from "../build/build-denial.ts";
 import { type BuiltZone, shardOctets, soaFields } from "../build/build-zone.ts";
 import { type BuiltSegment, bitsFor } from "../build/writer.ts";
 import type { SteeredType } from "../build/zone-nodes.ts";
-import { nsec3At } from "../denial-entries.ts";
+import { findNsec3ByOwner } from "../denial-entries.ts";
 import { DIGEST_SIZE, type Digest, equalDigests } from "../digest.ts";
 import { checkShard } from "../open/open-zone.ts";
 import { type TableViews, viewsOf } from "../reader.ts";
@@ -50,11 +50,11 @@ import { editDenial } from "./edit-denial.ts";
 import {
   type Children,
   countChildren,
-  moveChildren,
   type NodeTree,
   type OwnerRecords,
   putOwner,
   steerOwner,
+  updateChildCounts,
 } from "./edit-tree.ts";
 import { editShard, type NodeEdit } from "./write-nodes.ts";
 
@@ -154,7 +154,7 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
   if (denial === null) return null;
 
   const children = input.children ?? input.steering?.children;
-  if (children !== undefined) moveChildren(children, draft.moved);
+  if (children !== undefined) updateChildCounts(children, draft.moved);
   return {
     apex: header.apex,
     serial: soa?.serial ?? header.serial,
@@ -170,7 +170,7 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
 }
 
 /** Verifies the shards of an edited zone, so that the thread that publishes it need not. */
-export function withVerifiedShards(built: BuiltZone): BuiltZone {
+export function verifyEditedShards(built: BuiltZone): BuiltZone {
   const { shards } = built;
   const isSound = (end: number, shard: number): boolean => {
     if (end === shards.at[shard]) return true;
@@ -205,7 +205,7 @@ function editChain(draft: Draft): BuiltDenial | null {
   for (const edit of groupByOwner(draft, isNsec ? ({ type }) => type === Type.NSEC : isOfNsec3)) {
     const old = isNsec
       ? ownerRRsets(views, header, edit.owner).filter(({ type }) => type === Type.NSEC)
-      : nsec3At(views, header, edit.owner);
+      : findNsec3ByOwner(views, header, edit.owner);
     const edited = editRecords(old, edit);
     if (edited === null) return null;
     // The segments of NSEC have only the owners.

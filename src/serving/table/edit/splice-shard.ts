@@ -95,7 +95,7 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
  * The offsets of the nodes of the shard at `ref` that the shard at `other` lacks, or has in another
  * form.
  */
-export function nodesNotIn(views: TableViews, ref: number, other: number): number[] {
+export function listNodesNotIn(views: TableViews, ref: number, other: number): number[] {
   const [bounds, otherBounds] = [listNodeBounds(views, ref), listNodeBounds(views, other)];
   const differing: number[] = [];
   // Both shards have their nodes in the same order, so the match is usually the next candidate.

@@ -13,7 +13,7 @@ import * as enums from "../../../base/layout/gen/enums.ts";
 import * as layout from "../../../base/layout/gen/table.ts";
 import { shardOf } from "../slots.ts";
 import { hashOwner } from "./open-zone.ts";
-import { field, found, half, octet, type Part, word } from "./part.ts";
+import { field, half, makeSegmentFault, octet, type Part, word } from "./part.ts";
 
 const OCCLUSION_FLAGS = enums.NODE_FLAG_CUT | enums.NODE_FLAG_DNAME | enums.NODE_FLAG_OCCLUDED;
 
@@ -32,7 +32,7 @@ interface Labels {
 }
 
 /** Verifies the nodes of all shards against each other. */
-export function checkChains(
+export function checkNodeParents(
   header: Part,
   shards: readonly Part[],
   apexHash: number,
@@ -40,7 +40,7 @@ export function checkChains(
 ): Fault | null {
   const zone = { shards, bits, apexHash };
   if (findFlags(zone, { part: header, at: 0, size: 0 }) < 0) {
-    return found("TABLE_ZONE", header, 0, "the apex is not among the nodes");
+    return makeSegmentFault("TABLE_ZONE", header, 0, "the apex is not among the nodes");
   }
 
   let wildcards = 0;
@@ -62,22 +62,28 @@ export function checkChains(
         at: labels.at + 1 + firstLabelSize,
         size: labels.size - 1 - firstLabelSize,
       });
-      if (parentFlags < 0) return found("TABLE_NODE", part, node, "the parent is missing");
+      if (parentFlags < 0)
+        return makeSegmentFault("TABLE_NODE", part, node, "the parent is missing");
       if (((parentFlags & OCCLUSION_FLAGS) !== 0) !== ((flags & enums.NODE_FLAG_OCCLUDED) !== 0)) {
-        return found("TABLE_NODE", part, node, "occluded is what lies below a cut or a DNAME");
+        return makeSegmentFault(
+          "TABLE_NODE",
+          part,
+          node,
+          "occluded is what lies below a cut or a DNAME",
+        );
       }
 
       if (firstLabelSize !== 1 || octet(part, labels.at + 1) !== 0x2a) continue;
       wildcards += 1;
       if ((parentFlags & enums.NODE_FLAG_WILDCARD_CHILD) === 0) {
-        return found("TABLE_NODE", part, node, "the parent does not know its wildcard");
+        return makeSegmentFault("TABLE_NODE", part, node, "the parent does not know its wildcard");
       }
     }
   }
   // Each wildcard has its own parent, so equal counts leave no parent without one.
   return wildcards === wildcardParents
     ? null
-    : found("TABLE_ZONE", header, 0, "a node knows of a wildcard that is not there");
+    : makeSegmentFault("TABLE_ZONE", header, 0, "a node knows of a wildcard that is not there");
 }
 
 function labelsOf(part: Part, node: number): Labels {

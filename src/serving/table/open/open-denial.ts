@@ -15,7 +15,7 @@ import { DENIAL_KEY_SIZE_MAX, NSEC3_HASH_SIZE } from "../../../base/layout/limit
 import { Type } from "../../../dns/protocol/iana.ts";
 import { keyPrefix } from "../denial-key.ts";
 import { checkRRset, checkSignatures } from "./open-zone.ts";
-import { field, found, half, holds, type Part, word } from "./part.ts";
+import { field, half, holds, makeSegmentFault, type Part, word } from "./part.ts";
 
 const ENTRIES = layout.SEGMENT_SIZE + layout.DENIAL_SIZE;
 
@@ -28,7 +28,8 @@ export interface DenialContext {
 
 /** Verifies a Denial. */
 export function checkDenial(part: Part, zone: DenialContext | null): Fault | null {
-  const bad = (at: number, detail: string): Fault => found("TABLE_DENIAL", part, at, detail);
+  const bad = (at: number, detail: string): Fault =>
+    makeSegmentFault("TABLE_DENIAL", part, at, detail);
   const count = field(part, layout.DENIAL_ENTRY_COUNT);
   if (count === 0) return bad(layout.SEGMENT_SIZE, "no segment is empty");
   if (!holds(part, ENTRIES, count, layout.DENIAL_ENTRY_SIZE)) {
@@ -70,7 +71,7 @@ export function checkDenial(part: Part, zone: DenialContext | null): Fault | nul
 }
 
 /** Whether the last key of the verified segment `before` sorts before the first key of `part`. */
-export function denialBefore(before: Part, part: Part): boolean {
+export function isDenialBefore(before: Part, part: Part): boolean {
   return compareEntries(before, field(before, layout.DENIAL_ENTRY_COUNT) - 1, part, 0) < 0;
 }
 

@@ -9,7 +9,7 @@ import type { Fault } from "../../../base/common/faults.ts";
 import * as layout from "../../../base/layout/gen/table.ts";
 import { Type } from "../../../dns/protocol/iana.ts";
 import { RR_FIXED_SIZE } from "../rrset.ts";
-import { found, half, octet, type Part, walkLabels } from "./part.ts";
+import { half, makeSegmentFault, octet, type Part, walkLabels } from "./part.ts";
 
 /** Octets of a parameter in front of its value: key and size (RFC 9460 §2.2). */
 const PARAM_HEAD_SIZE = 4;
@@ -18,7 +18,7 @@ const PRIORITY_SIZE = 2;
 
 /** Verifies the RRset at `at`, which has passed `checkRRset` and is flagged as having hints. */
 export function checkHints(part: Part, at: number, type: number): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_RRSET", part, at, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_RRSET", part, at, detail);
   if (type !== Type.SVCB && type !== Type.HTTPS) return bad("hints are of SVCB and HTTPS");
   if (half(part, at + layout.RRSET_FIXUP_COUNT) !== 0) return bad("a target is compressed");
   if (half(part, at + layout.RRSET_TARGET_AT) !== PRIORITY_SIZE)

@@ -8,13 +8,13 @@
 import type { Fault } from "../../../base/common/faults.ts";
 import type { ImageHeader } from "../image.ts";
 import type { TableViews } from "../reader.ts";
-import { openTable } from "./open.ts";
-import { openPlans } from "./open-plans.ts";
+import { verifyTable } from "./open.ts";
+import { verifyPlanRows } from "./open-plans.ts";
 
 /**
  * Verifies the structure of the table and of the plans in both memories (image.ts F2). If there are
  * no faults, the control thread's records of them may be restored (`restoreImage`, and
- * `createPlans` with `liveRows`). `header` must have passed `imageFits`.
+ * `createPlans` with `liveRows`). `header` must have passed `checkImageFits`.
  */
 export function verifyImage(
   header: ImageHeader,
@@ -28,8 +28,8 @@ export function verifyImage(
     i32: views.i32.subarray(0, header.used / 4),
   };
 
-  const faults = openTable(used, header.root, { planRowCount: header.planRows });
+  const faults = verifyTable(used, header.root, { planRowCount: header.planRows });
   if (faults.length > 0) return faults;
-  const planFault = openPlans(used, header.root, plans);
+  const planFault = verifyPlanRows(used, header.root, plans);
   return planFault === null ? [] : [planFault];
 }

@@ -12,10 +12,10 @@ import * as layout from "../../../base/layout/gen/table.ts";
 import { REGIONS_MAX } from "../../../base/layout/limits.ts";
 import { DEGREES_UNKNOWN, MAP_BUCKETS } from "../build/build-map.ts";
 import { countSlices, countSliceWords, findSlice, SLICE_INDEX_AT } from "../map-slices.ts";
-import { field, found, half, holds, holdsText, type Part, word } from "./part.ts";
+import { field, half, holds, holdsText, makeSegmentFault, type Part, word } from "./part.ts";
 
 export function checkMap(part: Part): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_MAP", part, 0, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_MAP", part, 0, detail);
   const regionCount = field(part, layout.MAP_REGION_COUNT);
   const regions = field(part, layout.MAP_REGIONS);
   if (regionCount === 0 || regionCount > REGIONS_MAX) return bad(`${regionCount} regions`);
@@ -59,7 +59,7 @@ function isLeaf(leaf: number, regionCount: number, lengthMax: number): boolean {
 }
 
 function checkV4(part: Part, regionCount: number): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_MAP", part, 0, `IPv4: ${detail}`);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_MAP", part, 0, `IPv4: ${detail}`);
   const count = field(part, layout.MAP_V4_COUNT);
   const buckets = field(part, layout.MAP_V4_BUCKETS);
   const keys = field(part, layout.MAP_V4_KEYS);
@@ -87,7 +87,7 @@ function checkV4(part: Part, regionCount: number): Fault | null {
  * cannot hold 64 bits.
  */
 function checkV6(part: Part, regionCount: number): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_MAP", part, 0, `IPv6: ${detail}`);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_MAP", part, 0, `IPv6: ${detail}`);
   const count = field(part, layout.MAP_V6_COUNT);
   const buckets = field(part, layout.MAP_V6_BUCKETS);
   const highs = field(part, layout.MAP_V6_HIGH);

@@ -38,10 +38,10 @@ interface PlanContext {
 }
 
 /**
- * Returns the first fault in the plan rows of a table that has passed `openTable`; null if there is
+ * Returns the first fault in the plan rows of a table that has passed `verifyTable`; null if there is
  * none.
  */
-export function openPlans(views: TableViews, root: number, words: Int32Array): Fault | null {
+export function verifyPlanRows(views: TableViews, root: number, words: Int32Array): Fault | null {
   const head = root + layout.SEGMENT_SIZE;
   const word = (offset: number): number => views.u32[offset >> 2]!;
   const steering = word(head + layout.DIRECTORY_STEERING);

@@ -16,7 +16,17 @@ import {
 import { textBefore } from "../reader.ts";
 import { isDegrees } from "./open-map.ts";
 import { checkRRset } from "./open-zone.ts";
-import { field, found, half, holds, holdsName, holdsText, octet, type Part, word } from "./part.ts";
+import {
+  field,
+  half,
+  holds,
+  holdsName,
+  holdsText,
+  makeSegmentFault,
+  octet,
+  type Part,
+  word,
+} from "./part.ts";
 
 /** Any of these may be set. */
 const POLICY_FLAGS_FREE =
@@ -32,7 +42,7 @@ const ENDPOINT_FLAGS_ALL =
 
 /** `regionCounts` are those of the directory's maps, in order; null if they are not known. */
 export function checkSteering(part: Part, regionCounts: readonly number[] | null): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_STEERING", part, 0, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_STEERING", part, 0, detail);
   const policyCount = field(part, layout.STEERING_POLICY_COUNT);
   const endpointCount = field(part, layout.STEERING_ENDPOINT_COUNT);
   const popCount = field(part, layout.STEERING_POP_COUNT);

@@ -12,8 +12,8 @@ import { RRSET_FLAG_HINTS, RRSET_FLAG_STEERED } from "../../../base/layout/gen/e
 import * as layout from "../../../base/layout/gen/table.ts";
 import { VARIANT_KEYS_MAX } from "../../../base/layout/limits.ts";
 import { variantListAt, variantsAt } from "../reader.ts";
-import { entriesAt, pilotsAt, placeOf } from "../variant-key.ts";
-import { found, half, holds, octet, type Part, word } from "./part.ts";
+import { entriesAt, pilotsAt, variantEntryIndex } from "../variant-key.ts";
+import { half, holds, makeSegmentFault, octet, type Part, word } from "./part.ts";
 
 /**
  * Verifies the block of the RRsetRef at `ref`. The node's refs and owner are already known to be in
@@ -24,14 +24,14 @@ export function checkVariants(part: Part, node: number, ref: number): Fault | nu
   const flags = half(part, ref + layout.RRSET_REF_FLAGS);
   const list = variantListAt(views, base + node) - base;
   if ((flags & (RRSET_FLAG_STEERED | RRSET_FLAG_HINTS)) === 0) {
-    return found("TABLE_NODE", part, ref, "a static RRset has no variants");
+    return makeSegmentFault("TABLE_NODE", part, ref, "a static RRset has no variants");
   }
   if (!holds(part, list, octet(part, node + layout.NODE_RRSET_COUNT), 4)) {
-    return found("TABLE_NODE", part, ref, "the list of variants is cut off");
+    return makeSegmentFault("TABLE_NODE", part, ref, "the list of variants is cut off");
   }
 
   const block = variantsAt(views, base + node, base + ref) - base;
-  const bad = (detail: string): Fault => found("TABLE_RRSET", part, ref, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_RRSET", part, ref, detail);
   if (!holds(part, block, 1, layout.VARIANTS_SIZE)) return bad("the variants are cut off");
   const length = word(part, block + layout.VARIANTS_LENGTH);
   if (length % 4 !== 0 || !holds(part, block, length, 1)) return bad("the variants are cut off");
@@ -86,7 +86,7 @@ function allAreFound(part: Part, block: number): boolean {
   let entry = entriesAt(part.views, part.ref + block);
   for (let place = 0; place < count; place += 1, entry += stride) {
     const pilot = i32[pilots + (i32[(entry + layout.VARIANT_ENTRY_HIGH) >> 2]! & mask)]!;
-    if (placeOf(i32[(entry + layout.VARIANT_ENTRY_LOW) >> 2]!, pilot, count) !== place)
+    if (variantEntryIndex(i32[(entry + layout.VARIANT_ENTRY_LOW) >> 2]!, pilot, count) !== place)
       return false;
   }
   return true;

@@ -35,10 +35,10 @@ import { checkHints } from "./open-hints.ts";
 import { checkVariants } from "./open-variants.ts";
 import {
   field,
-  found,
   half,
   holds,
   holdsName,
+  makeSegmentFault,
   octet,
   type Part,
   walkLabels,
@@ -73,7 +73,7 @@ export function checkSlots(
   slotCount: number,
   probeMax: number,
 ): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_SLOTS", part, slots, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_SLOTS", part, slots, detail);
   if (slotCount === 0 || (slotCount & (slotCount - 1)) !== 0) return bad("no power of two");
   if (!holds(part, slots, slotCount, layout.SLOT_SIZE)) return bad("the slots are cut off");
   if (probeMax > PROBE_MAX) return bad("a search is longer than PROBE_MAX");
@@ -118,11 +118,11 @@ export function checkShard(part: Part, zone: ZoneContext | null): Fault | null {
   }
 
   if (nodeCount === field(part, layout.ZONE_SHARD_NODE_COUNT)) return null;
-  return found("TABLE_SLOTS", part, slots, `${nodeCount} nodes stand in the slots`);
+  return makeSegmentFault("TABLE_SLOTS", part, slots, `${nodeCount} nodes stand in the slots`);
 }
 
 function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | null): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_NODE", part, at, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_NODE", part, at, detail);
   if (!holds(part, at, 1, layout.NODE_SIZE)) return bad("the node is cut off");
 
   const flags = half(part, at + layout.NODE_FLAGS);
@@ -137,7 +137,7 @@ function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | nul
     return bad("the apex is the node without labels of its own");
   }
   if (!holdsWholeLabels(part, owner, ownerSize)) {
-    return found("TABLE_NAME", part, owner, "an owner has malformed labels");
+    return makeSegmentFault("TABLE_NAME", part, owner, "an owner has malformed labels");
   }
   if (zone !== null) {
     if (hashOwner(part, owner, ownerSize, zone.apexHash) !== hash) return bad("another hash");
@@ -209,7 +209,7 @@ function checkRef(
   const flags = half(part, ref + layout.RRSET_REF_FLAGS) & ~enums.RRSET_FLAG_VARIANTS;
   const data = word(part, ref + layout.RRSET_REF_DATA);
   if ((flags & ~RRSET_FLAGS_ALL) !== 0)
-    return found("TABLE_NODE", part, ref, `unknown RRset flags ${flags}`);
+    return makeSegmentFault("TABLE_NODE", part, ref, `unknown RRset flags ${flags}`);
 
   if ((flags & enums.RRSET_FLAG_STEERED) === 0) {
     const hasTarget = (flags & enums.RRSET_FLAG_ADDITIONAL) !== 0;
@@ -219,19 +219,26 @@ function checkRef(
     if ((flags & enums.RRSET_FLAG_HINTS) !== 0) {
       const hasOnlyHintFlags = flags === (enums.RRSET_FLAG_HINTS | enums.RRSET_FLAG_ADDITIONAL);
       if (!hasOnlyHintFlags)
-        return found("TABLE_NODE", part, ref, "hints have a target and no signatures");
+        return makeSegmentFault("TABLE_NODE", part, ref, "hints have a target and no signatures");
       return checkHints(part, data, type);
     }
     return (flags & enums.RRSET_FLAG_SIGNED) === 0 ? null : checkSignatures(part, data, apexSize);
   }
 
   if (flags !== enums.RRSET_FLAG_STEERED || (zone !== null && data >= zone.policyCount)) {
-    return found("TABLE_REF", part, ref, `a steered RRset names the policy ${data} of its zone`);
+    return makeSegmentFault(
+      "TABLE_REF",
+      part,
+      ref,
+      `a steered RRset names the policy ${data} of its zone`,
+    );
   }
   // Kernels copy these without looking at the flags.
   const isStructure =
     type === Type.NS || type === Type.DS || type === Type.DNAME || type === Type.NSEC;
-  return isStructure ? found("TABLE_NODE", part, ref, "this type cannot be steered") : null;
+  return isStructure
+    ? makeSegmentFault("TABLE_NODE", part, ref, "this type cannot be steered")
+    : null;
 }
 
 /** Verifies the NODATA record of a block that checkVariants has passed. */
@@ -241,7 +248,7 @@ function checkNodata(part: Part, node: number, ref: number): Fault | null {
   if (nodata === 0) return null;
   const blockPart = { ...part, length: block + word(part, block + layout.VARIANTS_LENGTH) };
   const at = block + nodata + NSEC3_HASH_SIZE;
-  const bad = (detail: string): Fault => found("TABLE_RRSET", part, at, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_RRSET", part, at, detail);
   if (!holds(blockPart, at, 1, layout.RRSET_SIZE + RR_FIXED_SIZE))
     return bad("the RRset is cut off");
 
@@ -275,7 +282,7 @@ export function checkRRset(
   apexSize: number,
   ownerSize = apexSize,
 ): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_RRSET", part, at, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_RRSET", part, at, detail);
   if (!holds(part, at, 1, layout.RRSET_SIZE)) return bad("the RRset is cut off");
   const count = half(part, at + layout.RRSET_COUNT);
   const length = half(part, at + layout.RRSET_LENGTH);
@@ -319,7 +326,7 @@ export function checkRRset(
       }
     }
     if ((hasTarget || startsWithName) && !holdsTargetName(part, rdata + targetAt, rr, names)) {
-      return found("TABLE_NAME", part, rdata, "a target is malformed");
+      return makeSegmentFault("TABLE_NAME", part, rdata, "a target is malformed");
     }
   }
 
@@ -402,7 +409,8 @@ function ttlAt(part: Part, at: number): number {
 
 /** Verifies a Zone but not its shards. */
 export function checkZone(part: Part): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_ZONE", part, layout.SEGMENT_SIZE, detail);
+  const bad = (detail: string): Fault =>
+    makeSegmentFault("TABLE_ZONE", part, layout.SEGMENT_SIZE, detail);
   const head = layout.SEGMENT_SIZE;
   const bits = half(part, head + layout.ZONE_SHARD_BITS);
   if (bits !== bitsFor(field(part, layout.ZONE_OWNER_COUNT), SHARD_OWNERS_MAX)) {
@@ -422,7 +430,7 @@ export function checkZone(part: Part): Fault | null {
   const apex = field(part, layout.ZONE_APEX);
   const apexSize = octet(part, head + layout.ZONE_APEX_SIZE);
   if (!holdsName(part, apex, apexSize)) {
-    return found("TABLE_NAME", part, apex, "the apex is malformed");
+    return makeSegmentFault("TABLE_NAME", part, apex, "the apex is malformed");
   }
   if (labelCount(part.views.u8, part.ref + apex) !== octet(part, head + layout.ZONE_APEX_LABELS)) {
     return bad("the apex has another number of labels");

@@ -3,15 +3,15 @@
  * Verifies ("opens") the structure of table segments once, so that the kernels can read them
  * without checks afterwards. The other files of this folder verify one kind of segment each.
  *
- *   openSegment   one segment by itself: for every segment that is placed
- *   openTable     the whole tree from the root: for a table that was loaded from a disk
+ *   verifySegment   one segment by itself: for every segment that is placed
+ *   verifyTable     the whole tree from the root: for a table that was loaded from a disk
  *
  * Verification happens before use and not in the hot path: checks on every access would cost each
  * query as much as one complete verification costs once.
  *
  * Invariants
  *   O1  No input makes it throw, loop or read outside of the memory; the result is a fault.
- *   O2  A table that openTable passed answers every question without a read out of bounds.
+ *   O2  A table that verifyTable passed answers every question without a read out of bounds.
  *   O3  Work is linear in the memory: a segment that is reached twice is a fault, not a second walk.
  */
 import { type Fault, fault } from "../../../base/common/faults.ts";
@@ -34,8 +34,8 @@ import { type TableViews, textBefore } from "../reader.ts";
 import { findEnd } from "../shared-rows.ts";
 import { shardOf } from "../slots.ts";
 import { apexKey } from "../table-image.ts";
-import { checkChains } from "./open-chain.ts";
-import { checkDenial, denialBefore } from "./open-denial.ts";
+import { checkNodeParents } from "./open-chain.ts";
+import { checkDenial, isDenialBefore } from "./open-denial.ts";
 import { checkMap } from "./open-map.ts";
 import { checkSteering } from "./open-steering.ts";
 import {
@@ -46,7 +46,7 @@ import {
   hasSource,
   isExpired,
 } from "./open-zone.ts";
-import { field, found, half, holds, octet, type Part, word } from "./part.ts";
+import { field, half, holds, makeSegmentFault, octet, type Part, word } from "./part.ts";
 
 /** The most faults that one run reports; more would only be repetitions. */
 const FAULTS_MAX = 100;
@@ -85,7 +85,7 @@ function readSegmentHead(views: TableViews, ref: number, kind: number): Part | F
  * Verifies what the segment at `ref` shows without its parent and children. Returns null if it is
  * valid.
  */
-export function openSegment(views: TableViews, ref: number): Fault | null {
+export function verifySegment(views: TableViews, ref: number): Fault | null {
   const part = readSegmentHead(views, ref, 0);
   if ("key" in part) return part;
   switch (word(part, layout.SEGMENT_KIND)) {
@@ -126,7 +126,7 @@ interface Walk {
 }
 
 /** Verifies the table under the Directory at `root`; no faults mean that it may be published. */
-export function openTable(
+export function verifyTable(
   views: TableViews,
   root: number,
   options: OpenOptions = {},
@@ -166,7 +166,7 @@ function enterSegment(walk: Walk, ref: number, kind: number): Part | null {
   }
 
   if (walk.seen.has(ref)) {
-    recordFault(walk, found("TABLE_DIRECTORY", part, 0, "two refs lead to one segment"));
+    recordFault(walk, makeSegmentFault("TABLE_DIRECTORY", part, 0, "two refs lead to one segment"));
     return null;
   }
 
@@ -250,7 +250,7 @@ function readRefList(directory: Part, listField: number, count: number): number[
 }
 
 function recordDirectoryFault(walk: Walk, directory: Part, detail: string): void {
-  recordFault(walk, found("TABLE_DIRECTORY", directory, 0, detail));
+  recordFault(walk, makeSegmentFault("TABLE_DIRECTORY", directory, 0, detail));
 }
 
 /** Whether the plan rows of all policies are inside plan memory. True if its size was not given. */
@@ -294,7 +294,7 @@ function walkIndexShard(
     const hash = apexHashOf(zone);
     const stored = word(part, slot + layout.SLOT_HASH) | 0;
     if (hash !== stored || shardOf(mixHash(hash), bits) !== shardIndex) {
-      recordFault(walk, found("TABLE_SLOTS", part, slot, "the zone has another hash"));
+      recordFault(walk, makeSegmentFault("TABLE_SLOTS", part, slot, "the zone has another hash"));
       continue;
     }
 
@@ -302,7 +302,7 @@ function walkIndexShard(
     const size = octet(zone, layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE);
     const key = apexKey(walk.views.u8.subarray(apex, apex + size));
     if (walk.apexes.has(key)) {
-      recordFault(walk, found("TABLE_DIRECTORY", part, slot, "a zone is there twice"));
+      recordFault(walk, makeSegmentFault("TABLE_DIRECTORY", part, slot, "a zone is there twice"));
       continue;
     }
     walk.apexes.add(key);
@@ -325,7 +325,11 @@ function walkSource(walk: Walk, zone: Part, apexHash: number): void {
   const fits = isSame(layout.ZONE_OWNER_COUNT) && isSame(layout.ZONE_POLICY_COUNT);
   if (fits && !hasSource(source) && !isExpired(source) && apexHashOf(source) === apexHash) {
     walkZone(walk, source, apexHash);
-  } else recordFault(walk, found("TABLE_ZONE", source, 0, "it is not the source of its zone"));
+  } else
+    recordFault(
+      walk,
+      makeSegmentFault("TABLE_ZONE", source, 0, "it is not the source of its zone"),
+    );
 }
 
 function walkZone(walk: Walk, zone: Part, apexHash: number): void {
@@ -336,7 +340,7 @@ function walkZone(walk: Walk, zone: Part, apexHash: number): void {
     if (word(zone, field(zone, layout.ZONE_POLICIES) + i * 4) >= walk.policyCount) {
       recordFault(
         walk,
-        found("TABLE_REF", zone, 0, "the zone refers to a policy that does not exist"),
+        makeSegmentFault("TABLE_REF", zone, 0, "the zone refers to a policy that does not exist"),
       );
       return;
     }
@@ -355,12 +359,15 @@ function walkZone(walk: Walk, zone: Part, apexHash: number): void {
   }
 
   if (owners !== field(zone, layout.ZONE_OWNER_COUNT)) {
-    recordFault(walk, found("TABLE_ZONE", zone, 0, `${owners} owners stand in the shards`));
+    recordFault(
+      walk,
+      makeSegmentFault("TABLE_ZONE", zone, 0, `${owners} owners stand in the shards`),
+    );
     return;
   }
   // A placeholder has no nodes to check, not even the apex.
   if (isExpired(zone)) return;
-  if (recordFault(walk, checkChains(zone, shards, apexHash, shardBits))) return;
+  if (recordFault(walk, checkNodeParents(zone, shards, apexHash, shardBits))) return;
   walkDenials(walk, zone);
 }
 
@@ -377,8 +384,11 @@ function walkDenials(walk: Walk, zone: Part): void {
   for (let i = 0; i < count; i += 1) {
     const part = enterSegment(walk, word(zone, list + i * 4), enums.SEGMENT_KIND_DENIAL);
     if (part === null || recordFault(walk, checkDenial(part, context))) return;
-    if (previous !== null && !denialBefore(previous, part)) {
-      recordFault(walk, found("TABLE_DENIAL", part, layout.SEGMENT_SIZE, "the segments ascend"));
+    if (previous !== null && !isDenialBefore(previous, part)) {
+      recordFault(
+        walk,
+        makeSegmentFault("TABLE_DENIAL", part, layout.SEGMENT_SIZE, "the segments ascend"),
+      );
       return;
     }
     previous = part;
@@ -392,9 +402,9 @@ function checkIndexSlots(part: Part): Fault | null {
 }
 
 function checkDirectory(part: Part): Fault | null {
-  const bad = (detail: string): Fault => found("TABLE_DIRECTORY", part, 0, detail);
+  const bad = (detail: string): Fault => makeSegmentFault("TABLE_DIRECTORY", part, 0, detail);
   if (field(part, layout.DIRECTORY_FINGERPRINT) !== enums.TABLE_FINGERPRINT) {
-    return found("TABLE_FINGERPRINT", part, 0, "the directory has another fingerprint");
+    return makeSegmentFault("TABLE_FINGERPRINT", part, 0, "the directory has another fingerprint");
   }
   const bits = field(part, layout.DIRECTORY_INDEX_BITS);
   if (bits !== bitsFor(field(part, layout.DIRECTORY_ZONE_COUNT), INDEX_ZONES_MAX)) {
@@ -418,7 +428,7 @@ function checkOverlaps(walk: Walk): void {
   for (let i = 1; i < parts.length; i += 1) {
     const previous = parts[i - 1]!;
     if (previous.ref + previous.length > parts[i]!.ref) {
-      recordFault(walk, found("TABLE_SEGMENT", parts[i]!, 0, "two segments overlap"));
+      recordFault(walk, makeSegmentFault("TABLE_SEGMENT", parts[i]!, 0, "two segments overlap"));
     }
   }
 }
@@ -432,7 +442,10 @@ function checkDigests(walk: Walk): void {
       ? innerDigest(octets, listMaskedRuns(part), joinChildDigests(part), digest)
       : leafDigest(octets, digest);
     if (!equalDigests(value, 0, octets, layout.SEGMENT_DIGEST)) {
-      recordFault(walk, found("TABLE_DIGEST", part, layout.SEGMENT_DIGEST, "the digest differs"));
+      recordFault(
+        walk,
+        makeSegmentFault("TABLE_DIGEST", part, layout.SEGMENT_DIGEST, "the digest differs"),
+      );
     }
   }
 }

@@ -92,7 +92,7 @@ export function holdsName(part: Part, at: number, size: number): boolean {
 }
 
 /** A fault that names the segment and the offset in it. */
-export function found(key: FaultKey, part: Part, at: number, detail: string): Fault {
+export function makeSegmentFault(key: FaultKey, part: Part, at: number, detail: string): Fault {
   const where = `${detail} (segment ${part.ref}, offset ${at})`;
   return fault(key, { file: "", line: 0, column: 0 }, where);
 }

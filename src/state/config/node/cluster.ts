@@ -9,14 +9,19 @@ import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
 import type { PlaceOf } from "../../../steering/resource/place.ts";
 import type { RolloutPlan } from "../../revision/rollout.ts";
 import {
-  isSamePlace,
   type ListenAddress,
-  lastAddress,
   type NamedAddress,
-  peerAddress,
+  parsePeerAddress,
+  parseSingleAddress,
+  reachesOwnListener,
 } from "../listen.ts";
 import type { NodeFields } from "../schema.ts";
-import { decodeFollow, type FollowCluster, ownAddressText, refuseTwice } from "./follow.ts";
+import {
+  checkDuplicateAddress,
+  decodeFollow,
+  describeOwnAddressFault,
+  type FollowCluster,
+} from "./follow.ts";
 
 /** Plain data: passes between threads. */
 export type ClusterConfig = RaftCluster | EtcdCluster | FollowCluster;
@@ -139,7 +144,7 @@ export function decodeCluster(
 /** Leaves out the servers whose address cannot be parsed. */
 function parseServers(texts: NodeFields["cluster"]["servers"]): NamedAddress[] {
   return Object.entries(texts).flatMap(([id, text]) => {
-    const address = peerAddress(text) ?? lastAddress(text);
+    const address = parsePeerAddress(text) ?? parseSingleAddress(text);
     return address === null ? [] : [{ name: id, address }];
   });
 }
@@ -167,15 +172,17 @@ function decodeRaft(
   // With a host name the server listens on all addresses: the name may resolve only once the server
   // runs, and to another address after each start.
   const listen =
-    lastAddress(cluster.listen ?? cluster.servers[name]!) ??
-    lastAddress(`*:${thisServer.address.port}`)!;
+    parseSingleAddress(cluster.listen ?? cluster.servers[name]!) ??
+    parseSingleAddress(`*:${thisServer.address.port}`)!;
 
   for (const { name: id, address } of servers) {
-    if (id !== name && isSamePlace(listen, address)) {
-      faults.push(fault("CONFIG_REFERENCE", placeAt("servers", id), ownAddressText(id, address)));
-    } else refuseTwice(servers, id, placeAt("servers", id), faults);
+    if (id !== name && reachesOwnListener(listen, address)) {
+      faults.push(
+        fault("CONFIG_REFERENCE", placeAt("servers", id), describeOwnAddressFault(id, address)),
+      );
+    } else checkDuplicateAddress(servers, id, placeAt("servers", id), faults);
 
-    if (peerAddress(cluster.servers[id]!) !== null) continue;
+    if (parsePeerAddress(cluster.servers[id]!) !== null) continue;
     const detail = `${id} needs an address and a port that the others can reach`;
     faults.push(fault("CONFIG_LISTEN", placeAt("servers", id), detail));
   }
@@ -199,7 +206,7 @@ function decodePublish(
   placeAt: (...path: readonly string[]) => Place,
   faults: Fault[],
 ): EtcdCluster["publish"] {
-  const listen = lastAddress(cluster.listen ?? "");
+  const listen = parseSingleAddress(cluster.listen ?? "");
   const { certificate, key, ca } = cluster;
   const files = { certificate: absolute(certificate), key: absolute(key), ca: absolute(ca) };
   const missing = Object.entries(files).find(([, file]) => file === "");

@@ -2,13 +2,13 @@
 /** Decodes `node.cluster.follow`: a server that takes its configuration from a cluster, and only answers. */
 import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
 import {
-  isSamePlace,
   type ListenAddress,
-  lastAddress,
   listenText,
   type NamedAddress,
   type PeerAddress,
-  peerAddress,
+  parsePeerAddress,
+  parseSingleAddress,
+  reachesOwnListener,
 } from "../listen.ts";
 import type { NodeFields } from "../schema.ts";
 
@@ -32,7 +32,7 @@ export function decodeFollow(
   faults: Fault[],
 ): FollowCluster {
   const { certificate, key, ca, verdicts, speaksFor } = cluster;
-  const listen = lastAddress(cluster.listen ?? "");
+  const listen = parseSingleAddress(cluster.listen ?? "");
 
   const missing = Object.entries({ certificate, key, ca }).find(([, file]) => file === undefined);
   if (missing !== undefined)
@@ -54,7 +54,7 @@ export function decodeFollow(
 
   const decodeServers = (section: "follow" | "relays"): readonly NamedAddress[] => {
     const servers = Object.entries(cluster[section]).flatMap(([id, text]) => {
-      const address = peerAddress(text);
+      const address = parsePeerAddress(text);
       const refuse = (key: "CONFIG_LISTEN" | "CONFIG_REFERENCE", detail: string) => {
         faults.push(fault(key, placeAt(section, id), detail));
         return [];
@@ -64,13 +64,14 @@ export function decodeFollow(
       if (address === null) {
         return refuse("CONFIG_LISTEN", `${id} needs an address and a port to connect to`);
       }
-      if (listen !== null && isSamePlace(listen, address)) {
-        return refuse("CONFIG_REFERENCE", ownAddressText(id, address));
+      if (listen !== null && reachesOwnListener(listen, address)) {
+        return refuse("CONFIG_REFERENCE", describeOwnAddressFault(id, address));
       }
       return [{ name: id, address }];
     });
 
-    for (const { name: id } of servers) refuseTwice(servers, id, placeAt(section, id), faults);
+    for (const { name: id } of servers)
+      checkDuplicateAddress(servers, id, placeAt(section, id), faults);
     return servers;
   };
 
@@ -87,7 +88,7 @@ export function decodeFollow(
  * Reports a fault if the server `id` has the address of one listed before it. The certificate at
  * that address could never match both names.
  */
-export function refuseTwice(
+export function checkDuplicateAddress(
   servers: readonly NamedAddress[],
   id: string,
   place: Place,
@@ -102,6 +103,6 @@ export function refuseTwice(
   );
 }
 
-export function ownAddressText(id: string, address: PeerAddress): string {
+export function describeOwnAddressFault(id: string, address: PeerAddress): string {
   return `${id}: this server itself listens on ${listenText(address)}`;
 }

@@ -10,7 +10,13 @@
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { parseAddress } from "../../../steering/geo/prefix.ts";
-import { idField, integer, oneOf, pathField, push } from "../../../steering/resource/fields.ts";
+import {
+  idField,
+  integer,
+  oneOf,
+  pathField,
+  pushFieldIssue,
+} from "../../../steering/resource/fields.ts";
 import { asciiHost } from "../../../steering/resource/host.ts";
 import { rightsField } from "../../../steering/resource/schema/schema-rights.ts";
 import { roles } from "../../documents/roles.ts";
@@ -27,7 +33,7 @@ const publicUrlField = z
   .string()
   .check((context) => {
     if (!/^https?:$/.test(URL.parse(context.value)?.protocol ?? ""))
-      push(context, "CONFIG_VALUE", "not a URL that begins with http:// or https://");
+      pushFieldIssue(context, "CONFIG_VALUE", "not a URL that begins with http:// or https://");
   })
   .meta({
     description:
@@ -39,7 +45,11 @@ const nameField = z
   .string()
   .check((context) => {
     if (parseAddress(context.value) === null && asciiHost(context.value) === null)
-      push(context, "CONFIG_VALUE", `${context.value} is neither a host name nor an address`);
+      pushFieldIssue(
+        context,
+        "CONFIG_VALUE",
+        `${context.value} is neither a host name nor an address`,
+      );
   })
   .meta({ description: "Host name or address." });
 
@@ -52,7 +62,7 @@ const hashField = z
   .string()
   .check((context) => {
     if (!/^[0-9a-fA-F]{64}$/.test(context.value))
-      push(context, "CONFIG_VALUE", "not 64 hexadecimal digits");
+      pushFieldIssue(context, "CONFIG_VALUE", "not 64 hexadecimal digits");
   })
   .meta({
     description: "SHA-256 of the token. Either this or `file` is required.",

@@ -8,11 +8,11 @@ import {
   integer,
   oneOf,
   pathField,
-  push,
+  pushFieldIssue,
   text,
 } from "../../../steering/resource/fields.ts";
 import { locationRefusal } from "../../../steering/resource/location.ts";
-import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
+import { checkRolloutStages, STAGE_SECS_MAX, STAGES_WANTED } from "../../revision/rollout.ts";
 import { listenField, peerField } from "./schema-listen.ts";
 import { urlField } from "./schema-telemetry.ts";
 
@@ -42,13 +42,13 @@ const etcdFields = deferStrictObject(() => ({
 
 const placeField = z.string().check((context) => {
   const refusal = locationRefusal(context.value);
-  if (refusal !== null) push(context, "CONFIG_LOCATION", `${context.value}: ${refusal}`);
+  if (refusal !== null) pushFieldIssue(context, "CONFIG_LOCATION", `${context.value}: ${refusal}`);
 });
 
 const rolloutFields = deferStrictObject(() => ({
   stages: z
     .array(integer({ min: 1, max: 100, doc: "Percentage of the clients." }))
-    .refine((stages) => stagesTrouble(stages) === "", STAGES_WANTED)
+    .refine((stages) => checkRolloutStages(stages) === "", STAGES_WANTED)
     .default([5, 30, 100])
     .meta({
       description:

@@ -8,7 +8,7 @@
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { COOKIE_SECRETS_MAX, IDENTITY_SIZE_MAX } from "../../../base/layout/limits.ts";
-import { flag, pathField, push, text } from "../../../steering/resource/fields.ts";
+import { flag, pathField, pushFieldIssue, text } from "../../../steering/resource/fields.ts";
 import { SECRET_PATTERN } from "../secret-text.ts";
 
 /** The value that disables an identity. */
@@ -18,7 +18,7 @@ const identityText = (doc: string) =>
   text({ max: IDENTITY_SIZE_MAX, doc }).check((context) => {
     const size = new TextEncoder().encode(context.value).length;
     if (size > IDENTITY_SIZE_MAX && size > context.value.length)
-      push(context, "CONFIG_VALUE", `${size} octets`);
+      pushFieldIssue(context, "CONFIG_VALUE", `${size} octets`);
   });
 
 export const identityFields = deferStrictObject(() => ({
@@ -36,7 +36,8 @@ export const identityFields = deferStrictObject(() => ({
 const secretField = z
   .string()
   .check((context) => {
-    if (!SECRET_PATTERN.test(context.value)) push(context, "CONFIG_COOKIE_SECRET", "no such");
+    if (!SECRET_PATTERN.test(context.value))
+      pushFieldIssue(context, "CONFIG_COOKIE_SECRET", "no such");
   })
   .meta({ description: "A secret.", "x-type": "32 hexadecimal digits" });
 

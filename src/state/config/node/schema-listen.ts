@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fields for an address with a port, such as `192.0.2.1:53`. */
 import * as z from "zod";
-import { push } from "../../../steering/resource/fields.ts";
-import { parseDnsListen, parseListen, peerAddress } from "../listen.ts";
+import { pushFieldIssue } from "../../../steering/resource/fields.ts";
+import { parseDnsListen, parseListen, parsePeerAddress } from "../listen.ts";
 
 /** An address on which this server listens. `*` means all addresses, and port 0 any free port. */
 export const listenField = (doc: string, usualPort?: string) =>
@@ -21,10 +21,10 @@ export const peerField = (doc: string) =>
     .check((context) => {
       const { value } = context;
       const listen = parseListen(value, "5301");
-      if (typeof listen !== "string" || peerAddress(value) !== null) return;
+      if (typeof listen !== "string" || parsePeerAddress(value) !== null) return;
 
-      const lacksPort = peerAddress(`${value}:5301`) !== null && !value.includes(":");
-      push(
+      const lacksPort = parsePeerAddress(`${value}:5301`) !== null && !value.includes(":");
+      pushFieldIssue(
         context,
         "CONFIG_LISTEN",
         lacksPort ? `${value} has no port; write ${value}:5301` : listen,
@@ -37,9 +37,9 @@ function addressField(doc: string, mustBeReachable: boolean, parse: typeof parse
     .string()
     .check((context) => {
       const listen = parse(context.value);
-      if (typeof listen === "string") push(context, "CONFIG_LISTEN", listen);
+      if (typeof listen === "string") pushFieldIssue(context, "CONFIG_LISTEN", listen);
       else if (mustBeReachable && (listen[0]?.every || listen[0]?.port === 0)) {
-        push(context, "CONFIG_LISTEN", "not an address and port that can be reached");
+        pushFieldIssue(context, "CONFIG_LISTEN", "not an address and port that can be reached");
       }
     })
     .meta({ description: doc, "x-type": "address:port" });

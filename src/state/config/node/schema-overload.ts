@@ -3,7 +3,7 @@
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { parseNetwork } from "../../../steering/geo/prefix.ts";
-import { flag, integer, networkField, push } from "../../../steering/resource/fields.ts";
+import { flag, integer, networkField, pushFieldIssue } from "../../../steering/resource/fields.ts";
 
 /**
  * The shortest allowed prefix, by family. Each /24 or /48 of a network takes one entry of the
@@ -14,7 +14,7 @@ const BITS_MIN = { 4: 16, 6: 40 } as const;
 const regularField = networkField.check((context) => {
   const prefix = parseNetwork(context.value);
   if (typeof prefix === "string" || prefix.length >= BITS_MIN[prefix.family]) return;
-  push(
+  pushFieldIssue(
     context,
     "CONFIG_PREFIX",
     `the network is too large: the largest allowed is a /${BITS_MIN[prefix.family]}`,

@@ -2,7 +2,13 @@
 /** The schema for data that the server sends to monitoring systems by itself. */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
-import { idField, integer, oneOf, pathField, push } from "../../../steering/resource/fields.ts";
+import {
+  idField,
+  integer,
+  oneOf,
+  pathField,
+  pushFieldIssue,
+} from "../../../steering/resource/fields.ts";
 import { reachableField } from "./schema-listen.ts";
 
 /** The kinds of transitions that a webhook can receive (src/runtime/telemetry/transitions.ts). */
@@ -29,9 +35,9 @@ export const urlField = (doc: string) =>
     .check((context) => {
       const url = URL.canParse(context.value) ? new URL(context.value) : null;
       if (url === null || !/^https?:$/.test(url.protocol)) {
-        push(context, "CONFIG_VALUE", "not a URL that begins with https:// or http://");
+        pushFieldIssue(context, "CONFIG_VALUE", "not a URL that begins with https:// or http://");
       } else if (url.username !== "" || url.password !== "") {
-        push(context, "CONFIG_VALUE", "a user name or password is not allowed here");
+        pushFieldIssue(context, "CONFIG_VALUE", "a user name or password is not allowed here");
       }
     })
     .meta({ description: doc, "x-type": "URL" });

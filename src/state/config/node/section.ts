@@ -37,6 +37,6 @@ export function signingOf(node: { readonly signing?: NodeSigning }): NodeSigning
  * Cuts the text of section `node` out of a configuration in block style, without parsing. The rest
  * may be long, or have errors.
  */
-export function nodeSection(text: string): string {
+export function extractNodeSection(text: string): string {
   return /^node:.*(?:\r?\n(?:[ \t#].*)?)*/m.exec(text)?.[0] ?? "";
 }

@@ -15,8 +15,8 @@ import { suggest } from "../../../steering/resource/suggest.ts";
 import { PARSED_SIZE_MAX, readConfig } from "../read-text.ts";
 import { fileFields, nodeFields } from "../schema.ts";
 import { parseConfig } from "../steer-cut.ts";
-import { parseText } from "../yaml-tree.ts";
-import { nodeSection, STATE_DEFAULT } from "./section.ts";
+import { parseYamlDocument } from "../yaml-tree.ts";
+import { extractNodeSection, STATE_DEFAULT } from "./section.ts";
 
 export type Options = Readonly<Record<string, unknown>>;
 
@@ -32,9 +32,9 @@ export interface WrittenNode {
 }
 
 /** Returns the state folder that a configuration names, or null if the file cannot be read. */
-export function stateFolderOf(file: string): string | null {
+export function readStateFolder(file: string): string | null {
   try {
-    return resolve(dirname(file), stateOption(file, readConfig(file)));
+    return resolve(dirname(file), readStateOption(file, readConfig(file)));
   } catch {
     // The loader reports why.
     return null;
@@ -42,12 +42,12 @@ export function stateFolderOf(file: string): string | null {
 }
 
 /** Returns `node.state` as it is written, or its default. */
-export function stateOption(file: string, octets: Uint8Array): string {
-  const state = getAllowingTypo(writtenNode(file, octets).options, "state", nodeFields.shape);
+export function readStateOption(file: string, octets: Uint8Array): string {
+  const state = getAllowingTypo(readWrittenNode(file, octets).options, "state", nodeFields.shape);
   return typeof state === "string" ? state : STATE_DEFAULT;
 }
 
-export function writtenNode(file: string, octets: Uint8Array): WrittenNode {
+export function readWrittenNode(file: string, octets: Uint8Array): WrittenNode {
   const { value, placeOf } = parseConfig(file, octets);
   const root = asMapping(value);
   if (root !== null) {
@@ -59,7 +59,7 @@ export function writtenNode(file: string, octets: Uint8Array): WrittenNode {
   const text = textOf(octets);
   const section = /^node:\s*\{/m.test(text)
     ? searchNodeSection(text)
-    : nodeSection(text) || searchNodeSection(text);
+    : extractNodeSection(text) || searchNodeSection(text);
   const node = asMapping(parseMapping(file, section)?.["node"]);
   if (node !== null) return { options: node, isWhole: true, placeOf };
 
@@ -112,7 +112,7 @@ function searchNodeSection(text: string): string {
   }
 
   const indent = / *$/.exec(text.slice(Math.max(0, key.index - 64), key.index + 1))![0];
-  return nodeSection(`node:${rest.replaceAll(`\n${indent}`, "\n")}`);
+  return extractNodeSection(`node:${rest.replaceAll(`\n${indent}`, "\n")}`);
 }
 
 /**
@@ -133,7 +133,7 @@ function recoverStateOption(text: string): string | null {
 
 function parseDespiteErrors(text: string): Document.Parsed | null {
   try {
-    return parseText(text.slice(0, PARSED_SIZE_MAX));
+    return parseYamlDocument(text.slice(0, PARSED_SIZE_MAX));
   } catch {
     // The text is nested so deeply that the stack is exhausted.
     return null;

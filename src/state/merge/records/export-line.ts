@@ -13,7 +13,7 @@ import {
   hasGapAfter,
   isOwnPoint,
   readHistory,
-  rrsetOf,
+  rrsetFromFormerSet,
   type StorePoint,
   versionAt,
 } from "../../store/history-rows.ts";
@@ -47,7 +47,7 @@ export const isChallengeName = (owner: Uint8Array): boolean =>
   nameToText(owner).startsWith("_acme-challenge.");
 
 /** Reads the export line of a zone file. */
-export function zoneExportOf(text: Uint8Array): ZoneExport | undefined {
+export function readZoneExportLine(text: Uint8Array): ZoneExport | undefined {
   const match = EXPORT_LINE.exec(Buffer.from(text.subarray(0, HEAD_SIZE)).toString("latin1"));
   return match ? { sources: match[1]!.split(","), point: match[2]! } : undefined;
 }
@@ -56,7 +56,7 @@ export function zoneExportOf(text: Uint8Array): ZoneExport | undefined {
  * Returns the export line, or "" for a zone without rows. `from` describes the file that is
  * exported, to which the rows may not belong yet.
  */
-export function zoneExportLine(
+export function formatZoneExportLine(
   reader: StoreReader,
   scope: string,
   point: StorePoint,
@@ -100,7 +100,7 @@ export const staleExportText = (subject: string): string =>
  * Compares a zone's rows with the export line `mark` of its new file. `applied` lists the exports
  * that have been in force. Edits of those are treated like edits of any file.
  */
-export function besideExport(
+export function compareRowsWithExport(
   reader: StoreReader,
   scope: string,
   mark: ZoneExport | undefined,
@@ -132,7 +132,7 @@ export function besideExport(
     if (apex !== apexOfScope(scope)) continue;
     for (const former of sets ?? []) {
       const [key] = former;
-      if (later.has(key)) later.set(key, rrsetOf(former));
+      if (later.has(key)) later.set(key, rrsetFromFormerSet(former));
     }
   }
 

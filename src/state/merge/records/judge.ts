@@ -10,7 +10,7 @@
  */
 import { Type, typeText } from "../../../dns/protocol/iana.ts";
 import { nameToText } from "../../../dns/protocol/names.ts";
-import { blockAlias, displaces, excludes } from "../../../dns/zone/exclusion.ts";
+import { displaces, excludes, hasBlockedAlias } from "../../../dns/zone/exclusion.ts";
 import { rrsetEnd, rrsetValue, type ZoneIndex } from "../../../dns/zone/owner-index.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
 import { serialNewer, soaSerial } from "../../../dns/zone/serial.ts";
@@ -24,7 +24,7 @@ import {
   type Verdict,
   withoutAhead,
 } from "./judge-rrset.ts";
-import { type OwnerRows, rowsByOwner } from "./owners.ts";
+import { groupRowsByOwner, type OwnerRows } from "./owners.ts";
 import { decodeTaken, NO_PAST } from "./past.ts";
 
 export interface ScannedFile {
@@ -39,7 +39,7 @@ interface ZoneContext extends MergeContext {
 
 /**
  * Yields a verdict for each change of the zone. For the required order of `rows`, see
- * `rowsByOwner`.
+ * `groupRowsByOwner`.
  */
 export function* judgeRows(
   file: ScannedFile,
@@ -50,18 +50,19 @@ export function* judgeRows(
     ...past,
     file,
     isSigned: isSignedFile(file),
-    serial: serialIn(file),
+    serial: readFileSerial(file),
     exportedAt: past.exported.version,
   };
 
   // A change after the export, or during the rollout, may have deleted its row. It must still be
   // judged.
   const laterKeys = [...past.exported.later.keys(), ...past.later.keys()];
-  for (const owner of rowsByOwner(rows, past.taken(), laterKeys)) yield* judgeOwner(context, owner);
+  for (const owner of groupRowsByOwner(rows, past.taken(), laterKeys))
+    yield* judgeOwner(context, owner);
 }
 
 function judgeOwner(context: ZoneContext, { owner, rrsets }: OwnerRows): Verdict[] {
-  const inFile = rrsetsAt(context.file, owner);
+  const inFile = listFileRRsetsAt(context.file, owner);
   const merged: Verdict[] = rrsets.map(({ key, type, stored, takenText }) => {
     const { ttl = 0, rdatas = [] } = inFile.find((rrset) => rrset.type === type) ?? {};
     const remembered = decodeTaken(key, takenText, context.files[0]?.lacks ?? []);
@@ -89,7 +90,7 @@ function deleteStagedClashes(
 
     // A file that has both an ALIAS and what blocks it uses that type number for data of its own.
     const clashes = (rrset: RRset): boolean =>
-      excludes(rrset.type, row.type) || (blockAlias([rrset, row]) && !blockAlias(inFile));
+      excludes(rrset.type, row.type) || (hasBlockedAlias([rrset, row]) && !hasBlockedAlias(inFile));
     for (const rrset of inFile.filter(clashes)) {
       const deletion = { ...rrset, rdatas: [], base: baseOf(rrset) };
       byType.set(rrset.type, { ...byType.get(rrset.type), row: deletion, fate: "counts" });
@@ -142,17 +143,17 @@ const hasMadeRoomFor = (deletion: RRsetRow, { row, fate }: Verdict): boolean =>
   displaces(deletion.type, row.type);
 
 /** Returns the serial in the file's SOA, or null if it has none. */
-export function serialIn(file: ScannedFile): number | null {
-  const soa = rrsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
+export function readFileSerial(file: ScannedFile): number | null {
+  const soa = listFileRRsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
   return soa === undefined ? null : soaSerial(soa.rdatas[0]!);
 }
 
 /** A signed file takes no rows and keeps its serial, since either change would break its signatures. */
 export function isSignedFile(file: ScannedFile): boolean {
-  return rrsetsAt(file, file.value.apex).some(({ type }) => type === Type.RRSIG);
+  return listFileRRsetsAt(file, file.value.apex).some(({ type }) => type === Type.RRSIG);
 }
 
-export function rrsetsAt({ value, index }: ScannedFile, owner: Uint8Array): RRset[] {
+export function listFileRRsetsAt({ value, index }: ScannedFile, owner: Uint8Array): RRset[] {
   const ownerIndex = index.find(owner, 0, owner.length);
   const rrsets: RRset[] = [];
   if (ownerIndex < 0) return rrsets;
@@ -166,7 +167,7 @@ export function rrsetsAt({ value, index }: ScannedFile, owner: Uint8Array): RRse
 }
 
 /** Describes an overridden change as "name TYPE", with the TTL if only that is lost. */
-export function overrideText({ row, lostTtl }: Verdict): string {
+export function describeOverride({ row, lostTtl }: Verdict): string {
   return lostTtl === undefined ? rrsetText(row) : `${rrsetText(row)} (only the TTL ${lostTtl})`;
 }
 
@@ -177,7 +178,7 @@ export const rrsetText = ({ owner, type }: Pick<RRset, "owner" | "type">): strin
  * Returns the serial with which a file is served. An unchanged file keeps the zone's current
  * serial. A changed one gets its own serial or the next one, whichever is newer.
  */
-export function serialOf(
+export function computeServedSerial(
   { file, serial: currentSerial }: Pick<ZoneHead, "file" | "serial">,
   { digest, serial }: { readonly digest: string; readonly serial: number },
 ): number {

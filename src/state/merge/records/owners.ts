@@ -26,7 +26,7 @@ export interface OwnerRows {
  * `rows`, it is enough that those of an owner are adjacent. `otherKeys` names RRsets that are
  * listed even without a row.
  */
-export function* rowsByOwner(
+export function* groupRowsByOwner(
   rows: Iterable<RRsetRow>,
   taken: Iterable<TakenRow>,
   otherKeys: readonly string[],

@@ -24,7 +24,7 @@ import {
 } from "../../store/zone-rows.ts";
 import {
   type BesideExport,
-  besideExport,
+  compareRowsWithExport,
   NO_EXPORT,
   shortDigest,
   type ZoneExport,
@@ -126,7 +126,7 @@ export function readZonePast(
     });
   const head = readZoneHead(reader, scope);
   const files = readKnownFiles(reader, scope, head);
-  const exported = besideExport(
+  const exported = compareRowsWithExport(
     reader,
     scope,
     changed?.exported,
@@ -171,7 +171,11 @@ function readAppliedExports(reader: StoreReader, scope: string): string[] {
 }
 
 /** Returns the write, if any, that records that an export has been in force. */
-export function putApplied(reader: StoreReader, scope: string, zoneExport?: ZoneExport): Put[] {
+export function putAppliedExport(
+  reader: StoreReader,
+  scope: string,
+  zoneExport?: ZoneExport,
+): Put[] {
   const applied = readAppliedExports(reader, scope);
   if (zoneExport === undefined || applied.includes(zoneExport.point)) return [];
   return [

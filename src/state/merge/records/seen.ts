@@ -130,7 +130,9 @@ export function hasSeen(file: FileOrigin, change: Taken, fileDigest: string): bo
  * Returns a test for RRsets that were added and deleted again before all known files. It finds none until the list of
  * files is full, since a revision may still have an older file.
  */
-export function goneBefore(files: readonly KnownFile[]): (changes: readonly Taken[]) => boolean {
+export function createLongGoneTest(
+  files: readonly KnownFile[],
+): (changes: readonly Taken[]) => boolean {
   const oldest = files.length < FILES_MAX ? 0 : Math.min(...files.map(({ version }) => version));
   return (changes) =>
     changes[0]?.row.base === "" &&

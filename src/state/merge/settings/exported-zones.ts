@@ -9,11 +9,11 @@
  */
 
 import { sameValue } from "../../../base/common/same-value.ts";
-import { isRollback, zoneAt } from "../../../steering/resource/changes.ts";
+import { findZoneByApex, isRollback } from "../../../steering/resource/changes.ts";
 import { hasOwnFile } from "../../../steering/resource/roles.ts";
 import type { DesiredState, Zone } from "../../../steering/resource/types.ts";
 import {
-  decodeSettings,
+  decodeApiZoneSettings,
   hasPrimaries,
   type ZoneSettings,
 } from "../../../steering/resource/zone-settings.ts";
@@ -36,7 +36,7 @@ import {
 export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const settled = settleByNumber(files, apex, row);
   const { adopted } = settled;
-  if (adopted === undefined || zoneAt(files, apex)) return settled;
+  if (adopted === undefined || findZoneByApex(files, apex)) return settled;
   return settleByRevision(files, settled, adopted);
 }
 
@@ -78,7 +78,7 @@ const isAdoptedAgain = (files: DesiredState, adopted: Adoption): boolean =>
 function settleByNumber<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const { exportNumber = 0 } = files;
   const { settings, exported, removed, deletedUntil, wasDeleted } = row;
-  const isInFiles = zoneAt(files, apex) !== undefined;
+  const isInFiles = findZoneByApex(files, apex) !== undefined;
 
   // The files have dropped a deleted zone.
   if (!isInFiles && deletedUntil !== undefined && exportNumber <= deletedUntil) {
@@ -185,8 +185,8 @@ function resumeExport(
   const { exportNumber = 0 } = files;
   if (!settings || !wasExported || exportNumber < wasExported.exportNumber) return undefined;
 
-  const before = decodeSettings(wasExported.settings, files);
-  const current = decodeSettings(settings, files);
+  const before = decodeApiZoneSettings(wasExported.settings, files);
+  const current = decodeApiZoneSettings(settings, files);
   const changes = FIELDS.flatMap((field): FieldChange | [] => {
     const earlier = findChange(wasExported, field);
     if (isAlike(files, before, current, field)) return earlier ?? [];
@@ -202,7 +202,11 @@ function resumeExport(
  * Adjusts the row of a zone that was changed after these files were exported, as if the export had
  * been in force at that time.
  */
-export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later: LaterZone): T {
+export function withChangesAfterExport<T extends ZoneHome>(
+  files: DesiredState,
+  row: T,
+  later: LaterZone,
+): T {
   const { exportNumber = 0 } = files;
   const { settings, wasDeleted, isTakenOut, isEdited } = later;
   const asExported = { exportNumber, settings, changes: [] };
@@ -219,7 +223,7 @@ export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later
   }
   if (row.exported === undefined) return row;
 
-  const atExport = decodeSettings(settings, files);
+  const atExport = decodeApiZoneSettings(settings, files);
   const changes = row.exported.changes.map((change) => ({
     ...change,
     said: addExportValue(change.said, exportNumber, fieldText(files, atExport, change.field)),
@@ -234,7 +238,8 @@ export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later
 export function isEditedIn(files: DesiredState, zone: Zone | undefined, row: ZoneHome): boolean {
   const exported = row.exported ?? resumeExport(files, row);
   return changedFields(exported).some(
-    (field) => !zone || !isAlike(files, zone, decodeSettings(exported!.settings, files), field),
+    (field) =>
+      !zone || !isAlike(files, zone, decodeApiZoneSettings(exported!.settings, files), field),
   );
 }
 
@@ -247,7 +252,7 @@ function markAllTaken<T extends ZoneHome>(files: DesiredState, row: T): T {
   const exported = row.exported ?? resumeExport(files, row);
   if (exported === undefined) return row;
 
-  const apiZone = decodeSettings(exported.settings, files);
+  const apiZone = decodeApiZoneSettings(exported.settings, files);
   const changes = exported.changes.map(({ wasTakenBy = exportNumber, ...change }) => {
     const said = addExportValue(change.said, exportNumber, fieldText(files, apiZone, change.field));
     return { takenBy: wasTakenBy, ...change, said };
@@ -256,14 +261,15 @@ function markAllTaken<T extends ZoneHome>(files: DesiredState, row: T): T {
 }
 
 /** Returns one message for each change by API that these files override. */
-export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): string[] {
+export function listOverriddenSettings(files: DesiredState, apex: string, row: ZoneHome): string[] {
   const { settings, exported } = settleHome(files, apex, row);
   const before = row.exported ?? resumeExport(files, row);
   const zone = zoneOfFiles(files, apex, row);
 
   // A change can end without a loss: the API has restored an edit that these files have too.
   const isInFiles = (field: Field): boolean =>
-    zone !== undefined && isAlike(files, zone, decodeSettings(before!.settings, files), field);
+    zone !== undefined &&
+    isAlike(files, zone, decodeApiZoneSettings(before!.settings, files), field);
   const isLost = ({ field }: FieldChange): boolean =>
     settings === null && !(exported && findChange(exported, field)) && !isInFiles(field);
   const isUnseen = ({ takenBy, wasTakenBy }: FieldChange): boolean =>
@@ -290,7 +296,7 @@ export interface ZoneVersions {
  * An export is edited to `.3`, and the API sets `.1` again. The files in force take that up at
  * once, so the export seems to have seen it.
  */
-export function lostAfterExport(
+export function listSettingsLostToExport(
   files: DesiredState,
   apex: string,
   row: ZoneHome,
@@ -302,11 +308,11 @@ export function lostAfterExport(
   // An edit of the files that the API has only restored is not a change by API.
   const withoutEdit = dropRestoredEdit(files, exported);
   if (withoutEdit !== exported)
-    return lostAfterExport(files, apex, { ...row, exported: withoutEdit }, versions);
+    return listSettingsLostToExport(files, apex, { ...row, exported: withoutEdit }, versions);
 
   const { atExport, inForce, next } = versions;
-  const apiZone = decodeSettings(exported.settings, files);
-  const exportedZone = decodeSettings(atExport, files);
+  const apiZone = decodeApiZoneSettings(exported.settings, files);
+  const exportedZone = decodeApiZoneSettings(atExport, files);
   const wasServed = ({ field, base }: FieldChange): boolean =>
     inForce ? isAlike(files, inForce, apiZone, field) : base === fieldText(files, apiZone, field);
   const isConflict = ({ field }: FieldChange): boolean =>
@@ -323,12 +329,16 @@ export function lostAfterExport(
  * Returns one message for each setting that is lost when the files adopt a zone of the API that
  * their author has not seen.
  */
-export function lostByAdoption(files: DesiredState, apex: string, row: ZoneHome): string[] {
+export function listSettingsLostByAdoption(
+  files: DesiredState,
+  apex: string,
+  row: ZoneHome,
+): string[] {
   const { settings } = row;
   const zone = zoneOfFiles(files, apex, row);
   if (settings === null || zone === undefined || resumeExport(files, row)) return [];
 
-  const apiZone = decodeSettings(settings, files);
+  const apiZone = decodeApiZoneSettings(settings, files);
   const lost = FIELDS.filter((field) => field in settings && !isAlike(files, zone, apiZone, field));
   const lines = lost.map((field) => describeReplacedField(field, apex));
   if (apiZone.transfer.catalog && !zone.transfer.catalog)

@@ -12,7 +12,7 @@ import { isRollback } from "../../../steering/resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../../../steering/resource/roles.ts";
 import type { DesiredState, Zone } from "../../../steering/resource/types.ts";
 import {
-  decodeSettings,
+  decodeApiZoneSettings,
   hasPrimaries,
   type ZoneSettings,
 } from "../../../steering/resource/zone-settings.ts";
@@ -76,7 +76,7 @@ function settleChange(
   const isKnownValue = findExportValue(exportValues, exportNumber) === inFiles;
 
   // The files have the value of the API.
-  if (isAlike(files, zone, decodeSettings(settings, files), field)) {
+  if (isAlike(files, zone, decodeApiZoneSettings(settings, files), field)) {
     const isUnseen = isChance || (isRollback(files) && !wasTaken);
     return {
       field,
@@ -111,7 +111,7 @@ export function dropRestoredEdit(files: DesiredState, exported: Exported): Expor
   const wasRestored = (field: Field, text: string): boolean =>
     changes.some(
       (change) => change.field === field && change.takenBy !== undefined && change.base === text,
-    ) && fieldText(files, decodeSettings(settings, files), field) === text;
+    ) && fieldText(files, decodeApiZoneSettings(settings, files), field) === text;
   const edit = covered.find(
     ({ field, exportNumber, text }) =>
       (files.exportNumber ?? 0) < exportNumber && wasRestored(field, text),
@@ -132,12 +132,12 @@ export function dropRestoredEdit(files: DesiredState, exported: Exported): Expor
  * Returns the settings of `zone` for an API client: as the API has written them, unless the files
  * have changed them.
  */
-export function shownSettings(
+export function buildShownSettings(
   files: DesiredState,
   zone: Zone,
   { settings }: Exported,
 ): ZoneSettings {
-  const apiZone = decodeSettings(settings, files);
+  const apiZone = decodeApiZoneSettings(settings, files);
   const edits = FIELDS.filter((field) => !isAlike(files, zone, apiZone, field)).map(
     (field) => [field, writtenField(files, zone, field)] as const,
   );
@@ -149,7 +149,7 @@ export function shownSettings(
  * Records an API request that has changed the settings from `shown`, which the client got, to
  * `wanted`. `zone` is the zone as the files have it, and `staged` as it will be after a rollout.
  */
-export function withEdit(
+export function recordSettingsEdit(
   files: DesiredState,
   zone: Zone,
   exported: Exported,
@@ -157,8 +157,8 @@ export function withEdit(
   staged?: Zone,
 ): Exported {
   const { exportNumber = 0 } = files;
-  const before = decodeSettings(shown, files);
-  const after = decodeSettings(wanted, files);
+  const before = decodeApiZoneSettings(shown, files);
+  const after = decodeApiZoneSettings(wanted, files);
   const edited = FIELDS.filter(
     (field) => !sameValue(shown[field], wanted[field]) || !isAlike(files, before, after, field),
   );
@@ -189,7 +189,7 @@ export function withEdit(
   );
 
   // Remember the edits of the files that this request overwrites.
-  const apiZone = decodeSettings(exported.settings, files);
+  const apiZone = decodeApiZoneSettings(exported.settings, files);
   const coveredFields = edited.filter((field) => !isAlike(files, before, apiZone, field));
   const covered = [
     ...(exported.covered ?? []).filter(({ field }) => !coveredFields.includes(field)),

@@ -4,12 +4,18 @@
  * configuration files with changes by API. The files and the API write the same setting in
  * different ways, so fields are compared by their effect, after decoding.
  */
-import { EXPORTED_REMOTES, remoteAt } from "../../../steering/resource/address-remote.ts";
-import { resourceOf } from "../../../steering/resource/changes.ts";
+import {
+  EXPORTED_REMOTES,
+  remoteFromAddressId,
+} from "../../../steering/resource/address-remote.ts";
+import { findResource } from "../../../steering/resource/changes.ts";
 import { printServer } from "../../../steering/resource/server-address.ts";
 import type { AccessRule, DesiredState, Zone } from "../../../steering/resource/types.ts";
 import { canonicalText } from "../../../steering/resource/written.ts";
-import { decodeSettings, type ZoneSettings } from "../../../steering/resource/zone-settings.ts";
+import {
+  decodeApiZoneSettings,
+  type ZoneSettings,
+} from "../../../steering/resource/zone-settings.ts";
 
 export const FIELDS = [
   "primaries",
@@ -48,7 +54,7 @@ function findEffect(
   if (field !== "primaries" && field !== "notify") return transfer[field];
 
   return transfer[field].map((id) => ({
-    ...(resourceOf(files.remotes, id) ?? remoteAt(id)),
+    ...(findResource(files.remotes, id) ?? remoteFromAddressId(id)),
     id: "",
   }));
 }
@@ -60,7 +66,7 @@ export function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Fiel
 
 /** The stored form of a value. It is "default" for any default, so an edit of `zoneDefaults` is no edit of the zone. */
 export function fieldText(files: DesiredState, zone: Decoded, field: Field): string {
-  const isDefault = isAlike(files, zone, decodeSettings({}, files), field);
+  const isDefault = isAlike(files, zone, decodeApiZoneSettings({}, files), field);
   return isDefault ? "default" : canonicalText(findEffect(files, zone, field));
 }
 
@@ -68,7 +74,7 @@ export function fieldText(files: DesiredState, zone: Decoded, field: Field): str
  * Lists the fields that both sides set to different values. Without `base`, both sides add the
  * zone.
  */
-export function contestedFields(
+export function listContestedFields(
   files: DesiredState,
   base: Zone | undefined,
   ours: Zone,
@@ -142,7 +148,7 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
  * Reconstructs the settings that an exported zone had in the API. The remotes that the export has
  * added become addresses again, since older files lack them.
  */
-export function exportedSettings(files: DesiredState, zone: Zone): ZoneSettings {
+export function reconstructApiSettings(files: DesiredState, zone: Zone): ZoneSettings {
   const fields = FIELDS.map((field) => [field, writtenField(files, zone, field)]);
   const settings: ZoneSettings = Object.fromEntries(
     fields.filter(([, value]) => value !== undefined),
@@ -150,7 +156,7 @@ export function exportedSettings(files: DesiredState, zone: Zone): ZoneSettings 
 
   const { primaries, notify } = settings;
   const findAddedRemote = (id: string) =>
-    id.startsWith(EXPORTED_REMOTES) ? resourceOf(files.remotes, id) : undefined;
+    id.startsWith(EXPORTED_REMOTES) ? findResource(files.remotes, id) : undefined;
   const toAddresses = (ids: readonly string[]) =>
     ids.flatMap((id) => findAddedRemote(id)?.addresses.map(printServer) ?? id);
   const remotes = [...(primaries ?? []), ...(notify ?? [])].map(findAddedRemote);

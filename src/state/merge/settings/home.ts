@@ -12,7 +12,7 @@
  *   or the API deletes it                  deletedUntil; wasDeleted while the files lack the zone
  */
 
-import { isRollback, zoneAt } from "../../../steering/resource/changes.ts";
+import { findZoneByApex, isRollback } from "../../../steering/resource/changes.ts";
 import type { Uptake } from "../../../steering/resource/overlay/keys.ts";
 import type { DesiredState, Zone } from "../../../steering/resource/types.ts";
 import type { ZoneSettings } from "../../../steering/resource/zone-settings.ts";
@@ -138,7 +138,7 @@ export function zoneOfFiles(
   apex: string,
   row: ZoneHome | undefined,
 ): Zone | undefined {
-  return isDeleted(files, row) ? undefined : zoneAt(files, apex);
+  return isDeleted(files, row) ? undefined : findZoneByApex(files, apex);
 }
 
 /** Whether files have had the zone, so that other files may change its row. */
@@ -171,7 +171,7 @@ export function lastExportIn(row: ZoneHome): number {
  * Returns the fields to keep when the API deletes a zone, so that no export that has had the zone
  * brings it back.
  */
-export function afterDeletion(
+export function recordZoneDeletion(
   { exportNumber = 0 }: DesiredState,
   { exported, wasExported, deletedUntil, wasDeleted, adopted }: Partial<ZoneHome> = {},
 ): DeletionFields {
@@ -188,7 +188,7 @@ export function afterDeletion(
  * Returns the fields that a new zone inherits from an earlier one of its name, so that exports with
  * the earlier zone do not replace it.
  */
-export function deletionIn({
+export function inheritZoneDeletion({
   removed,
   deletedUntil,
   wasDeleted,

@@ -10,13 +10,13 @@
 import { isRollback } from "../../../steering/resource/changes.ts";
 import {
   isChange,
-  keyOf,
   keyText,
   type Override,
   type Overrides,
+  resourceKeyFromText,
   resourceText,
   type TakenChange,
-  wholeOf,
+  toWholeResourceKey,
 } from "../../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../../steering/resource/overlay/row-map.ts";
 import { type View, viewOfFiles } from "../../../steering/resource/overlay/view.ts";
@@ -28,7 +28,7 @@ import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import {
   findExportedChanges,
   isOwnExport,
-  keysInExport,
+  listKeysInExport,
   readLaterChanges,
 } from "../after-export.ts";
 import { isSame, parseBase, rowValueIn } from "./three-way.ts";
@@ -102,7 +102,7 @@ export function adjustWrittenRows(
 
     // So far the row has needed no adjustment, because the export has its value.
     if (!isNewExport || before === undefined || before.base === null) return row;
-    if (!isSame(before.value, rowValueIn(staged.files, keyOf(key)))) return row;
+    if (!isSame(before.value, rowValueIn(staged.files, resourceKeyFromText(key)))) return row;
     const { base, value } = before;
     return rememberExport(row, { exportNumber, base, value, isAhead: true });
   };
@@ -118,7 +118,7 @@ function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<stri
   const files = viewOfFiles(state, []);
   return new Map(
     [...changes].filter(
-      ([key, { value }]) => value === null || rowValueIn(files, keyOf(key)) !== null,
+      ([key, { value }]) => value === null || rowValueIn(files, resourceKeyFromText(key)) !== null,
     ),
   );
 }
@@ -133,8 +133,8 @@ function findEditedRows(
 
   const files = viewOfFiles(state, []);
   const omitted = new Set(state.exportOmits);
-  for (const rowKey of keysInExport(reader, state, STEERING_SCOPE)) {
-    const key = keyOf(rowKey);
+  for (const rowKey of listKeysInExport(reader, state, STEERING_SCOPE)) {
+    const key = resourceKeyFromText(rowKey);
     const row = rows.get(rowKey);
     if (row === undefined || row.base === null || omitted.has(resourceText(key))) continue;
 
@@ -173,7 +173,7 @@ function adjustReplacedRows(overrides: Overrides, replaced: Map<string, TakenCha
     const { base, exportNumber } = change;
 
     // Without a row, the later change has led back to the files, or has deleted the pool.
-    const pool = overrides.rows.get(keyText(wholeOf(keyOf(key))));
+    const pool = overrides.rows.get(keyText(toWholeResourceKey(resourceKeyFromText(key))));
     const isPoolDeleted = pool?.value === null && pool.base !== null;
     const row: Override = overrides.rows.get(key) ?? {
       base,

@@ -17,29 +17,29 @@ import type { PackedMap, Page } from "../../../base/common/packed-map.ts";
 import { remembered } from "../../../base/common/remembered.ts";
 import { createPageSearch } from "../../../base/common/sorted-list.ts";
 import type { Entry } from "../../../base/common/sorted-map.ts";
-import { resourceOf } from "../../../steering/resource/changes.ts";
+import { findResource } from "../../../steering/resource/changes.ts";
 import {
   type CombineContext,
   type Combined,
-  combine,
+  combineView,
 } from "../../../steering/resource/overlay/combine.ts";
 import {
-  keyAt,
-  keyOf,
   keyText,
   type Override,
   type Overrides,
   type ResourceKey,
+  resourceKeyFromPath,
+  resourceKeyFromText,
   resourceText,
-  wholeOf,
+  toWholeResourceKey,
 } from "../../../steering/resource/overlay/keys.ts";
 import { lacksLoad } from "../../../steering/resource/overlay/lists.ts";
 import {
-  dependenciesOf,
-  referencesOf,
+  findValueInView,
+  listResourceDependencies,
+  listResourceReferences,
   type Sections,
   type View,
-  valueIn,
   withOverrides,
 } from "../../../steering/resource/overlay/view.ts";
 import type { Policy } from "../../../steering/resource/types.ts";
@@ -49,7 +49,7 @@ import {
   isMapping,
   type WrittenSection,
 } from "../../../steering/resource/written.ts";
-import { type Settled, settle } from "./settle.ts";
+import { type Settled, settleOverrides } from "./settle.ts";
 
 export interface Merged extends Combined, Settled {
   readonly files: View;
@@ -69,7 +69,7 @@ const TRIES_MAX = 16;
  * Merges files and overrides. `revision` is that of the files, in a cluster. `unfit` has the keys
  * of rows whose mix with fields of the files an earlier pass has found invalid.
  */
-export function merge(
+export function mergeSteering(
   files: View,
   overrides: Overrides,
   revision: number | undefined,
@@ -77,7 +77,7 @@ export function merge(
   unfit: ReadonlySet<string> = new Set(),
 ): Merged {
   const { rows: stored, copies, inExport } = overrides;
-  const settled = settle(files, stored, revision, unfit, inExport);
+  const settled = settleOverrides(files, stored, revision, unfit, inExport);
   let { rows } = settled;
   const suspended = new Map<string, { row: Override; reason: string }>();
   const held = new Map<string, unknown>();
@@ -86,7 +86,7 @@ export function merge(
       ...held,
       ...alsoHeld.map((rowKey) => [rowKey, copies.get(rowKey)] as const),
     ]);
-    return combine(files, withOverrides(files, rows, allHeld), context);
+    return combineView(files, withOverrides(files, rows, allHeld), context);
   };
 
   // Each pass holds further copies or suspends further rows, until no error is left.
@@ -103,11 +103,11 @@ export function merge(
     const invalid = [...settled.mixed].filter((rowKey) => blamed.has(rowKey));
     if (invalid.length > 0) {
       const allUnfit = new Set([...unfit, ...invalid]);
-      return merge(files, overrides, revision, context, allUnfit);
+      return mergeSteering(files, overrides, revision, context, allUnfit);
     }
 
     // Hold all needed resources that the files have removed, or else one that they have changed.
-    const faulty = errors.flatMap(({ path }) => keyAt(path) ?? []);
+    const faulty = errors.flatMap(({ path }) => resourceKeyFromPath(path) ?? []);
     const { missing, changed } = findUsefulCopies(faulty, view, rows, held, copies);
     const helps = (rowKey: string): boolean =>
       triesLeft-- > 0 && tryCombining([rowKey]).errors.length < errors.length;
@@ -136,13 +136,14 @@ function findUsefulCopies(
   copies: Overrides["copies"],
 ) {
   const fromStore = faulty.filter(
-    (key) => rows.has(keyText(key)) || held.has(keyText(wholeOf(key))),
+    (key) => rows.has(keyText(key)) || held.has(keyText(toWholeResourceKey(key))),
   );
-  const candidates = dependenciesOf(view, fromStore)
+  const candidates = listResourceDependencies(view, fromStore)
     .flatMap((level) => level.map(keyText).sort())
     .filter((rowKey) => copies.has(rowKey) && !held.has(rowKey) && !rows.has(rowKey));
 
-  const readInView = (rowKey: string): string => canonicalText(valueIn(view, keyOf(rowKey)));
+  const readInView = (rowKey: string): string =>
+    canonicalText(findValueInView(view, resourceKeyFromText(rowKey)));
   return {
     missing: candidates.filter((rowKey) => readInView(rowKey) === ""),
     changed: candidates.filter(
@@ -158,15 +159,15 @@ function findUsefulCopies(
  */
 function blameRows({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMap<string, string> {
   const rowKeysByResource = Map.groupBy(rows.others.keys(), (rowKey) =>
-    keyText(wholeOf(keyOf(rowKey))),
+    keyText(toWholeResourceKey(resourceKeyFromText(rowKey))),
   );
   const findRows = (key: ResourceKey): readonly string[] =>
     rowKeysByResource.get(keyText(key)) ?? (rows.has(keyText(key)) ? [keyText(key)] : []);
 
   const blamed = new Map<string, string>();
   for (const { path, detail } of errors) {
-    const key = keyAt(path);
-    const levels = key === null ? [] : [[key], ...dependenciesOf(view, [key])];
+    const key = resourceKeyFromPath(path);
+    const levels = key === null ? [] : [[key], ...listResourceDependencies(view, [key])];
     const nearest = levels.map((level) => level.flatMap(findRows)).find(({ length }) => length > 0);
     for (const rowKey of nearest ?? []) {
       // Of several errors, the alphabetically first is kept, so that the result does not depend on
@@ -184,7 +185,7 @@ function blameRows({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMa
  * Returns the copies that the store should keep: one of each resource of the files that a row
  * needs, directly or through others.
  */
-export function wantedCopies({
+export function listWantedCopies({
   files,
   view,
   rows,
@@ -197,13 +198,13 @@ export function wantedCopies({
   const direct = search(rows);
 
   const copies = new Map<string, unknown>();
-  for (const key of [direct, ...dependenciesOf(view, direct)].flat()) {
-    const isFromFiles = valueIn(files, key) !== null || held.has(keyText(key));
+  for (const key of [direct, ...listResourceDependencies(view, direct)].flat()) {
+    const isFromFiles = findValueInView(files, key) !== null || held.has(keyText(key));
     if (!isFromFiles) continue;
 
-    const value = valueIn(view, key);
+    const value = findValueInView(view, key);
     // A policy need not name the only map of the files. Its copy must, since that map may be removed too.
-    const map = key.kind === "policies" && resourceOf(files.state.policies, key.id)?.map;
+    const map = key.kind === "policies" && findResource(files.state.policies, key.id)?.map;
     copies.set(keyText(key), map && isMapping(value) ? { map, ...value } : value);
   }
   return copies;
@@ -226,9 +227,11 @@ function createReferenceSearch(
   const isFromFiles = (key: ResourceKey): boolean =>
     sections[key.kind as WrittenSection].has(key.id) || held.has(keyText(key));
   const listReferences = (key: ResourceKey, { value }: Override): string[] =>
-    referencesOf({ state: { policies } }, key, value).filter(isFromFiles).map(keyText);
+    listResourceReferences({ state: { policies } }, key, value).filter(isFromFiles).map(keyText);
 
-  const searchRow = remembered(([text, row]: Entry<Override>) => listReferences(keyOf(text), row));
+  const searchRow = remembered(([text, row]: Entry<Override>) =>
+    listReferences(resourceKeyFromText(text), row),
+  );
   const searchOthers = createPageSearch((rows: readonly Entry<Override>[]) => [
     ...new Set(rows.flatMap((row) => searchRow(row))),
   ]);
@@ -240,28 +243,36 @@ function createReferenceSearch(
   ]);
 
   return ({ others, names }) =>
-    Array.from(new Set([...searchOthers(others.list), ...searchZones(names.list)]), keyOf);
+    Array.from(
+      new Set([...searchOthers(others.list), ...searchZones(names.list)]),
+      resourceKeyFromText,
+    );
 }
 
 /** Returns one message for each way in which files and overrides do not fit. */
-export function conflictLines({ files, view, held, suspended }: Merged): readonly string[] {
-  const heldKeys = [...held.keys()].map(keyOf);
+export function describeSteeringConflicts({
+  files,
+  view,
+  held,
+  suspended,
+}: Merged): readonly string[] {
+  const heldKeys = [...held.keys()].map(resourceKeyFromText);
   // Files without `maps` imply the built-in map. Their first map ends that, but the operator has removed nothing.
   const wasImplied = (key: ResourceKey): boolean =>
     key.kind === "maps" &&
     key.id === BUILTIN_MAP.id &&
-    valueIn(files, key) === null &&
+    findValueInView(files, key) === null &&
     canonicalText(held.get(keyText(key))) === canonicalText(BUILTIN_MAP.value);
 
   const heldLines = heldKeys
     .filter((key) => !wasImplied(key))
     .map((key) => {
-      const change = valueIn(files, key) === null ? "remove" : "change";
+      const change = findValueInView(files, key) === null ? "remove" : "change";
       return `${resourceText(key)} stays as it was: the files ${change} it, but a change by API needs it`;
     });
   const suspendedLines = [...suspended].map(
     ([text, { reason }]) =>
-      `the change of ${resourceText(keyOf(text))} by API is not served: ${reason}`,
+      `the change of ${resourceText(resourceKeyFromText(text))} by API is not served: ${reason}`,
   );
   const loadLines = [...view.sections.pools]
     .filter(([, pool]) => lacksLoad(view, pool))

@@ -15,7 +15,7 @@
 import { assert } from "../../../base/common/assert.ts";
 import { isRollback } from "../../../steering/resource/changes.ts";
 import type { Change, ResourceKey, TakenChange } from "../../../steering/resource/overlay/keys.ts";
-import { baseOf, type View } from "../../../steering/resource/overlay/view.ts";
+import { computeOverrideBase, type View } from "../../../steering/resource/overlay/view.ts";
 import { canonicalText } from "../../../steering/resource/written.ts";
 import {
   isNewExport,
@@ -31,7 +31,7 @@ import {
   type MergedValue,
   mergeChange,
   rowValueIn,
-  squash,
+  squashChanges,
 } from "./three-way.ts";
 
 export interface Rebased extends MergedValue {
@@ -45,7 +45,7 @@ export interface Rebased extends MergedValue {
 const TAKEN_MAX = 8;
 
 /** Merges a row with the files, which win any conflict. */
-export function rebase(files: View, key: ResourceKey, row: LiveRow): Rebased {
+export function rebaseSteeringRow(files: View, key: ResourceKey, row: LiveRow): Rebased {
   const changes = splitChanges(files, key, row);
   const merged = mergeChange(files, key, changes.change);
 
@@ -79,7 +79,7 @@ function chooseRemembered(
   }
 
   // The files have the change, or a part of it.
-  const isEdited = change.base !== baseOf(files, key, change.value);
+  const isEdited = change.base !== computeOverrideBase(files, key, change.value);
   const takenValue = isEdited ? findTakenPart(change, fileValue, merged) : undefined;
   if (takenValue !== undefined) {
     // The files of a rollback agree with it without having seen it.
@@ -156,7 +156,7 @@ function rememberHiddenFields(
   value: unknown,
 ): TakenChange[] {
   const { exportNumber = 0 } = files.state;
-  const baseInFiles = baseOf(files, key, value);
+  const baseInFiles = computeOverrideBase(files, key, value);
   const { base } = revealFields({ base: baseInFiles, value }, revealHiddenFields(row));
   return base === baseInFiles ? [] : [{ base, value, exportNumber, isOpen: true, isAhead: true }];
 }
@@ -188,5 +188,5 @@ function markUndone(seen: readonly TakenChange[], fileValue: unknown): readonly 
 /** Squashes the oldest changes until at most TAKEN_MAX are left. */
 function squashToLimit(taken: readonly TakenChange[]): readonly TakenChange[] {
   if (taken.length <= TAKEN_MAX) return taken;
-  return squashToLimit([{ ...taken[0]!, ...squash(taken.slice(0, 2)) }, ...taken.slice(2)]);
+  return squashToLimit([{ ...taken[0]!, ...squashChanges(taken.slice(0, 2)) }, ...taken.slice(2)]);
 }

@@ -19,14 +19,14 @@ import {
   type TakenChange,
 } from "../../../steering/resource/overlay/keys.ts";
 import {
-  baseOf,
-  endpointsOf,
-  settingsOf,
+  computeOverrideBase,
+  findValueInView,
+  omitPoolEndpoints,
+  readWrittenEndpoints,
   type View,
-  valueIn,
 } from "../../../steering/resource/overlay/view.ts";
 import { canonicalText } from "../../../steering/resource/written.ts";
-import { type Rebased, rebase, rebaseAfterRollout } from "./rebase.ts";
+import { type Rebased, rebaseAfterRollout, rebaseSteeringRow } from "./rebase.ts";
 import { isSeenIn, withCrossing } from "./seen.ts";
 import { isSame, parseBase, rowValueIn } from "./three-way.ts";
 
@@ -75,14 +75,15 @@ export function settleRow(context: RowContext, row: Override): Outcome {
     other !== undefined &&
     revision >= other.from &&
     revision < other.until &&
-    other.base === baseOf(files, key, otherValue);
+    other.base === computeOverrideBase(files, key, otherValue);
   // The row is settled for a later revision already, and this server still has an older one.
   if (matchesOther && other.from === 0)
     return { row: { ...row, base: other.base, value: otherValue } };
 
   const isForLaterRevision = (row.revision ?? 0) > revision;
   const isUpToDate =
-    base === baseOf(files, key, row.value) && (isForLaterRevision || hasCurrentFlags(files, row));
+    base === computeOverrideBase(files, key, row.value) &&
+    (isForLaterRevision || hasCurrentFlags(files, row));
   if (isUpToDate && (fits || !isChange(row))) return { row };
   if (isForLaterRevision) return { isEarly: true };
 
@@ -109,7 +110,7 @@ function isInNewPool({ key, rows }: RowContext, from: number): boolean {
 /** Merges a row with files that have changed its resource. A row that does not fit gets their value. */
 function mergeWithFiles(context: RowContext, row: Override, base: string): Rebased {
   const { files, key, fits } = context;
-  const rebased = rebase(files, key, { ...row, base });
+  const rebased = rebaseSteeringRow(files, key, { ...row, base });
   const losesDeletion = rebased.conflicts.length > 0 && rebased.wanted === null;
   if (fits && losesDeletion && staysDeleted(context, row))
     return { value: null, wanted: null, conflicts: [], taken: markUnseenAhead(files, row) };
@@ -151,7 +152,7 @@ function rememberEnded(context: RowContext, { value, other }: Override): Outcome
   if (other === undefined || other.until !== revision || isRollback(files.state)) return {};
 
   const before = { value, base: other.base };
-  const { taken } = rebase(files, key, before);
+  const { taken } = rebaseSteeringRow(files, key, before);
   if (taken.length === 0) return {};
 
   const fileValue = rowValueIn(files, key);
@@ -166,11 +167,11 @@ function rememberEnded(context: RowContext, { value, other }: Override): Outcome
 function staysDeleted({ files, key, rows }: RowContext, row: Override): boolean {
   if (key.kind !== "pools") return false;
 
-  const poolInFiles = valueIn(files, key);
-  const endpointsInFiles = endpointsOf(poolInFiles);
+  const poolInFiles = findValueInView(files, key);
+  const endpointsInFiles = readWrittenEndpoints(poolInFiles);
   const knownPools = [parseBase(row.base!), ...listVersions(row)];
   // Only the base of a deletion has endpoints.
-  const knownEndpoints = knownPools.map(endpointsOf).filter(({ size }) => size > 0);
+  const knownEndpoints = knownPools.map(readWrittenEndpoints).filter(({ size }) => size > 0);
   const isKnownEndpoint = (id: string): boolean => {
     const endpointRow = rows?.get(keyText({ kind: "endpoints", parent: key.id, id }));
     const versions = [
@@ -181,7 +182,7 @@ function staysDeleted({ files, key, rows }: RowContext, row: Override): boolean 
   };
 
   return (
-    knownPools.some((pool) => isSame(settingsOf(pool), settingsOf(poolInFiles))) &&
+    knownPools.some((pool) => isSame(omitPoolEndpoints(pool), omitPoolEndpoints(poolInFiles))) &&
     [endpointsInFiles, ...knownEndpoints].every((byId) => byId.keys().every(isKnownEndpoint))
   );
 }
@@ -207,7 +208,7 @@ function buildOutcome(context: RowContext, before: Override, rebased: Rebased): 
   const note = value !== null && isSame(value, before.value) ? before.note : undefined;
   const row: Override = {
     value,
-    base: baseOf(files, key, value),
+    base: computeOverrideBase(files, key, value),
     ...(taken.length > 0 && { taken }),
     ...(note !== undefined && { note }),
     ...(former && { revision, other: { ...former, value: before.value } }),

@@ -14,17 +14,17 @@ import {
 } from "../../../base/common/packed-map.ts";
 import { remembered } from "../../../base/common/remembered.ts";
 import { createPageSearch } from "../../../base/common/sorted-list.ts";
-import { zoneAt } from "../../../steering/resource/changes.ts";
+import { findZoneByApex } from "../../../steering/resource/changes.ts";
 import {
   isChange,
-  keyOf,
   keyText,
   type Override,
   type ResourceKey,
+  resourceKeyFromText,
 } from "../../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../../steering/resource/overlay/row-map.ts";
 import { type Sections, type View, writtenName } from "../../../steering/resource/overlay/view.ts";
-import { packedNames } from "../../../steering/resource/steered-names.ts";
+import { toPackedNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState, SteeredNames } from "../../../steering/resource/types.ts";
 import { canonicalText, type WrittenSection } from "../../../steering/resource/written.ts";
 import { hasCurrentFlags, poolKeyText, settleRow } from "./settle-row.ts";
@@ -53,7 +53,7 @@ export interface Settled {
  * Settles the `stored` rows. `revision` is that of the files, in a cluster. `unfit` has the keys of
  * mixed rows that were found invalid, so that the files win. For `inExport`, see `Overrides`.
  */
-export function settle(
+export function settleOverrides(
   files: View,
   stored: ReadonlyMap<string, Override>,
   revision: number | undefined,
@@ -113,7 +113,7 @@ interface Settling {
 
 function settleAndRecordRow(settling: Settling, rowKey: string, before: Override): void {
   const { files, revision, unfit, storedRows } = settling;
-  const key = keyOf(rowKey);
+  const key = resourceKeyFromText(rowKey);
   const poolDeletion = findPoolDeletion(settling, key, before);
   const fits = hasPool(settling, key) && !unfit.has(rowKey) && poolDeletion !== "overridden";
   const context = { files, key, revision, fits, rows: storedRows };
@@ -170,7 +170,7 @@ function isResting(key: ResourceKey, row: Override, isDeletedWithPool: boolean):
  */
 const findStaleRowSearch = remembered((sections: Sections) => {
   const mayBeStale = ([rowKey, { base, other, taken }]: Entry): boolean => {
-    const { kind, id } = keyOf(rowKey);
+    const { kind, id } = resourceKeyFromText(rowKey);
     // A pool and its endpoints depend on each other.
     if (kind === "pools" || kind === "endpoints") return true;
     if (other !== undefined || taken !== undefined) return true;
@@ -190,7 +190,7 @@ const hasOnlyPlainRows = remembered(({ values }: Page<Override>) =>
 const findStaleZoneSearch = remembered((zones: DesiredState["zones"]) => {
   const mayBeStale = ([apex, pages]: ZoneRows): boolean =>
     !pages.every((page) => hasOnlyPlainRows(page)) ||
-    Boolean(zoneAt({ zones }, apex)?.steered.length);
+    Boolean(findZoneByApex({ zones }, apex)?.steered.length);
   return createPageSearch((rows: readonly ZoneRows[]) => rows.filter(mayBeStale));
 });
 
@@ -211,8 +211,8 @@ function* listNamesToSettle(files: View, { names }: RowMap<Override>): Generator
     row.taken === undefined || (row.value !== null && hasCurrentFlags(files, row));
 
   for (const [parent, pages] of findStaleZoneSearch(files.state.zones)(names.list)) {
-    const steered = zoneAt(files.state, parent)?.steered ?? [];
-    const packed = packedNames(steered);
+    const steered = findZoneByApex(files.state, parent)?.steered ?? [];
+    const packed = toPackedNames(steered);
 
     for (const page of pages) {
       const hasOnlyNewNames = page.values.every((row) => row.base === "" && needsNoNewFlags(row));

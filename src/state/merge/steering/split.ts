@@ -17,7 +17,7 @@ import {
   type ResourceKey,
   type TakenChange,
 } from "../../../steering/resource/overlay/keys.ts";
-import { baseOf, type View } from "../../../steering/resource/overlay/view.ts";
+import { computeOverrideBase, type View } from "../../../steering/resource/overlay/view.ts";
 import { canonicalText, isMapping } from "../../../steering/resource/written.ts";
 import { isSeenIn } from "./seen.ts";
 import {
@@ -26,7 +26,7 @@ import {
   parseBase,
   readField,
   rowValueIn,
-  squash,
+  squashChanges,
   toRowValue,
 } from "./three-way.ts";
 
@@ -61,10 +61,10 @@ export function splitChanges(files: View, key: ResourceKey, row: LiveRow): Split
   const isBack = others.some(({ isAhead }) => !isAhead);
 
   const fileValue = rowValueIn(files, key);
-  const sum = squash(
+  const sum = squashChanges(
     unseen.length > 0 ? unseen : [{ base: canonicalText(fileValue), value: fileValue }],
   );
-  const baseInFiles = baseOf(files, key, sum.value);
+  const baseInFiles = computeOverrideBase(files, key, sum.value);
   // If a pool was deleted while older files were in force, the base of that deletion lacks the
   // endpoints.
   const sumBase = isForward && sum.base === canonicalText(fileValue) ? baseInFiles : sum.base;
@@ -150,7 +150,7 @@ function listRemembered(files: View, key: ResourceKey, row: LiveRow): readonly T
   // An undone change returns only with a real rollback.
   const kept = taken.filter((change) => !change.isUndone || isSeenIn(change, files.state));
   const newlyUnseen = kept.filter((change) => !change.isAhead && !isSeenIn(change, files.state));
-  const isEdited = row.base !== baseOf(files, key, row.value);
+  const isEdited = row.base !== computeOverrideBase(files, key, row.value);
   if (isEdited || isRoundTrip(newlyUnseen, row)) return kept;
 
   // The number is lower, but the resource is the same, so the files have seen these changes after all.
@@ -176,7 +176,7 @@ function findOwnChange(key: ResourceKey, { base, value, taken = [] }: LiveRow): 
   if (ahead.length === 0) return { base, value };
 
   const unchanged = { base, value: toRowValue(key, parseBase(base)) };
-  return { base: canonicalText(squash([unchanged, squash(ahead)]).value), value };
+  return { base: canonicalText(squashChanges([unchanged, squashChanges(ahead)]).value), value };
 }
 
 /** Joins all changes that no export has into one open change, which comes last. */
@@ -185,7 +185,7 @@ function appendOpenChange(
   ownChange: Change,
   exportNumber: number,
 ): readonly TakenChange[] {
-  const open = squash([...unseen.filter(({ isOpen }) => isOpen), ownChange]);
+  const open = squashChanges([...unseen.filter(({ isOpen }) => isOpen), ownChange]);
   const exported = unseen.filter(({ isOpen }) => !isOpen);
   return isChange(open) ? [...exported, { ...open, exportNumber, isOpen: true }] : exported;
 }

@@ -8,7 +8,12 @@
  * Throughout this folder, a value of null means that there is no such resource.
  */
 import type { Change, ResourceKey } from "../../../steering/resource/overlay/keys.ts";
-import { baseOf, settingsOf, type View, valueIn } from "../../../steering/resource/overlay/view.ts";
+import {
+  computeOverrideBase,
+  findValueInView,
+  omitPoolEndpoints,
+  type View,
+} from "../../../steering/resource/overlay/view.ts";
 import { valueAt } from "../../../steering/resource/place.ts";
 import { canonicalText, isMapping } from "../../../steering/resource/written.ts";
 
@@ -52,18 +57,18 @@ export function mergeValues(base: unknown, winner: unknown, other: unknown): Mer
  * of its own.
  */
 export const toRowValue = (key: ResourceKey, value: unknown): unknown =>
-  key.kind === "pools" ? settingsOf(value) : value;
+  key.kind === "pools" ? omitPoolEndpoints(value) : value;
 
 /** The value in the files, in the form of a row. */
 export function rowValueIn(files: View, key: ResourceKey): unknown {
-  return toRowValue(key, valueIn(files, key));
+  return toRowValue(key, findValueInView(files, key));
 }
 
 /** Merges one change with the files, which win conflicts. */
 export function mergeChange(files: View, key: ResourceKey, { base, value }: Change): MergedValue {
   const fileValue = rowValueIn(files, key);
   const wholeConflict = { value: fileValue, conflicts: [[]] };
-  if (base === baseOf(files, key, value)) return { value, conflicts: [] };
+  if (base === computeOverrideBase(files, key, value)) return { value, conflicts: [] };
 
   // The base of a deleted pool includes its endpoints, so an edit of an endpoint is a conflict too.
   const isDeletion = value === null && base !== "";
@@ -79,7 +84,7 @@ export function mergeChange(files: View, key: ResourceKey, { base, value }: Chan
 }
 
 /** Joins consecutive changes into one. Edits of the files between them are left out. */
-export function squash(changes: readonly Change[]): Change {
+export function squashChanges(changes: readonly Change[]): Change {
   return changes.reduce((sum, { base, value }) => {
     return { base: sum.base, value: mergeValues(parseBase(base), value, sum.value).value };
   });
@@ -89,6 +94,6 @@ export function squash(changes: readonly Change[]): Change {
 export function containsChanges(whole: unknown, changes: readonly Change[]): boolean {
   if (changes.length === 0) return true;
 
-  const { base, value } = squash(changes);
+  const { base, value } = squashChanges(changes);
   return isSame(mergeValues(parseBase(base), value, whole).value, whole);
 }

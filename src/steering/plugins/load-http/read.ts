@@ -4,10 +4,10 @@
  * Prometheus text. Invalid values are passed on unchanged: src/steering/health/load.ts refuses them
  * and reports the reason.
  */
-import { atPath } from "../../../base/common/json-path.ts";
+import { findAtJsonPath } from "../../../base/common/json-path.ts";
 import { REASON_MAX } from "../../../base/common/latency-problem.ts";
 import { parseSelector, sumSeries } from "../../../base/common/prometheus.ts";
-import { byResource } from "../../health/load.ts";
+import { mapResources } from "../../health/load.ts";
 import type { Figure, LoadFigures, LoadQuery } from "../../health/types.ts";
 
 type Names = Pick<LoadQuery, "load" | "capacity">;
@@ -33,12 +33,12 @@ export function readFigures(
 
   if (query.format === "agent") return readReport(query, value, nowMs);
   const readPair = ({ load, capacity }: Names) => ({
-    load: toFigure(atPath(value, load)),
-    capacity: capacity === "" ? null : toFigure(atPath(value, capacity)),
+    load: toFigure(findAtJsonPath(value, load)),
+    capacity: capacity === "" ? null : toFigure(findAtJsonPath(value, capacity)),
   });
   return {
     ...readPair(query),
-    ...byResource(query.resources, readPair),
+    ...mapResources(query.resources, readPair),
     ageMs: headerAge,
     draining: false,
   };
@@ -61,7 +61,7 @@ function readReport(query: LoadQuery, value: unknown, nowMs: number): LoadFigure
   });
   return {
     ...readPair(query),
-    ...byResource(query.resources, readPair),
+    ...mapResources(query.resources, readPair),
     ageMs: typeof at === "number" && Number.isFinite(at) ? nowMs - at : null,
     draining: draining === true,
     ...readLatencies(latencies),
@@ -109,7 +109,7 @@ function readMetrics(
   return {
     load: loadSum?.value ?? null,
     capacity: sumMetric(capacity)?.value ?? null,
-    ...byResource(resources, (resource) => ({
+    ...mapResources(resources, (resource) => ({
       load: sumMetric(resource.load)?.value ?? null,
       capacity: sumMetric(resource.capacity)?.value ?? null,
     })),

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The probe kind `dns`: does a name server or resolver give the expected answer? */
 import { kindsByPlugin } from "../../../base/common/gen/probe-facts.ts";
-import { lazyRunner, type ProbePlugin } from "../probe.ts";
+import { createLazyRunner, type ProbePlugin } from "../probe.ts";
 
 export const probeDns: ProbePlugin = {
   kinds: kindsByPlugin.dns,
   start: (tools) =>
-    lazyRunner(async () => {
+    createLazyRunner(async () => {
       const { runDnsProbe } = await import("./run.ts");
       return (target) => runDnsProbe(target, tools);
     }),

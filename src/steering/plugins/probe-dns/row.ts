@@ -12,7 +12,7 @@ import {
   type Report,
   type SettingsWith,
 } from "../../resource/probe-row.ts";
-import { readRecord } from "../../resource/records.ts";
+import { parseEndpointRecord } from "../../resource/records.ts";
 
 const query = deferStrictObject(() => ({
   name: nameField("Name to ask for."),
@@ -75,7 +75,7 @@ function decodeQuery(fields: z.infer<typeof query>, report: Report): DnsQuery {
   }
 
   const data = fields.data.map((text, i) => {
-    const rdata = readRecord(type, text);
+    const rdata = parseEndpointRecord(type, text);
     if (typeof rdata !== "string") return rdataToText(type, rdata);
     report("CONFIG_RECORD", ["query", "data", i], `${typeText(type)} ${text}: ${rdata}`);
     return text;

@@ -16,7 +16,7 @@ import { lowerName, nameToText } from "../../../dns/protocol/names.ts";
 import { rdataToText } from "../../../dns/protocol/rdata.ts";
 import type { ProbeTarget } from "../../health/types.ts";
 import { exchangeDatagrams, exchangeOverStream } from "../exchange.ts";
-import { attempt, type ProbeResult, type ProbeTools, type Settle } from "../probe.ts";
+import { type ProbeResult, type ProbeTools, runProbeAttempt, type Settle } from "../probe.ts";
 import type { DnsQuery, DnsSettings } from "./row.ts";
 
 /** In the third octet of the header (RFC 1035 §4.1.1). */
@@ -26,7 +26,7 @@ const TC = 0x02;
 export function runDnsProbe(target: ProbeTarget, tools: ProbeTools): Promise<ProbeResult> {
   const probe: DnsSettings = target.probe;
   const query = probe.query!;
-  return attempt(probe.timeoutMs, (settle) => {
+  return runProbeAttempt(probe.timeoutMs, (settle) => {
     const id = randomInt(0x10000);
     const { name, type, recurse: rd } = query;
     const message = composeQuery({ id, name, type, rd, edns: {} });

@@ -15,7 +15,7 @@ import { TLSSocket } from "node:tls";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { addressWithPort } from "../../health/targets.ts";
 import type { ProbeTarget } from "../../health/types.ts";
-import { authorityOf, type Connection } from "../connect.ts";
+import { buildProbeAuthority, type Connection } from "../connect.ts";
 import {
   type RequestHeaders,
   type ReusableProtocol,
@@ -23,10 +23,10 @@ import {
   startPooledProbes,
 } from "../connection-pool.ts";
 import {
-  attempt,
   NOT_THIS_PROTOCOL,
   type ProbeRunner,
   type ProbeTools,
+  runProbeAttempt,
   type Settle,
 } from "../probe.ts";
 
@@ -52,7 +52,7 @@ export function startGrpcProbes(tools: ProbeTools): ProbeRunner {
         // Before the attempt, so that loading does not count towards its timeout.
         messages ??= await import("./message.ts");
       } catch (error) {
-        return attempt(target.probe.timeoutMs, (settle) => {
+        return runProbeAttempt(target.probe.timeoutMs, (settle) => {
           settle.abstained(`the gRPC probe cannot be loaded: ${reasonOf(error)}`);
           return () => {};
         });
@@ -103,7 +103,7 @@ function sendHealthCheck(
     stream = line.session.request({
       ":method": "POST",
       // Set explicitly, because Node would add the port even if it is the scheme's default.
-      ":authority": authorityOf(target),
+      ":authority": buildProbeAuthority(target),
       ":path": "/grpc.health.v1.Health/Check",
       "grpc-timeout": `${timeoutMs}m`,
       "content-type": "application/grpc",

@@ -3,7 +3,7 @@
  * For HTTP probes: checks that one field of a JSON response has an expected value, or is in a
  * range.
  */
-import { atPath } from "../../../base/common/json-path.ts";
+import { findAtJsonPath } from "../../../base/common/json-path.ts";
 import type { JsonCheck, JsonScalar } from "./row.ts";
 
 /**
@@ -13,11 +13,14 @@ import type { JsonCheck, JsonScalar } from "./row.ts";
 const SHOWN_MAX = 16;
 
 /** Returns why the body fails the check, or null if it passes. */
-export function jsonFailure({ path, oneOf, min, max }: JsonCheck, body: string): string | null {
+export function findJsonCheckFailure(
+  { path, oneOf, min, max }: JsonCheck,
+  body: string,
+): string | null {
   let value: unknown;
   try {
     // RFC 8259 §8.1 allows a parser to ignore a byte order mark.
-    value = atPath(JSON.parse(body.replace(/^\uFEFF/, "")), path);
+    value = findAtJsonPath(JSON.parse(body.replace(/^\uFEFF/, "")), path);
   } catch {
     return "the body is not JSON";
   }

@@ -9,7 +9,7 @@ import type { RequestHeaders } from "../connection-pool.ts";
 import { type BodyReader, type HttpLine, isCompressed, type ResponseHead } from "../http-line.ts";
 import { startHttpRequests } from "../http-requests.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
-import { jsonFailure } from "./json.ts";
+import { findJsonCheckFailure } from "./json.ts";
 import type { HttpSettings } from "./row.ts";
 
 /** At most this many octets of a body are read, whether to check it or to reuse the connection. */
@@ -97,7 +97,7 @@ function judgeBody(
     },
     end() {
       const failure = hasExpectedText
-        ? json && jsonFailure(json, body.toString("utf8"))
+        ? json && findJsonCheckFailure(json, body.toString("utf8"))
         : "the body does not contain the expected text";
       if (failure) fail(failure);
       else settle.passed(reason);

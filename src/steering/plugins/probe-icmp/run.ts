@@ -11,11 +11,11 @@
 import { randomBytes } from "node:crypto";
 import type { ProbeTarget } from "../../health/types.ts";
 import {
-  attempt,
-  blocked,
+  blockedResult,
   type IcmpSocket,
   type OpenIcmp,
   type ProbeRunner,
+  runProbeAttempt,
   type Settle,
 } from "../probe.ts";
 
@@ -52,9 +52,9 @@ export function startPings(open: OpenIcmp): ProbeRunner["run"] {
     // Makes room in the socket's buffer when many attempts begin at once.
     if (socketsByFamily.has(family)) readReplies(socketsByFamily.get(family)!);
     const shared = socketsByFamily.get(family) ?? openShared(family);
-    if (typeof shared === "string") return blocked(shared);
+    if (typeof shared === "string") return blockedResult(shared);
 
-    return attempt(probe.timeoutMs, (settle) => {
+    return runProbeAttempt(probe.timeoutMs, (settle) => {
       if (shared instanceof Error) throw shared;
       const request = buildEchoRequest(family);
       const data = request.toString("hex", HEADER_SIZE);

@@ -5,12 +5,12 @@
  */
 import type { ProbeTarget } from "../../health/types.ts";
 import { openConnection } from "../connect.ts";
-import { dialogueOf, exchangeOverStream } from "../exchange.ts";
-import { attempt, type ProbeResult, type ProbeTools } from "../probe.ts";
+import { exchangeOverStream, readProbeDialogue } from "../exchange.ts";
+import { type ProbeResult, type ProbeTools, runProbeAttempt } from "../probe.ts";
 
 export function runTcpProbe(target: ProbeTarget, tools: ProbeTools): Promise<ProbeResult> {
-  const { request, expected } = dialogueOf(target.probe);
-  return attempt(target.probe.timeoutMs, (settle) => {
+  const { request, expected } = readProbeDialogue(target.probe);
+  return runProbeAttempt(target.probe.timeoutMs, (settle) => {
     if (request.length + expected.length === 0) {
       return openConnection(target, null, tools, settle, () => settle.passed("connected"));
     }

@@ -10,21 +10,27 @@
 
 import { SHARES_DEPTH_MAX } from "../../../base/layout/limits.ts";
 import {
+  collectPolicyReach,
   findNamedPolicy,
   listOuterPolicies,
-  namedBy,
-  namedPolicy,
-  reachOf,
-  sharedPools,
+  listReferencedPolicyIds,
+  listSharedPools,
+  policyIdFromEntry,
 } from "../chain.ts";
 import { NAME_OPTIONS, OUTER_OPTIONS } from "../gen/policy-options.ts";
-import { keysOf } from "../issues.ts";
+import { listSchemaKeys } from "../issues.ts";
 import { type Path, valueAt } from "../place.ts";
 import { policyFields } from "../schema/schema.ts";
-import { BRANCHES_MAX, branchIds, createWays, hasShares, listSharing } from "../shares.ts";
+import {
+  BRANCHES_MAX,
+  createWayLister,
+  hasShares,
+  listBranchIds,
+  listPoliciesWithShares,
+} from "../shares.ts";
 import type { Policy } from "../types.ts";
-import { add, addAtKey, type CheckContext } from "./check-context.ts";
-import { entriesOf } from "./check-policies.ts";
+import { addFinding, addFindingAtKey, type CheckContext } from "./check-context.ts";
+import { listRowEntries } from "./check-policies.ts";
 
 /** The longest chain of policies. A longer one would be too hard for an operator to follow. */
 const DEPTH_MAX = 8;
@@ -45,7 +51,7 @@ export function checkChains(context: CheckContext): void {
   for (const { from, to, path } of links) {
     if (from.map === to.map || from.map === "" || to.map === "") continue;
     const maps = `${from.id} has map ${from.map}, and ${to.id} has map ${to.map}`;
-    add(
+    addFinding(
       context,
       "CONFIG_POLICY_CHAIN",
       path,
@@ -58,7 +64,7 @@ export function checkChains(context: CheckContext): void {
 
   for (const policy of outer) {
     const listsOnlyPolicies = policy.match.every((row) =>
-      row.pools.every((entry) => namedPolicy(entry) !== null),
+      row.pools.every((entry) => policyIdFromEntry(entry) !== null),
     );
     if (listsOnlyPolicies) checkOuterOptions(policy, context);
   }
@@ -74,9 +80,9 @@ export function checkSkip(policy: Policy, context: CheckContext): void {
   const { id, skip = 0, fence, match } = policy;
   if (skip === 0) return;
 
-  const fallbackPools = fence ? [] : sharedPools(match);
+  const fallbackPools = fence ? [] : listSharedPools(match);
   for (const row of match) {
-    const { pools } = reachOf(
+    const { pools } = collectPolicyReach(
       { ...policy, match: [{ ...row, pools: [...row.pools, ...fallbackPools] }] },
       context.policies,
     );
@@ -89,13 +95,13 @@ export function checkSkip(policy: Policy, context: CheckContext): void {
     const pops = new Set(reachedPools.flatMap((pool) => pool!.endpoints.map(({ pop }) => pop)));
     if (pops.size > skip) continue;
     const detail = `policy ${id}, rule ${row.location}: skip leaves out ${[...pops].join(", ")}, and no other POP is left: lower skip, or add endpoints at another POP`;
-    add(context, "CONFIG_SKIP", ["policies", id, "skip"], detail);
+    addFinding(context, "CONFIG_SKIP", ["policies", id, "skip"], detail);
   }
 }
 
 function listLinks(from: Policy, context: CheckContext): Link[] {
   return from.match.flatMap((row) =>
-    entriesOf(from, row, context).flatMap(({ entry, path }) => {
+    listRowEntries(from, row, context).flatMap(({ entry, path }) => {
       const to = findNamedPolicy(entry, context.policies);
       return to === undefined ? [] : [{ from, to, path }];
     }),
@@ -108,19 +114,19 @@ function listLinks(from: Policy, context: CheckContext): Link[] {
  */
 function checkBranches(context: CheckContext): void {
   const { policies } = context.decoded.state;
-  if (listSharing(policies).length === 0) return;
+  if (listPoliciesWithShares(policies).length === 0) return;
 
-  const waysOf = createWays(context.policies);
+  const waysOf = createWayLister(context.policies);
   for (const policy of policies) {
-    if (!hasShares(policy) && namedBy(policy).length === 0) continue;
+    if (!hasShares(policy) && listReferencedPolicyIds(policy).length === 0) continue;
     const { id } = policy;
     const ways = waysOf(policy);
     if (ways.some(({ length }) => length > SHARES_DEPTH_MAX)) {
       const detail = `policy ${id}: shares are nested more than ${SHARES_DEPTH_MAX} levels deep`;
-      addAtKey(context, "CONFIG_SHARES", ["policies", id], detail);
-    } else if (ways.length > BRANCHES_MAX || branchIds(id, ways).length > BRANCHES_MAX) {
+      addFindingAtKey(context, "CONFIG_SHARES", ["policies", id], detail);
+    } else if (ways.length > BRANCHES_MAX || listBranchIds(id, ways).length > BRANCHES_MAX) {
       const detail = `policy ${id}: its shares, with those of the policies that it refers to, split the clients into more than ${BRANCHES_MAX} branches`;
-      addAtKey(context, "CONFIG_SHARES", ["policies", id], detail);
+      addFindingAtKey(context, "CONFIG_SHARES", ["policies", id], detail);
     }
   }
 }
@@ -142,7 +148,7 @@ function checkDepth(links: readonly Link[], context: CheckContext): void {
   const first = tooDeep.find((link) => !remaining.includes(link));
   if (first !== undefined) {
     const detail = `policy ${first.from.id} starts a chain of more than ${DEPTH_MAX} policies`;
-    add(context, "CONFIG_POLICY_CHAIN", first.path, detail);
+    addFinding(context, "CONFIG_POLICY_CHAIN", first.path, detail);
   }
   checkCycles(remaining, context);
 }
@@ -168,7 +174,7 @@ function checkCycles(links: readonly Link[], context: CheckContext): void {
 
     const cycle = route.slice(cycleStart);
     const names = [...cycle.map(({ from }) => from.id), current.id].join(" → ");
-    add(
+    addFinding(
       context,
       "CONFIG_POLICY_CHAIN",
       cycle[0]!.path,
@@ -181,13 +187,13 @@ function checkCycles(links: readonly Link[], context: CheckContext): void {
 function checkOuterOptions(policy: Policy, context: CheckContext): void {
   const { id } = policy;
   const path = ["policies", id];
-  for (const key of keysOf(policyFields)) {
+  for (const key of listSchemaKeys(policyFields)) {
     // With shares, the picker chooses the branch.
     if (key === "picker" && hasShares(policy)) continue;
     if (OUTER_OPTIONS.some((option) => option === key)) continue;
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${id}: ${key} has no effect, because this policy lists only other policies; set it in those`;
-    addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
+    addFindingAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
 }
 
@@ -204,6 +210,6 @@ function checkInnerOptions({ id }: Policy, context: CheckContext): void {
   for (const key of INNER_WARNING_ORDER) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${id}: ${key} has no effect, because no name uses this policy directly; set it in the policy that refers to this one`;
-    addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
+    addFindingAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
 }

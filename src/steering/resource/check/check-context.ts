@@ -39,7 +39,7 @@ export interface CheckContext {
   readonly faults: Fault[];
 }
 
-export function createContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf): CheckContext {
+export function createCheckContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf): CheckContext {
   const { state, broken } = decoded;
   const policies = createPolicyFinder(state.policies);
   const ids = {
@@ -83,12 +83,17 @@ function collectIds(
 }
 
 /** Adds a finding at the value of `path`. */
-export function add(context: CheckContext, key: FaultKey, path: Path, detail: string): void {
+export function addFinding(context: CheckContext, key: FaultKey, path: Path, detail: string): void {
   context.faults.push(fault(key, context.placeOf(path), detail));
 }
 
 /** Adds a finding at the last key of `path`. */
-export function addAtKey(context: CheckContext, key: FaultKey, path: Path, detail: string): void {
+export function addFindingAtKey(
+  context: CheckContext,
+  key: FaultKey,
+  path: Path,
+  detail: string,
+): void {
   context.faults.push(fault(key, context.placeOf(path, "key"), detail));
 }
 
@@ -109,7 +114,7 @@ export const WORDS: Readonly<Record<SectionName, string>> = {
 };
 
 /** Returns whether `id` exists in `section`. If not, it adds a finding at `path`. */
-export function refer(
+export function checkReference(
   context: CheckContext,
   section: SectionName,
   id: string,
@@ -121,6 +126,6 @@ export function refer(
   const isPolicy = section === "pools" && context.ids.policies.has(id);
   const suggestion = isPolicy ? `; did you mean policy:${id}?` : suggestionText(id, known);
   const detail = `${pathText(path)}: there is no ${WORDS[section]} ${JSON.stringify(id)}${suggestion}`;
-  add(context, "CONFIG_REFERENCE", path, detail);
+  addFinding(context, "CONFIG_REFERENCE", path, detail);
   return false;
 }

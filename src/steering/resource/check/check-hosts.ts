@@ -5,9 +5,9 @@
  * alive after they have left it.
  */
 import { remembered } from "../../../base/common/remembered.ts";
-import { reachOf } from "../chain.ts";
+import { collectPolicyReach } from "../chain.ts";
 import type { Pool } from "../types.ts";
-import { add, type CheckContext } from "./check-context.ts";
+import { addFinding, type CheckContext } from "./check-context.ts";
 
 export function checkHosts(context: CheckContext): void {
   const { state, steers } = context.decoded;
@@ -19,7 +19,7 @@ export function checkHosts(context: CheckContext): void {
     (steersByOwner.get(name) ?? []).flatMap(({ steered: { types, policy: id } }) => {
       const policy = context.policies.get(id);
       if (policy === undefined || !types.some((type) => type === "A" || type === "AAAA")) return [];
-      return [...reachOf(policy, context.policies).pools].flatMap(
+      return [...collectPolicyReach(policy, context.policies).pools].flatMap(
         (poolId) => context.pools.get(poolId) ?? [],
       );
     });
@@ -37,7 +37,12 @@ export function checkHosts(context: CheckContext): void {
 
       if (!reached.has(pool)) continue;
       const detail = `endpoint ${pool.id}/${id}: the addresses of ${host} come from pool ${pool.id} itself`;
-      add(context, "CONFIG_HOST_CIRCLE", ["pools", pool.id, "endpoints", id, "host"], detail);
+      addFinding(
+        context,
+        "CONFIG_HOST_CIRCLE",
+        ["pools", pool.id, "endpoints", id, "host"],
+        detail,
+      );
     }
   }
 }

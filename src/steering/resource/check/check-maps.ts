@@ -7,12 +7,12 @@
  * office inside a campus is written. Equal networks in two rules would have no winner.
  */
 import { countries } from "../../../base/common/countries.ts";
-import { countryRefusal } from "../country.ts";
+import { describeUnknownCountry } from "../country.ts";
 import { locationRefusal, parseLocation } from "../location.ts";
 import { type Path, pathText, valueAt } from "../place.ts";
 import { suggestionText } from "../suggest.ts";
 import type { AsnRule, GeoMap, NetworkRule, Pop } from "../types.ts";
-import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
+import { addFinding, addFindingAtKey, type CheckContext, checkReference } from "./check-context.ts";
 
 const V6_LENGTH_MAX = 64;
 
@@ -21,7 +21,7 @@ export function checkPop(pop: Pop, context: CheckContext): void {
   checkCountry(pop, context);
   if (parseLocation(pop.id) === null) return;
   const detail = `POP ${pop.id} has the same name as a continent, which is ambiguous in a location: give the POP another id`;
-  addAtKey(context, "CONFIG_VALUE", ["pops", pop.id], detail);
+  addFindingAtKey(context, "CONFIG_VALUE", ["pops", pop.id], detail);
 }
 
 /** Only a warning, because existing configurations have such codes and must still load. */
@@ -29,7 +29,7 @@ function checkCountry(pop: Pop, context: CheckContext): void {
   const path = ["pops", pop.id, "country"];
   const written = valueAt(context.raw, path);
   if (typeof written !== "string" || written === "" || countries.has(written)) return;
-  add(context, "CONFIG_COUNTRY_UNKNOWN", path, countryRefusal(pop.id, written, pop));
+  addFinding(context, "CONFIG_COUNTRY_UNKNOWN", path, describeUnknownCountry(pop.id, written, pop));
 }
 
 export function checkMap(map: GeoMap, context: CheckContext): void {
@@ -38,11 +38,16 @@ export function checkMap(map: GeoMap, context: CheckContext): void {
   const refusal =
     isGiven || map.defaultLocation !== "" ? locationRefusal(map.defaultLocation) : null;
   if (refusal !== null) {
-    add(context, "CONFIG_LOCATION", [...path, "default"], `${map.defaultLocation}: ${refusal}`);
+    addFinding(
+      context,
+      "CONFIG_LOCATION",
+      [...path, "default"],
+      `${map.defaultLocation}: ${refusal}`,
+    );
   }
 
   map.reachability?.pools?.forEach((pool, i) => {
-    refer(context, "pools", pool, [...path, "reachability", "pools", i]);
+    checkReference(context, "pools", pool, [...path, "reachability", "pools", i]);
   });
 
   const prefixes = new Map<string, string>();
@@ -81,14 +86,19 @@ function claimForRule(
   }
   // Twice in the same rule is harmless.
   if (owner === rule) return;
-  add(context, "CONFIG_NETWORK_TWICE", path(), `${networkOrAsn} already belongs to ${owner}`);
+  addFinding(
+    context,
+    "CONFIG_NETWORK_TWICE",
+    path(),
+    `${networkOrAsn} already belongs to ${owner}`,
+  );
 }
 
 /** A map distinguishes IPv6 clients by the first 64 bits of their address (src/base/layout/table.ts). */
 function checkLength(prefix: string, path: () => Path, context: CheckContext): void {
   const length = Number(prefix.slice(prefix.indexOf("/") + 1));
   if (length <= V6_LENGTH_MAX) return;
-  add(
+  addFinding(
     context,
     "CONFIG_PREFIX",
     path(),
@@ -106,11 +116,11 @@ function checkRuleLocation(rule: NetworkRule | AsnRule, path: Path, context: Che
   // A text with a slash, or of two capitals, was probably meant as a path; anything else as the id
   // of a POP.
   if (location.includes("/") || /^[A-Z]{2}$/.test(location)) {
-    add(context, "CONFIG_LOCATION", locationPath, `${location}: ${refusal}`);
+    addFinding(context, "CONFIG_LOCATION", locationPath, `${location}: ${refusal}`);
     return;
   }
 
   const suggestion = suggestionText(location, context.ids.pops);
   const detail = `${pathText(locationPath)}: ${JSON.stringify(location)} is neither a location nor a POP${suggestion}`;
-  add(context, "CONFIG_REFERENCE", locationPath, detail);
+  addFinding(context, "CONFIG_REFERENCE", locationPath, detail);
 }

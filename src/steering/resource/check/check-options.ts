@@ -3,11 +3,11 @@
  * Warns of options of a policy that have no effect because of its scorer or its other options. The
  * checks read decoded values, so a policy without such options costs only a few comparisons.
  */
-import { namedBy } from "../chain.ts";
+import { listReferencedPolicyIds } from "../chain.ts";
 import { valueAt } from "../place.ts";
 import { policyFields } from "../schema/schema.ts";
 import type { Policy } from "../types.ts";
-import { addAtKey, type CheckContext } from "./check-context.ts";
+import { addFindingAtKey, type CheckContext } from "./check-context.ts";
 
 const TOLERANCE_DEFAULT = policyFields.shape.toleranceRatio.parse(undefined);
 /**
@@ -19,13 +19,13 @@ const LEARN_BITS_MIN = 12;
 export function checkOptions(policy: Policy, context: CheckContext): void {
   const warn = (key: string, text: string): void => {
     const detail = `policy ${policy.id}: ${text}`;
-    addAtKey(context, "CONFIG_NO_EFFECT", ["policies", policy.id, key], detail);
+    addFindingAtKey(context, "CONFIG_NO_EFFECT", ["policies", policy.id, key], detail);
   };
 
   const obstacle = findLearnObstacle(policy);
   if (obstacle !== null) warn("learn", obstacle);
 
-  const referencedIds = policy.learn === undefined ? [] : namedBy(policy);
+  const referencedIds = policy.learn === undefined ? [] : listReferencedPolicyIds(policy);
   const idWithoutLearn = referencedIds.find((id) => context.policies.get(id)?.learn === undefined);
   if (idWithoutLearn !== undefined)
     warn("learn", `learn has no effect on the pools of policy ${idWithoutLearn}; set it there too`);

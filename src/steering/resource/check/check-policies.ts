@@ -9,22 +9,22 @@
  * empty.
  */
 
-import { namedPolicy, reachOf } from "../chain.ts";
+import { collectPolicyReach, policyIdFromEntry } from "../chain.ts";
 import type { WrittenSteer } from "../decode/decode-zones.ts";
 import { INVERSE_OPTIONS, NEAREST_OPTIONS } from "../gen/policy-options.ts";
 import { isAtOrBelow, type Location, locationRefusal, parseLocation } from "../location.ts";
 import { type Path, valueAt } from "../place.ts";
 import { sampleEndpoints } from "../sample-endpoints.ts";
 import { aliasesField } from "../schema/schema-aliases.ts";
-import { MACHINES_DEFAULT, stepsOf } from "../shares.ts";
+import { listRuleSteps, MACHINES_DEFAULT } from "../shares.ts";
 import { suggestionText } from "../suggest.ts";
 import type { Endpoint, GeoMap, GeoMatch, Policy, Pool } from "../types.ts";
-import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
+import { addFinding, addFindingAtKey, type CheckContext, checkReference } from "./check-context.ts";
 import { checkOptions } from "./check-options.ts";
 
 export function checkPolicy(policy: Policy, context: CheckContext): void {
   const mapPath = ["policies", policy.id, "map"];
-  const isMapKnown = policy.map !== "" && refer(context, "maps", policy.map, mapPath);
+  const isMapKnown = policy.map !== "" && checkReference(context, "maps", policy.map, mapPath);
   const map = context.maps.get(policy.map);
 
   checkInapplicableOptions(policy, context);
@@ -46,14 +46,14 @@ function checkInapplicableOptions(policy: Policy, context: CheckContext): void {
   for (const key of policy.order === "weight" ? NEAREST_OPTIONS : []) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${policy.id}: ${key} has no effect with order: weight`;
-    addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
+    addFindingAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
 
   const isInverse = policy.scorer === "geo-latency-inverse";
   for (const key of isInverse ? [] : INVERSE_OPTIONS) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${policy.id}: ${key} has no effect without scorer: geo-latency-inverse`;
-    addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
+    addFindingAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
 }
 
@@ -62,22 +62,22 @@ function checkTtlRange(policy: Policy, context: CheckContext): void {
   if (ttlMinSecs > ttlSecs || ttlMaxSecs < ttlSecs) {
     const [key, word] = ttlMinSecs > ttlSecs ? ["ttlMinSecs", "more"] : ["ttlMaxSecs", "less"];
     const detail = `policy ${policy.id}: ${key} must not be ${word} than ttlSecs, which is ${ttlSecs}`;
-    add(context, "CONFIG_VALUE", ["policies", policy.id, key!], detail);
+    addFinding(context, "CONFIG_VALUE", ["policies", policy.id, key!], detail);
   }
 }
 
 /** Checks that the pools and policies of a row exist, and that none is listed twice. */
 function checkRowEntries(policy: Policy, row: GeoMatch, context: CheckContext): void {
   const listed = new Set<string>();
-  for (const { entry, path, isShared } of entriesOf(policy, row, context)) {
-    const policyId = namedPolicy(entry);
-    if (policyId === null) refer(context, "pools", entry, path);
-    else refer(context, "policies", policyId, path);
+  for (const { entry, path, isShared } of listRowEntries(policy, row, context)) {
+    const policyId = policyIdFromEntry(entry);
+    if (policyId === null) checkReference(context, "pools", entry, path);
+    else checkReference(context, "policies", policyId, path);
 
     if (listed.has(entry)) {
       const subject = policyId === null ? `pool ${entry}` : entry;
       const detail = `policy ${policy.id}, rule ${row.location}: ${subject} is listed twice`;
-      add(context, "CONFIG_POOL_TWICE", path, detail);
+      addFinding(context, "CONFIG_POOL_TWICE", path, detail);
     }
 
     // An entry with a share may be listed again later, for the clients of the other branches.
@@ -90,15 +90,15 @@ function checkPicker({ id, picker, machines, answers }: Policy, context: CheckCo
   const machineCount = machines ?? MACHINES_DEFAULT;
   if (picker !== "name" && machines !== undefined) {
     const detail = `policy ${id}: \`machines\` has no effect without \`picker: name\``;
-    addAtKey(context, "CONFIG_NO_EFFECT", [...path, "machines"], detail);
+    addFindingAtKey(context, "CONFIG_NO_EFFECT", [...path, "machines"], detail);
   } else if (picker === "name" && answers > machineCount) {
     const detail = `policy ${id}: \`answers\` must not be more than \`machines\`, which is ${machineCount}`;
-    add(context, "CONFIG_VALUE", [...path, "answers"], detail);
+    addFinding(context, "CONFIG_VALUE", [...path, "answers"], detail);
   }
 }
 
 /** Lists the pools and policies of a row, each with its path in the configuration. */
-export function entriesOf(
+export function listRowEntries(
   policy: Policy,
   row: GeoMatch,
   context: CheckContext,
@@ -107,7 +107,7 @@ export function entriesOf(
   const overflow = ["policies", policy.id, "overflow"];
   const isOverflowList = Array.isArray(valueAt(context.raw, overflow));
 
-  return stepsOf(row).flatMap((step, i) => {
+  return listRuleSteps(row).flatMap((step, i) => {
     const overflowPath = isOverflowList ? [...overflow, i - 1] : overflow;
     const path = isList ? [...rowPath, i] : i === 0 ? rowPath : overflowPath;
     if (typeof step === "string") return [{ entry: step, path, isShared: false as boolean }];
@@ -138,7 +138,7 @@ function checkLocationSyntax(row: GeoMatch, path: Path, context: CheckContext): 
   const isDefault = row.location.toLowerCase() === "default";
   const refusal = isDefault ? "did you mean default?" : locationRefusal(row.location);
   if (refusal === null) return;
-  addAtKey(context, "CONFIG_LOCATION", path, `${row.location}: ${refusal}`);
+  addFindingAtKey(context, "CONFIG_LOCATION", path, `${row.location}: ${refusal}`);
 }
 
 function checkRowLocation(row: GeoMatch, map: GeoMap, path: Path, context: CheckContext): void {
@@ -150,7 +150,7 @@ function checkRowLocation(row: GeoMatch, map: GeoMap, path: Path, context: Check
     if (rules.includes(name) || context.decoded.broken.maps.has(map.id)) return;
     const key = kind === "net" ? "networks" : "asns";
     const detail = `${row.location}: map ${map.id} has no ${JSON.stringify(name)} in its ${key}`;
-    addAtKey(context, "CONFIG_REFERENCE", path, `${detail}${suggestionText(name, rules)}`);
+    addFindingAtKey(context, "CONFIG_REFERENCE", path, `${detail}${suggestionText(name, rules)}`);
     return;
   }
 
@@ -162,7 +162,7 @@ function checkRowLocation(row: GeoMatch, map: GeoMap, path: Path, context: Check
 
   const reason = explainUnreachable(location, map, context);
   if (reason === null) return;
-  addAtKey(context, "CONFIG_LOCATION_UNREACHABLE", path, `${row.location}: ${reason}`);
+  addFindingAtKey(context, "CONFIG_LOCATION_UNREACHABLE", path, `${row.location}: ${reason}`);
 }
 
 const DEPTHS = { continent: 1, country: 2, subdivision: 3, city: 4 } as const;
@@ -198,7 +198,7 @@ export function checkAliases(context: CheckContext): readonly string[] {
     const rows = valueAt(context.raw, ["zones", zone, "aliases"]);
     return Object.entries(aliasesField.safeParse(rows).data ?? {}).map(([owner, row]) => {
       const path = ["zones", zone, "aliases", owner];
-      refer(context, "maps", row.map, [...path, "map"]);
+      checkReference(context, "maps", row.map, [...path, "map"]);
       const map = context.maps.get(row.map);
       for (const [i, region] of row.regions.entries()) {
         const location = typeof region === "string" ? region : region.region;
@@ -218,10 +218,10 @@ export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
   const isCname = types.includes("CNAME");
   if (isCname && types.length > 1) {
     const detail = `${owner} is steered for ${types.join(", ")}, but a CNAME cannot be combined with other types`;
-    add(context, "CONFIG_STEER_CNAME", typesPath ?? policyPath, detail);
+    addFinding(context, "CONFIG_STEER_CNAME", typesPath ?? policyPath, detail);
   }
 
-  if (!refer(context, "policies", policy, policyPath)) return;
+  if (!checkReference(context, "policies", policy, policyPath)) return;
   const endpoints = getPolicyEndpoints(policy, context);
   if (endpoints === null || (isCname && types.length > 1)) return;
 
@@ -240,7 +240,7 @@ export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
     if (unfit === undefined) continue;
     const typesText = typeof request === "string" ? request : request.join(", ");
     const detail = `${owner} ${typesText}: endpoint ${unfit[0]} ${describeMissingAnswer(unfit[1], acceptedTypes[0]!)}`;
-    add(context, "CONFIG_STEER_KIND", typesPath ?? policyPath, detail);
+    addFinding(context, "CONFIG_STEER_KIND", typesPath ?? policyPath, detail);
     return;
   }
   if (addressTypes.length > 0) checkFamilies(steer, addressTypes, endpoints, context);
@@ -306,12 +306,12 @@ function checkFamilies(
 
   if (row !== undefined) {
     const detail = `${owner}: clients of rule ${row} get no answer for ${wanted}, because no endpoint of its pools has one`;
-    add(context, "CONFIG_STEER_NO_ADDRESS", typesPath ?? policyPath, detail);
+    addFinding(context, "CONFIG_STEER_NO_ADDRESS", typesPath ?? policyPath, detail);
   }
 
   if (missing.length === 0 || (typesPath === null && missing.length < types.length)) return;
   const detail = `${owner}: no endpoint of policy ${policy} has an answer for ${missing.join(", ")}`;
-  add(context, "CONFIG_STEER_NO_ADDRESS", typesPath ?? policyPath, detail);
+  addFinding(context, "CONFIG_STEER_NO_ADDRESS", typesPath ?? policyPath, detail);
 }
 
 /**
@@ -325,7 +325,7 @@ function findRowWithoutType(id: string, type: string, context: CheckContext): st
 
   const policy = context.policies.get(id)!;
   const lackingRow = policy.match.find((row) => {
-    const { pools } = reachOf({ ...policy, match: [row] }, context.policies);
+    const { pools } = collectPolicyReach({ ...policy, match: [row] }, context.policies);
     return ![...pools].some((poolId) =>
       listPossibleEndpoints(context.pools.get(poolId)).some((endpoint) =>
         hasAnswer(endpoint, type),
@@ -357,7 +357,7 @@ function collectEndpoints(policyId: string, context: CheckContext): [string, End
   const policy = context.policies.get(policyId);
   if (policy === undefined) return null;
 
-  const reach = reachOf(policy, context.policies);
+  const reach = collectPolicyReach(policy, context.policies);
   if ([...reach.policies].some(({ id }) => broken.policies.has(id))) return null;
 
   const endpoints: [string, Endpoint][] = [];

@@ -9,12 +9,12 @@ import {
   findKindFacts,
   hasTls,
   type ProbeChoice,
-  probeChoiceOf,
+  resolveProbeChoice,
 } from "../../../base/common/probe.ts";
 import { type Path, valueAt } from "../place.ts";
 import { PROBE_KEY_KINDS } from "../schema/schema-probes.ts";
 import type { Endpoint, Pool, Probe } from "../types.ts";
-import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
+import { addFinding, addFindingAtKey, type CheckContext, checkReference } from "./check-context.ts";
 
 /** Keys of a pool that have an effect only if probes can find its endpoints down. */
 const NEED_PROBES = ["failoverDelaySecs", "failbackDelaySecs", "manualResume"] as const;
@@ -22,7 +22,7 @@ const NEED_PROBES = ["failoverDelaySecs", "failbackDelaySecs", "manualResume"] a
 type Probes = ReadonlyMap<string, Probe>;
 
 /** Ids of the probes of a pool and of its endpoints. */
-export function probesNamedBy({ probes, endpoints }: Pool): readonly string[] {
+export function listPoolProbeIds({ probes, endpoints }: Pool): readonly string[] {
   return [...probes, ...endpoints.flatMap((endpoint) => endpoint.probes ?? [])];
 }
 
@@ -31,18 +31,18 @@ export function checkProbeUse(context: CheckContext): void {
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
   for (const pool of pools) {
     const path = ["pools", pool.id];
-    const hasDecidingProbe = probesNamedBy(pool).some((id) => !byId.get(id)?.observe);
+    const hasDecidingProbe = listPoolProbeIds(pool).some((id) => !byId.get(id)?.observe);
     for (const key of hasDecidingProbe ? [] : NEED_PROBES) {
       if (!pool[key]) continue;
       const detail = `pool ${pool.id}: ${key} has no effect without probes`;
-      addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
+      addFindingAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
     }
 
     checkChoice(pool, pool.probes, byId, path, context);
     for (const endpoint of pool.endpoints) {
       if ((endpoint.probes ?? endpoint.probesUpMin ?? endpoint.probe) === undefined) continue;
       const endpointPath = [...path, "endpoints", endpoint.id];
-      const ids = probeChoiceOf(pool, endpoint).probes;
+      const ids = resolveProbeChoice(pool, endpoint).probes;
       checkChoice(endpoint, ids, byId, endpointPath, context);
       checkOwnSettings(endpoint, ids, byId, endpointPath, context);
     }
@@ -60,12 +60,13 @@ function checkChoice(
   path: Path,
   context: CheckContext,
 ): void {
-  for (const [i, id] of probes.entries()) refer(context, "probes", id, [...path, "probes", i]);
+  for (const [i, id] of probes.entries())
+    checkReference(context, "probes", id, [...path, "probes", i]);
 
   const count = new Set(ids.filter((id) => !byId.get(id)?.observe)).size;
   if (probesUpMin <= count) return;
   const detail = `${path.at(-1)}: probesUpMin is ${probesUpMin}, but the number of probes without observe is ${count}`;
-  add(context, "CONFIG_RANGE", [...path, "probesUpMin"], detail);
+  addFinding(context, "CONFIG_RANGE", [...path, "probesUpMin"], detail);
 }
 
 function checkOwnSettings(
@@ -79,7 +80,7 @@ function checkOwnSettings(
   for (const key of Object.keys(probe)) {
     if (kinds.some((kind) => kind === undefined || PROBE_KEY_KINDS[key]!.includes(kind))) continue;
     const detail = `endpoint ${id}: ${key} has no effect, because none of its probes has this setting`;
-    addAtKey(context, "CONFIG_NO_EFFECT", [...path, "probe", key], detail);
+    addFindingAtKey(context, "CONFIG_NO_EFFECT", [...path, "probe", key], detail);
   }
 }
 
@@ -88,14 +89,14 @@ export function checkProbeTls(context: CheckContext): void {
   for (const { id, tls, verify, host, ca } of loads) {
     const lacksHost = tls && verify && host === "" && ca === "";
     if (!lacksHost) continue;
-    addAtKey(context, "CONFIG_PROBE_HOST", ["loads", id], describeMissingHost(`load ${id}`));
+    addFindingAtKey(context, "CONFIG_PROBE_HOST", ["loads", id], describeMissingHost(`load ${id}`));
   }
 
   for (const probe of probes) {
     const path = ["probes", probe.id];
     checkPort(probe, probe.port, [...path, "port"], context);
     if (!lacksHostToVerify(probe, pools)) continue;
-    addAtKey(context, "CONFIG_PROBE_HOST", path, describeMissingHost(`probe ${probe.id}`));
+    addFindingAtKey(context, "CONFIG_PROBE_HOST", path, describeMissingHost(`probe ${probe.id}`));
   }
 
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
@@ -121,7 +122,7 @@ function checkEndpointPort(
   if (endpoint.probePort === 0) return;
 
   const path = ["pools", pool.id, "endpoints", endpoint.id];
-  for (const id of probeChoiceOf(pool, endpoint).probes) {
+  for (const id of resolveProbeChoice(pool, endpoint).probes) {
     const probe = byId.get(id);
     if (probe === undefined) continue;
     checkPort(probe, endpoint.probePort, [...path, "probePort"], context);
@@ -135,7 +136,7 @@ function checkEndpointPort(
  */
 function mayVerifyByAddress({ id, forceHost }: Probe, pools: readonly Pool[]): boolean {
   const users = pools.flatMap((pool) =>
-    pool.endpoints.filter((endpoint) => probeChoiceOf(pool, endpoint).probes.includes(id)),
+    pool.endpoints.filter((endpoint) => resolveProbeChoice(pool, endpoint).probes.includes(id)),
   );
   const hasName = ({ v4, v6, probeAddress, probe }: Endpoint) =>
     (probe?.host ?? probe?.sni) !== undefined ||
@@ -156,5 +157,5 @@ function checkPort(probe: Probe, port: number, path: Path, context: CheckContext
   if (otherKind === undefined || !isWrong || valueAt(context.raw, path) === undefined) return;
   const tlsText = hasTls(probe.kind) ? "uses TLS" : "does not use TLS";
   const detail = `probe ${probe.id} has port ${port} and ${tlsText}; did you mean kind: ${otherKind}?`;
-  add(context, "CONFIG_PROBE_PORT", path, detail);
+  addFinding(context, "CONFIG_PROBE_PORT", path, detail);
 }

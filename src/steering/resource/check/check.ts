@@ -11,8 +11,8 @@
 import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
 import { getOrCompute } from "../../../base/common/remembered.ts";
 import { ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../../../base/layout/limits.ts";
-import { findChangedPolicies, listOuterPolicies, namedBy } from "../chain.ts";
-import { createPolicyFilter, policyChanges } from "../changes.ts";
+import { findChangedPolicies, listOuterPolicies, listReferencedPolicyIds } from "../chain.ts";
+import { createPolicyFilter, diffPolicies } from "../changes.ts";
 import type { Decoded } from "../decode/decode.ts";
 import type { WrittenSteer } from "../decode/decode-zones.ts";
 import { countPolicyRows } from "../equal-policies.ts";
@@ -21,11 +21,18 @@ import type { SectionName } from "../schema/schema.ts";
 import type { Period, PlainState, Policy, Pool, Pop, Probe } from "../types.ts";
 import type { DiscoverySource } from "../types-sources.ts";
 import { checkChains, checkSkip } from "./check-chains.ts";
-import { add, addAtKey, type CheckContext, createContext, refer, WORDS } from "./check-context.ts";
+import {
+  addFinding,
+  addFindingAtKey,
+  type CheckContext,
+  checkReference,
+  createCheckContext,
+  WORDS,
+} from "./check-context.ts";
 import { checkHosts, hasHosts } from "./check-hosts.ts";
 import { checkMap, checkPop } from "./check-maps.ts";
 import { checkAliases, checkPolicy, checkSteer } from "./check-policies.ts";
-import { checkProbeTls, checkProbeUse, probesNamedBy } from "./check-probes.ts";
+import { checkProbeTls, checkProbeUse, listPoolProbeIds } from "./check-probes.ts";
 
 /** Indices of POPs and maps are 16 bits wide in the table (src/base/layout/table.ts). */
 const INDEX_COUNT_MAX = 65_535;
@@ -34,8 +41,8 @@ const NEAR_RATIO = 0.9;
 
 /** Returns all faults of a state that has passed the schema. Pure. */
 export function checkState(decoded: Decoded, raw: unknown, placeOf: PlaceOf): readonly Fault[] {
-  const context = createContext(decoded, raw, placeOf);
-  checkResources(context, keepPassed(null, decoded.state));
+  const context = createCheckContext(decoded, raw, placeOf);
+  checkResources(context, retainPassedChecks(null, decoded.state));
   checkUnused(context, checkAliases(context));
   checkCapacities(context);
   return context.faults;
@@ -61,7 +68,7 @@ export interface PassedChecks {
  * Returns the passed checks that still hold for `state`. It modifies `last`, which must not be used
  * again.
  */
-export function keepPassed(last: PassedChecks | null, state: PlainState): PassedChecks {
+export function retainPassedChecks(last: PassedChecks | null, state: PlainState): PassedChecks {
   const common = ["written", "loads", "sources", "pops", "probes", "maps"] as const;
   if (last === null || common.some((part) => last.state[part] !== state[part])) {
     const duePolicies = new Set(state.policies.map(({ id }) => id));
@@ -71,7 +78,7 @@ export function keepPassed(last: PassedChecks | null, state: PlainState): Passed
 
   const { duePolicies, byPolicy } = last;
   const policyCountBefore = byPolicy.size;
-  const { put, removed } = policyChanges(last.state, state);
+  const { put, removed } = diffPolicies(last.state, state);
   // A policy with an equal value may be written differently, and the checks read the written form
   // too.
   for (const id of [...findChangedPolicies(last.state, state), ...put.map(({ id }) => id)]) {
@@ -111,7 +118,7 @@ export function checkChanged(
   placeOf: PlaceOf,
   passed: PassedChecks,
 ): readonly Fault[] {
-  const context = createContext(decoded, raw, placeOf);
+  const context = createCheckContext(decoded, raw, placeOf);
   checkResources(context, passed);
   return context.faults;
 }
@@ -157,7 +164,7 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
   }
 
   for (const { id, key } of state.remotes) {
-    if (key !== null) refer(context, "keys", key, ["remotes", id, "key"]);
+    if (key !== null) checkReference(context, "keys", key, ["remotes", id, "key"]);
   }
   checkLimits(context);
 }
@@ -180,7 +187,7 @@ export function checkRows(
   policies: readonly Policy[],
   raw: unknown,
 ): readonly Fault[] {
-  const context = createContext(decoded, raw, placeNowhere(""));
+  const context = createCheckContext(decoded, raw, placeNowhere(""));
   for (const policy of policies) {
     checkPolicy(policy, context);
     checkSkip(policy, context);
@@ -199,20 +206,20 @@ function checkPeriod(active: Period | undefined, path: Path, context: CheckConte
     const activePath = [...path, "active"];
     if (valueAt(context.raw, [...activePath, "timeZone"]) === undefined) {
       const detail = `${path.at(-1)}: weekly needs a timeZone, such as Europe/Berlin or UTC`;
-      addAtKey(context, "CONFIG_KEY_MISSING", [...activePath, "weekly"], detail);
+      addFindingAtKey(context, "CONFIG_KEY_MISSING", [...activePath, "weekly"], detail);
     }
   }
 
   const except = [...path, "active", "except"];
   if (active?.weekly === undefined && valueAt(context.raw, except) !== undefined) {
     const detail = `${path.at(-1)}: \`except\` can be used only with \`weekly\`, such as \`weekly: weekdays 18:00-23:00\``;
-    addAtKey(context, "CONFIG_KEY_MISSING", except, detail);
+    addFindingAtKey(context, "CONFIG_KEY_MISSING", except, detail);
   }
 
   const { fromMs = null, untilMs = null } = active ?? {};
   if (fromMs === null || untilMs === null || fromMs < untilMs) return;
   const detail = `${path.at(-1)}: until must be later than from`;
-  add(context, "CONFIG_VALUE", [...path, "active", "until"], detail);
+  addFinding(context, "CONFIG_VALUE", [...path, "active", "until"], detail);
 }
 
 function checkProbe(probe: Probe, context: CheckContext): void {
@@ -221,13 +228,13 @@ function checkProbe(probe: Probe, context: CheckContext): void {
   const detail =
     `probe ${probe.id}: ${probe.retries + 1} attempts of ${probe.timeoutMs} ms take ` +
     `${totalMs} ms, but the interval is ${probe.intervalMs} ms: lower timeoutMs or retries, or raise intervalMs`;
-  addAtKey(context, "CONFIG_PROBE_SLOW", ["probes", probe.id], detail);
+  addFindingAtKey(context, "CONFIG_PROBE_SLOW", ["probes", probe.id], detail);
 }
 
 function checkSource({ id, pop, pops }: DiscoverySource, context: CheckContext): void {
-  if (pop !== null) refer(context, "pops", pop, ["sources", id, "pop"]);
+  if (pop !== null) checkReference(context, "pops", pop, ["sources", id, "pop"]);
   for (const [label, popId] of Object.entries(pops)) {
-    refer(context, "pops", popId, ["sources", id, "pops", label]);
+    checkReference(context, "pops", popId, ["sources", id, "pops", label]);
   }
 }
 
@@ -238,12 +245,13 @@ function checkPool(pool: Pool, context: CheckContext): void {
     checkPeriod(active, [...path, "endpoints", id], context);
   }
 
-  if (typeof pool.load === "string") refer(context, "loads", pool.load, [...path, "load"]);
-  for (const id of pool.discover ?? []) refer(context, "sources", id, [...path, "discover"]);
+  if (typeof pool.load === "string") checkReference(context, "loads", pool.load, [...path, "load"]);
+  for (const id of pool.discover ?? [])
+    checkReference(context, "sources", id, [...path, "discover"]);
 
   const isEmpty = pool.endpoints.length === 0 && pool.discover === undefined;
   if (isEmpty && !context.decoded.broken.pools.has(pool.id)) {
-    addAtKey(
+    addFindingAtKey(
       context,
       "CONFIG_POOL_EMPTY",
       path,
@@ -254,17 +262,17 @@ function checkPool(pool: Pool, context: CheckContext): void {
   checkAddresses(pool, context);
   for (const endpoint of pool.endpoints) {
     const endpointPath = [...path, "endpoints", endpoint.id];
-    refer(context, "pops", endpoint.pop, [...endpointPath, "pop"]);
+    checkReference(context, "pops", endpoint.pop, [...endpointPath, "pop"]);
     if (endpoint.host !== undefined) {
       if (endpoint.v4 === null && endpoint.v6 === null) continue;
       const detail = `endpoint ${pool.id}/${endpoint.id}: give either host or addresses, not both`;
-      addAtKey(context, "CONFIG_KEYS_EXCLUSIVE", [...endpointPath, "host"], detail);
+      addFindingAtKey(context, "CONFIG_KEYS_EXCLUSIVE", [...endpointPath, "host"], detail);
     }
 
     if (endpoint.v4 !== null || endpoint.v6 !== null || endpoint.target !== null) continue;
     if (endpoint.records !== undefined) continue;
     const detail = `endpoint ${pool.id}/${endpoint.id} has neither v4, v6, host, target nor records`;
-    addAtKey(context, "CONFIG_ENDPOINT_EMPTY", endpointPath, detail);
+    addFindingAtKey(context, "CONFIG_ENDPOINT_EMPTY", endpointPath, detail);
   }
 }
 
@@ -282,7 +290,12 @@ function checkAddresses({ id, endpoints }: Pool, context: CheckContext): void {
       owners.set(address, endpoint.id);
       if (other === undefined) continue;
       const detail = `endpoints ${other} and ${endpoint.id} of pool ${id} both have ${address}`;
-      add(context, "CONFIG_ADDRESS_TWICE", ["pools", id, "endpoints", endpoint.id, family], detail);
+      addFinding(
+        context,
+        "CONFIG_ADDRESS_TWICE",
+        ["pools", id, "endpoints", endpoint.id, family],
+        detail,
+      );
       return;
     }
   }
@@ -345,7 +358,7 @@ function checkCapacities(context: CheckContext): void {
     for (const name in capacities) {
       if (known.has(name)) continue;
       const detail = `no entry in loads defines the resource ${name}`;
-      addAtKey(context, "CONFIG_UNUSED", [...path, "capacities", name], detail);
+      addFindingAtKey(context, "CONFIG_UNUSED", [...path, "capacities", name], detail);
     }
   };
 
@@ -367,7 +380,12 @@ function checkUnused(context: CheckContext, mapsOfAliases: readonly string[]): v
     const used = new Set(usedIds);
     for (const row of state[section as "pools"] ?? []) {
       if (used.has(row.id)) continue;
-      addAtKey(context, "CONFIG_UNUSED", [section, row.id], describeUnused(section, row.id, users));
+      addFindingAtKey(
+        context,
+        "CONFIG_UNUSED",
+        [section, row.id],
+        describeUnused(section, row.id, users),
+      );
     }
   }
 }
@@ -384,12 +402,12 @@ function listUses(
   mapsOfAliases: readonly string[] = [],
 ): readonly [SectionName, SectionName, readonly string[]][] {
   return [
-    ["probes", "pools", pools.flatMap(probesNamedBy)],
+    ["probes", "pools", pools.flatMap(listPoolProbeIds)],
     ["loads", "pools", pools.flatMap((pool) => pool.load ?? [])],
     ["sources", "pools", pools.flatMap((pool) => pool.discover ?? [])],
     ["maps", "policies", [...policies.map((policy) => policy.map), ...mapsOfAliases]],
     ["pools", "policies", policies.flatMap((policy) => policy.match.flatMap((row) => row.pools))],
-    ["policies", "zones", [...policies.flatMap(namedBy), ...steering]],
+    ["policies", "zones", [...policies.flatMap(listReferencedPolicyIds), ...steering]],
   ];
 }
 

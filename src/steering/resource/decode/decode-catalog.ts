@@ -7,20 +7,20 @@
  * `members`, and `members` from the catalog's own row. So with `catalog: true` alone, members are
  * served like the catalog itself, and a group lists only its differences.
  *
- * `decodeProduced` decodes the catalogs that this server produces.
+ * `decodeProducedCatalogs` decodes the catalogs that this server produces.
  */
 import { fault } from "../../../base/common/faults.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
-import { zoneAt } from "../changes.ts";
+import { findZoneByApex } from "../changes.ts";
 import type { Path } from "../place.ts";
 import type {
   CatalogFields,
   ProducedCatalogFields,
   ZoneDefaultsFields,
 } from "../schema/schema-transfer.ts";
-import { dnssecOf } from "../signing.ts";
+import { pickDnssec } from "../signing.ts";
 import type { CatalogTemplates, MemberTemplate, ProducedCatalog, Zone } from "../types.ts";
-import { byCode, canonicalName } from "./decode-rows.ts";
+import { canonicalName, compareByCodeUnits } from "./decode-rows.ts";
 import type { DnssecDecoder } from "./decode-signing.ts";
 import { type AccessDefaults, decodeTransfer, type TransferContext } from "./decode-transfer.ts";
 
@@ -71,7 +71,7 @@ function decodeTemplate(
   const defaults = { notify: [...notify], notifyNs, transferSteered: steered, zonemd };
   const transfer = decodeTransfer(fields, defaults, lists, path, context);
   const primaries = fields.primaries ?? inherited.transfer.primaries;
-  const dnssec = decodeDnssec(fields, path, dnssecOf(inherited));
+  const dnssec = decodeDnssec(fields, path, pickDnssec(inherited));
   return {
     transfer: { ...transfer, primaries },
     strict: fields.strict ?? inherited.strict,
@@ -86,7 +86,7 @@ const APEX_SIZE_MAX = 200;
  * Decodes the produced catalogs, sorted by apex. From `zoneDefaults` they inherit only settings
  * that their own row could have.
  */
-export function decodeProduced(
+export function decodeProducedCatalogs(
   rows: ReadonlyMap<string, ProducedCatalogFields>,
   zones: readonly Zone[],
   { defaults, lists }: { readonly defaults: ZoneDefaultsFields; readonly lists: AccessDefaults },
@@ -104,7 +104,7 @@ export function decodeProduced(
     }
 
     const apex = canonicalName(written);
-    if (catalogs.has(apex) || zoneAt({ zones }, apex) !== undefined) {
+    if (catalogs.has(apex) || findZoneByApex({ zones }, apex) !== undefined) {
       context.faults.push(fault("CONFIG_ZONE_TWICE", place, `there is already a zone ${apex}`));
       continue;
     }
@@ -129,5 +129,5 @@ export function decodeProduced(
       transfer: { ...transfer, isProduced: true },
     });
   }
-  return [...catalogs.values()].sort((a, b) => byCode(a.apex, b.apex));
+  return [...catalogs.values()].sort((a, b) => compareByCodeUnits(a.apex, b.apex));
 }

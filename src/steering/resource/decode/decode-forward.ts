@@ -8,7 +8,7 @@ import { type Path, valueAt } from "../place.ts";
 import type { ZoneFields } from "../schema/schema.ts";
 import { parseServer, type ServerAddress } from "../server-address.ts";
 import type { AccessRule, Zone, ZoneTransfer } from "../types.ts";
-import { accessOf, type TransferContext } from "./decode-transfer.ts";
+import { decodeAccessList, type TransferContext } from "./decode-transfer.ts";
 
 /**
  * The default for `allowForward`: local clients only. An open forwarder would let attackers send
@@ -85,6 +85,6 @@ export function decodeForward(
   const allow =
     allowForward === undefined
       ? DEFAULT_ALLOW
-      : accessOf(allowForward, [...path, "allowForward"], context);
+      : decodeAccessList(allowForward, [...path, "allowForward"], context);
   return { apex, file: "", steered: [], transfer: NO_TRANSFER, forward: { upstreams, allow } };
 }

@@ -7,9 +7,9 @@ import { type FaultKey, fault } from "../../../base/common/faults.ts";
 import { parseSelector } from "../../../base/common/prometheus.ts";
 import { asciiAuthority } from "../host.ts";
 import {
+  getDefaultLoadPath,
   LOAD_TIMEOUT_MS,
   type LoadFields,
-  loadPathOf,
   RESOURCES_MAX,
 } from "../schema/schema-load.ts";
 import type { LoadSource } from "../types.ts";
@@ -52,7 +52,7 @@ export function decodeLoad(id: string, fields: LoadFields, context: RowContext):
     ...plain,
     ...(resources.length > 0 && { resources: Object.fromEntries(resources) }),
     timeoutMs,
-    path: path ?? loadPathOf(format),
+    path: path ?? getDefaultLoadPath(format),
     host: asciiAuthority(fields.host) ?? "",
     capacity: capacity ?? "",
     ca: resolve(ca),

@@ -12,7 +12,7 @@ import { type Fault, type FaultKey, fault } from "../../../base/common/faults.ts
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import { parseAddress, parsePrefix, printPrefix } from "../../geo/prefix.ts";
 import { absoluteHost } from "../host.ts";
-import { keysOf } from "../issues.ts";
+import { listSchemaKeys } from "../issues.ts";
 import { parseMoment } from "../moment.ts";
 import { type Path, type PlaceOf, valueAt } from "../place.ts";
 import { decodeRecords } from "../records.ts";
@@ -26,7 +26,7 @@ import {
   policyFields,
 } from "../schema/schema.ts";
 import { decodeSteps } from "../schema/schema-shares.ts";
-import { hasMistyped } from "../suggest.ts";
+import { hasMistypedKey } from "../suggest.ts";
 import type {
   AsnRule,
   Endpoint,
@@ -66,7 +66,7 @@ export function decodePool(
 ): Pool {
   const { placeOf, faults } = context;
   const endpoints = Object.keys(fields.endpoints)
-    .sort(byCode)
+    .sort(compareByCodeUnits)
     .map((name) => {
       const row = fields.endpoints[name]!;
       const path = ["pools", id, "endpoints", name];
@@ -80,7 +80,7 @@ export function decodePool(
     });
 
   const { endpoints: _endpoints, load = null, active, discover, ...plain } = fields;
-  const pool = { id, ...plain, endpoints, load, ...periodOf(active) };
+  const pool = { id, ...plain, endpoints, load, ...decodeActivePeriod(active) };
   if (discover === undefined) return pool;
 
   const recordsByPop = [...popRecords].flatMap(([pop, records]) =>
@@ -97,7 +97,7 @@ export function decodePool(
  * Decodes `active`, the period in which a resource is in service. Returns an empty object without
  * it.
  */
-export function periodOf(active: PoolFields["active"]): { readonly active?: Period } {
+export function decodeActivePeriod(active: PoolFields["active"]): { readonly active?: Period } {
   if (active === undefined) return {};
   const { weekly, except = [], timeZone = "UTC" } = active;
   const parseMs = (text: string | undefined) =>
@@ -120,7 +120,7 @@ function mergePopRecords(
   const inherited = popRecords.filter(({ type }) =>
     ownRecords.every((records) => records.type !== type),
   );
-  return [...ownRecords, ...inherited].sort((a, b) => byCode(a.type, b.type));
+  return [...ownRecords, ...inherited].sort((a, b) => compareByCodeUnits(a.type, b.type));
 }
 
 function decodeEndpoint(
@@ -142,7 +142,7 @@ function decodeEndpoint(
     probeAddress: canonicalAddress(fields.probeAddress),
     probePort: fields.probePort,
     loadPort: fields.loadPort,
-    ...periodOf(fields.active),
+    ...decodeActivePeriod(fields.active),
     drain: fields.drain,
   };
 }
@@ -193,10 +193,10 @@ function checkMapKeys(id: string, fields: MapFields, context: RowContext): void 
   }
 
   // A mistyped key has a fault of its own.
-  const isMistyped = hasMistyped(
+  const isMistyped = hasMistypedKey(
     valueAt(context.raw, path),
     ["default", "database"],
-    keysOf(mapFields),
+    listSchemaKeys(mapFields),
   );
   const lacksDefault =
     database === undefined && valueAt(context.raw, [...path, "default"]) === undefined;
@@ -227,7 +227,7 @@ function decodeNetworks(
   context: RowContext,
 ): NetworkRule[] {
   return Object.keys(rules)
-    .sort(byCode)
+    .sort(compareByCodeUnits)
     .map((name) => {
       const fields = rules[name]!;
       return {
@@ -240,7 +240,7 @@ function decodeNetworks(
 
 function decodeAsns(rules: MapFields["asns"], path: Path, context: RowContext): AsnRule[] {
   return Object.keys(rules)
-    .sort(byCode)
+    .sort(compareByCodeUnits)
     .map((name) => {
       const fields = rules[name]!;
       const asns = fields.asns.map((asn) =>
@@ -309,7 +309,7 @@ export function decodePolicy(id: string, fields: PolicyFields, context: RowConte
 
 const SHORT_KEYS = ["pool", "pools", "shares"] as const;
 const MATCH_KEYS = ["match", ...SHORT_KEYS];
-const POLICY_KEYS = keysOf(policyFields);
+const POLICY_KEYS = listSchemaKeys(policyFields);
 
 /**
  * Returns the rows sorted by location. `pool`, `pools` and `shares` are short forms of the row
@@ -323,7 +323,7 @@ function decodeMatch(id: string, fields: PolicyFields, context: RowContext): Geo
   // `Default`, or a mistyped key such as `Pool`, has a fault of its own, and is not also reported
   // as missing.
   const hasDefault = rows.some((row) => row.location.toLowerCase() === "default");
-  const isMistyped = hasMistyped(valueAt(context.raw, path), MATCH_KEYS, POLICY_KEYS);
+  const isMistyped = hasMistypedKey(valueAt(context.raw, path), MATCH_KEYS, POLICY_KEYS);
   const [key, secondKey] = SHORT_KEYS.filter((shortKey) => fields[shortKey] !== undefined);
   const { overflow = [] } = fields;
 
@@ -347,7 +347,7 @@ function decodeMatch(id: string, fields: PolicyFields, context: RowContext): Geo
     context.faults.push(fault("CONFIG_POLICY_NO_DEFAULT", place, detail));
   }
 
-  return rows.sort((a, b) => byCode(a.location, b.location));
+  return rows.sort((a, b) => compareByCodeUnits(a.location, b.location));
 }
 
 /** RFC 5952 for IPv6, so that equal addresses are equal texts. */
@@ -370,7 +370,7 @@ export function canonicalName(text: string): string {
 }
 
 /** Compares by code units. Unlike the order of a locale, that is the same on every machine. */
-export function byCode(a: string, b: string): number {
+export function compareByCodeUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 

@@ -7,7 +7,7 @@ import { append } from "../../../base/common/append.ts";
 import { fault } from "../../../base/common/faults.ts";
 import { hashText, mixHash, NAME_HASH_ROOT } from "../../../base/common/hash.ts";
 import { type Prefix, parseNetwork, printPrefix } from "../../geo/prefix.ts";
-import { check } from "../issues.ts";
+import { checkWithSchema } from "../issues.ts";
 import type { Listing } from "../listings.ts";
 import { valueAt } from "../place.ts";
 import { allowAddressesField, SOURCE_KINDS, type SourceFields } from "../schema/schema-sources.ts";
@@ -71,7 +71,7 @@ export function decodeSource(
   return { id, lookup, ...rules, ...(identity && { identity }) };
 }
 
-export function readAllowed({
+export function decodeAllowAddresses({
   raw,
   placeOf,
   faults,
@@ -79,7 +79,7 @@ export function readAllowed({
   const { allowAddresses: written = null } = raw;
   if (written === null) return {};
 
-  const result = check(allowAddressesField, written, ["allowAddresses"], placeOf);
+  const result = checkWithSchema(allowAddressesField, written, ["allowAddresses"], placeOf);
   append(faults, result.faults);
   const networks = (result.value ?? []).map((text) => printPrefix(parseNetwork(text) as Prefix));
   return networks.length === 0 ? {} : { allowAddresses: networks.sort() };

@@ -11,7 +11,7 @@ import { addressText } from "../../../base/common/address.ts";
 import { type Fault, type FaultKey, fault } from "../../../base/common/faults.ts";
 import { isBase64 } from "../../../base/common/text.ts";
 import { parseAddress, parsePrefix, printPrefix } from "../../geo/prefix.ts";
-import { DEFAULTS, withDefaults } from "../added-lists.ts";
+import { DEFAULTS, expandDefaultEntries } from "../added-lists.ts";
 import { asciiHost } from "../host.ts";
 import type { Path, PlaceOf } from "../place.ts";
 import type {
@@ -152,7 +152,7 @@ export function decodeTransfer(
   context: TransferContext,
 ): ZoneTransfer {
   const { primaries = [] } = fields;
-  const notify = withDefaults(fields, defaults).notify ?? defaults.notify ?? [];
+  const notify = expandDefaultEntries(fields, defaults).notify ?? defaults.notify ?? [];
   primaries.forEach((id, i) => {
     checkRemoteReference(id, [...path, "primaries", i], context);
   });
@@ -161,7 +161,7 @@ export function decodeTransfer(
     const written = fields[key];
     if (written === undefined) return lists[key];
     const rows = key === "allowTransfer" ? written.filter((row) => row !== DEFAULTS) : written;
-    const rules = accessOf(rows, [...path, key], context);
+    const rules = decodeAccessList(rows, [...path, key], context);
     return rows.length < written.length ? [...rules, ...lists[key]] : rules;
   };
 
@@ -221,7 +221,7 @@ export function decodeDefaults(
   });
 
   const decodeList = (key: ClosedList): readonly AccessRule[] =>
-    accessOf(defaults[key] ?? [], ["zoneDefaults", key], context);
+    decodeAccessList(defaults[key] ?? [], ["zoneDefaults", key], context);
   const allowTransfer = decodeList("allowTransfer");
   const allowNotify = decodeList("allowNotify");
   const allowQuery = decodeQueryList(defaults.allowQuery, ["zoneDefaults"], context);
@@ -245,7 +245,9 @@ function decodeForwarding(
   path: Path,
   context: TransferContext,
 ): UpdateForwarding {
-  const rules = rows ? accessOf(rows, [...path, "allowUpdateForwarding"], context) : inherited;
+  const rules = rows
+    ? decodeAccessList(rows, [...path, "allowUpdateForwarding"], context)
+    : inherited;
   return rules.length === 0 ? {} : { allowUpdateForwarding: rules };
 }
 
@@ -260,7 +262,7 @@ function decodeQueryList(
 ): readonly AccessRule[] | undefined {
   if (rows === undefined) return undefined;
 
-  const rules = accessOf(rows, [...path, "allowQuery"], context);
+  const rules = decodeAccessList(rows, [...path, "allowQuery"], context);
   const admitsAll = (network: string): boolean =>
     rules.some(({ prefix, key, tls }) => (prefix ?? network) === network && key === null && !tls);
   return admitsAll("0.0.0.0/0") && admitsAll("::/0") ? undefined : rules;
@@ -270,7 +272,7 @@ function decodeQueryList(
  * Keeps, as written, the access lists that name a remote. Their decoded form has only its
  * addresses.
  */
-export function listsWithRemotes(
+export function keepListsWithRemotes(
   {
     allowQuery,
     allowTransfer,
@@ -287,7 +289,7 @@ export function listsWithRemotes(
   return lists.length === 0 ? {} : { writtenLists: Object.fromEntries(lists) };
 }
 
-export function accessOf(
+export function decodeAccessList(
   list: readonly (string | AccessFields)[],
   path: Path,
   context: TransferContext,

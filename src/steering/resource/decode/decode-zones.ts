@@ -17,22 +17,22 @@ import {
   nameFromText,
   nameToText,
 } from "../../../dns/protocol/names.ts";
-import { keysOf } from "../issues.ts";
+import { listSchemaKeys } from "../issues.ts";
 import { type Path, type PlaceOf, valueAt } from "../place.ts";
 import { steerFields, type ZoneFields, zoneFields } from "../schema/schema.ts";
 import type { ZoneDefaultsFields } from "../schema/schema-transfer.ts";
 import type { Dnssec } from "../signing.ts";
 import { compactNames } from "../steered-names.ts";
-import { hasMistyped } from "../suggest.ts";
+import { hasMistypedKey } from "../suggest.ts";
 import type { SteeredName, Zone, ZoneTransfer } from "../types.ts";
 import { decodeCatalog } from "./decode-catalog.ts";
 import { decodeForward } from "./decode-forward.ts";
-import { byCode } from "./decode-rows.ts";
+import { compareByCodeUnits } from "./decode-rows.ts";
 import type { DnssecDecoder } from "./decode-signing.ts";
 import {
   type AccessDefaults,
   decodeTransfer,
-  listsWithRemotes,
+  keepListsWithRemotes,
   type TransferContext,
 } from "./decode-transfer.ts";
 
@@ -83,10 +83,10 @@ const TRANSFER_KEYS = [
 
 /** The keys that give a zone its data. */
 const SOURCE_KEYS = ["file", "primaries", "forward"];
-const ZONE_KEYS = keysOf(zoneFields);
+const ZONE_KEYS = listSchemaKeys(zoneFields);
 
 function missingFileFaults(apex: string, row: unknown, place: Place): readonly Fault[] {
-  if (hasMistyped(row, SOURCE_KEYS, ZONE_KEYS)) return [];
+  if (hasMistypedKey(row, SOURCE_KEYS, ZONE_KEYS)) return [];
   const detail = `${apex} has no file, neither here nor in a zone folder`;
   return [fault("CONFIG_ZONE_NO_FILE", place, detail)];
 }
@@ -114,7 +114,7 @@ function decodeFile(
       const key = inRow === undefined ? "primaries" : "file";
       faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeOf([...path, key]), detail));
     }
-    return savedFile(zonesFolder, apex);
+    return buildSavedZonePath(zonesFolder, apex);
   }
 
   const file = inRow === undefined ? inFolder?.file : resolvePath(inRow);
@@ -177,7 +177,7 @@ export function decodeZones(
   }
 
   const all = [...zones, ...buildFolderOnlyZones(folderZones, rowKeys, defaultDnssec, options)];
-  return { zones: all.sort((a, b) => byCode(a.apex, b.apex)), steers, faults };
+  return { zones: all.sort((a, b) => compareByCodeUnits(a.apex, b.apex)), steers, faults };
 }
 
 /**
@@ -229,7 +229,8 @@ function decodeZone(row: ZoneRow, inFolder: FoundZone | undefined, decoding: Zon
   // A catalog zone itself is not signed: its `dnssec` is for its members.
   const signed = transfer.catalog === null ? dnssec : null;
   const aliases = decodeAliases(name, fields, [...path, "aliases"], options.placeOf, faults);
-  const writtenLists = !usesDefaultTransfer && listsWithRemotes(fields, options.transfer.remoteIds);
+  const writtenLists =
+    !usesDefaultTransfer && keepListsWithRemotes(fields, options.transfer.remoteIds);
   return { apex, file, steered, transfer, strict, ...signed, ...aliases, ...writtenLists };
 }
 
@@ -270,7 +271,7 @@ function buildFolderOnlyZones(
  * Returns the file in which a secondary zone is saved. Characters that are unsafe in file names
  * become %xx.
  */
-export function savedFile(folder: string, apex: string): string {
+export function buildSavedZonePath(folder: string, apex: string): string {
   const stem = apex === "." ? "%2e" : apex.slice(0, -1);
   const name = stem.replaceAll(/[^a-z0-9._-]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
   return `${folder}/${name.startsWith(".") ? `%2e${name.slice(1)}` : name}.zone`;
@@ -433,7 +434,7 @@ function decodeSteers(
     claimTypes(steer.steered, entry.path, pathsByOwnerAndType, options.placeOf, faults);
     steers.push(steer);
   }
-  return steers.sort((a, b) => byCode(a.steered.owner, b.steered.owner));
+  return steers.sort((a, b) => compareByCodeUnits(a.steered.owner, b.steered.owner));
 }
 
 type SteerEntry = ReturnType<typeof listSteerEntries>[number];
@@ -485,7 +486,7 @@ function buildSteer(
   const isDefault = isShortForm || valueAt(raw, [...path, "types"]) === undefined;
   const types = isDefault
     ? DEFAULT_TYPES
-    : [...new Set(fields.types.map((type) => typeText(typeNumber(type))))].sort(byCode);
+    : [...new Set(fields.types.map((type) => typeText(typeNumber(type))))].sort(compareByCodeUnits);
 
   return {
     zone: apex,

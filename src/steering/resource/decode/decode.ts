@@ -15,8 +15,8 @@
 
 import { append } from "../../../base/common/append.ts";
 import { type Fault, fault } from "../../../base/common/faults.ts";
-import { type CountryHint, countryRefusal, replacementOf } from "../country.ts";
-import { check, describe, salvage } from "../issues.ts";
+import { type CountryHint, describeUnknownCountry, findReplacementCountry } from "../country.ts";
+import { checkWithSchema, describeConfigValue, salvageValidPart } from "../issues.ts";
 import { markLearningMaps } from "../learning-maps.ts";
 import { type PlaceOf } from "../place.ts";
 import { decodeRecords } from "../records.ts";
@@ -41,21 +41,21 @@ import {
   type ZoneDefaultsFields,
   zoneDefaultsFields,
 } from "../schema/schema-transfer.ts";
-import { shownKey, shownValue } from "../secrets.ts";
+import { redactKey, redactValue } from "../secrets.ts";
 import type { PlainState } from "../types.ts";
-import { decodeProduced } from "./decode-catalog.ts";
+import { decodeProducedCatalogs } from "./decode-catalog.ts";
 import { decodeLoad } from "./decode-load.ts";
 import { decodeProbe } from "./decode-probes.ts";
 import {
-  byCode,
+  compareByCodeUnits,
+  decodeActivePeriod,
   decodeMap,
   decodePolicy,
   decodePool,
-  periodOf,
   type RowContext,
 } from "./decode-rows.ts";
 import { createDnssecDecoder, decodeSigning } from "./decode-signing.ts";
-import { decodeSource, readAllowed } from "./decode-sources.ts";
+import { decodeAllowAddresses, decodeSource } from "./decode-sources.ts";
 import {
   decodeDefaults,
   decodeKey,
@@ -184,7 +184,12 @@ function decodeZoneSections(
   append(faults, zonesDecoded.faults);
 
   const produced = readSection<ProducedCatalogFields>("catalogs", raw, placeOf, faults);
-  const catalogs = decodeProduced(produced.rows, zonesDecoded.zones, { defaults, lists }, transfer);
+  const catalogs = decodeProducedCatalogs(
+    produced.rows,
+    zonesDecoded.zones,
+    { defaults, lists },
+    transfer,
+  );
 
   const zoneParts = {
     keys: keyRows,
@@ -199,8 +204,8 @@ function decodeZoneSections(
 
 function decodePop(id: string, fields: PopFields): PlainState["pops"][number] {
   const { active, records: _records, ...plain } = fields;
-  const country = replacementOf(fields.country, fields) ?? fields.country;
-  return { id, ...plain, ...periodOf(active), country };
+  const country = findReplacementCountry(fields.country, fields) ?? fields.country;
+  return { id, ...plain, ...decodeActivePeriod(active), country };
 }
 
 /** Returns the records of each POP, by its id. */
@@ -233,7 +238,7 @@ function readSources(context: RowContext) {
   const rows = mapRowsSorted(section.rows, (id, fields) => decodeSource(id, fields, context) ?? id);
   const sources = rows.filter((row) => typeof row !== "string");
   const broken = new Set([...section.broken, ...rows.filter((row) => typeof row === "string")]);
-  const parts = { ...(sources.length > 0 && { sources }), ...readAllowed(context) };
+  const parts = { ...(sources.length > 0 && { sources }), ...decodeAllowAddresses(context) };
   return { ...section, broken, parts };
 }
 
@@ -250,7 +255,12 @@ function readDefaults(
   placeOf: PlaceOf,
   faults: Fault[],
 ): ZoneDefaultsFields {
-  const result = check(zoneDefaultsFields, raw["zoneDefaults"] ?? {}, ["zoneDefaults"], placeOf);
+  const result = checkWithSchema(
+    zoneDefaultsFields,
+    raw["zoneDefaults"] ?? {},
+    ["zoneDefaults"],
+    placeOf,
+  );
   append(faults, result.faults);
   return result.value ?? {};
 }
@@ -261,7 +271,7 @@ function readTemplate(
   faults: Fault[],
 ): Pick<PlainState, "zoneTemplate"> {
   if (written === null) return {};
-  const result = check(zoneTemplateFields, written, ["zoneTemplate"], placeOf);
+  const result = checkWithSchema(zoneTemplateFields, written, ["zoneTemplate"], placeOf);
   append(faults, result.faults);
   return result.value === null ? {} : { zoneTemplate: result.value };
 }
@@ -283,7 +293,7 @@ function readSection<T>(
   const written = raw[name];
   if (written === undefined || written === null) return { rows, broken };
   if (typeof written !== "object" || Array.isArray(written)) {
-    const detail = `${name} is ${describe(shownValue([name], written))}, but must be a mapping`;
+    const detail = `${name} is ${describeConfigValue(redactValue([name], written))}, but must be a mapping`;
     faults.push(fault("CONFIG_TYPE", placeOf([name]), detail));
     return { rows, broken };
   }
@@ -303,7 +313,7 @@ function readSection<T>(
     append(faults, [...keyFaults, ...result.faults]);
 
     if (result.value === null || keyFaults.length > 0) broken.add(id);
-    const value = result.value ?? salvage(sections[name], row, result.issues);
+    const value = result.value ?? salvageValidPart(sections[name], row, result.issues);
     if (value !== null && keyFaults.length === 0) rows.set(id, value as T);
     if (file !== null) fileOnlyRow = result.value;
   }
@@ -311,7 +321,7 @@ function readSection<T>(
 }
 
 function checkRowShape(name: SectionName, id: string, row: unknown, placeOf: PlaceOf) {
-  return check(sections[name], row, [name, id], placeOf, (issue) =>
+  return checkWithSchema(sections[name], row, [name, id], placeOf, (issue) =>
     name === "pops" && issue.path[0] === "country" ? explainCountry(id, row, placeOf) : null,
   );
 }
@@ -333,7 +343,7 @@ export const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 function checkId(id: string, path: readonly string[], placeOf: PlaceOf): Fault[] {
   if (ID_PATTERN.test(id)) return [];
-  const detail = `${JSON.stringify(shownKey(path, id))} is not an id: use letters, digits, dot, hyphen and underscore`;
+  const detail = `${JSON.stringify(redactKey(path, id))} is not an id: use letters, digits, dot, hyphen and underscore`;
   return [fault("CONFIG_VALUE", placeOf(path, "key"), detail)];
 }
 
@@ -343,7 +353,7 @@ function explainCountry(id: string, row: unknown, placeOf: PlaceOf): Fault | nul
   const { country, ...hint } = Object(row) as CountryHint & { readonly country?: unknown };
   if (typeof country !== "string") return null;
   const place = placeOf(["pops", id, "country"]);
-  return fault("CONFIG_COUNTRY", place, countryRefusal(id, country, hint));
+  return fault("CONFIG_COUNTRY", place, describeUnknownCountry(id, country, hint));
 }
 
 /** The id of the only map, which policies then need not name; "" if there are none or several. */
@@ -357,5 +367,5 @@ function mapRowsSorted<F, T>(
   rows: ReadonlyMap<string, F>,
   decode: (id: string, fields: F) => T,
 ): T[] {
-  return [...rows.keys()].sort(byCode).map((id) => decode(id, rows.get(id)!));
+  return [...rows.keys()].sort(compareByCodeUnits).map((id) => decode(id, rows.get(id)!));
 }

@@ -11,16 +11,21 @@
 import { type Fault, hasError, severityOf } from "../../../base/common/faults.ts";
 import { type SortedList, withChanges } from "../../../base/common/sorted-list.ts";
 import { SortedMap } from "../../../base/common/sorted-map.ts";
-import { apexOf, zoneAt, zoneChanges } from "../changes.ts";
-import { checkChanged, keepPassed, needsAllSteers, type PassedChecks } from "../check/check.ts";
+import { apexOf, diffZones, findZoneByApex } from "../changes.ts";
+import {
+  checkChanged,
+  needsAllSteers,
+  type PassedChecks,
+  retainPassedChecks,
+} from "../check/check.ts";
 import type { Decoded } from "../decode/decode.ts";
 import type { Path, PlaceOf } from "../place.ts";
 import { sections as allSections } from "../schema/schema.ts";
 import type { DesiredState, PlainState, SteeredNames, Zone } from "../types.ts";
-import { keyAt, type PathPlace, placeAtPath } from "./keys.ts";
+import { type PathPlace, placeAtPath, resourceKeyFromPath } from "./keys.ts";
 import { ListDecoder, type ListOptions, type Lists } from "./lists.ts";
 import type { View } from "./view.ts";
-import { CHECKED_MAX, type Checked, NameCombiner, withSteered } from "./zone-names.ts";
+import { CHECKED_MAX, type NameCheckScope, NameCombiner, withSteered } from "./zone-names.ts";
 
 export interface CombineContext extends ListOptions {
   /** Gives policies the location of this server (src/state/config/site.ts). */
@@ -28,7 +33,7 @@ export interface CombineContext extends ListOptions {
   readonly cache: CombineCache;
 }
 
-/** State that one call of `combine` keeps for the next. Only this file reads it. */
+/** State that one call of `combineView` keeps for the next. Only this file reads it. */
 export class CombineCache {
   readonly lists = new ListDecoder();
   readonly names = new NameCombiner();
@@ -62,7 +67,7 @@ const NOTHING_BROKEN = Object.fromEntries(
  * `edited` has the keys of resources that are always checked, because the caller wants their
  * warnings.
  */
-export function combine(
+export function combineView(
   files: View,
   view: View,
   context: CombineContext,
@@ -71,7 +76,7 @@ export function combine(
   const combined = combineAndCheck(files, view, context, { edited, apiMax: CHECKED_MAX });
   // Only a sample of the names was checked. After an error, check all: each faulty name has to be
   // suspended.
-  const concernsName = ({ path }: Finding): boolean => keyAt(path)?.kind === "names";
+  const concernsName = ({ path }: Finding): boolean => resourceKeyFromPath(path)?.kind === "names";
   if (!combined.errors.some(concernsName)) return combined;
   return combineAndCheck(files, view, context, { edited, apiMax: Number.POSITIVE_INFINITY });
 }
@@ -80,12 +85,12 @@ function combineAndCheck(
   files: View,
   view: View,
   context: CombineContext,
-  checked: Checked,
+  checked: NameCheckScope,
 ): Combined {
   const { cache } = context;
   const { lists, faults: listFaults } = cache.lists.decode(files, view, context);
   let state: PlainState = { ...files.state, ...lists, zones: [] };
-  if (!hasError(listFaults)) cache.passed = keepPassed(cache.passed, state);
+  if (!hasError(listFaults)) cache.passed = retainPassedChecks(cache.passed, state);
 
   cache.names.update(view);
   const due = cache.names.listDue(checked, needsAllSteers(state) ? null : cache.passed);
@@ -134,11 +139,11 @@ export function withCombined(
   { parts, names }: Combined,
   earlier: Earlier = { state, names: new SortedMap(), result: state },
 ): DesiredState {
-  const { removed, put: changedZones } = zoneChanges(earlier.state, state);
+  const { removed, put: changedZones } = diffZones(earlier.state, state);
   const apexesWithChangedNames = names.changesSince(earlier.names).map(([apex]) => apex);
   const apexes = new Set([...changedZones.map(apexOf), ...apexesWithChangedNames]);
   const put = [...apexes].flatMap((apex) => {
-    const [zone, steered] = [zoneAt(state, apex), names.get(apex)];
+    const [zone, steered] = [findZoneByApex(state, apex), names.get(apex)];
     return zone === undefined ? [] : [steered === undefined ? zone : withSteered(zone, steered)];
   });
   return { ...state, ...parts, zones: withChanges(earlier.result.zones, { removed, put }, apexOf) };

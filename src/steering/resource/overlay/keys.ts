@@ -135,13 +135,13 @@ export function keyText({ kind, parent, id }: ResourceKey): string {
 }
 
 /** The reverse of `keyText`. */
-export function keyOf(text: string): ResourceKey {
+export function resourceKeyFromText(text: string): ResourceKey {
   const [kind, parent = "", id = ""] = text.split(" ");
   return { kind: kind as ResourceKind, parent, id };
 }
 
 /** Returns the key of an endpoint's pool. Any other key is returned unchanged. */
-export function wholeOf(key: ResourceKey): ResourceKey {
+export function toWholeResourceKey(key: ResourceKey): ResourceKey {
   return key.kind === "endpoints" ? { kind: "pools", parent: "", id: key.parent } : key;
 }
 
@@ -177,7 +177,7 @@ export type PathPlace = Place & { readonly path: Path };
 export const placeAtPath = (path: Path): PathPlace => ({ file: "", line: 0, column: 0, path });
 
 /** Returns the key of the resource that contains a path, or null. */
-export function keyAt(path: Path): ResourceKey | null {
+export function resourceKeyFromPath(path: Path): ResourceKey | null {
   const [section, id, part, innerId] = path.map(String);
   if (id === undefined) return null;
 

@@ -8,7 +8,7 @@
 import type { Fault } from "../../../base/common/faults.ts";
 import { arrayWithChanges } from "../../../base/common/sorted-list.ts";
 import { SortedMap } from "../../../base/common/sorted-map.ts";
-import { resourceOf } from "../changes.ts";
+import { findResource } from "../changes.ts";
 import { type Decoded, type DecodeOptions, decodeState } from "../decode/decode.ts";
 import { markLearningMaps } from "../learning-maps.ts";
 import { valueAt } from "../place.ts";
@@ -16,7 +16,7 @@ import { reusePool } from "../reuse-pool.ts";
 import type { DesiredState } from "../types.ts";
 import { isMapping, type Written, type WrittenSection, writtenSections } from "../written.ts";
 import { placeAtPath } from "./keys.ts";
-import { referencesOf, type View } from "./view.ts";
+import { listResourceReferences, type View } from "./view.ts";
 
 export type Lists = Pick<DesiredState, WrittenSection>;
 
@@ -115,7 +115,7 @@ export class ListDecoder {
       faults.set(id, undefined);
       if (value === undefined) continue;
       if (canUseFiles && value === files.sections[name].get(id)) {
-        put.push(resourceOf(fileRows, id)!);
+        put.push(findResource(fileRows, id)!);
         continue;
       }
 
@@ -147,7 +147,9 @@ export class ListDecoder {
     });
 
     const earlier = cached?.decoded.state.pools ?? files.pools;
-    const pools = decoded.state.pools.map((pool) => reusePool(pool, resourceOf(earlier, pool.id)));
+    const pools = decoded.state.pools.map((pool) =>
+      reusePool(pool, findResource(earlier, pool.id)),
+    );
     const row = { text, faults, decoded: { ...decoded, state: { ...decoded.state, pools } } };
     this.#rows.set(key, row);
     return row;
@@ -175,7 +177,7 @@ function areRecordsSame(files: View, view: View): boolean {
  * the files have removed is dropped, so that the pool keeps serving.
  */
 function buildPoolInput(view: View, id: string, value: unknown): Written {
-  const referencedPops = referencesOf(view, { kind: "pools", parent: "", id }, value)
+  const referencedPops = listResourceReferences(view, { kind: "pools", parent: "", id }, value)
     .filter(({ kind }) => kind === "pops")
     .map((pop) => [pop.id, view.sections.pops.get(pop.id)] as const);
   // A discovered endpoint may be at any POP.
@@ -188,5 +190,5 @@ function buildPoolInput(view: View, id: string, value: unknown): Written {
 
 export function lacksLoad({ state }: View, pool: unknown): boolean {
   const load = valueAt(pool, ["load"]);
-  return typeof load === "string" && resourceOf(state.loads ?? [], load) === undefined;
+  return typeof load === "string" && findResource(state.loads ?? [], load) === undefined;
 }

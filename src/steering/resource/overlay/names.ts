@@ -13,7 +13,7 @@ import {
   sizeOf,
   withEntries,
 } from "../../../base/common/packed-map.ts";
-import { compactNames, packedNames } from "../steered-names.ts";
+import { compactNames, toPackedNames } from "../steered-names.ts";
 import type { SteeredNames, Steering } from "../types.ts";
 
 export interface ZoneNames {
@@ -32,7 +32,7 @@ export function combineNames(
   api: PackedMap<Steering>,
   last: ZoneNames | undefined,
 ): ZoneNames {
-  const files = packedNames(fileNames);
+  const files = toPackedNames(fileNames);
   const before = last ?? startFromLargerInput(files, api);
 
   const changes = new Map<string, Steering | undefined>();

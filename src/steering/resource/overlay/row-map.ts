@@ -12,7 +12,7 @@ import {
   withEntries,
 } from "../../../base/common/packed-map.ts";
 import { SortedMap } from "../../../base/common/sorted-map.ts";
-import { keyOf, keyText } from "./keys.ts";
+import { keyText, resourceKeyFromText } from "./keys.ts";
 
 const NAME_KEY_PREFIX = "names ";
 
@@ -39,7 +39,7 @@ export class RowMap<T> implements ReadonlyMap<string, T> {
 
   get(text: string): T | undefined {
     if (!text.startsWith(NAME_KEY_PREFIX)) return this.others.get(text);
-    const { parent, id } = keyOf(text);
+    const { parent, id } = resourceKeyFromText(text);
     return lookUp(this.names.get(parent) ?? [], id);
   }
 
@@ -53,7 +53,7 @@ export class RowMap<T> implements ReadonlyMap<string, T> {
     const byZone = new Map<string, Map<string, T | undefined>>();
     for (const [text, value] of changes) {
       if (text.startsWith(NAME_KEY_PREFIX)) {
-        const { parent, id } = keyOf(text);
+        const { parent, id } = resourceKeyFromText(text);
         byZone.set(parent, (byZone.get(parent) ?? new Map()).set(id, value));
       } else others.set(text, value);
     }

@@ -9,10 +9,10 @@ import { createValueMapper, type PackedMap } from "../../../base/common/packed-m
 import { getOrCompute, remembered } from "../../../base/common/remembered.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
 import { type MapChange, SortedMap } from "../../../base/common/sorted-map.ts";
-import { namedPolicy } from "../chain.ts";
-import { resourceOf, zoneAt } from "../changes.ts";
+import { policyIdFromEntry } from "../chain.ts";
+import { findResource, findZoneByApex } from "../changes.ts";
 import { valueAt } from "../place.ts";
-import { namesAt } from "../steered-names.ts";
+import { findSteeredRows } from "../steered-names.ts";
 import type { DesiredState, Steering, WrittenRow, Zone } from "../types.ts";
 import {
   canonicalText,
@@ -21,7 +21,13 @@ import {
   type WrittenSection,
   writtenSections,
 } from "../written.ts";
-import { keyOf, keyText, type Override, type ResourceKey, wholeOf } from "./keys.ts";
+import {
+  keyText,
+  type Override,
+  type ResourceKey,
+  resourceKeyFromText,
+  toWholeResourceKey,
+} from "./keys.ts";
 import { RowMap } from "./row-map.ts";
 
 /**
@@ -114,10 +120,12 @@ export function withOverrides(
 
   const changed = rows.others.changesSince(last.rows.others).map(([text]) => text);
   const heldKeys = [...held.keys()];
-  const touched = [...changed, ...last.heldKeys, ...heldKeys].map((text) => wholeOf(keyOf(text)));
+  const touched = [...changed, ...last.heldKeys, ...heldKeys].map((text) =>
+    toWholeResourceKey(resourceKeyFromText(text)),
+  );
   const values = Array.from(new Set(touched.map(keyText)), (text) => {
-    const { kind, id } = keyOf(text);
-    const value = held.get(text) ?? findOverriddenValue(files, rows, keyOf(text));
+    const { kind, id } = resourceKeyFromText(text);
+    const value = held.get(text) ?? findOverriddenValue(files, rows, resourceKeyFromText(text));
     return { kind: kind as WrittenSection, id, value };
   });
   const sections = withValues(last.sections, values);
@@ -137,12 +145,15 @@ export function withOverrides(
  */
 function findOverriddenValue(files: View, { others }: RowMap<Override>, key: ResourceKey): unknown {
   const row = others.get(keyText(key));
-  const inFiles = valueIn(files, key);
+  const inFiles = findValueInView(files, key);
   const value = row === undefined ? inFiles : row.value;
   if (key.kind !== "pools" || !isMapping(value)) return value;
 
   const endpointRows = others.entriesBelow(keyText({ kind: "endpoints", parent: key.id, id: "" }));
-  const changes = Array.from(endpointRows, ([text, { value }]) => [keyOf(text).id, value] as const);
+  const changes = Array.from(
+    endpointRows,
+    ([text, { value }]) => [resourceKeyFromText(text).id, value] as const,
+  );
   return row === undefined && changes.length === 0 ? value : withEndpoints(value, inFiles, changes);
 }
 
@@ -161,7 +172,7 @@ function withEndpoints(
   const last = lastPools.get(settings);
   if (last !== undefined && sameValue(last.inputs, inputs)) return last.pool;
 
-  const endpoints = endpointsOf(inFiles);
+  const endpoints = readWrittenEndpoints(inFiles);
   for (const [id, value] of changes) putValue(endpoints, id, value);
   const pool = { ...settings, endpoints: Object.fromEntries(endpoints) };
   lastPools.set(settings, { inputs, pool });
@@ -173,12 +184,12 @@ export function putValue(values: Map<string, unknown>, id: string, value: unknow
   else values.set(id, value);
 }
 
-export function endpointsOf(pool: unknown): Map<string, unknown> {
+export function readWrittenEndpoints(pool: unknown): Map<string, unknown> {
   return new Map(Object.entries(valueAt(pool, ["endpoints"]) ?? {}));
 }
 
 /** A pool without its endpoints. */
-export function settingsOf(pool: unknown): unknown {
+export function omitPoolEndpoints(pool: unknown): unknown {
   if (!isMapping(pool)) return pool;
   const { endpoints: _endpoints, ...settings } = pool;
   return settings;
@@ -190,14 +201,14 @@ export interface Values extends Pick<View, "state" | "sections"> {
 }
 
 /** Null if there is no such resource. */
-export function valueIn({ state, sections, names }: Values, key: ResourceKey): unknown {
+export function findValueInView({ state, sections, names }: Values, key: ResourceKey): unknown {
   const { kind, parent, id } = key;
   if (kind === "endpoints") return valueAt(sections.pools.get(parent), ["endpoints", id]) ?? null;
   if (kind !== "names") return sections[kind].get(id) ?? null;
 
   const changed = names.get(keyText(key));
   if (changed !== undefined) return changed;
-  return writtenName(namesAt(zoneAt(state, parent)?.steered ?? [], id));
+  return writtenName(findSteeredRows(findZoneByApex(state, parent)?.steered ?? [], id));
 }
 
 /** The value of one owner: a mapping, or a list of them if its types have different policies. */
@@ -212,14 +223,16 @@ export function writtenName(steered: Steering): Written | readonly Written[] | n
  * Returns the base of an override: the canonical text that the files have for a resource that is
  * changed to `value`. A pool's base excludes its endpoints, unless the pool is deleted.
  */
-export function baseOf(files: View, key: ResourceKey, value: unknown): string {
-  const written = valueIn(files, key);
-  return canonicalText(key.kind === "pools" && value !== null ? settingsOf(written) : written);
+export function computeOverrideBase(files: View, key: ResourceKey, value: unknown): string {
+  const written = findValueInView(files, key);
+  return canonicalText(
+    key.kind === "pools" && value !== null ? omitPoolEndpoints(written) : written,
+  );
 }
 
 const listPops = remembered((pool: Written): readonly unknown[] => [
   ...new Set(
-    endpointsOf(pool)
+    readWrittenEndpoints(pool)
       .values()
       .map((endpoint) => valueAt(endpoint, ["pop"])),
   ),
@@ -228,7 +241,7 @@ const listPops = remembered((pool: Written): readonly unknown[] => [
 /**
  * Lists the resources that a value refers to. For a pool, that includes the POPs of its endpoints.
  */
-export function referencesOf(
+export function listResourceReferences(
   view: { readonly state: Pick<DesiredState, "policies"> },
   key: ResourceKey,
   value: unknown,
@@ -264,10 +277,10 @@ export function referencesOf(
       const steps = [...Object.values(readField("match") ?? {}), ...shortForms].flat();
       const lists = steps.map((step) => (isMapping(step) ? Object.keys(step) : step));
       const entries = toKeys("pools", lists).map((entry): ResourceKey => {
-        const policy = namedPolicy(entry.id);
+        const policy = policyIdFromEntry(entry.id);
         return policy === null ? entry : { kind: "policies", parent: "", id: policy };
       });
-      const map = readField("map") ?? resourceOf(view.state.policies, key.id)?.map;
+      const map = readField("map") ?? findResource(view.state.policies, key.id)?.map;
       return [...toKeys("maps", map), ...entries];
     }
     default:
@@ -276,12 +289,19 @@ export function referencesOf(
 }
 
 /** Lists everything that these resources depend on, in levels: direct references first. */
-export function dependenciesOf(view: View, first: readonly ResourceKey[]): ResourceKey[][] {
+export function listResourceDependencies(
+  view: View,
+  first: readonly ResourceKey[],
+): ResourceKey[][] {
   const seen = new Set<string>();
   const isNew = (key: ResourceKey): boolean => seen.size < seen.add(keyText(key)).size;
   const levels: ResourceKey[][] = [];
   for (let level = first; level.length > 0; level = levels.at(-1)!) {
-    levels.push(level.flatMap((key) => referencesOf(view, key, valueIn(view, key))).filter(isNew));
+    levels.push(
+      level
+        .flatMap((key) => listResourceReferences(view, key, findValueInView(view, key)))
+        .filter(isNew),
+    );
   }
   return levels;
 }

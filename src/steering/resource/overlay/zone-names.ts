@@ -20,21 +20,21 @@ import {
   type PackedMap,
 } from "../../../base/common/packed-map.ts";
 import {
-  changesOf,
+  diffSortedLists,
   findRow,
   type SortedList,
   withChanges,
 } from "../../../base/common/sorted-list.ts";
 import { SortedMap } from "../../../base/common/sorted-map.ts";
-import { apexOf, zoneAt, zoneChanges } from "../changes.ts";
+import { apexOf, diffZones, findZoneByApex } from "../changes.ts";
 import { hasSteerPassed, type PassedChecks } from "../check/check.ts";
 import { decodeState } from "../decode/decode.ts";
 import type { WrittenSteer } from "../decode/decode-zones.ts";
 import { type Path, pathText } from "../place.ts";
-import { isPacked, packedNames, rowsOf } from "../steered-names.ts";
+import { isPacked, steeringToRows, toPackedNames } from "../steered-names.ts";
 import type { SteeredName, SteeredNames, Steering, Zone } from "../types.ts";
 import type { Written } from "../written.ts";
-import { keyOf, pathOfKey, placeAtPath, type ResourceKey } from "./keys.ts";
+import { pathOfKey, placeAtPath, type ResourceKey, resourceKeyFromText } from "./keys.ts";
 import { combineNames, type ZoneNames } from "./names.ts";
 import type { View } from "./view.ts";
 
@@ -44,7 +44,7 @@ import type { View } from "./view.ts";
  */
 export const CHECKED_MAX = 20;
 
-export interface Checked {
+export interface NameCheckScope {
   /** Keys of resources that are always checked, because the caller wants their warnings. */
   readonly edited: readonly string[];
   /** The limit that replaces CHECKED_MAX for names from the API. */
@@ -99,7 +99,7 @@ export class NameCombiner {
 
   /** Returns the zone with all its steered names; undefined if it has none. */
   #updateZone(view: View, apex: string): Zone | undefined {
-    const zone = zoneAt(view.state, apex);
+    const zone = findZoneByApex(view.state, apex);
     const written = view.names.names.get(apex);
     if (written !== undefined && canSteer(zone)) {
       const last = this.#combined.get(apex);
@@ -121,8 +121,8 @@ export class NameCombiner {
   /**
    * Lists the names of the last view that may have findings. Without `passed` it covers all zones.
    */
-  listDue({ edited, apiMax }: Checked, passed: PassedChecks | null): DueNames {
-    const editedNames = edited.map(keyOf).filter(({ kind }) => kind === "names");
+  listDue({ edited, apiMax }: NameCheckScope, passed: PassedChecks | null): DueNames {
+    const editedNames = edited.map(resourceKeyFromText).filter(({ kind }) => kind === "names");
     const editedByZone = Map.groupBy(editedNames, ({ parent }) => parent);
     const apexes = [...new Set([...this.#takeDueApexes(passed), ...editedByZone.keys()])].sort();
 
@@ -154,7 +154,7 @@ export class NameCombiner {
   ): void {
     const view = this.#view!;
     const written = view.names.names.get(parent) ?? [];
-    const hasZone = canSteer(zoneAt(view.state, parent));
+    const hasZone = canSteer(findZoneByApex(view.state, parent));
     const pages = written.filter(
       (page) => !hasZone || !havePassed(passed, page, () => page.values.map(decodeValue)),
     );
@@ -188,8 +188,8 @@ function listChangedZones(before: View | null, view: View): string[] {
 
   const names = view.names.names.changesSince(before.names.names).map(([apex]) => apex);
   const zones = [
-    zoneChanges(before.state, view.state),
-    changesOf(before.steeredZones, view.steeredZones, apexOf),
+    diffZones(before.state, view.state),
+    diffSortedLists(before.steeredZones, view.steeredZones, apexOf),
   ].flatMap(({ removed, put }) => [...removed, ...put.map(apexOf)]);
   // After a reload all zones may be new objects, and most of them have no steered names.
   const isSteered = (apex: string): boolean =>
@@ -314,7 +314,7 @@ function updateFileSteers(
 
   const onlyApiNamesChanged =
     last !== undefined &&
-    differences(packedNames(last.names), packedNames(names)).every(
+    differences(toPackedNames(last.names), toPackedNames(names)).every(
       ([, oldRows = [], newRows = []]) =>
         [...oldRows, ...newRows].every(({ isFromApi }) => isFromApi),
     );
@@ -324,7 +324,7 @@ function updateFileSteers(
 function sampleFileSteers(apex: string, names: SteeredNames): readonly WrittenSteer[] {
   const rows = isPacked(names)
     ? groupKeys(names, CHECKED_MAX).flatMap(({ value, keys }) =>
-        keys.flatMap((owner) => rowsOf(owner, value)),
+        keys.flatMap((owner) => steeringToRows(owner, value)),
       )
     : names;
   return rows

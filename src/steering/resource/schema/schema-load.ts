@@ -90,6 +90,6 @@ export type LoadFields = z.infer<typeof loadFields>;
 export const LOAD_TIMEOUT_MS = 2000;
 
 /** The default of `path`. */
-export function loadPathOf(format: LoadFields["format"]): string {
+export function getDefaultLoadPath(format: LoadFields["format"]): string {
   return format === "prometheus" ? METRICS_PATH : AGENT_PATH;
 }

@@ -3,13 +3,13 @@
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { isMetaType, RR_TYPES, Type, typeNumber } from "../../../dns/protocol/iana.ts";
-import { flag, push } from "../fields.ts";
-import { parsePattern } from "../name-pattern.ts";
+import { flag, pushFieldIssue } from "../fields.ts";
+import { parseNamePattern } from "../name-pattern.ts";
 import { suggestionText } from "../suggest.ts";
 
 const patternField = z.string().check((context) => {
-  const pattern = parsePattern(context.value);
-  if (typeof pattern === "string") push(context, "CONFIG_NAME", pattern);
+  const pattern = parseNamePattern(context.value);
+  if (typeof pattern === "string") pushFieldIssue(context, "CONFIG_NAME", pattern);
 });
 
 export const patternList = (doc: string) =>
@@ -24,7 +24,7 @@ const typeField = z.string().check((context) => {
 
   const known = RR_TYPES.map(({ mnemonic }) => mnemonic);
   const suggestion = type < 0 ? suggestionText(context.value.toUpperCase(), known) : "";
-  push(context, "CONFIG_VALUE", `not a record type${suggestion}`);
+  pushFieldIssue(context, "CONFIG_VALUE", `not a record type${suggestion}`);
 });
 
 const typeList = (doc: string) =>

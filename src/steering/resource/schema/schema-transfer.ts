@@ -21,7 +21,7 @@ import {
   pathField,
   pattern,
   prefixField,
-  push,
+  pushFieldIssue,
   reference,
   text,
 } from "../fields.ts";
@@ -63,7 +63,7 @@ export const serverAddress = z
   .string()
   .check((context) => {
     const server = parseServer(context.value, 53);
-    if (typeof server === "string") push(context, "CONFIG_ADDRESS", server);
+    if (typeof server === "string") pushFieldIssue(context, "CONFIG_ADDRESS", server);
   })
   .meta({ description: "Address, or address and port.", "x-type": "address or address:port" });
 

@@ -10,7 +10,7 @@
 import { createHash } from "node:crypto";
 import { continents } from "../../../base/common/countries.ts";
 import { LIMITED_MARK, OCTODNS } from "../../../base/common/limited-endpoint.ts";
-import { memberOf, type RecordSet, type Tier } from "../form.ts";
+import { memberFromRecord, type RecordSet, type Tier } from "../form.ts";
 import { NOWHERE, type PutRow } from "../ids.ts";
 import { writePolicy } from "../policies.ts";
 import type { DynamicRecord, DynamicValue } from "./dynamic.ts";
@@ -61,7 +61,7 @@ function shortId(text: string, size: number): string {
 /**
  * The apex is part of the hash, because a name may be in two zones, of which one hides the other.
  */
-export function policyIdOf(apex: string, owner: string): string {
+export function buildDynamicPolicyId(apex: string, owner: string): string {
   const readablePart = owner.replaceAll(/[^a-z0-9.-]/g, "").replaceAll(/^[.-]+|\.$/g, "");
   return `${readablePart.slice(0, 26) || "x"}-${digest(`${apex} ${owner}`, 12)}`;
 }
@@ -73,7 +73,7 @@ const ID_MAX = 63;
 const TIMES = { ttlDegradedSecs: 60, slowStartSecs: 60 };
 
 /** Returns the rows, or an error message. */
-export function dynamicRows(
+export function buildDynamicRows(
   id: string,
   { type, pools, rules }: DynamicRecord,
   ttl: number,
@@ -153,5 +153,5 @@ function writeRows(id: string, mapId: string, match: Map<string, readonly Tier[]
 
 function buildMember(type: DynamicRecord["type"], { value, weight, isDown }: DynamicValue) {
   const id = shortId(value.replace(/\.$/, ""), ID_MAX);
-  return { id, ...memberOf(type, value), weight, isDown, site: { name: OCTODNS } };
+  return { id, ...memberFromRecord(type, value), weight, isDown, site: { name: OCTODNS } };
 }

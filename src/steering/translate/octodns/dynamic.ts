@@ -74,7 +74,7 @@ export interface DynamicRecord {
 class Invalid extends Error {}
 
 /** Returns the record, or why `content` cannot be served. */
-export function readDynamic(content: string): DynamicRecord | string {
+export function parseDynamicRecord(content: string): DynamicRecord | string {
   const match = MARKER.exec(content);
   if (match === null) return "Azimuth runs no Lua; it takes only the dynamic records of octoDNS";
   if (content.length > CONTENT_MAX) return `has more than ${CONTENT_MAX} characters`;

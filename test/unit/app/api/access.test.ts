@@ -7,7 +7,7 @@ import {
   type Caller,
   type Credentials,
   DEFAULT_RULES,
-  identify,
+  identifyCaller,
 } from "../../../../src/app/api/access.ts";
 
 const reader: Caller = { name: "token grafana", role: "read" };
@@ -17,7 +17,7 @@ const credentials: Credentials = {
   ofCertificate: (names) => (names.includes("ops.example.org") ? admin : null),
 };
 const by = (authorization: string | undefined, isLocal = false, tls: object | null = null) =>
-  identify(
+  identifyCaller(
     { authorization, tls: tls as TLSSocket | null },
     credentials,
     isLocal ? DEFAULT_RULES : null,

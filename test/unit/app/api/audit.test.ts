@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { type AuditedRequest, auditEntry } from "../../../../src/app/api/audit.ts";
+import { type AuditedRequest, buildAuditEntry } from "../../../../src/app/api/audit.ts";
 import { routes } from "../../../../src/app/api/routes.ts";
 import { dialectRows } from "../../../../src/features/powerdns/rows.ts";
 import { jsonReply, problemReply } from "../../../../src/runtime/http/problem.ts";
@@ -24,10 +24,10 @@ const request: AuditedRequest = {
   peer: "192.0.2.7",
 };
 const who = (changes: Partial<AuditedRequest>) =>
-  auditEntry({ ...request, ...changes }, jsonReply({}), at)?.who;
+  buildAuditEntry({ ...request, ...changes }, jsonReply({}), at)?.who;
 
 test("an entry has time, person, origin, change and result", () => {
-  assert.deepEqual(auditEntry(request, jsonReply({}), at), {
+  assert.deepEqual(buildAuditEntry(request, jsonReply({}), at), {
     at: "2026-11-22T00:00:00.000Z",
     who: "token deploy",
     from: "192.0.2.7",
@@ -36,7 +36,11 @@ test("an entry has time, person, origin, change and result", () => {
     status: 200,
     detail: "",
   });
-  const refused = auditEntry({ ...request, peer: null }, problemReply(422, "There is none."), at);
+  const refused = buildAuditEntry(
+    { ...request, peer: null },
+    problemReply(422, "There is none."),
+    at,
+  );
   assert.deepEqual(
     [refused?.from, refused?.status, refused?.detail],
     ["control socket", 422, "There is none."],
@@ -45,7 +49,7 @@ test("an entry has time, person, origin, change and result", () => {
 
 test("a dry run gets no audit entry", () => {
   const query = { subject: "fra", dryRun: "true" };
-  assert.equal(auditEntry({ ...request, query }, jsonReply({}), at), null);
+  assert.equal(buildAuditEntry({ ...request, query }, jsonReply({}), at), null);
 });
 
 test("the name that a client claims is recorded beside its authenticated name", () => {
@@ -58,7 +62,7 @@ test("the name that a client claims is recorded beside its authenticated name", 
 
 function record(operation: string, changes: Partial<AuditedRequest>, reply = jsonReply({})) {
   const sent = { ...request, query: {}, operation, row: rowOf(operation), ...changes };
-  return boundEntry(auditEntry(sent, reply, at)!);
+  return boundEntry(buildAuditEntry(sent, reply, at)!);
 }
 
 test("a claimed name neither imitates a token nor blanks the user", () => {
@@ -107,7 +111,7 @@ test("previews of revisions are recorded, and reports of load are not", () => {
   const body = { files: [{ path: "azimuth.yaml", digest: "ab" }] };
   assert.match(record("previewRevision", { body }).parameters["files"]!, /azimuth.yaml/);
   assert.equal(record("previewPromotion", {}).operation, "previewPromotion");
-  assert.equal(auditEntry({ ...request, operation: "reportLoad" }, jsonReply({}), at), null);
+  assert.equal(buildAuditEntry({ ...request, operation: "reportLoad" }, jsonReply({}), at), null);
 });
 
 test("callers with restricted rights or a weak role are marked as limited", () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type AccessRules, DEFAULT_RULES } from "../../../../src/app/api/access.ts";
-import { createGate, type Knock } from "../../../../src/app/api/gate.ts";
+import { createGate, type GateRequest } from "../../../../src/app/api/gate.ts";
 
 const LONG = "r".repeat(32);
 const credentials = {
@@ -18,7 +18,7 @@ const gateAt = (address: string, requestsPerSecond = 1000, rules: Partial<Access
     requestsPerSecond: () => requestsPerSecond,
     rules: () => ({ ...DEFAULT_RULES, ...rules }),
   });
-const knock = (changes: Partial<Knock> = {}): Knock => ({
+const knock = (changes: Partial<GateRequest> = {}): GateRequest => ({
   method: "GET",
   peer: "192.0.2.7",
   authorization: "Bearer r",
@@ -109,7 +109,7 @@ test("local requests need no password and have no rate limit, but their Host is 
   assert.equal(outcome(gate(knock({ ...local, headers: { host: "evil.example" } }))), "origin 421");
 });
 
-const local = (changes: Partial<Knock>): Knock =>
+const local = (changes: Partial<GateRequest>): GateRequest =>
   knock({ peer: "127.0.0.1", headers: { host: "localhost:8443" }, ...changes });
 
 test("on a loopback address a token has only its role, and tokens can be required", () => {

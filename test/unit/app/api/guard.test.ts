@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   isLoopbackAddress,
-  refuseMistaken,
-  refuseStranger,
+  refuseForeignPage,
+  refuseMisdirected,
 } from "../../../../src/app/api/guard.ts";
 
 const statusOf = (method: string, headers: Readonly<Record<string, string>>, at = "127.0.0.1") =>
-  refuseStranger({ method, headers }, at)?.status ?? null;
+  refuseForeignPage({ method, headers }, at)?.status ?? null;
 
 test("a local Host is served, and any other is refused as misdirected", () => {
   for (const host of [
@@ -73,8 +73,8 @@ test("a request that is meant for another server is misdirected", () => {
     headers: { "azimuth-socket": encodeURIComponent(path) },
   });
   const own = "/var/lib/büro/control.sock";
-  assert.equal(refuseMistaken(meant(own), own), null);
-  assert.equal(refuseMistaken({ method: "GET", headers: {} }, own), null);
-  assert.equal(refuseMistaken(meant("/srv/control.sock"), own)?.status, 421);
-  assert.equal(refuseMistaken(meant(own), null)?.status, 421);
+  assert.equal(refuseMisdirected(meant(own), own), null);
+  assert.equal(refuseMisdirected({ method: "GET", headers: {} }, own), null);
+  assert.equal(refuseMisdirected(meant("/srv/control.sock"), own)?.status, 421);
+  assert.equal(refuseMisdirected(meant(own), null)?.status, 421);
 });

@@ -10,7 +10,7 @@ import type { DrainService } from "../../../../src/features/drain/service.ts";
 import type { ExplainService } from "../../../../src/features/explain/service.ts";
 import type { service as latencyService } from "../../../../src/features/latency/service.ts";
 import type { Overview } from "../../../../src/features/overview/overview.ts";
-import { createScoped } from "../../../../src/features/overview/scoped.ts";
+import { createScopedOverview } from "../../../../src/features/overview/scoped.ts";
 import type { ProbeService } from "../../../../src/features/probes/service.ts";
 import type { SelectService } from "../../../../src/features/redirect/service.ts";
 import type { StatusService } from "../../../../src/features/status/service.ts";
@@ -266,7 +266,7 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
         unknown: [],
       }),
     },
-    overview: createScoped(all as never, SINGLE_SERVER),
+    overview: createScopedOverview(all as never, SINGLE_SERVER),
     overload: { busiestIn: (_: string, limit: number) => all.busiest(limit) },
     probes: {
       ...all,

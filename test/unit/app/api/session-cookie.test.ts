@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULT_RULES } from "../../../../src/app/api/access.ts";
-import { createGate, type Knock } from "../../../../src/app/api/gate.ts";
+import { createGate, type GateRequest } from "../../../../src/app/api/gate.ts";
 import { findSessionCaller, writeCookie } from "../../../../src/app/api/session-cookie.ts";
 import { createSessionTable } from "../../../../src/features/sessions/table.ts";
 import { CONFIG, describeSignIn } from "../../features/sessions/sample.ts";
@@ -29,7 +29,7 @@ function openGate(address: string) {
       ofSession: (request) => findSessionCaller({ ...table, config: () => CONFIG }, request),
     },
   });
-  return (headers: Record<string, string>, changes: Partial<Knock> = {}) => {
+  return (headers: Record<string, string>, changes: Partial<GateRequest> = {}) => {
     const outcome = gate({
       method: "GET",
       peer: "192.0.2.7",

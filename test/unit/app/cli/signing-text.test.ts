@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { signingText } from "../../../../src/app/cli/signing-text.ts";
+import { formatSigningReport } from "../../../../src/app/cli/signing-text.ts";
 
 const small = {
   zone: "small.example.",
@@ -19,7 +19,7 @@ test("the largest zones are listed first with their cost breakdown, and the othe
     largestTerms: [{ policy: "web", type: "A", names: 1000, variants: 46, signatures: 47_000 }],
     bundledPolicies: ["web"],
   };
-  const lines = signingText({
+  const lines = formatSigningReport({
     variantsMax: 50_000,
     zones: [...Array(21).fill(small), large],
   }).split("\n");

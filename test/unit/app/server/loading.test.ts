@@ -2,10 +2,14 @@
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { beginLoading, verify, withdraw } from "../../../../src/app/server/loading.ts";
+import {
+  beginLoading,
+  verifySavedTable,
+  withdrawSavedTable,
+} from "../../../../src/app/server/loading.ts";
 import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../../../src/base/layout/gen/table.ts";
 import { publishTable } from "../../../../src/runtime/dataplane/saved/saved.ts";
-import { spareThread, threadEntries } from "../../../../src/runtime/threads/entries.ts";
+import { startSpareThread, threadEntries } from "../../../../src/runtime/threads/entries.ts";
 import { currentRoot, goOffline, observeRoot } from "../../../../src/serving/table/publish.ts";
 import { createFolder } from "../../../support/control.ts";
 import { saved } from "../../../support/table/saved.ts";
@@ -15,7 +19,7 @@ const data = (code: string): URL => new URL(`data:text/javascript,${code}`);
 
 /** A spare UDP thread, which ends with the test. */
 function spare(t: TestContext, entry = udp) {
-  const worker = spareThread(entry, "udp-0");
+  const worker = startSpareThread(entry, "udp-0");
   t.after(() => worker.terminate());
   return worker;
 }
@@ -31,9 +35,9 @@ test("a saved table is read by the thread that is given, and verified by another
   assert.ok(read.header !== null);
   assert.equal(read.octets, octets);
   assert.equal(currentRoot(loading.memory.control), 0, "nobody has published it");
-  assert.deepEqual(await verify(loading, read.header, verifier), []);
+  assert.deepEqual(await verifySavedTable(loading, read.header, verifier), []);
   loading.memory.table.u32[(read.header.root + SEGMENT_SIZE + DIRECTORY_ZONE_COUNT) >> 2]! += 1;
-  const [wrong] = await verify(loading, read.header, verifier);
+  const [wrong] = await verifySavedTable(loading, read.header, verifier);
   assert.equal(wrong?.key, "TABLE_DIRECTORY");
 });
 
@@ -64,9 +68,9 @@ test("a thread that dies is a fault of the table, not of the server", async (t) 
 
   const loading = beginLoading(folder, 16, spare(t));
   const { header } = await loading.read;
-  const [died] = await verify(loading, header!, data("throw new Error('out')"));
+  const [died] = await verifySavedTable(loading, header!, data("throw new Error('out')"));
   assert.match(died!.detail, /the thread that verifies it failed: out/);
-  const [ended] = await verify(loading, header!, data(""));
+  const [ended] = await verifySavedTable(loading, header!, data(""));
   assert.match(ended!.detail, /the thread that verifies it ended/);
 });
 
@@ -79,7 +83,7 @@ test("a table is withdrawn when its readers have left it, with its file", async 
   publishTable(memory, header!);
   observeRoot(memory.control, 2);
   let done = false;
-  const withdrawn = withdraw(loading, header!).then(() => {
+  const withdrawn = withdrawSavedTable(loading, header!).then(() => {
     done = true;
   });
   await new Promise((resolve) => setTimeout(resolve, 20));

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  listMachineAddresses,
   localIpv4,
   localIpv6,
-  machineAddresses,
 } from "../../../../src/app/server/machine-addresses.ts";
 
 test("only local host routes count as addresses of the machine", () => {
@@ -32,6 +32,6 @@ test("an IPv6 address is unusable while it is tentative, and if it is a duplicat
 });
 
 test("the addresses of this machine include its loopback address once", () => {
-  const found = machineAddresses().filter(({ host }) => host === "127.0.0.1");
+  const found = listMachineAddresses().filter(({ host }) => host === "127.0.0.1");
   assert.deepEqual(found, [{ host: "127.0.0.1", family: 4, isActive: true }]);
 });

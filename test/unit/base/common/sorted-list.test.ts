@@ -4,9 +4,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   arrayWithChanges,
-  changesOf,
   createFilter,
   createKindCounter,
+  diffSortedLists,
   findRow,
   rowsAfter,
   withChanges,
@@ -23,7 +23,7 @@ const list = fc
 test("the changes between two lists are only what differs, and lead from one to the other", () => {
   fc.assert(
     fc.property(list, list, (before, after) => {
-      const changes = changesOf(before, after, keyOf);
+      const changes = diffSortedLists(before, after, keyOf);
       assert.deepEqual(changes, {
         removed: before.map(keyOf).filter((key) => !after.map(keyOf).includes(key)),
         put: after.filter((row) => !before.includes(row)),
@@ -39,12 +39,12 @@ test("the changes between two lists are only what differs, and lead from one to 
 
 test("a row that has only moved is not removed", () => {
   const rows = ROWS[0]!;
-  assert.deepEqual(changesOf(rows, rows.toReversed().slice(1), keyOf).removed, ["h"]);
+  assert.deepEqual(diffSortedLists(rows, rows.toReversed().slice(1), keyOf).removed, ["h"]);
 });
 
 test("without changes the list is the same one, and a missing key removes nothing", () => {
   const rows = ROWS[0]!;
-  assert.equal(withChanges(rows, changesOf(rows, rows, keyOf), keyOf), rows);
+  assert.equal(withChanges(rows, diffSortedLists(rows, rows, keyOf), keyOf), rows);
   assert.deepEqual(withChanges(rows, { removed: ["bb", "z"], put: [] }, keyOf), rows);
 });
 
@@ -80,7 +80,10 @@ test("a long list matches an array after any changes, and earlier versions stay 
       versions.push({ paged, plain });
       for (const old of versions) {
         assert.deepEqual([[...old.paged], old.paged.length], [old.plain, old.plain.length]);
-        assert.deepEqual(changesOf(old.paged, paged, keyOf), changesOf(old.plain, plain, keyOf));
+        assert.deepEqual(
+          diffSortedLists(old.paged, paged, keyOf),
+          diffSortedLists(old.plain, plain, keyOf),
+        );
       }
       assert.ok(plain.every((row) => findRow(paged, row.key, keyOf) === row));
       const { key } = numbered(gone.from);
@@ -101,7 +104,7 @@ test("a change of a long list copies one page, and shares the others", () => {
   const after = withChanges(before, changes, keyOf);
   const copied = after.pages.filter((page) => !before.pages.includes(page));
   assert.deepEqual([copied.length, copied[0].length <= 512], [1, true]);
-  assert.deepEqual(changesOf(before, after, keyOf), changes);
+  assert.deepEqual(diffSortedLists(before, after, keyOf), changes);
 });
 
 test("the rows after a key are found, whether or not the list has the key", () => {

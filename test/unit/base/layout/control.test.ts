@@ -9,10 +9,10 @@ import {
 } from "../../../../src/base/layout/control.ts";
 import * as gen from "../../../../src/base/layout/gen/control.ts";
 import { CACHE_LINE_SIZE } from "../../../../src/base/layout/limits.ts";
-import { offsets, sizeOf } from "../../../../src/base/layout/schema.ts";
+import { listFieldOffsets, sizeOf } from "../../../../src/base/layout/schema.ts";
 
 test("generated offsets are those of the rows", () => {
-  const [epoch, root, stop, staleSinceSecs] = offsets(controlBlock);
+  const [epoch, root, stop, staleSinceSecs] = listFieldOffsets(controlBlock);
   assert.deepEqual(
     [
       gen.CONTROL_BLOCK_EPOCH,
@@ -22,7 +22,7 @@ test("generated offsets are those of the rows", () => {
     ],
     [epoch, root, stop, staleSinceSecs],
   );
-  const [observed, state, turns] = offsets(reader);
+  const [observed, state, turns] = listFieldOffsets(reader);
   assert.deepEqual(
     [gen.READER_OBSERVED, gen.READER_STATE, gen.READER_TURNS],
     [observed, state, turns],

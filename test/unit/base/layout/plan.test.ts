@@ -12,20 +12,20 @@ import {
   planStates,
   planStructs,
 } from "../../../../src/base/layout/plan.ts";
-import { offsets, sizeOf } from "../../../../src/base/layout/schema.ts";
+import { listFieldOffsets, sizeOf } from "../../../../src/base/layout/schema.ts";
 
 test("generated offsets are those of the rows", () => {
   assert.deepEqual(
     [gen.PLAN_SIZE, gen.PLAN_TTL, gen.PLAN_SETTINGS, gen.PLAN_STATE, gen.PLAN_TALLY],
-    [sizeOf(plan), ...offsets(plan)],
+    [sizeOf(plan), ...listFieldOffsets(plan)],
   );
   assert.deepEqual(
     [gen.PLAN_ENTRY_SIZE, gen.PLAN_ENTRY_GROUP],
-    [sizeOf(planEntry), ...offsets(planEntry)],
+    [sizeOf(planEntry), ...listFieldOffsets(planEntry)],
   );
   assert.deepEqual(
     [gen.GROUP_SIZE, gen.GROUP_MEMBERS, gen.GROUP_WEIGHT_V4, gen.GROUP_WEIGHT_V6],
-    [sizeOf(group), ...offsets(group).slice(0, 3)],
+    [sizeOf(group), ...listFieldOffsets(group).slice(0, 3)],
   );
   assert.equal(planStructs.length, 4);
 });

@@ -6,7 +6,7 @@ import {
   bytes,
   constantCase,
   f64,
-  offsets,
+  listFieldOffsets,
   ref,
   sizeOf,
   snakeCase,
@@ -28,7 +28,7 @@ test("fields follow each other without a hole", () => {
     bytes("f", 3, ""),
     u8("g", ""),
   );
-  assert.deepEqual(offsets(s), [0, 1, 2, 4, 8, 16, 19]);
+  assert.deepEqual(listFieldOffsets(s), [0, 1, 2, 4, 8, 16, 19]);
   assert.equal(sizeOf(s), 20);
   assert.equal(struct(s), s);
   assert.equal(sizeOf(of()), 0);
@@ -74,7 +74,7 @@ test("S1: an accepted layout is aligned, and as large as its fields", () => {
         return;
       }
       accepted += 1;
-      offsets(s).forEach((at, i) => {
+      listFieldOffsets(s).forEach((at, i) => {
         assert.equal(at % fields[i]!.width, 0);
       });
     }),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as enums from "../../../../src/base/layout/gen/enums.ts";
 import * as gen from "../../../../src/base/layout/gen/slab.ts";
-import { offsets, sizeOf } from "../../../../src/base/layout/schema.ts";
+import { listFieldOffsets, sizeOf } from "../../../../src/base/layout/schema.ts";
 import { packetSlot, slabStructs, transports, verdicts } from "../../../../src/base/layout/slab.ts";
 
 test("generated offsets are those of the rows", () => {
@@ -24,7 +24,7 @@ test("generated offsets are those of the rows", () => {
       gen.PACKET_SLOT_FLAGS,
       gen.PACKET_SLOT_SPARE,
     ],
-    offsets(packetSlot),
+    listFieldOffsets(packetSlot),
   );
   assert.deepEqual(slabStructs, [packetSlot]);
 });

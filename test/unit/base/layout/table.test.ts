@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as enums from "../../../../src/base/layout/gen/enums.ts";
 import * as gen from "../../../../src/base/layout/gen/table.ts";
-import { constantCase, offsets, type Struct, sizeOf } from "../../../../src/base/layout/schema.ts";
+import {
+  constantCase,
+  listFieldOffsets,
+  type Struct,
+  sizeOf,
+} from "../../../../src/base/layout/schema.ts";
 import {
   endpointFlags,
   leafLayers,
@@ -22,7 +27,11 @@ export function checkGenerated(structs: readonly Struct[], constants: object): v
     const name = constantCase(s.name.replace("RRset", "Rrset"));
     assert.equal(values[`${name}_SIZE`], sizeOf(s), s.name);
     s.fields.forEach((field, i) => {
-      assert.equal(values[`${name}_${constantCase(field.name)}`], offsets(s)[i], field.name);
+      assert.equal(
+        values[`${name}_${constantCase(field.name)}`],
+        listFieldOffsets(s)[i],
+        field.name,
+      );
     });
   }
 }

@@ -10,8 +10,8 @@ const skip = process.getuid?.() !== 0 && "needs root";
 test("a credential plugin gets none of the server's ambient capabilities", { skip }, () => {
   const args = ["-En", 's/^CapAmb:\\s(.*)/{"status":{"token":"\\1"}}/p', "/proc/self/status"];
   const exec = JSON.stringify({ command: "sed", args, env: [] });
-  const server = `const { createPlugin } = await import(${JSON.stringify(PLUGINS)});
-    console.log((await createPlugin("/").get(${exec}, "", "")).token);`;
+  const server = `const { createCredentialPlugin } = await import(${JSON.stringify(PLUGINS)});
+    console.log((await createCredentialPlugin("/").get(${exec}, "", "")).token);`;
 
   const rights = ["--inh-caps=+net_raw,+chown", "--ambient-caps=+net_raw,+chown"];
   const words = [...rights, process.execPath, "--input-type=module", "--eval", server];

@@ -6,13 +6,13 @@ import { getPriority } from "node:os";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import {
-  engineGivesWay,
+  lowerEnginePriority,
   NICE_COMPILE,
   NICE_CONTROL,
-  ownTask,
+  readOwnTaskId,
+  readRunQueueWaitMs,
   setKeepPriorities,
-  startGivingWay,
-  waitedMsOf,
+  startWithLowerPriority,
 } from "../../../../src/base/system/priority.ts";
 
 /** By name of the thread. */
@@ -31,8 +31,8 @@ test("a thread lowers its own priority, and that of no other thread", {
   const module = new URL("../../../../src/base/system/priority.ts", import.meta.url).href;
   const program = `
     import { parentPort } from "node:worker_threads";
-    import { giveWay, NICE_CONTROL } from ${JSON.stringify(module)};
-    giveWay(NICE_CONTROL);
+    import { lowerThreadPriority, NICE_CONTROL } from ${JSON.stringify(module)};
+    lowerThreadPriority(NICE_CONTROL);
     parentPort.on("message", () => {});
     parentPort.postMessage("done");`;
   const url = new URL(`data:text/javascript,${encodeURIComponent(program)}`);
@@ -48,7 +48,7 @@ test("a new thread has its priority lowered before it runs any code", {
 }, async (t) => {
   const program = `require("node:worker_threads").parentPort.on("message", () => {});`;
   const start = () => new Worker(program, { eval: true, name: "lowered" });
-  const worker = startGivingWay(3, start);
+  const worker = startWithLowerPriority(3, start);
   t.after(() => worker.terminate());
   await new Promise((resolve) => worker.once("online", resolve));
   assert.equal(niceness().get("lowered"), Math.min(19, getPriority() + 3));
@@ -62,7 +62,7 @@ test("the threads of V8 get a lower priority, under each name that Node.js has f
   const worker = new Worker(program, { eval: true, name: "node-V8Worker" });
   t.after(() => worker.terminate());
   await new Promise((resolve) => worker.once("online", resolve));
-  engineGivesWay();
+  lowerEnginePriority();
   const values = [...niceness()].flatMap(([name, nice]) => (name.includes("V8") ? [nice] : []));
   assert.deepEqual(new Set(values), new Set([Math.min(19, getPriority() + NICE_COMPILE)]));
 });
@@ -77,21 +77,21 @@ test("with kept priorities no thread is lowered, nor one that such a thread star
     import { once } from "node:events";
     import { getPriority } from "node:os";
     import { parentPort, Worker, workerData } from "node:worker_threads";
-    import { giveWay, NICE_COMPILE } from ${JSON.stringify(module)};
-    giveWay(NICE_COMPILE);
+    import { lowerThreadPriority, NICE_COMPILE } from ${JSON.stringify(module)};
+    lowerThreadPriority(NICE_COMPILE);
     const inner = workerData ? await once(new Worker(new URL(workerData)), "message") : [];
     parentPort.postMessage([getPriority(), ...inner.flat()]);`;
   const url = new URL(`data:text/javascript,${encodeURIComponent(program)}`);
-  const worker = startGivingWay(3, () => new Worker(url, { workerData: url.href }));
+  const worker = startWithLowerPriority(3, () => new Worker(url, { workerData: url.href }));
   assert.deepEqual(await once(worker, "message"), [[getPriority(), getPriority()]]);
 });
 
 test("the scheduler wait time of a thread is read by its id", {
   skip: !existsSync("/proc/thread-self/schedstat") && "needs the statistics of Linux's scheduler",
 }, () => {
-  assert.equal(ownTask(), process.pid);
+  assert.equal(readOwnTaskId(), process.pid);
   const waitedMs = () => readFileSync("/proc/thread-self/schedstat", "latin1").split(" ")[1] / 1e6;
-  const [before, found, after] = [waitedMs(), waitedMsOf(ownTask()), waitedMs()];
+  const [before, found, after] = [waitedMs(), readRunQueueWaitMs(readOwnTaskId()), waitedMs()];
   assert.ok(before <= found && found <= after);
-  assert.equal(waitedMsOf(0), 0);
+  assert.equal(readRunQueueWaitMs(0), 0);
 });

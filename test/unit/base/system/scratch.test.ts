@@ -4,9 +4,9 @@ import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { createScratchFolder, sweepScratchFolders } from "../../../../src/base/system/scratch.ts";
-import { withErrors } from "../../../../src/features/import/check.ts";
-import { withText } from "../../../../src/features/zones/offline.ts";
-import { fetchZone, nextRevision } from "../../../../src/reconciler/compile/revision-files.ts";
+import { checkImportReport } from "../../../../src/features/import/check.ts";
+import { withSpooledInput } from "../../../../src/features/zones/offline.ts";
+import { fetchZone, openNextRevision } from "../../../../src/reconciler/compile/revision-files.ts";
 import { openForWriting } from "../../../../src/state/store/database.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -52,14 +52,17 @@ test("apply, import and zone check work without a temporary folder", async (t) =
   const zone = "$TTL 5\n@ SOA ns host 1 2 3 4 5\n@ NS ns.example.\n";
   const files = Object.entries({ "azimuth.yaml": "zoneFolders: [d]", "d/example.org": zone });
   await withTemporary(join(folder, "missing"), async () => {
-    const source = nextRevision(folder, new Map(), new Set());
+    const source = openNextRevision(folder, new Map(), new Set());
     const file = await fetchZone({ ...source, tree: new Map(files), read }, "d/example.org");
     assert.ok(file.startsWith(folder) && statSync(file).size === zone.length);
     source.scratch.remove();
     assert.deepEqual(readdirSync(folder), before);
 
-    assert.deepEqual((await withErrors({ yaml: "zones: {}", notes: [] } as never)).errors, []);
-    assert.equal(await withText({ file: "/dev/null" }, (text) => statSync(text!).size), 0);
+    assert.deepEqual(
+      (await checkImportReport({ yaml: "zones: {}", notes: [] } as never)).errors,
+      [],
+    );
+    assert.equal(await withSpooledInput({ file: "/dev/null" }, (text) => statSync(text!).size), 0);
   });
 });
 

@@ -4,8 +4,8 @@ import { type TestContext, test } from "node:test";
 import type { Signed } from "../../../../src/cluster/follow/frames.ts";
 import { openSources } from "../../../../src/cluster/follow/sources.ts";
 import { createFollowerBoard } from "../../../../src/cluster/publish/followers.ts";
-import { listen } from "../../../../src/cluster/raft/peers.ts";
-import { createAuthorities } from "../../../../src/runtime/net/authorities.ts";
+import { listenToPeers } from "../../../../src/cluster/raft/peers.ts";
+import { createTlsContextCache } from "../../../../src/runtime/net/authorities.ts";
 import type { NamedAddress } from "../../../../src/state/config/listen.ts";
 import { newAuthority, skipTls } from "../../../support/certificates.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -21,7 +21,7 @@ async function createPlace(t: TestContext) {
   const contextOf = (name: string) => {
     const { certificate, key } = servers.get(name)!;
     const files = [write(`${name}.cert`, certificate), write(`${name}.key`, key)] as const;
-    const found = createAuthorities()(authority, ...files);
+    const found = createTlsContextCache()(authority, ...files);
     if (typeof found === "string") throw new Error(found);
     return found;
   };
@@ -38,7 +38,7 @@ async function createPlace(t: TestContext) {
       ...{ name, cluster: { listen: addresses.get(name)!.address }, onFollower: board.add },
       ...{ onMessage: () => {}, onLeft: () => {}, onQuestion: async () => null },
     };
-    const server = await listen(
+    const server = await listenToPeers(
       () => contextOf(name),
       options,
       () => false,

@@ -12,7 +12,7 @@ import { createSigner, createVerifier } from "../../../../src/cluster/publish/si
 import { createStoreFeed } from "../../../../src/cluster/publish/store-feed.ts";
 import { openStoreFile } from "../../../../src/cluster/store/file.ts";
 import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";
-import { readPage } from "../../../../src/state/store/copy.ts";
+import { readCopyPage } from "../../../../src/state/store/copy.ts";
 import type { Cursor } from "../../../../src/state/store/reader.ts";
 import type { Write } from "../../../../src/state/store/transaction.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -64,7 +64,7 @@ function setUp(t: TestContext) {
     feed.send();
     return sent.at(-1)!;
   };
-  const pageAt = (after: Cursor): Signed => sign({ ...readPage(server.reader, after), after });
+  const pageAt = (after: Cursor): Signed => sign({ ...readCopyPage(server.reader, after), after });
   return { server, edge, files, feed, relay, refusals, start, change, pageAt };
 }
 
@@ -91,7 +91,7 @@ test("F1: a page that was changed, or signed for another purpose, is refused", a
   const payload = Buffer.from(next.payload);
   payload.write("evil", payload.indexOf("fine"));
   await follower.take({ ...next, payload });
-  await follower.take(createSigner("ns1", files)({ ...readPage(server.reader, 0), after: 0 }));
+  await follower.take(createSigner("ns1", files)({ ...readCopyPage(server.reader, 0), after: 0 }));
   assert.deepEqual(edge.texts(), ["a=good"]);
   assert.deepEqual(refusals, ["the signature of ns1 is wrong", "the signature of ns1 is wrong"]);
 });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { paced } from "../../../../src/cluster/publish/paced.ts";
+import { paceWork } from "../../../../src/cluster/publish/paced.ts";
 
 test("calls are coalesced, and long work is followed by a pause", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout", "setImmediate"] });
@@ -10,7 +10,7 @@ test("calls are coalesced, and long work is followed by a pause", (t) => {
   const work = t.mock.fn(() => {
     now += 10;
   });
-  const call = paced(work);
+  const call = paceWork(work);
   const runsAfter = (ms: number): number => {
     call();
     t.mock.timers.tick(ms);

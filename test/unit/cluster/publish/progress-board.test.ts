@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  listUnservedFollowers,
   readReport,
-  unservedFollowers,
 } from "../../../../src/cluster/publish/follower-progress.ts";
 import {
   createProgressBoard,
@@ -22,7 +22,7 @@ test("the board distinguishes awaited, late and immediately reported followers",
   const onLate = t.mock.fn();
   const board = createProgressBoard(2000, onLate);
   const named = (...followers: Reporting[]) =>
-    unservedFollowers(board.summary(followers, []), { version: 5, scopes: ["a"] })?.map(
+    listUnservedFollowers(board.summary(followers, []), { version: 5, scopes: ["a"] })?.map(
       ({ name, isAbsent }) => `${name} ${isAbsent ? "absent" : "fails"}`,
     );
   board.sent(5);

@@ -8,7 +8,7 @@ import type { Published, Signed } from "../../../../src/cluster/follow/frames.ts
 import {
   createSigner,
   createVerifier,
-  identityTrouble,
+  diagnoseOwnCertificate,
 } from "../../../../src/cluster/publish/signatures.ts";
 import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";
 import { NO_GENERATION } from "../../../../src/state/revision/generation.ts";
@@ -56,7 +56,10 @@ test("a server knows why others do not accept its certificate", { skip: skipTls 
   const { write } = createFolder(t);
   const { ca, servers } = newAuthority(["edge1"]);
   const troubleOf = (name: string, { certificate }: Pem, accepted: string): string =>
-    identityTrouble(name, { certificate: write("cert", certificate), ca: write("ca", accepted) });
+    diagnoseOwnCertificate(name, {
+      certificate: write("cert", certificate),
+      ca: write("ca", accepted),
+    });
   const own = servers.get("edge1")!;
   assert.equal(troubleOf("edge1", own, ca), "");
   assert.match(troubleOf("edge2", own, ca), /cert is not for edge2$/);

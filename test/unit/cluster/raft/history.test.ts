@@ -13,10 +13,10 @@ import {
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import {
+  findResumePoint,
   type History,
   isForeign,
   mayElect,
-  resumePoint,
 } from "../../../../src/cluster/raft/history.ts";
 import { openStore } from "../../../../src/cluster/thread/store.ts";
 import { createLog } from "../../../../src/state/raft/log.ts";
@@ -250,9 +250,9 @@ test("H4: the log continues with the members of the saved state, and only if its
   const snapshot = { index: 9, term: 2, members: of("ns1/a", "ns2/b", "ns3/c") };
   const raft = { id: "ns1/a", leader: "", log } as never;
   const view = { raft, state: { index: 9, snapshot }, statuses: new Map(), isSuspect: false };
-  assert.equal(resumePoint(view, 9), snapshot);
-  assert.equal(resumePoint(view, 5), null, "the state has come from a leader");
-  assert.equal(resumePoint({ ...view, isSuspect: true }, 9), null);
+  assert.equal(findResumePoint(view, 9), snapshot);
+  assert.equal(findResumePoint(view, 5), null, "the state has come from a leader");
+  assert.equal(findResumePoint({ ...view, isSuspect: true }, 9), null);
   const ahead = { history: { ...history, committed: { index: 9, term: 2 } } };
-  assert.equal(resumePoint({ ...view, statuses: new Map([["ns2", ahead]]) }, 9), null);
+  assert.equal(findResumePoint({ ...view, statuses: new Map([["ns2", ahead]]) }, 9), null);
 });

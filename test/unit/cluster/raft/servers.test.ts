@@ -4,8 +4,8 @@ import { test } from "node:test";
 import {
   type ClusterServer,
   checkServerOptions,
-  connectedServers,
-  currentServers,
+  listConnectedServers,
+  listCurrentServers,
 } from "../../../../src/cluster/raft/servers.ts";
 import { listenText } from "../../../../src/state/config/listen.ts";
 import { found } from "../../../../src/state/raft/members.ts";
@@ -40,9 +40,9 @@ test("decisions of the cluster override the configurations of the machines", () 
     changeOf("ns4", "192.0.2.4:5301"),
   ];
   const wanted = ["ns1 192.0.2.1:5301", "ns2 192.0.2.22:5301", "ns4 192.0.2.4:5301"];
-  assert.deepEqual(textOf(currentServers(configured, changes)), wanted);
+  assert.deepEqual(textOf(listCurrentServers(configured, changes)), wanted);
   // As long as its vote counts, it has to hear of everything.
-  const connected = textOf(connectedServers(configured, changes, raftOfThree()));
+  const connected = textOf(listConnectedServers(configured, changes, raftOfThree()));
   assert.deepEqual(connected, [...wanted, "ns3 192.0.2.3:5301"]);
 });
 
@@ -52,7 +52,7 @@ test("a harmful request is refused with advice", () => {
     removed: boolean,
     { address = "", reachable = ["ns1", "ns2", "ns3"], changes = [] as ServerChange[] } = {},
   ) => {
-    const servers = currentServers(configured, changes);
+    const servers = listCurrentServers(configured, changes);
     const present = { servers, changes, raft: raftOfThree(), reachable: new Set(reachable) };
     return checkServerOptions({ name, address, removed, author: "ada" }, present);
   };

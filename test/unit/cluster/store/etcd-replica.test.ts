@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createEtcdClient } from "../../../../src/cluster/etcd/client.ts";
-import { serialOf } from "../../../../src/state/merge/records/judge.ts";
+import { computeServedSerial } from "../../../../src/state/merge/records/judge.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import {
@@ -96,7 +96,7 @@ test("the store in etcd survives trimming and a restore", {
     const reader = openStoreReader(folder("ns1"));
     t.after(reader.close);
     const next = (scope: string) =>
-      serialOf(readZoneHead(reader, scope), { digest: "file", serial: 1 });
+      computeServedSerial(readZoneHead(reader, scope), { digest: "file", serial: 1 });
     assert.deepEqual([both, own].map(next), [8, 6]);
   });
 });

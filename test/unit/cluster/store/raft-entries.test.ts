@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, encode } from "@msgpack/msgpack";
 import {
-  batchEntries,
-  beginEntry,
+  encodeBatchEntries,
+  encodeBeginEntry,
   readEntries,
 } from "../../../../src/cluster/store/raft-entries.ts";
 import { NO_SNAPSHOT } from "../../../../src/state/raft/raft.ts";
@@ -15,8 +15,9 @@ import {
 } from "../../../../src/state/revision/changes.ts";
 
 const batch = (id: string, { seen = 0, term = 1, size = 1 } = {}) =>
-  batchEntries({ id, term, seen, revision: 5 }, new Uint8Array(size));
-const begin = (seen: number) => beginEntry({ seen, head: { version: 0, digest: 0 }, version: 0 });
+  encodeBatchEntries({ id, term, seen, revision: 5 }, new Uint8Array(size));
+const begin = (seen: number) =>
+  encodeBeginEntry({ seen, head: { version: 0, digest: 0 }, version: 0 });
 const LARGE = { size: 600_000 };
 
 function read(datas: readonly Uint8Array[], last = datas.length, position = 0) {

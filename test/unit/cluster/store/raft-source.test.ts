@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Other, sourceOf } from "../../../../src/cluster/store/raft-source.ts";
+import { chooseStoreSource, type Other } from "../../../../src/cluster/store/raft-source.ts";
 
 const file = (isShared: boolean, position = 10, version = 3) => ({ isShared, position, version });
 
 function source(states: readonly Other["state"][], isNew = false, leader = "ns1") {
   const others = states.map((state, i) => ({ name: `ns${i + 2}`, state }));
-  return Object.values(sourceOf({ own: { position: 10, version: 3 }, isNew, leader, others })).join(
-    " ",
-  );
+  return Object.values(
+    chooseStoreSource({ own: { position: 10, version: 3 }, isNew, leader, others }),
+  ).join(" ");
 }
 
 test("a shared store is copied from the server that is furthest ahead, unless all are behind", () => {

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { absentLines, listAbsent } from "../../../../src/base/common/absent-text.ts";
+import { describeAbsentServers, listAbsent } from "../../../../src/base/common/absent-text.ts";
 import {
   absentFollower,
-  summarise,
+  summariseProgress,
   UNREACHABLE,
 } from "../../../../src/cluster/publish/follower-progress.ts";
 import { createServing } from "../../../../src/cluster/store/serving.ts";
@@ -67,7 +67,9 @@ test("late-after-its-server: a follower's deadline starts when its server serves
   const { serving, take, atOnce } = create();
   const lagging = [{ scope: "s", since: 5 }];
   const report = (own) => {
-    serving.followed(summarise([{ name: "edge", progress: { version: 6, lagging: own } }], [], 5));
+    serving.followed(
+      summariseProgress([{ name: "edge", progress: { version: 6, lagging: own } }], [], 5),
+    );
   };
   const judge = async (version: number) =>
     JSON.stringify(listAbsent(await serving.served({ version, scopes: ["s"] })));
@@ -91,7 +93,7 @@ test("late-after-its-server: a follower's deadline starts when its server serves
   const named = '{"absent":["ns3","edge"],"late":["edge"]}';
   assert.equal(await atOnce(result), named);
   assert.equal(await atOnce(judge(6)), named, "it is not waited for again");
-  assert.deepEqual(absentLines(JSON.parse(named)), [
+  assert.deepEqual(describeAbsentServers(JSON.parse(named)), [
     "Not reached: ns3.",
     "Unreachable servers get the change when they return.",
     "edge is late, and has not confirmed the change yet.",
@@ -102,7 +104,7 @@ test("disconnected servers and followers are listed, but not those that are only
   const { serving } = create();
   const progress = { version: 1, lagging: [] };
   const reportOf = (gone: string) =>
-    summarise([{ name: "slow", progress }], [absentFollower(gone, UNREACHABLE)], 5);
+    summariseProgress([{ name: "slow", progress }], [absentFollower(gone, UNREACHABLE)], 5);
   serving.followed(reportOf("edge1"));
   serving.take("ns2", { progress, followers: reportOf("edge2") });
   serving.take("ns3", { progress, followers: reportOf("outdated") });

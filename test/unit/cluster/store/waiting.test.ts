@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { coalesce, unless } from "../../../../src/cluster/store/waiting.ts";
+import { awaitUnless, coalesce } from "../../../../src/cluster/store/waiting.ts";
 
 test("callers share the next run, and the failure of the present one", async () => {
   const runs: PromiseWithResolvers<void>[] = [];
@@ -17,6 +17,6 @@ test("callers share the next run, and the failure of the present one", async () 
 });
 
 test("work that does not end times out", async () => {
-  assert.equal(await unless(new Promise(() => {}), () => true), null);
-  assert.equal(await unless(Promise.resolve(1), () => true), 1);
+  assert.equal(await awaitUnless(new Promise(() => {}), () => true), null);
+  assert.equal(await awaitUnless(Promise.resolve(1), () => true), 1);
 });

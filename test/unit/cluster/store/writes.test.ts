@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Worker } from "node:worker_threads";
-import { encodeBatch, piecesOf } from "../../../../src/cluster/store/batch.ts";
+import { encodeBatch, splitIntoPieces } from "../../../../src/cluster/store/batch.ts";
 import { openWrites } from "../../../../src/cluster/store/writes.ts";
 import { threadEntries } from "../../../../src/runtime/threads/entries.ts";
 import { createStore, put } from "../../state/store/support.ts";
@@ -20,7 +20,9 @@ test("another thread applies batches, and reports the errors of SQLite", async (
     writes: [put(`${revision}`, "x")],
     revision,
   });
-  const batches = [{ pieces: piecesOf(await encodeBatch([under(1), under(2)])), revision: 2 }];
+  const batches = [
+    { pieces: splitIntoPieces(await encodeBatch([under(1), under(2)])), revision: 2 },
+  ];
 
   writeFileSync(join(folder, "store.db"), "no database".repeat(100));
   await assert.rejects(call("apply", batches, 7), { errcode: 26, message: /not a database/ });
@@ -47,7 +49,9 @@ test("with little memory an idle thread ends, but not during a copy", async (t) 
   assert.equal(await call("finishCopy", { version: 0, digest: 0 }), true);
   assert.equal(exits.length, 1);
 
-  const pieces = piecesOf(await encodeBatch([{ base: 0, reads: [], writes: [put("a", "x")] }]));
+  const pieces = splitIntoPieces(
+    await encodeBatch([{ base: 0, reads: [], writes: [put("a", "x")] }]),
+  );
   t.mock.timers.tick(60_000);
   await call("apply", [{ pieces, revision: 1 }], 1);
   assert.deepEqual([exits.length, texts()], [2, ["a=x"]]);

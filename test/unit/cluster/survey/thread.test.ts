@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { openLine } from "../../../../src/cluster/signed/line.ts";
-import { type Asked, SURVEY_LINE } from "../../../../src/cluster/survey/messages.ts";
-import { decodeTally, encodeTally, tallyOf } from "../../../../src/cluster/survey/tally.ts";
-import { askEach, openMemberSurveys } from "../../../../src/cluster/survey/thread.ts";
+import { type PendingAnswer, SURVEY_LINE } from "../../../../src/cluster/survey/messages.ts";
+import { decodeTally, encodeTally, tallyFromPart } from "../../../../src/cluster/survey/tally.ts";
+import { openMemberSurveys, surveyOverRaft } from "../../../../src/cluster/survey/thread.ts";
 import { addSum, type Sums, sumOf } from "../../../../src/state/documents/survey.ts";
 
 /** One query a second in each of 360 steps, and one trouble. */
@@ -14,16 +14,19 @@ function partOf(rank = 0) {
   return { sums, notes: new Map([["disk", { text: `rank ${rank}`, rank }]]) };
 }
 
-const answer = (name: string, rank = 0): Asked => ({
+const answer = (name: string, rank = 0): PendingAnswer => ({
   name,
-  tally: Promise.resolve(encodeTally(tallyOf(name, partOf(rank)))),
+  tally: Promise.resolve(encodeTally(tallyFromPart(name, partOf(rank)))),
 });
 
-async function survey(t: TestContext, followers: () => readonly Asked[]): Promise<Uint8Array> {
+async function survey(
+  t: TestContext,
+  followers: () => readonly PendingAnswer[],
+): Promise<Uint8Array> {
   const server = { name: "ns1", stateFolder: t.name };
   const control = openLine(server.stateFolder, async () => partOf(), SURVEY_LINE);
   const surveys = openMemberSurveys(server, {
-    others: askEach(async () => null),
+    others: surveyOverRaft(async () => null),
     publishing: { survey: followers, absent: () => [] },
     document: () => ({ members: [] }),
   });
@@ -41,7 +44,7 @@ test("each of 500 followers adds little more than its name to the size of the an
   assert.deepEqual([counted.size, sumOf(sums, "queries", 359)], [501, 501]);
   const servers = ["edge77", "edge0", "edge1", "edge10", "edge100"];
   assert.deepEqual(notes.get("disk"), { text: "rank 1", rank: 1, servers, count: 501 });
-  assert.ok(octets.length < encodeTally(tallyOf("ns1", partOf())).length + 500 * 10);
+  assert.ok(octets.length < encodeTally(tallyFromPart("ns1", partOf())).length + 500 * 10);
 });
 
 test("a follower counts once, and one with a bad answer or none hides no other", async (t) => {

@@ -4,17 +4,17 @@ import { test } from "node:test";
 import {
   createClusterClock,
   createTableTime,
-  usualClock,
+  findMajorityClock,
 } from "../../../../src/cluster/thread/clock.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import type { RaftReport } from "../../../../src/runtime/threads/messages.ts";
 
 test("the clock of the majority is used, and none while there is no clear majority", () => {
-  assert.equal(usualClock([-720_000, 10, 20]), 10);
-  assert.equal(usualClock([null, 10, 20]), 10);
-  assert.equal(usualClock([-720_000, null, 20]), null);
-  assert.equal(usualClock([-720_000, 20]), -720_000);
-  assert.equal(usualClock([]), null);
+  assert.equal(findMajorityClock([-720_000, 10, 20]), 10);
+  assert.equal(findMajorityClock([null, 10, 20]), 10);
+  assert.equal(findMajorityClock([-720_000, null, 20]), null);
+  assert.equal(findMajorityClock([-720_000, 20]), -720_000);
+  assert.equal(findMajorityClock([]), null);
 });
 
 test("C1: only large clock differences are reported, and so is their end", (t) => {

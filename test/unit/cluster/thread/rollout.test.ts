@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createRolloutService } from "../../../../src/cluster/thread/rollout.ts";
-import { isAwaited } from "../../../../src/features/cluster/run.ts";
+import { isStagePending } from "../../../../src/features/cluster/run.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import type { RolloutMoved } from "../../../../src/runtime/threads/messages.ts";
 import type { Revision } from "../../../../src/state/revision/revision.ts";
@@ -209,7 +209,7 @@ test("commands wait for a server that lacks a share or a withdrawal, and name it
   const seen = (status: object) => {
     made.statuses.set("ns2", status as never);
     const document = made.service.document("");
-    return [isAwaited(document, 2), ...document.obstacles];
+    return [isStagePending(document, 2), ...document.obstacles];
   };
   made.load(0.05);
   const stage = made.service.own();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withDifferences } from "../../../../src/cluster/thread/status.ts";
-import { progressOf } from "../../../../src/state/revision/progress.ts";
+import { assessRevisionProgress } from "../../../../src/state/revision/progress.ts";
 
 test("the revision of an earlier cluster is not in force, even if it has the same number", () => {
   const server = (zones: string, reasons: readonly string[]) => {
@@ -16,7 +16,7 @@ test("the revision of an earlier cluster is not in force, even if it has the sam
     subscribers: [server("old", refusal), server("new", refusal), server("updated", [])],
   } as never);
   assert.deepEqual(
-    subscribers.map((one) => progressOf(one, 1)),
+    subscribers.map((one) => assessRevisionProgress(one, 1)),
     ["refuses", "serves", "serves"],
   );
 });

@@ -3,11 +3,15 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { installFrom } from "../../../../src/cluster/raft/install.ts";
+import { installSnapshotFrom } from "../../../../src/cluster/raft/install.ts";
 import { digestOf } from "../../../../src/cluster/thread/files.ts";
 import { createNotifier } from "../../../../src/cluster/thread/notifier.ts";
 import { openStore, type Store, StoreDamaged } from "../../../../src/cluster/thread/store.ts";
-import { type Command, REVISIONS_MAX, savedOf } from "../../../../src/state/revision/changes.ts";
+import {
+  type Command,
+  REVISIONS_MAX,
+  toSavedCluster,
+} from "../../../../src/state/revision/changes.ts";
 import { treeText } from "../../../../src/state/revision/revision.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -107,13 +111,13 @@ test("a file that was cut short is neither read nor copied, and can be sent agai
   const other = await openStore(join(folder, "other"));
   const ask = async (question: unknown) => {
     const { digest: wanted } = question as { digest?: string };
-    return wanted === undefined ? savedOf(store.state) : store.piece(wanted, 0, 1000);
+    return wanted === undefined ? toSavedCluster(store.state) : store.piece(wanted, 0, 1000);
   };
-  await assert.rejects(installFrom(ask, other), /damaged in transfer/);
+  await assert.rejects(installSnapshotFrom(ask, other), /damaged in transfer/);
   assert.deepEqual(other.state.revisions, []);
 
   await change(store, { "azimuth.yaml": "first" });
-  await installFrom(ask, other);
+  await installSnapshotFrom(ask, other);
   assert.equal(String(await other.read(digest)), "first");
 });
 

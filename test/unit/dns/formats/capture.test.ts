@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { addressFromText, addressText } from "../../../../src/base/common/address.ts";
-import { capturedClients, isCapture } from "../../../../src/dns/formats/capture.ts";
+import { isCapture, readCapturedClients } from "../../../../src/dns/formats/capture.ts";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 
 const query = composeQuery({ name: "www.example.org.", type: "A" });
@@ -60,7 +60,7 @@ function pcapng(link: number, frames: readonly Buffer[], little = true): Buffer 
 
 const clientsOf = (octets: Uint8Array): string[] => {
   assert.ok(isCapture(octets));
-  return [...capturedClients(octets)].map((one) => addressText(one));
+  return [...readCapturedClients(octets)].map((one) => addressText(one));
 };
 
 test("a client is the subnet of a query, or else its source address; other packets are skipped", () => {
@@ -91,7 +91,7 @@ test("no file makes the capture reader crash or hang", () => {
   const heads = [pcap(1, []), pcapng(1, []), pcap(101, [packet("192.0.2.1", query)])];
   fc.assert(
     fc.property(fc.constantFrom(...heads), fc.uint8Array({ maxLength: 300 }), (head, rest) => {
-      assert.ok([...capturedClients(Buffer.concat([head, rest]))].length < 30);
+      assert.ok([...readCapturedClients(Buffer.concat([head, rest]))].length < 30);
     }),
   );
   assert.equal(isCapture(Buffer.from("192.0.2.1 300\n192.0.2.2 100\n")), false);

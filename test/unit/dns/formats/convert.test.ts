@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fileFields } from "../../../../src/base/common/new-zone.ts";
-import { convertExport, importedOf, nameOfExport } from "../../../../src/features/zones/exports.ts";
+import { zoneFileToRequestFields } from "../../../../src/base/common/new-zone.ts";
 import {
-  contentsOf,
+  convertExport,
+  findExportZoneName,
+  summarizeImport,
+} from "../../../../src/features/zones/exports.ts";
+import {
+  buildNewRecords,
   DEFAULT_TEMPLATE,
-  newRecords,
+  summarizeZoneContents,
 } from "../../../../src/features/zones/new-records.ts";
 import {
   EXPORTS,
@@ -20,12 +24,12 @@ const RULES = { template: DEFAULT_TEMPLATE, strict: false, lastSerial: null };
 
 /** As a client sends it and the server reads it. Throws the refusal. */
 async function imported(file: Buffer | string, more = {}) {
-  const converted = await convertExport(fileFields(Buffer.from(file)), "a.test.");
+  const converted = await convertExport(zoneFileToRequestFields(Buffer.from(file)), "a.test.");
   if ("outcome" in converted) throw new Error(JSON.stringify(converted));
-  const made = newRecords("a.test.", { text: converted.text, converted, ...more }, RULES);
+  const made = buildNewRecords("a.test.", { text: converted.text, converted, ...more }, RULES);
   if ("outcome" in made) throw new Error(JSON.stringify(made));
-  const { lines } = contentsOf("a.test.", made.sets);
-  const { format, notes: grouped } = importedOf(converted, made.notes);
+  const { lines } = summarizeZoneContents("a.test.", made.sets);
+  const { format, notes: grouped } = summarizeImport(converted, made.notes);
   const notes = grouped.flatMap(({ reason, records }) =>
     records.length === 0 ? reason : records.map((one) => `${reason}: ${one}`),
   );
@@ -48,7 +52,7 @@ for (const [name, sample] of Object.entries(EXPORTS)) {
         result.notes.some((one) => note.test(one)),
         `${note} in\n${result.notes.join("\n")}`,
       );
-    assert.equal(await nameOfExport({ text }), name === "octodns" ? null : "a.test.");
+    assert.equal(await findExportZoneName({ text }), name === "octodns" ? null : "a.test.");
     const marked = Buffer.from(`\ufeff${text}`, "utf16le");
     const files = [
       `\ufeff${text}`,
@@ -66,8 +70,8 @@ test("Latin-1 keeps its octets where a server would serve them", async () => {
     assert.deepEqual((await imported(Buffer.from(text, "latin1"))).records, [
       'w 60 TXT "gr\\252n"',
     ]);
-  assert.throws(() => fileFields(Buffer.of(0x1f, 0x8b)), /compressed/);
-  assert.throws(() => fileFields(Buffer.of(0, 0, 0, 2)), /not text/);
+  assert.throws(() => zoneFileToRequestFields(Buffer.of(0x1f, 0x8b)), /compressed/);
+  assert.throws(() => zoneFileToRequestFields(Buffer.of(0, 0, 0, 2)), /not text/);
 });
 
 test("the zone name comes from the SOA, or else from $ORIGIN", async () => {
@@ -81,7 +85,7 @@ test("the zone name comes from the SOA, or else from $ORIGIN", async () => {
     [`@ ${SOA}`]: null,
   };
   for (const [text, name] of Object.entries(cases))
-    assert.equal(await nameOfExport({ text }), name, text);
+    assert.equal(await findExportZoneName({ text }), name, text);
 });
 
 test("plain-stays-plain: a valid zone file gives what the scanner alone gives", async () => {
@@ -95,10 +99,13 @@ test("plain-stays-plain: a valid zone file gives what the scanner alone gives", 
   const rest =
     "$ORIGIN sub\nw 1 IN CNAME x.y\n; w.a.test. 60 IN ALIAS b.test.\n$ORIGIN .\nx.a.test 1 TXT (\n a.@ 1 IN A )\n";
   for (const text of starts.map((start) => start + HEAD + rest)) {
-    const plain = newRecords("a.test.", { text }, RULES);
+    const plain = buildNewRecords("a.test.", { text }, RULES);
     assert.ok("sets" in plain, JSON.stringify(plain));
     const { format, lines } = await imported(text);
-    assert.deepEqual([format, lines], ["zone file", contentsOf("a.test.", plain.sets).lines]);
+    assert.deepEqual(
+      [format, lines],
+      ["zone file", summarizeZoneContents("a.test.", plain.sets).lines],
+    );
   }
 });
 

@@ -8,7 +8,7 @@ import {
   Entry,
   nextEntry,
   placeInEntry,
-  restart,
+  restartTokeniser,
   shiftTokens,
   startNextEntry,
   TOKEN_ADJOINED,
@@ -126,7 +126,7 @@ test("a tokeniser can be used again, also after an error", () => {
   const t = createTokeniser();
   for (const text of ['x "', "a b", "( c", "d"]) {
     const octets = new TextEncoder().encode(text);
-    restart(t, 7);
+    restartTokeniser(t, 7);
     const got = nextEntry(t, octets, octets.length, true);
     if (text === "a b") assert.equal(describe(t, got), "7: a b");
     if (text === "d") assert.equal(describe(t, got), "7: d");

@@ -7,10 +7,10 @@ import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { isMessage, readMessage } from "../../../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import {
+  appendTsigRecord,
   findTsig,
-  type Signed,
+  type SignedTsigFields,
   tsigName,
-  withRecord,
 } from "../../../../src/dns/protocol/tsig-record.ts";
 
 const query = composeQuery({ name: "www.example.org.", type: "IXFR", id: 7, edns: {} });
@@ -36,26 +36,32 @@ test("a written record is found again, and a truncated or corrupted one is never
   const mac = fc.uint8Array({ maxLength: 64 });
   const name = nameFromText("Key.Example.")!;
   fc.assert(
-    fc.property(record, mac, fc.nat(), fc.nat(255), (signed: Signed, octets, at, octet) => {
-      const message = withRecord(query, name, tsigName("hmac-sha384"), signed, octets);
-      const found = findTsig(message);
-      assert.ok(found !== null && found !== "malformed");
-      const { timeSecs, fudgeSecs, error, other } = found;
-      assert.deepEqual({ timeSecs, fudgeSecs, error, other }, { ...signed });
-      assert.deepEqual(found.mac, octets);
-      assert.deepEqual(found.keyName, nameFromText("key.example."));
-      assert.equal(found.at, query.length);
-      assert.ok(isMessage(readMessage(message)));
-      message[at % message.length] = octet;
-      findTsig(message);
-      const cut = message.slice(0, at % message.length);
-      findTsig(cut);
-    }),
+    fc.property(
+      record,
+      mac,
+      fc.nat(),
+      fc.nat(255),
+      (signed: SignedTsigFields, octets, at, octet) => {
+        const message = appendTsigRecord(query, name, tsigName("hmac-sha384"), signed, octets);
+        const found = findTsig(message);
+        assert.ok(found !== null && found !== "malformed");
+        const { timeSecs, fudgeSecs, error, other } = found;
+        assert.deepEqual({ timeSecs, fudgeSecs, error, other }, { ...signed });
+        assert.deepEqual(found.mac, octets);
+        assert.deepEqual(found.keyName, nameFromText("key.example."));
+        assert.equal(found.at, query.length);
+        assert.ok(isMessage(readMessage(message)));
+        message[at % message.length] = octet;
+        findTsig(message);
+        const cut = message.slice(0, at % message.length);
+        findTsig(cut);
+      },
+    ),
   );
 });
 
 test("a name that points at itself or forward is malformed", () => {
-  const message = withRecord(
+  const message = appendTsigRecord(
     query,
     new Uint8Array([0xc0, query.length]),
     tsigName("hmac-sha256"),

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
-import { lookAhead } from "../../../../src/dns/zone/ahead.ts";
+import { estimateDirectiveOutput } from "../../../../src/dns/zone/ahead.ts";
 import { scanZone } from "../../../../src/dns/zone/scan.ts";
 
 const octets = (text: string) => new TextEncoder().encode(text);
@@ -17,7 +17,7 @@ $INCLUDE none
 a TXT "$GENERATE 0-65535" ; $INCLUDE big
 `;
   const sizes = (path: string) => (path === "big" ? 1000 : 0);
-  assert.deepEqual(lookAhead(octets(text), sizes), {
+  assert.deepEqual(estimateDirectiveOutput(octets(text), sizes), {
     records: 13,
     generatedOctets: 208,
     octets: 1000,

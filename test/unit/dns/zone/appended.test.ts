@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  applyAppendedDifferences,
   DIFFERENCE_MARK,
   differenceText,
-  withDifferences,
 } from "../../../../src/dns/zone/appended.ts";
 import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import { recordLine } from "../../../../src/dns/zone/records.ts";
@@ -25,7 +25,11 @@ function appended(text: string, from: number, at = text.length): string {
 function read(text: string) {
   const zone = zoneOf(text);
   const tail = { text: Buffer.from(text), at: text.indexOf(DIFFERENCE_MARK) };
-  const after = withDifferences({ zone, index: indexZone(zone), faults: [] }, tail, digest);
+  const after = applyAppendedDifferences(
+    { zone, index: indexZone(zone), faults: [] },
+    tail,
+    digest,
+  );
   const faults = after.faults.map(({ key, detail }) => `${key} ${detail}`);
   return { zone: after.zone, lines: linesOfZone(rrsetsOf(after.zone)), faults };
 }

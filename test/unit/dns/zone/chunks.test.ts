@@ -7,7 +7,7 @@ import {
   cutZone,
   type JoinedChunks,
   joinChunks,
-  roomOf,
+  measureChunkMemory,
   scanChunk,
 } from "../../../../src/dns/zone/chunks.ts";
 import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
@@ -37,7 +37,7 @@ function inChunks(text: Uint8Array, count: number): JoinedChunks | null {
   const chunks = cutZone(text, options, count);
   if (chunks === null) return null;
   assert.deepEqual([chunks[0]!.from, chunks.at(-1)!.to], [0, text.length]);
-  const { octets, words } = roomOf(chunks);
+  const { octets, words } = measureChunkMemory(chunks);
   const memory: ChunkMemory = {
     octets: new Uint8Array(octets),
     records: new Uint32Array(words),

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { nameToText } from "../../../../src/dns/protocol/names.ts";
 import {
-  addressedServers,
   type Checkpoint,
   type EqualOctets,
+  listAddressedServers,
   readEdit,
 } from "../../../../src/dns/zone/edit.ts";
 import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
@@ -161,7 +161,7 @@ test("equal texts are no edit", () => {
 test("in-zone name servers are listed only if each has an address", () => {
   const servers = (text: string): string[] | null => {
     const { value } = scanZone(octetsOf(text.split("|")), { apex, file: "z" });
-    return addressedServers(value, indexZone(value))?.map((one) => nameToText(one)) ?? null;
+    return listAddressedServers(value, indexZone(value))?.map((one) => nameToText(one)) ?? null;
   };
   assert.deepEqual(servers("$TTL 1|@ NS NS|ns A 192.0.2.1|@ NS ns.example.net."), [
     "ns.example.org.",

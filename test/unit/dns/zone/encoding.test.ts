@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
-import { masterText, refuseForm } from "../../../../src/dns/zone/encoding.ts";
+import { decodeMasterFile, findZoneFileRefusal } from "../../../../src/dns/zone/encoding.ts";
 import { encode } from "./zones.ts";
 
 const TEXT = '$TTL 60\r\n@ TXT "ü"\r\n';
@@ -9,27 +9,27 @@ const TEXT = '$TTL 60\r\n@ TXT "ü"\r\n';
 test("ASCII and UTF-8 are returned unchanged, whatever they contain", () => {
   for (const text of [TEXT, "\ufeff$TTL 60\n", "", "\n", "a", ";BIND"]) {
     const octets = encode(text);
-    assert.equal(masterText(octets), octets, text);
+    assert.equal(decodeMasterFile(octets), octets, text);
   }
 });
 
 test("UTF-16 is read in both byte orders, with or without a byte-order mark", () => {
   const little = Buffer.from(TEXT, "utf16le");
   const big = Buffer.from(little).swap16();
-  for (const octets of [little, big]) assert.deepEqual(masterText(octets), encode(TEXT));
+  for (const octets of [little, big]) assert.deepEqual(decodeMasterFile(octets), encode(TEXT));
   const marked = Buffer.from(`\ufeff${TEXT}`, "utf16le");
-  assert.deepEqual(masterText(marked), encode(TEXT));
-  assert.deepEqual(masterText(Buffer.from(marked).swap16()), encode(TEXT));
+  assert.deepEqual(decodeMasterFile(marked), encode(TEXT));
+  assert.deepEqual(decodeMasterFile(Buffer.from(marked).swap16()), encode(TEXT));
 });
 
 test("a carriage return alone ends a line, if no line ends otherwise", () => {
   const old = encode(TEXT.replaceAll("\r\n", "\r"));
   const expected = encode(TEXT.replaceAll("\r\n", "\n"));
-  assert.deepEqual(masterText(old), expected);
+  assert.deepEqual(decodeMasterFile(old), expected);
   const utf16 = Buffer.from(TEXT.replaceAll("\r\n", "\r"), "utf16le");
-  assert.deepEqual(masterText(utf16), expected);
+  assert.deepEqual(decodeMasterFile(utf16), expected);
   const mixed = encode("a\rb\n");
-  assert.equal(masterText(mixed), mixed);
+  assert.equal(decodeMasterFile(mixed), mixed);
 });
 
 test("a run of zero bytes from an incomplete write is reported with its position", () => {
@@ -39,17 +39,17 @@ test("a run of zero bytes from an incomplete write is reported with its position
     octets.set(text.subarray(0, from));
     return octets;
   };
-  assert.match(masterText(cut(100, 0)) as string, /^it has only zero bytes at position 0:/);
-  assert.match(masterText(cut(1400, 900)) as string, /position 1024:/);
-  assert.match(refuseForm(cut(1400, 900), 4096)!, /position 5120:/);
+  assert.match(decodeMasterFile(cut(100, 0)) as string, /^it has only zero bytes at position 0:/);
+  assert.match(decodeMasterFile(cut(1400, 900)) as string, /position 1024:/);
+  assert.match(findZoneFileRefusal(cut(1400, 900), 4096)!, /position 5120:/);
   const whole = encode(`x TXT "${"\0".repeat(200)}"\n`.repeat(9));
-  assert.equal(masterText(whole), whole, "strings may have some");
+  assert.equal(decodeMasterFile(whole), whole, "strings may have some");
 });
 
 test("a binary format is reported with the program that converts it to text", () => {
   const raw = Uint8Array.of(0, 0, 0, 2, 0, 0, 0, 1, 0x6b, 0x25);
-  assert.match(masterText(raw) as string, /BIND's raw format: `named-compilezone -f raw/);
-  assert.match(masterText(Uint8Array.of(0, 0, 0, 3, 0)) as string, /map format/);
-  assert.match(masterText(encode(";BIND LOG V9.2\n")) as string, /journal of BIND/);
-  assert.match(masterText(Uint8Array.of(0x1f, 0x8b, 8)) as string, /gzip -d/);
+  assert.match(decodeMasterFile(raw) as string, /BIND's raw format: `named-compilezone -f raw/);
+  assert.match(decodeMasterFile(Uint8Array.of(0, 0, 0, 3, 0)) as string, /map format/);
+  assert.match(decodeMasterFile(encode(";BIND LOG V9.2\n")) as string, /journal of BIND/);
+  assert.match(decodeMasterFile(Uint8Array.of(0x1f, 0x8b, 8)) as string, /gzip -d/);
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { createTokenList } from "../../../../src/dns/protocol/tokens.ts";
-import { hasLetters } from "../../../../src/dns/zone/letters.ts";
+import { hasNonAsciiToken } from "../../../../src/dns/zone/letters.ts";
 import { scanZone } from "../../../../src/dns/zone/scan.ts";
 import { APEX, faultTexts, HEAD } from "./zones.ts";
 
@@ -35,6 +35,6 @@ test("hasLetters finds non-ASCII octets from a given token onwards", () => {
   list.start.set([0, 3]);
   list.end.set([2, 4]);
   list.count = 2;
-  assert.equal(hasLetters(list, 0), true);
-  assert.equal(hasLetters(list, 1), false);
+  assert.equal(hasNonAsciiToken(list, 0), true);
+  assert.equal(hasNonAsciiToken(list, 1), false);
 });

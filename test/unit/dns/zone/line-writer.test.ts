@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLineWriter } from "../../../../src/dns/zone/line-writer.ts";
-import { lineOfReceived } from "../../../../src/dns/zone/master.ts";
+import { receivedRecordToLine } from "../../../../src/dns/zone/master.ts";
 import { recordOf } from "../../../support/zones/transfers.ts";
 
 test("the lines are those of lineOfReceived, however they are cut into pieces", () => {
@@ -25,5 +25,5 @@ test("the lines are those of lineOfReceived, however they are cut into pieces", 
   for (const record of all) writer.write(record);
   writer.flush();
   assert.ok(pieces.length > 1);
-  assert.deepEqual(pieces.join("").split(/(?<=\n)/), all.map(lineOfReceived));
+  assert.deepEqual(pieces.join("").split(/(?<=\n)/), all.map(receivedRecordToLine));
 });

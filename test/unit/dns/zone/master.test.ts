@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { diffZones } from "../../../../src/dns/zone/diff.ts";
-import { diffLines, linesOf, masterFile } from "../../../../src/dns/zone/master.ts";
+import { diffLines, generateMasterFile, rrsetToLines } from "../../../../src/dns/zone/master.ts";
 import { type RRset, zoneOfRRsets } from "../../../../src/dns/zone/records.ts";
 import { scanZone } from "../../../../src/dns/zone/scan.ts";
 import { name } from "../../../support/table/tables.ts";
@@ -20,7 +20,7 @@ const soa: RRset = {
 };
 
 function textOf(rrsets: Iterable<RRset>): string {
-  return [...masterFile(soa, rrsets)].join("");
+  return [...generateMasterFile(soa, rrsets)].join("");
 }
 
 test("P2, P3: each record is written on one line, with the SOA first and only once", () => {
@@ -30,7 +30,7 @@ test("P2, P3: each record is written on one line, with the SOA first and only on
     ttl: 60,
     rdatas: [Uint8Array.of(192, 0, 2, 1), Uint8Array.of(192, 0, 2, 2)],
   };
-  assert.equal(linesOf(a).split("\n")[1], "www.example.org. 60 IN A 192.0.2.2");
+  assert.equal(rrsetToLines(a).split("\n")[1], "www.example.org. 60 IN A 192.0.2.2");
   const lines = textOf([a, soa]).trimEnd().split("\n");
   assert.equal(lines.length, 3);
   assert.match(lines[0]!, /^example\.org\. 3600 IN SOA ns\.example\.org\. h\.example\.org\. 0 0 0/);
@@ -65,7 +65,7 @@ test("a large zone is written in pieces", () => {
   const rrsets = Array.from({ length: 5000 }, (_, i) => {
     return { owner: name(`h${i}.example.org.`), type: Type.A, ttl: 60, rdatas };
   });
-  const pieces = [...masterFile(soa, rrsets)];
+  const pieces = [...generateMasterFile(soa, rrsets)];
   assert.ok(pieces.length > 2);
   assert.equal(pieces.join("").trimEnd().split("\n").length, 5001);
   assert.ok(pieces.every((piece) => piece.endsWith("\n")));

@@ -8,8 +8,8 @@ import { validRdata } from "../../../../src/dns/protocol/rdata.ts";
 import { createLineWriter } from "../../../../src/dns/zone/line-writer.ts";
 import {
   checkpointsOf,
-  collect,
   collectedValue,
+  collectReceivedRecord,
   createCollector,
 } from "../../../../src/dns/zone/received.ts";
 import {
@@ -44,7 +44,7 @@ function assertAsScanned(all: readonly TransferRecord[]): void {
   const lines = createLineWriter((piece) => pieces.push(piece.slice()));
   const collector = createCollector(APEX);
   for (const record of all.filter(({ type, rdata }) => validRdata(type, rdata))) {
-    assert.ok(collect(collector, record, lines.size()));
+    assert.ok(collectReceivedRecord(collector, record, lines.size()));
     lines.write(record);
   }
   lines.flush();
@@ -82,5 +82,7 @@ test("R1: any octets that are valid for their type are collected as they are sca
 });
 
 test("R1: a record outside of the zone is not collected", () => {
-  assert.ok(!collect(createCollector(APEX), recordOf("xexample.org. 60 A 192.0.2.1"), 0));
+  assert.ok(
+    !collectReceivedRecord(createCollector(APEX), recordOf("xexample.org. 60 A 192.0.2.1"), 0),
+  );
 });

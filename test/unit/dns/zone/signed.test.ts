@@ -8,9 +8,9 @@ import { indexZone, ownerName } from "../../../../src/dns/zone/owner-index.ts";
 import { coveredType } from "../../../../src/dns/zone/records.ts";
 import { scanZone } from "../../../../src/dns/zone/scan.ts";
 import {
-  denialForm,
+  findDenialForm,
+  findSignatureRange,
   ownerOfHash,
-  signaturesOf,
   withoutNsec3,
 } from "../../../../src/dns/zone/signed.ts";
 import { hashText, signUnsoundly } from "../../../support/dnssec/unsound-sign.ts";
@@ -27,7 +27,7 @@ function read(text: string) {
 test("the denial form is none, NSEC or NSEC3, and an NSEC3PARAM takes precedence", () => {
   const form = (text: string) => {
     const { zone, index } = read(text);
-    return denialForm(zone, index);
+    return findDenialForm(zone, index);
   };
   assert.equal(form(PLAIN), null);
   assert.equal(form(signUnsoundly("example.org.", PLAIN))?.kind, "nsec");
@@ -44,12 +44,12 @@ test("signatures are found by the type that they cover", () => {
   const { zone, index } = read(signUnsoundly("example.org.", PLAIN));
   for (const type of [Type.NS, Type.SOA, Type.NSEC, Type.DNSKEY]) {
     const owner = index.find(apex, 0, apex.length);
-    const [from, to] = signaturesOf(zone, index, owner, type);
+    const [from, to] = findSignatureRange(zone, index, owner, type);
     assert.equal(to - from, 1);
     assert.equal(coveredType(zone, index.order[from]!), type);
   }
   assert.deepEqual(
-    signaturesOf(zone, index, index.find(apex, 0, apex.length), Type.A).map((i) => i > 0),
+    findSignatureRange(zone, index, index.find(apex, 0, apex.length), Type.A).map((i) => i > 0),
     [true, true],
     "an empty run in its place",
   );

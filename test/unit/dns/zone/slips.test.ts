@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { createTokeniser, nextEntry } from "../../../../src/dns/protocol/tokens.ts";
-import { causeOf } from "../../../../src/dns/zone/slips.ts";
+import { explainLikelyCause } from "../../../../src/dns/zone/slips.ts";
 import { encode, faultTexts, HEAD, scan } from "./zones.ts";
 
 /** The findings about one line behind HEAD. */
@@ -30,8 +30,8 @@ test("a no-break space in place of a space is reported as the cause of an error"
 
 test("other errors, and warnings, get no hint about a typing mistake", () => {
   const t = createTokeniser();
-  assert.equal(causeOf(t.list), "");
+  assert.equal(explainLikelyCause(t.list), "");
   nextEntry(t, encode("a B c\n"), 6, true);
-  assert.equal(causeOf(t.list), "");
+  assert.equal(explainLikelyCause(t.list), "");
   assert.equal(told("#a.example.net. A 192.0.2.1")[0]?.includes("comment"), false);
 });

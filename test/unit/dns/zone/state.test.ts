@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
-import { contextOf, createState, setOrigin } from "../../../../src/dns/zone/state.ts";
+import { captureScanContext, createState, setOrigin } from "../../../../src/dns/zone/state.ts";
 import { APEX } from "./zones.ts";
 
 test("a scanner context can be set and read back", () => {
@@ -13,8 +13,11 @@ test("a scanner context can be set and read back", () => {
     owner: nameFromText("a.example.org.")!,
     class: 1,
   };
-  assert.deepEqual(contextOf(createState({ apex: APEX, file: "z", context }, APEX)), context);
-  const fresh = contextOf(createState({ apex: APEX, file: "z" }, APEX));
+  assert.deepEqual(
+    captureScanContext(createState({ apex: APEX, file: "z", context }, APEX)),
+    context,
+  );
+  const fresh = captureScanContext(createState({ apex: APEX, file: "z" }, APEX));
   assert.deepEqual(fresh, { origin: APEX, ttlDefault: null, ttlLast: null, owner: null, class: 1 });
 });
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { holdingOf } from "../../../../src/features/anycast/daemon.ts";
+import { summarizeAnnounced } from "../../../../src/features/anycast/daemon.ts";
 
 test("a daemon is classified as holding all, some or none of the prefixes", () => {
   const found = [
@@ -9,5 +9,5 @@ test("a daemon is classified as holding all, some or none of the prefixes", () =
     [false, true],
     [false, false],
   ];
-  assert.deepEqual(found.map(holdingOf), ["all", "some", "none"]);
+  assert.deepEqual(found.map(summarizeAnnounced), ["all", "some", "none"]);
 });

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   type AnnouncementState,
+  createAnnouncementState,
   type Decision,
-  decide,
+  decideAnnouncement,
   type Finding,
   type Forced,
   isOwnTurn,
-  judge,
-  newSite,
+  updateSiteHealth,
   wantsToLeave,
 } from "../../../../src/features/anycast/decide.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
@@ -29,8 +29,8 @@ function play(
   const changes: string[] = [];
   let last: Decision = { announced: site.announced, reason: "" };
   for (const [second, finding] of findings.entries()) {
-    const judged = judge(site, finding, second * 1000, RULES);
-    last = decide(judged, finding, { forced, others, isOwnTurn: true }, RULES);
+    const judged = updateSiteHealth(site, finding, second * 1000, RULES);
+    last = decideAnnouncement(judged, finding, { forced, others, isOwnTurn: true }, RULES);
     if (last.announced !== site.announced) changes.push(`${second} ${last.announced}`);
     site = { ...judged, announced: last.announced };
   }
@@ -40,13 +40,13 @@ function play(
 const times = (count: number, finding: Finding): readonly Finding[] => Array(count).fill(finding);
 
 test("a route is withdrawn after downMs without answers, and announced after upMs with them", () => {
-  const up = newSite(true, 0);
+  const up = createAnnouncementState(true, 0);
   assert.deepEqual(play(up, times(20, SOUND)).changes, []);
   assert.deepEqual(play(up, [...times(5, DEAD), ...times(20, SOUND)]).changes, [
     "3 false",
     "14 true",
   ]);
-  assert.deepEqual(play(newSite(false, 0), times(20, SOUND)).changes, ["10 true"]);
+  assert.deepEqual(play(createAnnouncementState(false, 0), times(20, SOUND)).changes, ["10 true"]);
   // One lost round is no trouble.
   assert.deepEqual(
     play(up, [...times(3, DEAD), ...times(3, SOUND), ...times(3, DEAD)]).changes,
@@ -56,11 +56,11 @@ test("a route is withdrawn after downMs without answers, and announced after upM
 
 test("good rounds between bad ones do not hide a thread that is stuck", () => {
   const mixed = Array.from({ length: 8 }, (_, i) => (i % 2 === 0 ? FAULTY : SOUND));
-  assert.deepEqual(play(newSite(true, 0), mixed).changes, ["4 false"]);
+  assert.deepEqual(play(createAnnouncementState(true, 0), mixed).changes, ["4 false"]);
 });
 
 test("a server that answers is withdrawn only while enough others are announced", () => {
-  const up = newSite(true, 0);
+  const up = createAnnouncementState(true, 0);
   const few = play(up, times(9, FAULTY), { others: 0 });
   assert.deepEqual(few.changes, []);
   assert.equal(
@@ -79,11 +79,14 @@ test("a server that answers is withdrawn only while enough others are announced"
 });
 
 test("a server that never worked is not announced, even if no other site is", () => {
-  assert.deepEqual(play(newSite(false, 0), times(20, FAULTY), { others: 0 }).changes, []);
+  assert.deepEqual(
+    play(createAnnouncementState(false, 0), times(20, FAULTY), { others: 0 }).changes,
+    [],
+  );
 });
 
 test("forced states override self-tests, but a dead server is never announced", () => {
-  const up = newSite(true, 0);
+  const up = createAnnouncementState(true, 0);
   assert.deepEqual(play(up, [SOUND], { forced: "down", others: 0 }).changes, ["0 false"]);
   assert.deepEqual(play(up, times(9, FAULTY), { forced: "up", others: 5 }).changes, []);
   assert.deepEqual(play(up, times(9, DEAD), { forced: "up", others: 5 }).changes, ["3 false"]);
@@ -107,7 +110,10 @@ test("however many sites are drained at once, the configured minimum stays annou
     // Clocks that differ, rounds that begin at any time, and answers that are late.
     const sites = names.map((name) => ({
       ...{ name, skewMs: below(1000) - 500, phaseMs: below(10) * 100 },
-      ...{ site: newSite(true, 0), plan: null as { at: number; others: number } | null },
+      ...{
+        site: createAnnouncementState(true, 0),
+        plan: null as { at: number; others: number } | null,
+      },
     }));
     const announced = () => sites.filter(({ site }) => site.announced).length;
     for (let now = 0; now < 60_000; now += 100) {
@@ -119,7 +125,7 @@ test("however many sites are drained at once, the configured minimum stays annou
         }
         if (one.plan?.at !== now) continue;
         const around = { forced: "draining", others: one.plan.others, isOwnTurn: true } as const;
-        const decided = decide(one.site, SOUND, around, { ...RULES, keepAnnounced });
+        const decided = decideAnnouncement(one.site, SOUND, around, { ...RULES, keepAnnounced });
         one.site = { ...one.site, announced: decided.announced };
       }
       assert.ok(announced() >= keepAnnounced, `${announced()} of ${keepAnnounced} at ${now}`);
@@ -130,9 +136,13 @@ test("however many sites are drained at once, the configured minimum stays annou
 
 test("a site that has lost an address stays only if it is the very last one", () => {
   const finding: Finding = { kind: "partial", reason: "no IPv6 address" };
-  const site = { ...newSite(true, 0), isWell: false };
+  const site = { ...createAnnouncementState(true, 0), isWell: false };
   const stays = (others: number): boolean =>
-    decide(site, finding, { forced: null, others, isOwnTurn: true }, { ...RULES, keepAnnounced: 2 })
-      .announced;
+    decideAnnouncement(
+      site,
+      finding,
+      { forced: null, others, isOwnTurn: true },
+      { ...RULES, keepAnnounced: 2 },
+    ).announced;
   assert.deepEqual([ALONE, 1, 0].map(stays), [false, false, true]);
 });

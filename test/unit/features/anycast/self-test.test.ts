@@ -4,8 +4,8 @@ import { createSocket } from "node:dgram";
 import { type TestContext, test } from "node:test";
 import {
   createSelfTest,
-  findingOf,
-  targetsOf,
+  findTestTargets,
+  summarizeTestAnswers,
 } from "../../../../src/features/anycast/self-test.ts";
 import { parseListen } from "../../../../src/state/config/listen.ts";
 
@@ -16,7 +16,7 @@ test("anycast addresses on this machine are tested, and the others are reported 
   const prefixes = ["198.51.100.0/24", "2001:db8:53::/48"];
   const own = { host: "198.51.100.53", port: 53 };
   const of = (texts: readonly string[], listed: readonly string[]) =>
-    targetsOf(listen(...texts), prefixes, listed, async (_, isListed) => isListed);
+    findTestTargets(listen(...texts), prefixes, listed, async (_, isListed) => isListed);
   const v4 = ["127.0.0.1", "198.51.100.53", "192.0.2.1"];
   assert.deepEqual(await of(["*:53"], [...v4, "2001:db8:53::1"]), {
     present: [own, { host: "2001:db8:53::1", port: 53 }],
@@ -34,7 +34,7 @@ test("anycast addresses on this machine are tested, and the others are reported 
 
 test("an address that only a local route provides is an address of this machine", async () => {
   // No interface has it; the route of 127.0.0.0/8 is of type `local`.
-  assert.deepEqual(await targetsOf(listen("127.0.53.53:53"), ["127.0.53.0/24"]), {
+  assert.deepEqual(await findTestTargets(listen("127.0.53.53:53"), ["127.0.53.0/24"]), {
     present: [{ host: "127.0.53.53", port: 53 }],
     missing: [],
   });
@@ -42,11 +42,14 @@ test("an address that only a local route provides is an address of this machine"
 
 test("no reply on any address means dead, and any other failure means faulty", () => {
   const none = "no answer";
-  assert.equal(findingOf([null, null], [null]).kind, "sound");
-  assert.equal(findingOf([none, none], [null]).kind, "dead");
-  assert.equal(findingOf([none, null], [null]).reason, "no answer to 1 of 2 queries");
-  assert.equal(findingOf([null, "REFUSED for a. SOA"], [none]).reason, "REFUSED for a. SOA");
-  assert.equal(findingOf([null, null], [none]).reason, "no answer over TCP");
+  assert.equal(summarizeTestAnswers([null, null], [null]).kind, "sound");
+  assert.equal(summarizeTestAnswers([none, none], [null]).kind, "dead");
+  assert.equal(summarizeTestAnswers([none, null], [null]).reason, "no answer to 1 of 2 queries");
+  assert.equal(
+    summarizeTestAnswers([null, "REFUSED for a. SOA"], [none]).reason,
+    "REFUSED for a. SOA",
+  );
+  assert.equal(summarizeTestAnswers([null, null], [none]).reason, "no answer over TCP");
 });
 
 /** Echoes queries with these bits in the header, and no answer. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fleetPage } from "../../../../src/features/cluster/fleet-page.ts";
+import { buildFleetPage } from "../../../../src/features/cluster/fleet-page.ts";
 
 const follower = (name: string, more = {}) => {
   return { name, follows: "ns1", revision: 7, reasons: [], report: { warnings: [] }, ...more };
@@ -25,7 +25,7 @@ const namesOf = ({ subscribers, absentSubscribers }) =>
 test("followers come in pages, those in trouble first, with counts of all", () => {
   const pages: string[] = [];
   for (let cursor = ""; cursor !== "" || pages.length === 0; ) {
-    const page = fleetPage(cluster, { find: "", limit: 2, cursor });
+    const page = buildFleetPage(cluster, { find: "", limit: 2, cursor });
     const { next, ...counts } = page.followers;
     assert.deepEqual(counts, { connected: 5, serving: 3, absent: 1 });
     pages.push(namesOf(page));
@@ -35,10 +35,10 @@ test("followers come in pages, those in trouble first, with counts of all", () =
 });
 
 test("without a query followers keep their order; a search also matches the followed server", () => {
-  const all = fleetPage(cluster, { find: "", cursor: "" });
+  const all = buildFleetPage(cluster, { find: "", cursor: "" });
   assert.deepEqual(
     [namesOf(all), all.members[0].progress],
     ["b,a,late,odd,refuser,gone", "pending"],
   );
-  assert.equal(namesOf(fleetPage(cluster, { find: "RELAY", cursor: "" })), "b");
+  assert.equal(namesOf(buildFleetPage(cluster, { find: "RELAY", cursor: "" })), "b");
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SHARED_DENIAL } from "../../../../src/base/common/scope-text.ts";
-import { localLosses } from "../../../../src/features/cluster/local-losses.ts";
+import { computeLossesLocally } from "../../../../src/features/cluster/local-losses.ts";
 import type { EndpointStatus } from "../../../../src/state/documents/documents.ts";
 import { zoneText } from "../../../support/daemon.ts";
 
@@ -29,7 +29,7 @@ async function losses(after: Files, before: Files = {}, endpoints: EndpointStatu
     Object.entries({ "azimuth.yaml": CONFIG, zone: zoneText(1), ...files });
   const read = async (text: string) => new TextEncoder().encode(text);
   const revisions = { before: list(before), after: list(after), read };
-  return localLosses(revisions, { endpoints, forced: [], lookups: [] });
+  return computeLossesLocally(revisions, { endpoints, forced: [], lookups: [] });
 }
 
 const changed = (from: string | RegExp, to: string): Files => ({

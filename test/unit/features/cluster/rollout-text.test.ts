@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rolloutText } from "../../../../src/features/cluster/rollout-text.ts";
+import { formatRollout } from "../../../../src/features/cluster/rollout-text.ts";
 import type { RolloutDocument } from "../../../../src/state/revision/documents.ts";
 
 const rollout: RolloutDocument = {
@@ -32,7 +32,7 @@ const rollout: RolloutDocument = {
 
 test("a rollout shows stage, obstacles and the guards of each server", () => {
   assert.equal(
-    rolloutText(rollout, false),
+    formatRollout(rollout, false),
     `Revision 13 is in force for 5 % of the clients since 2026-12-20 09:10:11Z.
 30 % of the clients get it in 1h 2m at the earliest. To advance now, run \`azimuth rollout promote --after 5\`.
 The rollout waits: ns2 does not serve it yet
@@ -46,7 +46,7 @@ ns2         0 %
 
 test("it shows which policies differ, and that other changes wait", () => {
   const second = (...policies: readonly string[]): string | undefined =>
-    rolloutText({ ...rollout, policies }, false).split("\n")[1];
+    formatRollout({ ...rollout, policies }, false).split("\n")[1];
   assert.equal(second("video", "www"), "Policies that it changes: video, www.");
   assert.match(second(..."abcdefg")!, /: a, b, c, d, e and 2 more\.$/);
   assert.match(second()!, /^It changes no steering, and only steering is rolled out in stages/);
@@ -54,7 +54,7 @@ test("it shows which policies differ, and that other changes wait", () => {
 
 test("the text states what the next stage is and when it begins", () => {
   const second = (next: RolloutDocument["next"]): string | undefined =>
-    rolloutText({ ...rollout, next }, false).split("\n")[1];
+    formatRollout({ ...rollout, next }, false).split("\n")[1];
   assert.equal(
     second(null),
     "It stays at this stage until you run `azimuth rollout promote --after 5`.",

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { differenceLines, warningLines } from "../../../../src/features/cluster/served-text.ts";
+import {
+  describeServerDifferences,
+  listFleetWarnings,
+} from "../../../../src/features/cluster/served-text.ts";
 import type { ClusterDocument, ClusterMember } from "../../../../src/state/revision/documents.ts";
 import { FEW_COPIES, NO_REPORT } from "../../../../src/state/revision/served.ts";
 
@@ -15,7 +18,7 @@ function clusterOf(...members: readonly Partial<ClusterMember>[]): ClusterDocume
 
 test("servers that differ are listed with the part that differs", () => {
   const fleet = clusterOf({ differs: [] }, { differs: ["maps"] }, { differs: ["zones", "maps"] });
-  const [zones, maps, ...rest] = differenceLines(fleet);
+  const [zones, maps, ...rest] = describeServerDifferences(fleet);
   assert.match(zones!, /^ns3 differs from the others: other zone data/);
   assert.match(maps!, /^ns2, ns3 differ from the others: other maps/);
   assert.deepEqual(rest, []);
@@ -24,16 +27,19 @@ test("servers that differ are listed with the part that differs", () => {
 test("warnings have the name of their server, and other versions are named as not compared", () => {
   const warned = { ...report, warnings: ["a certificate expires"] };
   const newer = { ...report, digest: { ...digest, version: "0.4.0" } };
-  assert.deepEqual(warningLines(clusterOf({ report }, { report: warned }, { report: newer }, {})), [
-    "ns2: a certificate expires",
-    "These servers run another version than ns1, so their data is not compared: ns3, ns4",
-  ]);
+  assert.deepEqual(
+    listFleetWarnings(clusterOf({ report }, { report: warned }, { report: newer }, {})),
+    [
+      "ns2: a certificate expires",
+      "These servers run another version than ns1, so their data is not compared: ns3, ns4",
+    ],
+  );
 });
 
 test("changes that only a minority stores are a warning, unless etcd has them", () => {
   const store = { version: 3, digest: "", isShared: true };
   const warns = (...members: object[]): boolean =>
-    warningLines({ name: "ns1", members } as unknown as ClusterDocument).includes(FEW_COPIES);
+    listFleetWarnings({ name: "ns1", members } as unknown as ClusterDocument).includes(FEW_COPIES);
   const [upgraded, old, away] = [{ store }, {}, { role: "unreachable" }];
   assert.ok(warns(upgraded, old, old));
   assert.ok(!warns(upgraded, upgraded, old));

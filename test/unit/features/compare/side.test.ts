@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { createSampler } from "../../../../src/features/compare/sampler.ts";
-import { createSide, Silent } from "../../../../src/features/compare/side.ts";
+import { createSide, NoAnswerError } from "../../../../src/features/compare/side.ts";
 import { freePort } from "../../../support/ports.ts";
 
 /** Its server returns each query as the reply, with the changes of `edit`, unless that gives false. */
@@ -63,6 +63,6 @@ test("when one server is given up, the other is not asked either", async () => {
   const question = { name: "a.test.", type: Type.A, count: 1, clients: () => [] };
   const sampler = createSampler({ old, new: next }, question, () => {});
   const clients = { part: 1, region: "", subnet: () => "192.0.2.0/24" };
-  await assert.rejects(sampler.sweep([clients]), Silent);
+  await assert.rejects(sampler.sweep([clients]), NoAnswerError);
   assert.equal(next.counts.queries, 0);
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { databaseIn } from "../../../../src/features/databases/archive.ts";
+import { extractDatabase } from "../../../../src/features/databases/archive.ts";
 import { countryMmdb } from "../../../support/daemon.ts";
 import { tarArchive } from "../../../support/packages/tar.ts";
 
@@ -15,13 +15,13 @@ const archive = tarArchive({ name: "City_20261220/", type: "5" }, licence, {
 });
 
 async function refusal(octets: Uint8Array, sizeMax?: number): Promise<string> {
-  const found = await databaseIn(octets, sizeMax);
+  const found = await extractDatabase(octets, sizeMax);
   return typeof found === "string" ? found : "accepted";
 }
 
 test("the database is found in the archives that vendors offer", async () => {
   for (const offered of [DATABASE, gzipSync(DATABASE), archive, gzipSync(archive)]) {
-    const found = await databaseIn(offered);
+    const found = await extractDatabase(offered);
     assert.ok(typeof found !== "string" && DATABASE.equals(found));
   }
   assert.match(await refusal(gzipSync(tarArchive(licence))), /^the archive has no MaxMind data/);

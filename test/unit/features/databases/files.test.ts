@@ -4,14 +4,14 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { defaultCountryFile } from "../../../../src/base/system/default-country.ts";
 import {
-  candidateOf,
   keepPrevious,
   NOTHING_NOTED,
+  prepareCandidatePath,
   readNote,
   restorePrevious,
   writeNote,
 } from "../../../../src/features/databases/files.ts";
-import { buildTime } from "../../../../src/steering/mmdb/build-time.ts";
+import { readDatabaseBuildTime } from "../../../../src/steering/mmdb/build-time.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("the previous version is kept, and a second rollback undoes the first", (t) => {
@@ -30,7 +30,7 @@ test("each process writes new versions to its own file, and leftovers of a kille
   // No process has a number above the limit of the system, 2^22.
   const left = write("db.4194305.new", "half");
   const others = [write(`db.${process.ppid}.new`, "half"), write("db.4194305.old", "mine")];
-  assert.equal(candidateOf(file), `${file}.${process.pid}.new`);
+  assert.equal(prepareCandidatePath(file), `${file}.${process.pid}.new`);
   assert.ok(!existsSync(left) && others.every((one) => existsSync(one)));
 });
 
@@ -47,8 +47,8 @@ test("B2: a note is read as it was written, or not at all", (t) => {
 
 test("the age of a database is the age of its data", (t) => {
   const { folder, write } = createFolder(t);
-  assert.equal(buildTime(`${folder}/country.mmdb`), 1_700_000_000_000);
-  assert.ok(buildTime(defaultCountryFile())! > Date.parse("2024-01-01"));
-  assert.equal(buildTime(write("text", "text")), null);
-  assert.equal(buildTime(`${folder}/missing`), null);
+  assert.equal(readDatabaseBuildTime(`${folder}/country.mmdb`), 1_700_000_000_000);
+  assert.ok(readDatabaseBuildTime(defaultCountryFile())! > Date.parse("2024-01-01"));
+  assert.equal(readDatabaseBuildTime(write("text", "text")), null);
+  assert.equal(readDatabaseBuildTime(`${folder}/missing`), null);
 });

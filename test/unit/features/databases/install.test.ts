@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { candidateOf, readNote } from "../../../../src/features/databases/files.ts";
+import { prepareCandidatePath, readNote } from "../../../../src/features/databases/files.ts";
 import {
   putDatabase,
   rollbackDatabase,
@@ -71,7 +71,9 @@ test("a new version is compared and used, an equal one is not sent again", async
   vendor.offer(gzipSync(SECOND));
   const dry = await updateDatabase(database, { config, dryRun: true });
   assert.deepEqual([dry.result, dry.report!.cases[0]!.names.length], ["new", 2]);
-  assert.ok(inUse().equals(FIRST) && !existsSync(`${file}.json`) && !existsSync(candidateOf(file)));
+  assert.ok(
+    inUse().equals(FIRST) && !existsSync(`${file}.json`) && !existsSync(prepareCandidatePath(file)),
+  );
   const first = await updateDatabase(database, { config });
   assert.equal(first.result, "updated");
   assert.match(first.detail, /^\d\.\d % of the clients of api\.example\.org\. move$/);

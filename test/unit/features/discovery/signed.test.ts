@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   createSignedKeeper,
-  zonesWithOtherPools,
+  listZonesWithChangedPools,
 } from "../../../../src/features/discovery/signed.ts";
-import { served } from "../../../../src/steering/planning/state.ts";
+import { servingConfiguration } from "../../../../src/steering/planning/state.ts";
 import { createChangeWorld } from "../../../support/change-world.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 
@@ -14,8 +14,8 @@ test("every zone that gets the addresses of a kept pool is named, and no other",
   const text = `${CONFIG}  other.example: { file: plain.example.zone, steer: { www: nearest } }\n`;
   const state = desiredState(folder, text);
   const kept = desiredState(folder, text.replace("192.0.2.1", "192.0.2.2"));
-  assert.deepEqual(zonesWithOtherPools(state, kept), ["example.org.", "other.example."]);
-  assert.deepEqual(zonesWithOtherPools(state, desiredState(folder, text)), []);
+  assert.deepEqual(listZonesWithChangedPools(state, kept), ["example.org.", "other.example."]);
+  assert.deepEqual(listZonesWithChangedPools(state, desiredState(folder, text)), []);
 });
 
 test("a long job of a signed zone delays only the new endpoints of its own pool", async (t) => {
@@ -59,7 +59,7 @@ zones: { example.org: { file: example.org.zone, dnssec: on, steer: { www: own } 
     }
     const active = ({ endpoints }) =>
       endpoints.flatMap(({ id, drain }) => (drain ? [] : id)).join();
-    return served(core).desired.pools.map(active);
+    return servingConfiguration(core).desired.pools.map(active);
   };
   assert.deepEqual(await discover([1, 2]), ["1,2", "1,2"]);
   touch("example.org.");

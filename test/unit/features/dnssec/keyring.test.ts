@@ -13,7 +13,7 @@ import { type Keyring, openKeyring } from "../../../../src/features/dnssec/keyri
 import type { Prepared } from "../../../../src/reconciler/desired/store.ts";
 import type { Host } from "../../../../src/reconciler/service-host/service.ts";
 import { generateKey, type KeyPair } from "../../../../src/runtime/keys/key-pair.ts";
-import { firstState } from "../../../../src/serving/sign/key-state.ts";
+import { createFirstKeyState } from "../../../../src/serving/sign/key-state.ts";
 import { keyRowWrite } from "../../../../src/state/store/key-rows.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import type { Write } from "../../../../src/state/store/transaction.ts";
@@ -60,7 +60,7 @@ function createWorld(t: TestContext, names: readonly string[] = []) {
     fileOf: (name: string, { key }: KeyPair, below = "") =>
       join(folder, name, "dnssec/example.org", below, `${key.id}.pem`),
     name: (pair: KeyPair | null) =>
-      apply([keyRowWrite(APEX, pair && firstState(DEFAULT_SIGNING, [pair.key], 1))]),
+      apply([keyRowWrite(APEX, pair && createFirstKeyState(DEFAULT_SIGNING, [pair.key], 1))]),
     open(name: string, secret?: string): Keyring {
       const secretFile = secret === undefined ? "" : write(`${name}.secret`, secret);
       const ask = (question: VaultQuestion) =>

@@ -3,7 +3,7 @@
 import { type Fault, type FaultKey, fault } from "../../../../src/base/common/faults.ts";
 import { generateKey } from "../../../../src/runtime/keys/key-pair.ts";
 import { FLAGS_KSK } from "../../../../src/serving/sign/key-records.ts";
-import { firstState } from "../../../../src/serving/sign/key-state.ts";
+import { createFirstKeyState } from "../../../../src/serving/sign/key-state.ts";
 import { DEFAULT_SIGNING } from "../../../../src/steering/resource/signing.ts";
 import type { Zone } from "../../../../src/steering/resource/types.ts";
 
@@ -19,7 +19,7 @@ export const PLAIN_ZONE: Zone = {
   },
 };
 export const ZONE: Zone = { ...PLAIN_ZONE, dnssec: DEFAULT_SIGNING };
-export const STATE = firstState(DEFAULT_SIGNING, [generateKey(13, FLAGS_KSK).key], NOW);
+export const STATE = createFirstKeyState(DEFAULT_SIGNING, [generateKey(13, FLAGS_KSK).key], NOW);
 
 export const faultOf = (key: FaultKey, detail = key as string): Fault =>
   fault(key, { file: "", line: 0, column: 0 }, detail);

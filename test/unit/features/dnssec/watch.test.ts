@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dnssecFamilies, zoneWarnings } from "../../../../src/features/dnssec/reports.ts";
+import {
+  collectDnssecMetrics,
+  listSigningWarnings,
+} from "../../../../src/features/dnssec/reports.ts";
 import type { ZoneFacts } from "../../../../src/features/dnssec/standing.ts";
 import { createWatch } from "../../../../src/features/dnssec/watch.ts";
 import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
@@ -62,12 +65,15 @@ test("signatures that are not renewed warn at nine days of fourteen, and are cri
 test("a warning says what to do and by when, and ends with its cause", () => {
   const { watch, change } = createWorld();
   change({ fault: faultOf("DNSSEC_KEY_MISSING", "Restore the key") });
-  const [warning] = zoneWarnings(watch.troubled);
+  const [warning] = listSigningWarnings(watch.troubled);
   assert.match(warning!, /1, such as example.org. \(Restore the key.* 2027-01-29T08:00:00Z\)$/);
   change({ zone: PLAIN_ZONE });
-  assert.match(zoneWarnings(watch.troubled).join(), /^signed zones without the option/);
+  assert.match(listSigningWarnings(watch.troubled).join(), /^signed zones without the option/);
   change(null);
-  assert.deepEqual([zoneWarnings(watch.troubled), watch.zones.size, watch.failures()], [[], 0, 1]);
+  assert.deepEqual(
+    [listSigningWarnings(watch.troubled), watch.zones.size, watch.failures()],
+    [[], 0, 1],
+  );
 });
 
 test("many zones add no work per tick, and no metric series", () => {
@@ -77,7 +83,7 @@ test("many zones add no work per tick, and no metric series", () => {
   watch.update();
   assert.equal(world.looks, apexes.length);
   const text = exposition(
-    dnssecFamilies({ watch, named: ["z1.test."], signatures: 0, doubt: null }),
+    collectDnssecMetrics({ watch, named: ["z1.test."], signatures: 0, doubt: null }),
   );
   assert.match(text, /^azimuth_dnssec_zones\{condition="ok"\} 300$/m);
   assert.match(

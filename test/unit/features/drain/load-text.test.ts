@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadLines, unknownLoadLines } from "../../../../src/features/drain/load-text.ts";
+import { formatLoads, formatUnknownLoads } from "../../../../src/features/drain/load-text.ts";
 import type { EndpointStatus } from "../../../../src/state/documents/documents.ts";
 
 const endpoint = (name: string, load: EndpointStatus["load"]): EndpointStatus => ({
@@ -27,13 +27,13 @@ www/fra2     1.23         1  123 %  status 500
 www/fra3        0         -      -  accepted
 www/iad1  unknown         -      -  status 404
 `;
-  assert.equal(loadLines([known, full, endpoint("www/x", null), free, unknown], false), text);
-  assert.equal(loadLines([endpoint("www/x", null), endpoint("www/old", undefined)], false), "");
+  assert.equal(formatLoads([known, full, endpoint("www/x", null), free, unknown], false), text);
+  assert.equal(formatLoads([endpoint("www/x", null), endpoint("www/old", undefined)], false), "");
 });
 
 test("a summary lists only unknown loads, and at most 20 of them", () => {
-  assert.equal(unknownLoadLines([known, free], false), "");
-  const lines = unknownLoadLines([known, ...Array(25).fill(unknown)], false)
+  assert.equal(formatUnknownLoads([known, free], false), "");
+  const lines = formatUnknownLoads([known, ...Array(25).fill(unknown)], false)
     .trimEnd()
     .split("\n");
   assert.equal(lines.length, 1 + 1 + 20 + 1);

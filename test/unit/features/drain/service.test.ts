@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createForcedService } from "../../../../src/features/drain/service.ts";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { forcedStatuses } from "../../../../src/reconciler/service-host/forced-statuses.ts";
+import { listForcedStatuses } from "../../../../src/reconciler/service-host/forced-statuses.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import type { ForcedRequest } from "../../../../src/state/documents/documents.ts";
@@ -249,7 +249,11 @@ test("endpoints that a schedule takes out of service are listed with their retur
   const { state } = applyPeriods(desiredState(folder, text), Date.now());
   const core = createCore();
   step(core, { kind: "configured", now: 0, state, tableInForce: false });
-  const rows = forcedStatuses(core).map(({ subject, reason, until }) => [subject, reason, until]);
+  const rows = listForcedStatuses(core).map(({ subject, reason, until }) => [
+    subject,
+    reason,
+    until,
+  ]);
   assert.deepEqual(rows, [
     ["pop:iad", "", null],
     ["web/fra1", "not `active` now", "2100-01-01T00:00:00.000Z"],
@@ -277,7 +281,7 @@ test("a damaged file is reported, and a subject that is no longer configured is 
   const { core, service, transitions } = open(t, folder);
   const [note] = transitions.list();
   assert.deepEqual([note!.kind, note!.subject, note!.to], ["forced", "forced.json", "damaged"]);
-  const [status] = forcedStatuses(core);
+  const [status] = listForcedStatuses(core);
   assert.deepEqual(
     [status!.subject, status!.configured, status!.endpoints, status!.since],
     ["pop:old", false, 0, null],
@@ -321,7 +325,7 @@ test("the server itself is drained if it has anycast prefixes, over a restart to
   assert.ok("refusal" in service.order(wish("resume", "server")));
   const next = open(t, folder, CONFIG, true);
   assert.deepEqual(ids(next.core), ["server"]);
-  assert.equal(forcedStatuses(next.core)[0]?.configured, true);
+  assert.equal(listForcedStatuses(next.core)[0]?.configured, true);
   next.service.order(wish("undrain", "server"));
   assert.deepEqual(ids(next.core), []);
 });

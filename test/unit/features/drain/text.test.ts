@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  endpointsListText,
-  endpointsText,
-  forcedLines,
-  forcedResultText,
-  leftText,
-  summaryText,
-  whyText,
+  describeForcedOrigin,
+  formatEndpointList,
+  formatEndpointSummary,
+  formatEndpointTable,
+  formatForcedResult,
+  formatForcedStates,
+  formatTimeLeft,
 } from "../../../../src/features/drain/text.ts";
 import type { EndpointStatus } from "../../../../src/state/documents/documents.ts";
 import { drained, view } from "../../app/api/sample.ts";
@@ -46,7 +46,7 @@ test("hundreds of endpoints are summarised in one line per location and one per 
     endpoint("ams2", "ams", { status: "unknown" }),
   ];
   assert.equal(
-    summaryText(all, false),
+    formatEndpointSummary(all, false),
     lines(
       "300 of 314 up, 1 unknown, 1 degraded, 12 draining",
       "",
@@ -61,12 +61,15 @@ test("hundreds of endpoints are summarised in one line per location and one per 
       "edge/ams2  unknown",
     ),
   );
-  assert.equal(summaryText([], false), "There are no endpoints.\n");
+  assert.equal(formatEndpointSummary([], false), "There are no endpoints.\n");
   assert.equal(
-    summaryText(all.slice(0, 2), false),
+    formatEndpointSummary(all.slice(0, 2), false),
     lines("2 of 2 up", "", "POP  POOL  ENDPOINTS", "iad  edge  2 of 2 up"),
   );
-  assert.match(endpointsListText(all, false), /^pop:fra +draining +- +12 +kernel update, by ops$/m);
+  assert.match(
+    formatEndpointList(all, false),
+    /^pop:fra +draining +- +12 +kernel update, by ops$/m,
+  );
 });
 
 test("an endpoint that some regions do not get is shown with them, and with the servers that report it", () => {
@@ -77,9 +80,9 @@ test("an endpoint that some regions do not get is shown with them, and with the 
   const all = [endpoint("fra1", "fra", { status: "degraded", downFor }), endpoint("iad1", "iad")];
   const text =
     "down for NA (seen by ns3, ns4) and regions that no server names (seen by most servers)";
-  assert.ok(summaryText(all, false).includes(`edge/fra1  degraded (${text})\n`));
+  assert.ok(formatEndpointSummary(all, false).includes(`edge/fra1  degraded (${text})\n`));
   assert.ok(
-    endpointsListText(all, false).includes(
+    formatEndpointList(all, false).includes(
       lines("", "BY REGION  POP  STATUS", `edge/fra1  fra  ${text}`),
     ),
   );
@@ -105,7 +108,7 @@ test("trouble comes first, and a POP that is dead as a whole is one line", () =>
     dead("lhr3", "refused", "api"),
   ];
   assert.equal(
-    summaryText(all, false),
+    formatEndpointSummary(all, false),
     lines(
       "2 of 6 up, 4 down",
       "",
@@ -121,7 +124,7 @@ test("trouble comes first, and a POP that is dead as a whole is one line", () =>
     ),
   );
   const forced = { ...drained, until: null, endpoints: 1 };
-  const one = summaryText([endpoint("a", "fra", { status: "draining", forced })], false);
+  const one = formatEndpointSummary([endpoint("a", "fra", { status: "draining", forced })], false);
   assert.match(one, /^pop:fra {2}draining \(kernel update, by ops\), 1 endpoint$/m);
 });
 
@@ -143,7 +146,7 @@ test("policies with the same moves share one line, and the default region comes 
     warnings: [],
   };
   assert.equal(
-    forcedResultText({ ...result, lastLiving: [], moves }, false),
+    formatForcedResult({ ...result, lastLiving: [], moves }, false),
     lines(
       "pop:fra is draining (kernel update, by ops).",
       "",
@@ -155,7 +158,7 @@ test("policies with the same moves share one line, and the default region comes 
     ),
   );
   const inside = { ...near, to: ["fra"], toPools: ["spare"], regions: ["default"] };
-  const text = forcedResultText(
+  const text = formatForcedResult(
     { ...result, lastLiving: [], moves: [{ policy: "www", ...inside }] },
     false,
   );
@@ -181,7 +184,7 @@ test("the result of a command is printed with the traffic that moves", () => {
     byProbes: false,
   };
   assert.equal(
-    forcedResultText(result, false),
+    formatForcedResult(result, false),
     lines(
       "pop:fra is draining (kernel update, by ops).",
       "a.",
@@ -194,7 +197,7 @@ test("the result of a command is printed with the traffic that moves", () => {
   );
   const lastLiving = [{ policy: "www", why: "nobody is left" }];
   assert.equal(
-    forcedResultText({ ...result, done: false, moves: [], warnings: [], lastLiving }, false),
+    formatForcedResult({ ...result, done: false, moves: [], warnings: [], lastLiving }, false),
     lines(
       "pop:fra would be draining (kernel update, by ops).",
       "",
@@ -204,12 +207,12 @@ test("the result of a command is printed with the traffic that moves", () => {
   );
   const ended = { ...result, forced: null, byProbes: true, warnings: [], moves: [], saved: false };
   assert.match(
-    forcedResultText(ended, false),
+    formatForcedResult(ended, false),
     /^pop:fra is not forced; the probes decide\.\nThe state could not be/,
   );
   const all = { ...ended, subject: "all", saved: true };
   assert.equal(
-    forcedResultText(all, false),
+    formatForcedResult(all, false),
     "All states forced by commands have ended; the probes decide again.\n",
   );
 });
@@ -222,7 +225,7 @@ test("of 200 POPs, a move names those that lose or gain clients first", () => {
     { ...usual, regions: ["EU/DE"], from: ["p77"], to: ["p78"] },
   ];
   const result = { subject: "pop:p77", done: true, forced: drained, byProbes: false, saved: true };
-  const text = forcedResultText({ ...result, warnings: [], lastLiving: [], moves }, false);
+  const text = formatForcedResult({ ...result, warnings: [], lastLiving: [], moves }, false);
   assert.match(text, /^Clients of 2 regions move from p77 to p78, p0, .* and 193 more /m);
   assert.match(text, /^www +p77, p0, .* and 194 more +p0, .* and 193 more +unknown location$/m);
 });
@@ -237,7 +240,7 @@ test("where another state decides, the probes are not mentioned", () => {
     moves: [],
   };
   const print = (subject: string, warning: string) =>
-    forcedResultText({ ...result, subject, warnings: [warning] }, false);
+    formatForcedResult({ ...result, subject, warnings: [warning] }, false);
   const drain = "web/fra1 is draining, because of the drain of pop:fra";
   assert.equal(print("web/fra1", drain), lines(`${drain}.`));
   assert.equal(print("pool:web", "a"), lines("pool:web has no forced state of its own.", "a."));
@@ -246,7 +249,11 @@ test("where another state decides, the probes are not mentioned", () => {
 
 test("the forced states of a server are shown with their remaining time", () => {
   assert.equal(
-    forcedLines([drained, { ...drained, subject: "pop:old", configured: false }], NOW, false),
+    formatForcedStates(
+      [drained, { ...drained, subject: "pop:old", configured: false }],
+      NOW,
+      false,
+    ),
     lines(
       "",
       "FORCED   STATE     TIME LEFT   ENDPOINTS       WHY",
@@ -254,24 +261,24 @@ test("the forced states of a server are shown with their remaining time", () => 
       "pop:old  draining  1 h 59 min  not configured  kernel update, until 12:00 UTC, by ops",
     ),
   );
-  assert.equal(forcedLines([], NOW, false), "");
+  assert.equal(formatForcedStates([], NOW, false), "");
   const left = { 0: "0 s", 59: "59 s", 60: "1 min", 90: "1 min 30 s", 86460: "1 d" };
   for (const [secs, text] of Object.entries(left)) {
     const time = new Date(NOW + Number(secs) * 1000).toISOString();
-    assert.equal(leftText(time, NOW), text);
+    assert.equal(formatTimeLeft(time, NOW), text);
   }
 });
 
 test("author, reason and end time are shown, and untrusted text is escaped", () => {
   const day = 86_400_000;
   const text = "kernel update, until 2026-11-22 12:00 UTC, by ops";
-  assert.equal(whyText(drained, NOW - day), text);
+  assert.equal(describeForcedOrigin(drained, NOW - day), text);
   const own = { ...drained, source: "configuration" as const, reason: "", until: null };
-  assert.equal(whyText(own, NOW), "by the configuration");
+  assert.equal(describeForcedOrigin(own, NOW), "by the configuration");
   const nasty = { ...drained, reason: "\u001b[2J\n", author: "a\u0007" };
   for (const shown of [
-    forcedLines([nasty], NOW, true),
-    summaryText([endpoint("a", "fra", { status: "draining", forced: nasty })], true),
+    formatForcedStates([nasty], NOW, true),
+    formatEndpointSummary([endpoint("a", "fra", { status: "draining", forced: nasty })], true),
   ]) {
     assert.ok(shown.includes("\\x1b[2J\\x0a") && shown.includes("a\\x07"), shown);
   }
@@ -279,7 +286,7 @@ test("author, reason and end time are shown, and untrusted text is escaped", () 
 
 test("endpoints are printed with one line per address", () => {
   assert.equal(
-    endpointsText(view().endpoints(), false),
+    formatEndpointTable(view().endpoints(), false),
     lines(
       "ENDPOINT  POP  STATUS   ADDRESS       PROBE  RTT MS  SINCE                     REASON",
       "fra-1     fra  up       192.0.2.10    up       12.3  2026-11-22T10:00:01.000Z  200 OK",
@@ -287,12 +294,12 @@ test("endpoints are printed with one line per address", () => {
       "iad-1     iad  unknown",
     ),
   );
-  assert.equal(endpointsText([], false), "There are no endpoints.\n");
+  assert.equal(formatEndpointTable([], false), "There are no endpoints.\n");
   const [first] = view().endpoints();
   const [address] = first!.addresses;
   const secure = { ...address!, certificateExpiresAt: "2027-01-31T12:00:00.000Z" };
   assert.match(
-    endpointsText([{ ...first!, addresses: [secure, address!] }], false),
+    formatEndpointTable([{ ...first!, addresses: [secure, address!] }], false),
     /SINCE +CERTIFICATE +REASON\n.* 2027-01-31 +200 OK\n.* - +200 OK\n/,
   );
 });

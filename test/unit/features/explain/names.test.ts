@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findNames, type NamesQuery } from "../../../../src/features/explain/names.ts";
-import { packedNames } from "../../../../src/steering/resource/steered-names.ts";
+import { toPackedNames } from "../../../../src/steering/resource/steered-names.ts";
 
 const row = (owner: string, policy: string) => ({ owner, types: ["A"], policy });
 const many = Array.from({ length: 3000 }, (_, i) => row(`n${i}.b.`, i === 2500 ? "rare" : "www"));
 const ZONES = [
   { steered: [row("alias.a.", "~alias A 60 x."), row("www.a.", "www")] },
   { steered: [] },
-  { steered: packedNames(many) },
+  { steered: toPackedNames(many) },
 ];
 
 function found(query: Partial<NamesQuery>) {

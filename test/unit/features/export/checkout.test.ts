@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, symlinkSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { sharedFiles } from "../../../../src/cluster/client.ts";
+import { collectSharedFiles } from "../../../../src/cluster/client.ts";
 import { saveDownload } from "../../../../src/features/export/download.ts";
 import { exportFiles } from "../../../../src/features/export/export.ts";
 import { writeExport } from "../../../../src/features/export/folder.ts";
 import { chooseServerConfig } from "../../../../src/runtime/terminal/config-path.ts";
 import { withCheckoutLine } from "../../../../src/state/config/checkout.ts";
-import { loadedText, treeText } from "../../../../src/state/revision/revision.ts";
+import { formatRevisionStamp, treeText } from "../../../../src/state/revision/revision.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const ZONE = "$TTL 60\n@ SOA ns.invalid. a 1 60 60 600 60\n@ NS ns.invalid.\n";
@@ -37,7 +37,7 @@ test("the checkout of a revision gives that revision again, with its geofeed", (
     "feed.csv": "192.0.2.0/24,DE\n",
   };
   for (const [path, text] of Object.entries(revision)) write(`state/cluster/config/${path}`, text);
-  write("state/cluster/loaded", loadedText(3, treeText(new Map())));
+  write("state/cluster/loaded", formatRevisionStamp(3, treeText(new Map())));
   write("own.csv", "198.51.100.0/24,US\n");
   write("k", "a private key");
 
@@ -46,7 +46,7 @@ test("the checkout of a revision gives that revision again, with its geofeed", (
   assert.equal(report.revision, 3);
   assert.deepEqual(readdirSync(join(folder, "out")).sort(), Object.keys(revision).sort());
 
-  const shared = sharedFiles(report.config);
+  const shared = collectSharedFiles(report.config);
   assert.ok("files" in shared);
   const texts = shared.files.map(({ path, octets }) => [path, Buffer.from(octets).toString()]);
   assert.deepEqual(Object.fromEntries(texts), revision);

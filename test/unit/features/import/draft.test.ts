@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";
 import {
-  accessRow,
   addKey,
+  addRemoteAddress,
+  buildAccessRule,
   createDraft,
-  draftYaml,
-  includedFiles,
-  keyId,
-  remoteId,
+  draftToYaml,
+  findDraftKeyId,
+  listIncludedFiles,
 } from "../../../../src/features/import/draft.ts";
 
 const at = { file: "/x", line: 1 };
@@ -22,11 +22,11 @@ test("a key keeps its name on the wire, whatever its id must be", () => {
   addKey(draft, at, { ...key, name: "*.odd" });
   addKey(draft, at, { ...key, name: "old", algorithm: "hmac-sha224" });
   addKey(draft, at, { ...key, name: "empty", secret: "" });
-  assert.equal(keyId(draft, "PLAIN.key"), "plain.key");
-  assert.equal(keyId(draft, "*.odd."), "key-2");
-  assert.equal(keyId(draft, "old"), null);
-  assert.equal(keyId(draft, "empty"), null);
-  const { keys } = parse(draftYaml(draft, "/x"));
+  assert.equal(findDraftKeyId(draft, "PLAIN.key"), "plain.key");
+  assert.equal(findDraftKeyId(draft, "*.odd."), "key-2");
+  assert.equal(findDraftKeyId(draft, "old"), null);
+  assert.equal(findDraftKeyId(draft, "empty"), null);
+  const { keys } = parse(draftToYaml(draft, "/x"));
   assert.equal(keys["key-2"].name, "*.odd");
   assert.equal(draft.notes.length, 2);
   assert.ok(!JSON.stringify(draft.notes).includes("c2VjcmV0"));
@@ -35,23 +35,23 @@ test("a key keeps its name on the wire, whatever its id must be", () => {
 test("a key of HMAC-MD5 is kept, also under its name in messages", () => {
   const draft = createDraft();
   addKey(draft, at, { name: "dhcp", algorithm: "HMAC-MD5.SIG-ALG.REG.INT", secret: "c2VjcmV0" });
-  assert.equal(parse(draftYaml(draft, "/x")).keys.dhcp.algorithm, "hmac-md5");
+  assert.equal(parse(draftToYaml(draft, "/x")).keys.dhcp.algorithm, "hmac-md5");
 });
 
 test("a server is written once for each combination of address, port and key", () => {
   const draft = createDraft();
   const server = { host: "192.0.2.1", port: 53, key: null };
-  assert.equal(remoteId(draft, at, server), "server-1");
-  assert.equal(remoteId(draft, at, { ...server, port: 54 }), "server-2");
-  assert.equal(remoteId(draft, at, server), "server-1");
-  assert.equal(remoteId(draft, at, { ...server, key: "none" }), null);
-  assert.equal(remoteId(draft, at, { ...server, host: "host.example" }), null);
+  assert.equal(addRemoteAddress(draft, at, server), "server-1");
+  assert.equal(addRemoteAddress(draft, at, { ...server, port: 54 }), "server-2");
+  assert.equal(addRemoteAddress(draft, at, server), "server-1");
+  assert.equal(addRemoteAddress(draft, at, { ...server, key: "none" }), null);
+  assert.equal(addRemoteAddress(draft, at, { ...server, host: "host.example" }), null);
   assert.equal(draft.notes.length, 2);
 });
 
 test("access rows without effect are left out", () => {
   const draft = createDraft();
-  const row = (prefix: string | null) => accessRow(draft, at, { prefix, key: null });
+  const row = (prefix: string | null) => buildAccessRule(draft, at, { prefix, key: null });
   assert.equal(row(null), "any");
   for (const good of ["192.0.2.1", "192.0.2.0/24", "2001:db8::1", "2001:db8::/32"]) {
     assert.equal(row(good), good);
@@ -62,10 +62,10 @@ test("access rows without effect are left out", () => {
 });
 
 test("a file pattern is expanded, and a plain path is taken as it is", () => {
-  assert.deepEqual(includedFiles("none.conf", "/c"), ["/c/none.conf"]);
+  assert.deepEqual(listIncludedFiles("none.conf", "/c"), ["/c/none.conf"]);
   const here = import.meta.dirname;
-  assert.ok(includedFiles("dra*.test.ts", here).includes(import.meta.filename));
-  assert.deepEqual(includedFiles("none-*", here), []);
+  assert.ok(listIncludedFiles("dra*.test.ts", here).includes(import.meta.filename));
+  assert.deepEqual(listIncludedFiles("none-*", here), []);
 });
 
 test("a generated id never collides with that of a named key", () => {
@@ -73,7 +73,7 @@ test("a generated id never collides with that of a named key", () => {
   for (const name of ["key-2", "*.odd", "key-3", "_odd"]) {
     addKey(draft, at, { name, algorithm: "hmac-sha256", secret: "c2VjcmV0" });
   }
-  const ids = ["key-2", "*.odd", "key-3", "_odd"].map((name) => keyId(draft, name));
+  const ids = ["key-2", "*.odd", "key-3", "_odd"].map((name) => findDraftKeyId(draft, name));
   assert.equal(new Set(ids).size, 4, ids.join());
   assert.equal(ids[0], "key-2");
 });

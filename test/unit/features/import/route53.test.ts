@@ -7,7 +7,7 @@ import { parse } from "yaml";
 import { trySteered } from "../../../../src/reconciler/what-if/trial.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { expandPools } from "../../../../src/steering/discovery/pools.ts";
-import { namesIn } from "../../../../src/steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../../../src/steering/resource/steered-names.ts";
 import { createSite } from "../../../support/daemon.ts";
 import { runVerb } from "../../../support/verbs.ts";
 
@@ -303,7 +303,8 @@ test("a standby gets no AAAA queries while a primary without IPv6 is up", async 
     const target = JSON.stringify(lookup).includes("four") ? addresses.four : addresses.both;
     return { targets: new Map([["found", target]]), ttlSecs: 60 };
   });
-  const trial = trySteered(node, expanded, [...namesIn(state.zones[0]!.steered)]).trial!;
+  const trial = trySteered(node, expanded, [...iterateSteeredNames(state.zones[0]!.steered)])
+    .trial!;
   t.after(() => trial.close());
   const askBoth = (name: string) =>
     ["A", "AAAA"].map((type) => trial.records(`${name}.example.org.`, type).data);

@@ -3,18 +3,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";
-import { createDraft, draftYaml } from "../../../../src/features/import/draft.ts";
+import { createDraft, draftToYaml } from "../../../../src/features/import/draft.ts";
 import { writeSteering } from "../../../../src/features/import/steering/write.ts";
 import {
   type RecordSet,
-  routeOf,
+  recordSetFromData,
+  routeFromTiers,
   type SteeredName,
-  setOf,
   type Tier,
 } from "../../../../src/steering/translate/form.ts";
 
 const set = (...lasts: number[]): RecordSet =>
-  setOf(
+  recordSetFromData(
     "A",
     lasts.map((last) => `192.0.2.${last}`),
   );
@@ -30,7 +30,7 @@ function written(name: Pick<SteeredName, "route"> & Partial<SteeredName>) {
     ttlSecs: 300,
   };
   const steer = writeSteering(draft, "example.org", [{ ...usual, ...name }]);
-  return { ...parse(draftYaml(draft, "f")), steer, notes: draft.notes };
+  return { ...parse(draftToYaml(draft, "f")), steer, notes: draft.notes };
 }
 
 test("rows that equal their enclosing location are dropped, and defaults are not written", () => {
@@ -57,7 +57,7 @@ test("rows that equal their enclosing location are dropped, and defaults are not
 test("a standby comes after its set and before the next tier, and clients return at once", () => {
   const members = [1, 0].map((weight, i) => ({ v4: `192.0.2.${i}`, weight }));
   const { policies, probes } = written({
-    route: routeOf([{ members, choice: "random", checks: [WEB] }, set(9)]),
+    route: routeFromTiers([{ members, choice: "random", checks: [WEB] }, set(9)]),
   });
   const pools = ["www", "www-standby", "www-backup"];
   assert.deepEqual(policies.www, {
@@ -71,7 +71,7 @@ test("a standby comes after its set and before the next tier, and clients return
 
 test("sets that share the clients keep their own picker", () => {
   const branches = [set(1, 2), set(3)].map((one, i) => ({ weight: i + 1, tiers: [one] }));
-  const { policies } = written({ route: routeOf([{ branches, choice: "random" }]) });
+  const { policies } = written({ route: routeFromTiers([{ branches, choice: "random" }]) });
   assert.deepEqual(
     [policies.www.shares, policies.www.picker],
     [{ "policy:www-1": 1, "www-2": 2 }, "random"],

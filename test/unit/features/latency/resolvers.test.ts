@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { createResolverService, listText } from "../../../../src/features/latency/resolvers.ts";
+import {
+  createResolverService,
+  mergeResolverList,
+} from "../../../../src/features/latency/resolvers.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
@@ -46,9 +49,9 @@ test("a place stays in the list for a week after it was last confirmed", () => {
   const at = Date.parse("2026-12-20T12:00:00Z");
   const before = "192.0.2.0/24,EU/FR,2026-12-14\n198.51.100.0/24,EU/FR,2026-12-13\n";
   assert.equal(
-    listText(before, [{ network: "203.0.113.0/24", path: "NA/US" }], at),
+    mergeResolverList(before, [{ network: "203.0.113.0/24", path: "NA/US" }], at),
     "192.0.2.0/24,EU/FR,2026-12-14\n203.0.113.0/24,NA/US,2026-12-20\n",
   );
-  const again = listText(before, [{ network: "192.0.2.0/24", path: "EU/DE" }], at);
+  const again = mergeResolverList(before, [{ network: "192.0.2.0/24", path: "EU/DE" }], at);
   assert.equal(again, "192.0.2.0/24,EU/DE,2026-12-20\n");
 });

@@ -3,18 +3,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import {
-  causesOf,
   createSampleReader,
   NAMED_MAX,
+  rankOverloadCauses,
 } from "../../../../src/features/overload/causes.ts";
-import { networksOf } from "../../../../src/features/overload/networks.ts";
+import { listCoveredNetworks } from "../../../../src/features/overload/networks.ts";
 import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { createWorld } from "../../../support/world.ts";
 
 const many = (length: number, zone: (i: number) => string, address: (i: number) => string) =>
   Array.from({ length }, (_, i) => ({
     zone: zone(i),
-    network: networksOf(address(i), 1)[0]!,
+    network: listCoveredNetworks(address(i), 1)[0]!,
     queries: 100,
   }));
 
@@ -36,11 +36,11 @@ test("large zones and networks are named, and the rest is summed up", () => {
       (i) => `10.${i}.0.1`,
     ),
   ];
-  const { zones, networks } = causesOf(observed, 2);
+  const { zones, networks } = rankOverloadCauses(observed, 2);
   const rows = (list: typeof zones) => list.map((one) => `${one.name} ${one.queriesPerSecond}`);
   assert.deepEqual(rows(zones), ["a.example. 2500", "b.example. 1500", "other 1000"]);
   assert.deepEqual(rows(networks), ["192.0.2.0/24 2500", "2001:db8::/32 1500", "other 1000"]);
-  assert.deepEqual(causesOf([], 0), { zones: [], networks: [] });
+  assert.deepEqual(rankOverloadCauses([], 0), { zones: [], networks: [] });
 });
 
 test("the number of names is bounded, and small ones are never named", () => {
@@ -49,7 +49,7 @@ test("the number of names is bounded, and small ones are never named", () => {
     (i) => `z${i % 20}.`,
     (i) => `10.${i % 100}.0.1`,
   );
-  const { zones, networks } = causesOf(observed, 1);
+  const { zones, networks } = rankOverloadCauses(observed, 1);
   assert.equal(zones.length, NAMED_MAX + 1);
   assert.deepEqual(networks, [{ name: "other", queriesPerSecond: 100_000 }]);
 });

@@ -6,14 +6,14 @@ import {
   readRegularsFile,
   writeRegularsFile,
 } from "../../../../src/features/overload/file.ts";
-import { networksOf } from "../../../../src/features/overload/networks.ts";
+import { listCoveredNetworks } from "../../../../src/features/overload/networks.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("networks are read as written; invalid rows are left out and reported", async (t) => {
   const { folder, write } = createFolder(t);
   assert.deepEqual(readRegularsFile(folder), { rows: [], problem: null, isDamaged: false });
   const rows = ["192.0.2.0/24", "2001:db8:1::/48"].map(
-    (text, i) => [networksOf(text, 1)[0]!, { activeSecs: 3600, idleSecs: i / 4 }] as const,
+    (text, i) => [listCoveredNetworks(text, 1)[0]!, { activeSecs: 3600, idleSecs: i / 4 }] as const,
   );
   await writeRegularsFile(folder, rows);
   assert.deepEqual(readRegularsFile(folder).rows, rows);

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { networksOf, networkText, widened } from "../../../../src/features/overload/networks.ts";
+import {
+  listCoveredNetworks,
+  resolverNetworkToText,
+  widenNetwork,
+} from "../../../../src/features/overload/networks.ts";
 
-const textsOf = (text: string, most = 4) => networksOf(text, most).map((one) => networkText(one));
+const textsOf = (text: string, most = 4) =>
+  listCoveredNetworks(text, most).map((one) => resolverNetworkToText(one));
 
 test("an address counts as its /24 or /48, and a larger network as each /24 or /48 in it", () => {
   assert.deepEqual(textsOf("255.0.2.77"), ["255.0.2.0/24"]);
@@ -14,7 +19,8 @@ test("an address counts as its /24 or /48, and a larger network as each /24 or /
 });
 
 test("a network is widened to its /16 or /32", () => {
-  const wide = (text: string) => networkText(widened(networksOf(text, 1)[0]!), true);
+  const wide = (text: string) =>
+    resolverNetworkToText(widenNetwork(listCoveredNetworks(text, 1)[0]!), true);
   assert.equal(wide("198.51.100.1"), "198.51.0.0/16");
   assert.equal(wide("2001:db8:ffff::1"), "2001:db8::/32");
 });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import {
   CANDIDATES_MAX,
   createRegulars,
-  learn,
+  learnRegulars,
   type Regulars,
   trimRegulars,
 } from "../../../../src/features/overload/regulars.ts";
@@ -14,14 +14,14 @@ const LIMITS = { learnSecs: 40, forgetSecs: 200, networksMax: 3 };
 /** Passes `count` periods in each of which these networks ask. */
 function pass(regulars: Regulars, count: number, networks: readonly number[], isNoerror = true) {
   const samples = networks.map((network) => ({ network, isNoerror }));
-  for (let i = 0; i < count; i += 1) learn(regulars, samples, 10, LIMITS);
+  for (let i = 0; i < count; i += 1) learnRegulars(regulars, samples, 10, LIMITS);
   return [...regulars.members.keys()];
 }
 
 test("a network becomes regular after four periods in a row, however much it asks", () => {
   const regulars = createRegulars();
   assert.equal(
-    learn(regulars, Array(1000).fill({ network: 2, isNoerror: true }), 9, LIMITS),
+    learnRegulars(regulars, Array(1000).fill({ network: 2, isNoerror: true }), 9, LIMITS),
     false,
   );
   assert.deepEqual(pass(regulars, 3, [1, 2]), []);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createTally, mergeTally, tallyOf } from "../../../../src/cluster/survey/tally.ts";
+import { createTally, mergeTally, tallyFromPart } from "../../../../src/cluster/survey/tally.ts";
 import {
   createClusterHistory,
-  sumsOfHistory,
+  historyToSums,
 } from "../../../../src/features/overview/cluster-history.ts";
 import { createHistory, type History } from "../../../../src/runtime/telemetry/history.ts";
 import type { HistoryQuestion } from "../../../../src/state/documents/survey.ts";
@@ -32,7 +32,7 @@ function clusterOf(servers: ReadonlyMap<string, History>) {
     questions.push(question);
     const tally = createTally();
     for (const [name, own] of servers)
-      mergeTally(tally, tallyOf(name, { sums: sumsOfHistory(own, question) }));
+      mergeTally(tally, tallyFromPart(name, { sums: historyToSums(own, question) }));
     const coverage = { counted: servers.size, missing: [], missingCount: 0 };
     return { ...tally, coverage, freshMs: 1000 };
   });

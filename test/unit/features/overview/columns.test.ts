@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { columnsOf } from "../../../../src/features/overview/columns.ts";
-import { pointsOf } from "../../../../src/features/overview/saved-history.ts";
+import { historyToColumns } from "../../../../src/features/overview/columns.ts";
+import { collectHistoryPoints } from "../../../../src/features/overview/saved-history.ts";
 import { createHistory, type History } from "../../../../src/runtime/telemetry/history.ts";
 
 /** Six answers a second: three of fra, two of iad, one of gru. */
@@ -17,13 +17,13 @@ function run(history: History, fromSecs: number, toSecs: number, stepSecs = 10):
 
 test("the largest POPs and the requested one have their own series, and the others are summed", () => {
   const history = run(createHistory(), 0, 20);
-  const largest = columnsOf(history, { span: "hour", pops: 1 }, 20_000);
+  const largest = historyToColumns(history, { span: "hour", pops: 1 }, 20_000);
   assert.deepEqual(
     [largest.pops, largest.otherPops],
     [[{ name: "fra", perSecond: [3, 3] }], [3, 3]],
   );
   assert.deepEqual([largest.codes[0]?.name, largest.types[0]?.perSecond], ["NOERROR", [6, 6]]);
-  const wanted = columnsOf(history, { span: "hour", pops: 2, pop: "gru" }, 20_000);
+  const wanted = historyToColumns(history, { span: "hour", pops: 2, pop: "gru" }, 20_000);
   assert.deepEqual(
     [wanted.pops.map(({ name }) => name), wanted.otherPops],
     [["fra", "iad", "gru"], []],
@@ -33,8 +33,8 @@ test("the largest POPs and the requested one have their own series, and the othe
 test("downtime is a gap, and history from an older version has totals only", () => {
   const first = run(createHistory(), 0, 20);
   const after = (saved: ReturnType<History["breakdowns"]> | null) =>
-    columnsOf(
-      run(createHistory(pointsOf(first.list), 90_000, saved), 90, 100),
+    historyToColumns(
+      run(createHistory(collectHistoryPoints(first.list), 90_000, saved), 90, 100),
       { span: "hour", pops: 1 },
       100_000,
     );
@@ -53,15 +53,16 @@ test("downtime is a gap, and history from an older version has totals only", () 
 
 test("times rise although the clock was set back", () => {
   const first = run(createHistory(), 0, 50);
-  const second = run(createHistory(pointsOf(first.list), 15_000), 15, 35);
+  const second = run(createHistory(collectHistoryPoints(first.list), 15_000), 15, 35);
   assert.deepEqual(
-    columnsOf(second, { span: "hour", pops: 1 }, 35_000).timesSecs,
+    historyToColumns(second, { span: "hour", pops: 1 }, 35_000).timesSecs,
     [10, 20, 25, 35],
   );
 });
 
 test("a short history has small steps in each span", () => {
   const stepAfter = (secs: number) =>
-    columnsOf(run(createHistory(), 0, secs, 240), { span: "week", pops: 1 }, 1000 * secs).stepSecs;
+    historyToColumns(run(createHistory(), 0, secs, 240), { span: "week", pops: 1 }, 1000 * secs)
+      .stepSecs;
   assert.deepEqual([960, 7200, 96_000].map(stepAfter), [10, 240, 1680]);
 });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Top, topText } from "../../../../src/features/overview/text.ts";
+import { formatTopScreen, type Top } from "../../../../src/features/overview/text.ts";
 import { view } from "../../app/api/sample.ts";
 
 const v = view();
@@ -15,7 +15,7 @@ const top: Top = {
 const many = Array.from({ length: 50 }, (_, i) => ({ ...pop!, pop: `p${i}`, answersPerSecond: i }));
 
 test("POPs in trouble come first, and the last change is shown", () => {
-  const text = topText(top, 24, false);
+  const text = formatTopScreen(top, 24, false);
   assert.match(
     text,
     /^ns1 {2}ready {2}13 queries\/s, 99 % within 80 µs, 1 of 2 endpoints up, 1 zone\n/,
@@ -26,17 +26,20 @@ test("POPs in trouble come first, and the last change is shown", () => {
 
 test("the overview fits any number of lines, and notes what is left out", () => {
   for (const rows of [4, 5, 8, 24, 60]) {
-    const lines = topText({ ...top, pops: many }, rows, false)
+    const lines = formatTopScreen({ ...top, pops: many }, rows, false)
       .trimEnd()
       .split("\n");
     assert.ok(lines.length <= rows, `${lines.length} lines for ${rows}`);
   }
-  assert.match(topText({ ...top, pops: many }, 24, false), /\np49 [\s\S]*\nand \d+ more POPs\n/);
-  assert.match(topText({ ...top, pops: [] }, 24, false), /There are no POPs/);
+  assert.match(
+    formatTopScreen({ ...top, pops: many }, 24, false),
+    /\np49 [\s\S]*\nand \d+ more POPs\n/,
+  );
+  assert.match(formatTopScreen({ ...top, pops: [] }, 24, false), /There are no POPs/);
 });
 
 test("problems are shown below the first line, and control characters are made visible", () => {
   const ready = { ok: false, reasons: ["no \u001b[2Jtable"] };
-  const text = topText({ ...top, status: { ...top.status, ready } }, 24, false);
+  const text = formatTopScreen({ ...top, status: { ...top.status, ready } }, 24, false);
   assert.match(text, /^ns1 {2}not ready .*\nno \\x1b\[2Jtable\n/);
 });

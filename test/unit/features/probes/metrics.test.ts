@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { endpointFamilies } from "../../../../src/features/probes/metrics.ts";
+import { buildEndpointMetrics } from "../../../../src/features/probes/metrics.ts";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
-import { targetList } from "../../../../src/steering/health/agree.ts";
+import { findTargetList } from "../../../../src/steering/health/agree.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
@@ -29,7 +29,7 @@ test("metrics have a series per status, forced states without their text, and th
     ...{ author: 'a"\n', reason: "free text", since: 0, until: null },
   };
   step(core, { kind: "forced", now: 2, unixMs: 2, states: [drain], why: "" });
-  const lines = exposition(endpointFamilies(core)).split("\n");
+  const lines = exposition(buildEndpointMetrics(core)).split("\n");
   const samples = lines.filter((line) => !line.startsWith("#") && line !== "");
   const of = (endpoint: string, pop: string) =>
     `endpoint="web/${endpoint}",pool="web",pop="${pop}"`;
@@ -64,7 +64,7 @@ test("metrics give known loads with their capacity, and the cause of unknown one
     return { key, at: 1, figures, reason: "" };
   });
   step(core, { kind: "load-reported", now: 1, readings });
-  const lines = exposition(endpointFamilies(core)).split("\n");
+  const lines = exposition(buildEndpointMetrics(core)).split("\n");
   assert.deepEqual(
     lines.filter((line) => line.startsWith("azimuth_endpoint_load")),
     [
@@ -79,7 +79,7 @@ test("an endpoint that is down for a region has a series for it", (t) => {
   const core = createCore();
   const state = desiredState(createFolder(t).folder);
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
-  const { keys, digest } = targetList(core.probed);
+  const { keys, digest } = findTargetList(core.probed);
   const outcomes = keys.map((key) => ({ key, at: 1, passed: true, rttMs: 1, reason: "" }));
   step(core, { kind: "probe-reported", now: 1, outcomes });
   const statuses = keys.map((key) => (key.includes("192.0.2.1") ? "d" : "u")).join("");
@@ -88,13 +88,13 @@ test("an endpoint that is down for a region has a series for it", (t) => {
     ...["ns4", "ns5"].map((name) => ({ digest, statuses: "uu", name })),
   ];
   step(core, { kind: "vantages", now: 2, vantages: { servers: 5, reports } });
-  const text = exposition(endpointFamilies(core));
+  const text = exposition(buildEndpointMetrics(core));
   // Of five servers three speak for all regions, and find it up.
   assert.doesNotMatch(text, /^azimuth_endpoint_down_for_region\{/m);
   const vantages = { servers: 5, reports, speaksFor: ["NA"] };
   const na = reports.map((one) => ({ speaksFor: ["NA"], ...one }));
   step(core, { kind: "vantages", now: 2, vantages: { ...vantages, reports: na } });
-  const lines = exposition(endpointFamilies(core)).split("\n");
+  const lines = exposition(buildEndpointMetrics(core)).split("\n");
   assert.deepEqual(
     lines.filter((line) => line.startsWith("azimuth_endpoint_down_for_region{")),
     ['azimuth_endpoint_down_for_region{endpoint="web/fra1",pool="web",pop="fra",region="EU"} 1'],

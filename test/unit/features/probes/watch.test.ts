@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createProbeWatch, stateOf } from "../../../../src/features/probes/watch.ts";
+import { createProbeWatch, judgeCertificateDates } from "../../../../src/features/probes/watch.ts";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
@@ -66,7 +66,7 @@ test("an expiring certificate is reported once per name, and once when it is ren
 test("the expiry warning begins at a quarter of a certificate's lifetime, two weeks at most", () => {
   const state = (lifeDays: number, leftDays: number) => {
     const dates: CertificateDates = { fromSecs: 0, toSecs: lifeDays * DAY_SECS };
-    return stateOf(dates, (lifeDays - leftDays) * DAY_SECS);
+    return judgeCertificateDates(dates, (lifeDays - leftDays) * DAY_SECS);
   };
   assert.equal(state(365, 15), "certificate valid");
   assert.equal(state(365, 13), "certificate expires soon");

@@ -7,7 +7,7 @@ import { type TestContext, test } from "node:test";
 import tar from "tar-stream";
 import {
   BadArchive,
-  contentOf,
+  collectContent,
   memberName,
   readArchive,
   writeArchive,
@@ -37,7 +37,7 @@ async function sample(t: TestContext, isCompressed = false): Promise<string> {
 async function read(file: string): Promise<readonly string[]> {
   const found: string[] = [];
   await readArchive(file, async (member, content) => {
-    found.push(`${memberName(member)}=${await contentOf(content)}`);
+    found.push(`${memberName(member)}=${await collectContent(content)}`);
   });
   return found;
 }

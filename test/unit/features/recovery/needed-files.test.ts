@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { makeBackup } from "../../../../src/features/recovery/backup.ts";
 import { restoreBackup } from "../../../../src/features/recovery/restore.ts";
-import { backupText, restoreText } from "../../../../src/features/recovery/text.ts";
+import { formatBackupReport, formatRestoreReport } from "../../../../src/features/recovery/text.ts";
 import { createFolder } from "../../../support/control.ts";
 import { createSite } from "../../../support/daemon.ts";
 
@@ -67,7 +67,7 @@ clusters: [{ name: a, cluster: { server: "https://kube.invalid", certificate-aut
 test("programs and the files of sources are restored, and the last line lists the rest", async (t) => {
   const { made, program, fresh, restore } = await backUp(t);
   assert.match(
-    backupText(made),
+    formatBackupReport(made),
     /\nIt lacks \S+gone\.pem, \S+verdicts, which the server needs\.\n$/,
   );
   rmSync(program);
@@ -75,7 +75,10 @@ test("programs and the files of sources are restored, and the last line lists th
   const report = await restore(false);
   for (const name of FILES) assert.ok(existsSync(join(fresh, name)), name);
   assert.deepEqual(report.warnings, [`${program} is not restored: use --outside to write it`]);
-  assert.match(restoreText(report, false), /still needs \S+check, \S+gone\.pem, \S+verdicts\.\n$/);
+  assert.match(
+    formatRestoreReport(report, false),
+    /still needs \S+check, \S+gone\.pem, \S+verdicts\.\n$/,
+  );
 
   await restore(true);
   assert.equal(statSync(program).mode & 0o777, 0o755);

@@ -9,7 +9,7 @@ import { type RestoreOptions, restoreBackup } from "../../../../src/features/rec
 import { readKey, retireKey, writeKey } from "../../../../src/runtime/keys/key-folder.ts";
 import { generateKey } from "../../../../src/runtime/keys/key-pair.ts";
 import { claimFolder } from "../../../../src/runtime/threads/claim.ts";
-import { firstState } from "../../../../src/serving/sign/key-state.ts";
+import { createFirstKeyState } from "../../../../src/serving/sign/key-state.ts";
 import { keyRowWrite } from "../../../../src/state/store/key-rows.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
@@ -77,7 +77,7 @@ test("keys are restored for their owner alone, and those made since the backup s
   const [used, retired, later] = [257, 256, 256].map((flags) => generateKey(13, flags));
   const state = site.path("state");
   const writer = openStoreWriter(state, false);
-  const row = keyRowWrite("example.org.", firstState(DEFAULT_SIGNING, [used!.key], 1));
+  const row = keyRowWrite("example.org.", createFirstKeyState(DEFAULT_SIGNING, [used!.key], 1));
   writer.apply([{ base: 1, reads: [], writes: [row] }]);
   writer.close();
   const without = await makeBackup(site.configFile, archive, true);

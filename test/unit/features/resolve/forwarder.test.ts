@@ -11,7 +11,7 @@ import type {
   WantedZone,
 } from "../../../../src/runtime/dataplane/transfer-link.ts";
 import type { TransferContext } from "../../../../src/runtime/threads/transfer/context.ts";
-import { type Asked, refusal } from "../../../../src/runtime/threads/transfer/requests.ts";
+import { type Asked, composeRefusal } from "../../../../src/runtime/threads/transfer/requests.ts";
 import { answer } from "../../../../src/serving/answer/answer.ts";
 import { observeSettings } from "../../../../src/serving/answer/settings.ts";
 import type { ServerAddress } from "../../../../src/steering/resource/server-address.ts";
@@ -55,7 +55,7 @@ function create(upstreams: readonly ServerAddress[], allow: readonly AccessRule[
     };
     await forwarder.handle({
       ...{ job: { request }, message, key: null, room: 512, edns: () => null, reply },
-      refuse: (rcode: number) => reply(refusal(message, null, rcode, null)),
+      refuse: (rcode: number) => reply(composeRefusal(message, null, rcode, null)),
     } as unknown as Asked);
     return parse(await promise);
   };

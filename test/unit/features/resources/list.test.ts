@@ -2,10 +2,10 @@
 /** Many steered names, of the files and of the API. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { listReply } from "../../../../src/features/resources/list.ts";
-import { zoneAt } from "../../../../src/steering/resource/changes.ts";
+import { buildResourceListReply } from "../../../../src/features/resources/list.ts";
+import { findZoneByApex } from "../../../../src/steering/resource/changes.ts";
 import { withCombined } from "../../../../src/steering/resource/overlay/combine.ts";
-import { namesIn } from "../../../../src/steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../../../src/steering/resource/steered-names.ts";
 import { changeOf, createWorld } from "../../steering/resource/overlay/support.ts";
 
 const labels = (prefix: string, count: number) =>
@@ -24,8 +24,11 @@ function createMany() {
   const world = createWorld(files());
   world.change(...labels("a", 60).map((label) => put(label, "web")), put("f3", null));
   const owners = () => {
-    const { steered } = zoneAt(withCombined(world.files.state, world.merged()), "example.org.")!;
-    return [...namesIn(steered)].map(({ owner }) => owner.split(".")[0]!);
+    const { steered } = findZoneByApex(
+      withCombined(world.files.state, world.merged()),
+      "example.org.",
+    )!;
+    return [...iterateSteeredNames(steered)].map(({ owner }) => owner.split(".")[0]!);
   };
   return { world, owners };
 }
@@ -37,7 +40,11 @@ test("the parts of the list add up to the whole list, across all zones", async (
     ["true", 61],
   ] as const) {
     const idsOf = async (page: { limit?: number; cursor: string }) => {
-      const { document, headers } = await listReply(merged, { ...page, changed }, "/r");
+      const { document, headers } = await buildResourceListReply(
+        merged,
+        { ...page, changed },
+        "/r",
+      );
       const names = (document as { kind: string; id: string }[]).filter(
         ({ kind }) => kind === "names",
       );

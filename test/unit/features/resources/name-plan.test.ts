@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openGazetteer } from "../../../../src/features/resources/gazetteer.ts";
-import { changesOf, wishOf } from "../../../../src/features/resources/name-plan.ts";
+import {
+  buildSteeredNameChanges,
+  resolveAddressRequest,
+} from "../../../../src/features/resources/name-plan.ts";
 import { ID_PATTERN } from "../../../../src/steering/resource/decode/decode.ts";
 import { NO_SECTIONS, withValues } from "../../../../src/steering/resource/overlay/view.ts";
 
@@ -11,10 +14,15 @@ const titlesOf = (text: string) => gazetteer.named(text).map(({ title }) => titl
 
 function planOf(name: string, probe?: string, sections = NO_SECTIONS) {
   const addresses = [{ address: "2001:DB8:0::1", place: "São Paulo" }];
-  const wish = wishOf({ name, addresses, ...(probe && { probe }) }, name, sections, gazetteer);
+  const wish = resolveAddressRequest(
+    { name, addresses, ...(probe && { probe }) },
+    name,
+    sections,
+    gazetteer,
+  );
   assert.ok(!("refusal" in wish));
   const key = { kind: "names", parent: ".", id: `${name}.` } as const;
-  const { changes } = changesOf(key, wish, sections, () => false);
+  const { changes } = buildSteeredNameChanges(key, wish, sections, () => false);
   return new Map(changes.map((one) => [one.kind, one]));
 }
 

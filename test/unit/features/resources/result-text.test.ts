@@ -2,7 +2,10 @@
 /** The result of a change of resources as text. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { resultText, shortMovesText } from "../../../../src/features/resources/result-text.ts";
+import {
+  formatShortClientMoves,
+  resultText,
+} from "../../../../src/features/resources/result-text.ts";
 import type { ResultDocument } from "../../../../src/state/documents/schema-resources.ts";
 
 const EMPTY: ResultDocument = {
@@ -37,7 +40,7 @@ test("of 200 POPs, a preview lists only those whose share changes", () => {
   ];
   const names = { names: ["www.example.org."], policyBefore: "www", policy: "www" };
   const cases = [{ ...names, moved: 0.004, pops, moves: [], moreMoves: 0 }];
-  const text = shortMovesText({ ...EMPTY, dryRun: true, cases }, false);
+  const text = formatShortClientMoves({ ...EMPTY, dryRun: true, cases }, false);
   assert.deepEqual(text.match(/^\w+(?= +[\d.]+ %)/gm), ["fra", "sin"]);
   assert.match(text, /are not listed/);
 });

@@ -5,9 +5,9 @@ import { COUNTER_DROPPED_LATE, COUNTER_STEERED } from "../../../../src/base/layo
 import { createAnswerCounter } from "../../../../src/features/shares/service.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { counterBlock } from "../../../../src/runtime/dataplane/memory.ts";
-import { tallyOf } from "../../../../src/runtime/dataplane/tallies.ts";
+import { findPolicyTally } from "../../../../src/runtime/dataplane/tallies.ts";
 import { SHARE_STEP_MS } from "../../../../src/steering/planning/shares.ts";
-import { wantedStrategies } from "../../../../src/steering/planning/strategies.ts";
+import { listWantedStrategies } from "../../../../src/steering/planning/strategies.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 test("dropped queries are reported to the core as an overload, even without steered queries", (t) => {
@@ -40,13 +40,13 @@ function prepare(t: TestContext) {
       now += SHARE_STEP_MS;
       compiled.feed({ kind: "tick", now });
       counter.poll(now);
-      wantedStrategies(compiled.core);
+      listWantedStrategies(compiled.core);
     }
   };
   const answer = (pop: number, count: number): void => {
     const words = counterBlock(compiled.memory.shared, 0);
     words[COUNTER_STEERED]! += count;
-    words[tallyOf(compiled.publisher.tallies.present, "nearest") + pop]! += count;
+    words[findPolicyTally(compiled.publisher.tallies.present, "nearest") + pop]! += count;
   };
   steps(3);
   return { core: compiled.core, counter, steps, answer };

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { popFamilies } from "../../../../src/features/status/metrics.ts";
+import { buildPopFamilies } from "../../../../src/features/status/metrics.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { createTallies } from "../../../../src/runtime/dataplane/tallies.ts";
 import { createSite, startTestDaemon, zoneText } from "../../../support/daemon.ts";
@@ -65,7 +65,7 @@ test("answer series are limited to as many as release 0.4.0 could count, and the
   tallies.past.set("quiet", new Map([["pop0", 1]]));
   for (let i = 0; i < 512; i += 1) tallies.past.set(`n${i}`, byPop);
 
-  const [answers, omitted] = popFamilies(tallies, 1);
+  const [answers, omitted] = buildPopFamilies(tallies, 1);
   assert.equal(answers.samples.filter(({ value }) => value === 2).length, 262_144);
   assert.equal(omitted.samples[0].value, 1);
 });

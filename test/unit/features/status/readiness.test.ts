@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dataWarnings } from "../../../../src/features/status/readiness.ts";
+import { listDataWarnings } from "../../../../src/features/status/readiness.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { createZoneTable, putZone } from "../../../../src/reconciler/core/zone-table.ts";
 import { NOTHING_DESIRED } from "../../../../src/steering/planning/state.ts";
@@ -26,7 +26,7 @@ test("after a start, zones of the saved table are warnings until their files are
     store: { trouble: () => "" },
     joining: { isHolding: () => false },
   };
-  assert.deepEqual(dataWarnings(host as never), [
+  assert.deepEqual(listDataWarnings(host as never), [
     "zones that are still being compiled, and are served from the saved table meanwhile: 1",
   ]);
 });

@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { endianness } from "node:os";
 import { test } from "node:test";
-import { socketDrops } from "../../../../src/features/status/socket-drops.ts";
+import { readSocketDrops } from "../../../../src/features/status/socket-drops.ts";
 
 const HEAD = "   sl  local_address rem_address   st tx_queue rx_queue … inode ref pointer drops";
 const row = (local: string, drops: number) =>
@@ -20,7 +20,7 @@ test("drops are summed over the sockets of one address, and other sockets are ig
     "/proc/net/udp": [HEAD, row(v4, 7), row(v4, 5), row("3500007F:0035", 100), ""].join("\n"),
     "/proc/net/udp6": [HEAD, row(v6, 3), ""].join("\n"),
   };
-  const drops = socketDrops(["127.0.0.1:53", "[2001:db8::1]:53"], (file) => files[file]!);
+  const drops = readSocketDrops(["127.0.0.1:53", "[2001:db8::1]:53"], (file) => files[file]!);
   assert.deepEqual(
     [...drops],
     [
@@ -31,7 +31,7 @@ test("drops are summed over the sockets of one address, and other sockets are ig
   const missing = (): string => {
     throw new Error("ENOENT");
   };
-  assert.equal(socketDrops(["127.0.0.1:53"], missing).size, 0);
+  assert.equal(readSocketDrops(["127.0.0.1:53"], missing).size, 0);
 });
 
 test("a socket of this process is found", async (t) => {
@@ -39,5 +39,5 @@ test("a socket of this process is found", async (t) => {
   t.after(() => socket.close());
   await once(socket, "listening");
   const address = `127.0.0.1:${socket.address().port}`;
-  assert.deepEqual([...socketDrops([address])], [[address, 0]]);
+  assert.deepEqual([...readSocketDrops([address])], [[address, 0]]);
 });

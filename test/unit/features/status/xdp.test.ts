@@ -6,7 +6,11 @@ import {
   COUNTER_XDP_PASSED_NAME,
   COUNTER_XDP_PASSED_OPTION,
 } from "../../../../src/base/layout/gen/counters.ts";
-import { byInterface, xdpDocument, xdpWarnings } from "../../../../src/features/status/xdp.ts";
+import {
+  buildXdpDocument,
+  listXdpWarnings,
+  splitXdpByInterface,
+} from "../../../../src/features/status/xdp.ts";
 import { counterBlock, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/runtime/dataplane/xdp/program.ts";
 import { counterFamilies } from "../../../../src/runtime/telemetry/metrics.ts";
@@ -17,11 +21,11 @@ test("XDP that is configured but not in use is a warning", () => {
     { name: "eth0", refusal: null },
     { name: "eth1", refusal: "EBUSY" },
   ];
-  assert.deepEqual(xdpWarnings(null), []);
-  assert.deepEqual(xdpWarnings({ mode, refusal: "no rights", interfaces: [] }), [
+  assert.deepEqual(listXdpWarnings(null), []);
+  assert.deepEqual(listXdpWarnings({ mode, refusal: "no rights", interfaces: [] }), [
     "XDP is not used: no rights",
   ]);
-  assert.deepEqual(xdpWarnings({ mode, refusal: null, interfaces }), [
+  assert.deepEqual(listXdpWarnings({ mode, refusal: null, interfaces }), [
     "XDP is not used on eth1: EBUSY",
   ]);
 });
@@ -33,13 +37,13 @@ test("the status shows the counters of the XDP reader, with each reason by name"
   words[COUNTER_XDP_PASSED_OPTION] = 2;
   words[COUNTER_XDP_PASSED_NAME] = 1;
   const status = { mode: "native", refusal: null, interfaces: [] } as const;
-  const document = xdpDocument(memory, 3, status)!;
+  const document = buildXdpDocument(memory, 3, status)!;
   assert.equal(document.answers, 7);
   assert.equal(document.mode, "native");
   assert.deepEqual([document.passed["option"], document.passed["name"]], [2, 1]);
   assert.equal(Object.keys(document.passed).length, 12);
-  assert.equal(xdpDocument(memory, null, status), null);
-  assert.equal(xdpDocument(memory, 3, null), null);
+  assert.equal(buildXdpDocument(memory, null, status), null);
+  assert.equal(buildXdpDocument(memory, 3, null), null);
 });
 
 test("each interface has its own figures, and the metrics have its name", () => {
@@ -54,7 +58,7 @@ test("each interface has its own figures, and the metrics have its name", () => 
   words[COUNTER_XDP_PASSED_NAME] = 2;
   const interfaces = ["eth0", "eth1"].map((name) => ({ name, refusal: null }));
   const status = { mode: "native", refusal: null, interfaces, outcomes } as const;
-  const [first, second] = xdpDocument(memory, 3, status)!.interfaces;
+  const [first, second] = buildXdpDocument(memory, 3, status)!.interfaces;
   assert.deepEqual([first!.name, first!.answers, first!.passed["name"]], ["eth0", 4, 0]);
   assert.deepEqual([second!.name, second!.answers, second!.passed["name"]], ["eth1", 3, 2]);
 
@@ -63,7 +67,7 @@ test("each interface has its own figures, and the metrics have its name", () => 
     { worker: "xdp", words },
   ];
   const plain = counterFamilies(blocks, { perWorker: true });
-  const families = byInterface(plain, status);
+  const families = splitXdpByInterface(plain, status);
   const answers = families.find(({ name }) => name === "azimuth_xdp_answers_total")!;
   assert.deepEqual(answers.samples, [
     { labels: { worker: "udp-0" }, value: 0 },
@@ -73,5 +77,5 @@ test("each interface has its own figures, and the metrics have its name", () => 
   const sums = (all: typeof families) =>
     all.map(({ samples }) => samples.reduce((sum, { value }) => sum + value, 0));
   assert.deepEqual(sums(families), sums(plain));
-  assert.equal(byInterface(plain, null), plain);
+  assert.equal(splitXdpByInterface(plain, null), plain);
 });

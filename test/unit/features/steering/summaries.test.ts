@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { policySummaryShape, poolSummaryShape } from "../../../../src/features/steering/schemas.ts";
-import { policySummaries, poolSummaries } from "../../../../src/features/steering/summaries.ts";
+import {
+  listPolicySummaries,
+  listPoolSummaries,
+} from "../../../../src/features/steering/summaries.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { drive } from "../../../support/control.ts";
 import { stateOf } from "../../../support/steering/discovery.ts";
@@ -26,7 +29,7 @@ test("policies and pools are summarized", () => {
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
   core.loads = new Map([["own/a", { load: 50, capacity: 0 }]]);
 
-  const [far, www] = policySummaries(core, (id) => (id === "www" ? 7 : null));
+  const [far, www] = listPolicySummaries(core, (id) => (id === "www" ? 7 : null));
   assert.ok(far!.rank < www!.rank);
   assert.deepEqual([far!.document().usedBy, far!.document().names], [["www"], 0]);
   const whole = policySummaryShape.parse(www!.document(true));
@@ -44,7 +47,7 @@ test("policies and pools are summarized", () => {
     ],
   );
 
-  const [own, rented] = poolSummaries(core).map((one) =>
+  const [own, rented] = listPoolSummaries(core).map((one) =>
     poolSummaryShape.parse(one.document(true)),
   );
   assert.deepEqual(

@@ -5,7 +5,7 @@ import {
   closeFile,
   createStrategyFile,
   type Failure,
-  runFile,
+  runStrategyRound,
 } from "../../../../src/features/strategies/strategy-file.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
@@ -26,7 +26,7 @@ test("G3, G4: a strategy that never answers is terminated, retried later, and re
   t.after(() => closeFile(file));
   const started: number[] = [];
   for (; now <= 20_000; now += 5000) {
-    runFile(file, new Set());
+    runStrategyRound(file, new Set());
     if (file.next !== null) started.push(now);
     await until("its thread is ended", () => file.next === null);
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { beginWholeZone } from "../../../../src/features/transfers/whole-zone.ts";
-import { draftInMemory } from "../../../../src/features/transfers/zone-draft.ts";
+import { createMemoryDraft } from "../../../../src/features/transfers/zone-draft.ts";
 import { compileZone, type ZoneJob } from "../../../../src/reconciler/compile/zone.ts";
 import type { TransferContext } from "../../../../src/runtime/threads/transfer/context.ts";
 import { recordOf, soaLine } from "../../../support/zones/transfers.ts";
@@ -22,7 +22,7 @@ function receive(lines: readonly string[], others = LARGE, tableSize = 64 * MIB)
     memory: { table: { u8: { length: tableSize } } },
     report: (one: unknown) => reports.push(one),
   } as unknown as TransferContext;
-  const draft = draftInMemory();
+  const draft = createMemoryDraft();
   const whole = beginWholeZone(context, ZONE, draft);
   const head = [soaLine(1), "@ 60 NS ns.invalid."].map(recordOf);
   for (const record of [...head, ...others, ...lines.map(recordOf)]) whole.write(record);

@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { DiskError, draftOnDisk } from "../../../../src/features/transfers/zone-draft.ts";
+import { createDiskDraft, DiskError } from "../../../../src/features/transfers/zone-draft.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("a failed or cancelled draft does not affect the others in the same commit", async (t) => {
   const { folder, write } = createFolder(t);
   const [good, cancelled] = [write("good", "old"), write("cancelled", "old")];
   mkdirSync(join(folder, "blocked/inner"), { recursive: true });
-  const drafts = [join(folder, "blocked"), cancelled, good].map(draftOnDisk);
+  const drafts = [join(folder, "blocked"), cancelled, good].map(createDiskDraft);
   for (const draft of drafts) {
     draft.write("new");
     draft.finish();
@@ -31,7 +31,7 @@ test("a deferrable commit joins the next urgent one, or runs alone after a while
   const folder = join(createFolder(t).folder, "received");
   const listCommitted = () => readdirSync(folder).filter((name) => !name.endsWith(".new"));
   const commit = (name: string, mayWait: boolean) => {
-    const draft = draftOnDisk(join(folder, name));
+    const draft = createDiskDraft(join(folder, name));
     draft.write("new");
     return draft.commit(undefined, mayWait);
   };

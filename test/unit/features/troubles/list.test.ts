@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { troublesText } from "../../../../src/features/troubles/commands.ts";
-import { troublesOf } from "../../../../src/features/troubles/list.ts";
+import { formatTroubles } from "../../../../src/features/troubles/commands.ts";
+import { listTroubles } from "../../../../src/features/troubles/list.ts";
 import type { Symptom } from "../../../../src/state/documents/symptom.ts";
 import { troubleKinds } from "../../../../src/state/documents/trouble-kinds.ts";
 
@@ -20,7 +20,7 @@ function listOf(symptoms: readonly Symptom[], nowMs = 10_000_000) {
   const book = new Map(
     byKind.map(([kind, all]) => [kind, new Map(all.map((one) => [one.symptom.subject, one]))]),
   );
-  const steps = troublesOf(book, {
+  const steps = listTroubles(book, {
     server: "ns1",
     nowMs,
     mayRead: null,
@@ -79,5 +79,5 @@ test("a POP is full until it has been overloaded for long enough, and at once af
 
 test("the command prints the number of troubles that it omits", () => {
   const troubles = listOf(Array.from({ length: 8 }, (_, i) => of("pop-down", `p${i}`)));
-  assert.match(troublesText({ troubles }, false), /\n {2}p4\n {2}and 3 more\n/);
+  assert.match(formatTroubles({ troubles }, false), /\n {2}p4\n {2}and 3 more\n/);
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { findAffected, listChanges } from "../../../../src/features/upgrade/affected.ts";
+import { findAffected, listReleaseChanges } from "../../../../src/features/upgrade/affected.ts";
 import {
   findPreviousRelease,
   isEarlierRelease,
@@ -198,7 +198,7 @@ for (const [words, concerned, ...others] of SERVER_CASES) {
 
 test("an upgrade reports each change once, including one that the upgrade to 0.5.0 omitted", () => {
   const isNamed = (words: string, from: string, earlierFrom?: string) =>
-    listChanges({ from, earlierFrom }).some(({ change }) => change.includes(words));
+    listReleaseChanges({ from, earlierFrom }).some(({ change }) => change.includes(words));
 
   assert.ok(isNamed("SIGTERM", "0.4.0"));
   assert.ok(isNamed("SIGTERM", "0.5.0", "0.4.0"));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { mergeTally, tallyOf } from "../../../../src/cluster/survey/tally.ts";
+import { mergeTally, tallyFromPart } from "../../../../src/cluster/survey/tally.ts";
 import {
   type ClusterSecondaries,
   createClusterSecondaries,
@@ -17,8 +17,8 @@ test("a lasting difference of serials is a symptom of the zone, until it ends", 
       return { kind: "answer", value: { members } };
     },
     async survey(question: SurveyQuestion) {
-      const tally = tallyOf("ns1", servers[0]!.surveyPart(question)!);
-      mergeTally(tally, tallyOf("ns2", servers[1]!.surveyPart(question)!));
+      const tally = tallyFromPart("ns1", servers[0]!.surveyPart(question)!);
+      mergeTally(tally, tallyFromPart("ns2", servers[1]!.surveyPart(question)!));
       return { ...tally, freshMs: 1000 };
     },
   };

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf } from "../../../../src/features/zones/exchange.ts";
+import { buildTransfersDocument } from "../../../../src/features/zones/exchange.ts";
 import { transfersDocument } from "../../../../src/features/zones/schemas.ts";
-import { remoteAt } from "../../../../src/steering/resource/address-remote.ts";
+import { remoteFromAddressId } from "../../../../src/steering/resource/address-remote.ts";
 
 const lists = { primaries: [], allowTransfer: [], allowNotify: [], allowUpdate: [] };
 const transfer = {
@@ -15,11 +15,13 @@ const transfer = {
 const zone = { apex: "a.", transfer };
 
 test("NOTIFY targets are those of the settings, and name servers that were found", () => {
-  const remote = { ...remoteAt("192.0.2.2:53")!, id: "@192.0.2.2#53" };
+  const remote = { ...remoteFromAddressId("192.0.2.2:53")!, id: "@192.0.2.2#53" };
   const notified = [
     { remote, state: "refused", serial: 7, tries: 1, rcode: 5, sentAtMs: 0 } as const,
   ];
-  const { notify } = transfersDocument.shape.parse(documentOf(zone, [], { notified, sent: [] }));
+  const { notify } = transfersDocument.shape.parse(
+    buildTransfersDocument(zone, [], { notified, sent: [] }),
+  );
   assert.deepEqual(
     notify.map(({ remote, addresses, key, last }) => [remote, addresses, key, last?.rcode]),
     [
@@ -30,6 +32,6 @@ test("NOTIFY targets are those of the settings, and name servers that were found
 });
 
 test("the configured settings are returned if the transfer thread does not answer", () => {
-  const { notify, hasResults } = documentOf(zone, [], null);
+  const { notify, hasResults } = buildTransfersDocument(zone, [], null);
   assert.deepEqual([notify.length, hasResults], [1, false]);
 });

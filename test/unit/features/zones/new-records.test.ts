@@ -2,15 +2,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
-import { linesOf } from "../../../../src/dns/zone/master.ts";
-import { DEFAULT_TEMPLATE, newRecords } from "../../../../src/features/zones/new-records.ts";
+import { rrsetToLines } from "../../../../src/dns/zone/master.ts";
+import { buildNewRecords, DEFAULT_TEMPLATE } from "../../../../src/features/zones/new-records.ts";
 
 const template = { ...DEFAULT_TEMPLATE, nameservers: ["ns.example.org"] };
 
-function made(request: Parameters<typeof newRecords>[1], rules = {}) {
+function made(request: Parameters<typeof buildNewRecords>[1], rules = {}) {
   const all = { template, strict: false, lastSerial: null, ...rules };
-  const result = newRecords("a.example.", request, all);
-  return "outcome" in result ? JSON.stringify(result) : result.sets.map(linesOf).sort().join("");
+  const result = buildNewRecords("a.example.", request, all);
+  return "outcome" in result
+    ? JSON.stringify(result)
+    : result.sets.map(rrsetToLines).sort().join("");
 }
 
 const soa = (serial: number): string =>
@@ -53,7 +55,11 @@ test("the serial is newer than that of an earlier zone, also where serials wrap"
 
 test("a warning is reported, and only a strict zone is refused for it", () => {
   const text = "a 60 A 192.0.2.1\na 70 A 192.0.2.2\n";
-  const result = newRecords("a.example.", { text }, { template, strict: false, lastSerial: null });
+  const result = buildNewRecords(
+    "a.example.",
+    { text },
+    { template, strict: false, lastSerial: null },
+  );
   assert.match("warnings" in result ? result.warnings.join() : "", /^line \d: .*TTL/);
   assert.match(made({ text }, { strict: true }), /"refused".*TTL/);
 });
@@ -79,5 +85,5 @@ test("OPT is refused, but an unassigned meta type is accepted as in 0.4.0", () =
 test("two findings with the same text are one warning", () => {
   const text = "www 60 NS ns.example.org.\na.www 60 ALIAS example.org.\n";
   const rules = { template, strict: false, lastSerial: null };
-  assert.equal(newRecords("a.example.", { text }, rules).warnings.length, 1);
+  assert.equal(buildNewRecords("a.example.", { text }, rules).warnings.length, 1);
 });

@@ -5,7 +5,7 @@ import {
   createTally,
   encodeTally,
   mergeTally,
-  tallyOf,
+  tallyFromPart,
 } from "../../../../src/cluster/survey/tally.ts";
 import {
   SerialComparison,
@@ -29,7 +29,7 @@ function createServers(zoneCount: number) {
     async survey(question) {
       const tally = createTally();
       for (const [name, server] of Object.entries(servers))
-        mergeTally(tally, tallyOf(name, server.answer(question)));
+        mergeTally(tally, tallyFromPart(name, server.answer(question)));
       surveySizes.push(encodeTally(tally).length);
       return { notes: tally.notes, freshMs: 1000 };
     },

@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { steeredText, zonesText, zoneText } from "../../../../src/features/zones/text.ts";
+import {
+  formatSteeredNames,
+  formatZoneDetails,
+  formatZoneTable,
+} from "../../../../src/features/zones/text.ts";
 import { zone } from "../../app/api/sample.ts";
 
 const NOW = Date.parse("2026-11-22T13:30:00.000Z");
 
 test("a file zone is shown with its age, its steering and its faults", () => {
   const steered = [{ owner: "www.example.org.", types: ["A", "AAAA"], policy: "nearest" }];
-  const text = zoneText({ ...zone, steered, faults: ["z:1:1 warning X"] }, NOW, false);
+  const text = formatZoneDetails({ ...zone, steered, faults: ["z:1:1 warning X"] }, NOW, false);
   assert.deepEqual(text.split("\n"), [
     "zone     example.org.",
     "state    loaded",
@@ -35,7 +39,11 @@ test("a secondary zone is shown with its primary, its refresh times and its expi
     expiresAt: "2026-12-06T13:30:00.000Z",
     error: "timeout",
   } as const;
-  const text = zoneText({ ...zone, source: "secondary", secondary, loadedAt: null }, NOW, false);
+  const text = formatZoneDetails(
+    { ...zone, source: "secondary", secondary, loadedAt: null },
+    NOW,
+    false,
+  );
   for (const line of [
     "source     secondary",
     "loaded     -",
@@ -55,7 +63,10 @@ test("only some of many steered names are shown, and the rest are counted", () =
     types: ["A"],
     policy: "p",
   }));
-  assert.match(steeredText({ steered: many }), /^n0\. A \(p\), .*, n7\. A \(p\), and 3 more$/);
+  assert.match(
+    formatSteeredNames({ steered: many }),
+    /^n0\. A \(p\), .*, n7\. A \(p\), and 3 more$/,
+  );
 });
 
 const lines = (...list: readonly string[]) => [...list, ""].join("\n");
@@ -69,7 +80,7 @@ test("zones are listed in a table, with the faults of each below it", () => {
     faults: ["b:1:1 x"],
   };
   assert.equal(
-    zonesText([zone, stale], false),
+    formatZoneTable([zone, stale], false),
     lines(
       "ZONE          STATE       SERIAL  OWNERS  SOURCE  LOADED                    FILE",
       "example.org.  loaded  2026112203      12  file    2026-11-22T10:00:00.000Z  /etc/azimuth/zones/example.org",
@@ -79,17 +90,17 @@ test("zones are listed in a table, with the faults of each below it", () => {
       "  b:1:1 x",
     ),
   );
-  assert.equal(zonesText([], false), "There are no zones.\n");
+  assert.equal(formatZoneTable([], false), "There are no zones.\n");
 });
 
 test("a zone with many findings does not hide those of others", () => {
   const faults = Array.from({ length: 1000 }, (_, i) => `a:${i + 1}:1 x`);
   const many = { ...zone, zone: "a.", faults };
-  const text = zonesText([many, { ...zone, zone: "b.", faults: ["b:1:1 x"] }], false);
+  const text = formatZoneTable([many, { ...zone, zone: "b.", faults: ["b:1:1 x"] }], false);
   assert.match(text, /\n {2}a:5:1 x\n {2}995 more: azimuth zone status a\.\n\nfaults of b\./);
   const few = { ...many, faults: faults.slice(0, 6) };
   assert.match(
-    zonesText([few], false),
+    formatZoneTable([few], false),
     /a:6:1 x\n$/,
     "one more takes no more room than its number",
   );
@@ -105,7 +116,7 @@ test("member zones are shown with their catalog, and a catalog with its problems
   const member = { catalog: "c.", groups: ["g", "h"], group: "g" };
   const brief = { ...zone, serial: 1, loadedAt: null, file: "/f" };
   assert.equal(
-    zonesText(
+    formatZoneTable(
       [
         { ...brief, zone: "c.", catalog },
         { ...brief, zone: "m.", member },

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nameTest } from "../../../../src/features/zones/zone-search.ts";
+import { createZoneNameTest } from "../../../../src/features/zones/zone-search.ts";
 
 const ZONES = [".", "a.test.", "sub.a.test.", "other.example.", "xn--bcher-kva.test."];
 
 function found(text: string) {
-  const { named, matches } = nameTest(text, (apex) => ZONES.includes(apex));
+  const { named, matches } = createZoneNameTest(text, (apex) => ZONES.includes(apex));
   return [named, ZONES.filter(matches)];
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batches, isOneBatch } from "../../../../src/reconciler/compile/batches.ts";
+import { groupIntoBatches, isOneBatch } from "../../../../src/reconciler/compile/batches.ts";
 import type { Zone } from "../../../../src/steering/resource/types.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 
@@ -12,7 +12,7 @@ test("small zones share batches, which end at 64 files or half a MiB", (t) => {
   const large = write("large", "x".repeat(600 * 1024));
   const zones: Zone[] = Array.from({ length: 70 }, (_, i) => ({ ...zone!, apex: `z${i}.`, file }));
   zones[2] = { ...zones[2]!, file: large };
-  const sizes = [...batches(zones.map((zone) => ({ zone })))].map((batch) => [
+  const sizes = [...groupIntoBatches(zones.map((zone) => ({ zone })))].map((batch) => [
     batch.builds.length,
     batch.size,
   ]);

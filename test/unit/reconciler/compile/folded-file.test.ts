@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { packagedFile } from "../../../../src/reconciler/compile/builtin-map.ts";
+import { findPackagedDatabase } from "../../../../src/reconciler/compile/builtin-map.ts";
 import { createCompilers } from "../../../../src/reconciler/compile/compilers.ts";
 import {
-  comesFolded,
+  canUsePackagedFolding,
   foldedFile,
   readFolded,
 } from "../../../../src/reconciler/compile/folded-file.ts";
@@ -21,11 +21,11 @@ const MAP: GeoMap = {
 };
 
 test("the folded file equals a fresh build; if not, run scripts/build-map.ts", () => {
-  assert.ok(comesFolded(MAP));
+  assert.ok(canUsePackagedFolding(MAP));
   assert.ok(readFolded("") !== null);
 
   const packaged = compileMap({ map: MAP, pops: [] });
-  const fresh = compileMap({ map: { ...MAP, cityFile: packagedFile() }, pops: [] });
+  const fresh = compileMap({ map: { ...MAP, cityFile: findPackagedDatabase() }, pops: [] });
   assert.deepEqual(packaged.built!.digest, fresh.built!.digest);
   assert.deepEqual([packaged.regions, packaged.faults], [fresh.regions, fresh.faults]);
 });
@@ -51,7 +51,7 @@ test("a map with other networks is folded from the database", () => {
     { defaultLocation: "nowhere" },
   ];
   assert.deepEqual(
-    changes.filter((change) => comesFolded({ ...MAP, ...change })),
+    changes.filter((change) => canUsePackagedFolding({ ...MAP, ...change })),
     [],
   );
 });

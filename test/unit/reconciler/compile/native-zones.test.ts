@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { utimesSync } from "node:fs";
 import { test } from "node:test";
 import { createNativeZones } from "../../../../src/reconciler/compile/native-zones.ts";
-import { stampOf } from "../../../../src/reconciler/compile/stamps.ts";
+import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
 import { createWriter } from "../../../../src/serving/table/build/writer.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
@@ -24,7 +24,7 @@ test("a file is compiled like its text, and comes with its stamp", { skip }, (t)
     const file = write("zöne", text);
     utimesSync(file, secs, secs);
     const [one, other] = [createWriter(), createWriter()];
-    assert.deepEqual(native.putFile(one, "a.", file), { stamp: stampOf(file), endsLine });
+    assert.deepEqual(native.putFile(one, "a.", file), { stamp: readFileStamp(file), endsLine });
     assert.ok(native.putText(other, "a.", text));
     assert.deepEqual(one.octets.subarray(0, one.at), other.octets.subarray(0, other.at));
   }

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { SEGMENT_ALIGN } from "../../../../src/base/layout/limits.ts";
 import { sha256 } from "../../../../src/base/system/digest.ts";
 import { type PackedZones, packZones } from "../../../../src/reconciler/compile/pack-zones.ts";
-import { stampOf } from "../../../../src/reconciler/compile/stamps.ts";
+import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
 import { compileZone, QUICK_SIZE_MAX } from "../../../../src/reconciler/compile/zone.ts";
 import { buildZoneHeader } from "../../../../src/serving/table/build/build-directory.ts";
 import { shardOctets } from "../../../../src/serving/table/build/build-zone.ts";
@@ -35,7 +35,7 @@ test("P1: a packed zone has the segments and the warnings of the zone compiled a
   assert.deepEqual(packZones({ apexes: files.map(() => APEX), files }, null), packed);
   const { octets, at, stamps, endsLine, more } = packed;
   assert.equal(at[0], SEGMENT_ALIGN);
-  assert.deepEqual(stamps, files.map(stampOf));
+  assert.deepEqual(stamps, files.map(readFileStamp));
   assert.deepEqual([...endsLine], [1, 1, 1, 1, 0]);
   const views = viewsOf(octets);
   const segment = (ref: number) => octets.subarray(ref, ref + segmentLength(views, ref));

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import {
   beginPool,
-  begunPool,
   createPool,
   growPool,
   restPool,
   THREADS,
+  takeBegunPool,
   wakePool,
 } from "../../../../src/reconciler/compile/pool.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -19,8 +19,8 @@ test("a pool that was started early is handed out only once", async (t) => {
   const entry = pathToFileURL(write("double.mjs", "export const double = (n) => n * 2;"));
   beginPool(entry);
   beginPool(entry);
-  const pool = begunPool(entry);
-  assert.equal(begunPool(entry), null);
+  const pool = takeBegunPool(entry);
+  assert.equal(takeBegunPool(entry), null);
   assert.equal(pool?.threads.length, 1);
   assert.equal(await pool.run(21, { name: "double" }), 42);
   await pool.destroy();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Wanted } from "../../../../src/reconciler/compile/batches.ts";
+import type { ZoneToCompile } from "../../../../src/reconciler/compile/batches.ts";
 import {
   compileReceived,
   compileUnreceived,
@@ -48,7 +48,7 @@ test("same-result: an ordinary received text gets the result of a full compilati
   skip,
 }, (t) => {
   const { write } = createFolder(t);
-  const check = (zone: Wanted, file: string, tableSize = TABLE_SIZE) =>
+  const check = (zone: ZoneToCompile, file: string, tableSize = TABLE_SIZE) =>
     compileReceived({ ...zone, file }, tableSize);
 
   const texts = [write("long", zoneText(1, "more TXT text")), write("short", zoneText(2))];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { serialFaults } from "../../../../src/reconciler/compile/serials.ts";
+import { warnOfUnraisedSerial } from "../../../../src/reconciler/compile/serials.ts";
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
@@ -18,7 +18,7 @@ test("a warning is given only if records change under an equal or older serial",
   const { serial, shards } = first.built!;
   const before = { serial, digests: shards.digests };
   const told = (result: typeof first) =>
-    serialFaults(before, first.files, result).map((one) => `${one.key} ${one.detail}`);
+    warnOfUnraisedSerial(before, first.files, result).map((one) => `${one.key} ${one.detail}`);
 
   assert.deepEqual(told(first), []);
   assert.deepEqual(told(compile(serial, "a A 192.0.2.1", "; longer")), []);
@@ -28,8 +28,8 @@ test("a warning is given only if records change under an equal or older serial",
   assert.deepEqual(told(compile(5, "a A 192.0.2.2")), []);
 
   const changed = compile(serial, "a A 192.0.2.2");
-  assert.deepEqual(serialFaults(null, first.files, changed), []);
-  assert.deepEqual(serialFaults(before, undefined, changed), []);
+  assert.deepEqual(warnOfUnraisedSerial(null, first.files, changed), []);
+  assert.deepEqual(warnOfUnraisedSerial(before, undefined, changed), []);
   // The same files: what changed is how the zone is steered.
-  assert.deepEqual(serialFaults(before, changed.files, changed), []);
+  assert.deepEqual(warnOfUnraisedSerial(before, changed.files, changed), []);
 });

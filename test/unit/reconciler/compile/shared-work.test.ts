@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import {
   createWorkLinks,
-  dismiss,
+  dismissHelper,
   doParts,
 } from "../../../../src/reconciler/compile/shared-work.ts";
 
@@ -12,8 +12,8 @@ const MODULE = new URL("../../../../src/reconciler/compile/shared-work.ts", impo
 /** A helper that multiplies, and throws at 13. */
 const MATE = `
 import { workerData, threadId } from "node:worker_threads";
-import { assist } from ${JSON.stringify(MODULE)};
-assist(workerData, (work, part) => {
+import { assistLeader } from ${JSON.stringify(MODULE)};
+assistLeader(workerData, (work, part) => {
   if (work.factor * part === 13) throw new Error("unlucky");
   return { product: work.factor * part, by: threadId };
 });
@@ -52,7 +52,7 @@ test("W1: leader and helper do each part once, in order; W2: jobs can follow eac
     );
     for (const one of got) by.add(one.by);
   }
-  dismiss(leader);
+  dismissHelper(leader);
   await ended;
   leader.port.close();
 });
@@ -67,7 +67,7 @@ test("W3: an exception in the helper is rethrown in the leader", async () => {
   assert.throws(() => {
     for (;;) doParts(leader, { factor: 1 }, 14, wait);
   }, /unlucky/);
-  dismiss(leader);
+  dismissHelper(leader);
   await ended;
   leader.port.close();
 });

@@ -3,7 +3,11 @@ import assert from "node:assert/strict";
 import { symlinkSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { MANY_FILES, stampOf, stampsOf } from "../../../../src/reconciler/compile/stamps.ts";
+import {
+  MANY_FILES,
+  readFileStamp,
+  readFileStamps,
+} from "../../../../src/reconciler/compile/stamps.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("stamps read in bulk equal the stamps read one by one", (t) => {
@@ -14,8 +18,8 @@ test("stamps read in bulk equal the stamps read one by one", (t) => {
   const present = [write("a", "one"), write("größe", "three"), old, join(folder, "link"), folder];
   const absent = [join(folder, "none"), "", `${old}\0`, join(folder, "x".repeat(5000))];
   const files = [...absent, ...present, ...Array(MANY_FILES).fill("")];
-  const stamps = stampsOf(files);
-  assert.deepEqual(stamps, files.map(stampOf));
+  const stamps = readFileStamps(files);
+  assert.deepEqual(stamps, files.map(readFileStamp));
   assert.equal(stamps.filter((stamp) => stamp !== "").length, present.length);
-  assert.deepEqual(stampsOf([]), []);
+  assert.deepEqual(readFileStamps([]), []);
 });

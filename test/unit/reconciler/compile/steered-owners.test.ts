@@ -8,7 +8,7 @@ import { editSource } from "../../../../src/reconciler/compile/zone-source.ts";
 import { findZone, readZoneHeader } from "../../../../src/serving/table/table-image.ts";
 import {
   compactNames,
-  namesIn,
+  iterateSteeredNames,
   withNames,
 } from "../../../../src/steering/resource/steered-names.ts";
 import type { SteeredNames } from "../../../../src/steering/resource/types.ts";
@@ -115,5 +115,5 @@ test("an edit of a few names gives the result of a full compilation, or is decli
     edits += 1;
   }
   assert.ok(edits >= 3, `${edits} edits`);
-  assert.ok([...namesIn(source!.steered)].length > 1390);
+  assert.ok([...iterateSteeredNames(source!.steered)].length > 1390);
 });

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { keepMergedSerials } from "../../../../src/features/zones/rebases.ts";
-import { steeredIndex } from "../../../../src/reconciler/compile/steered-owners.ts";
+import { buildIndexOfSteeredNames } from "../../../../src/reconciler/compile/steered-owners.ts";
 import { overlayRows } from "../../../../src/reconciler/compile/stored-rows.ts";
 import { readZone } from "../../../../src/reconciler/compile/zone.ts";
-import { goneBefore } from "../../../../src/state/merge/records/seen.ts";
-import { pointAt } from "../../../../src/state/store/history-rows.ts";
+import { createLongGoneTest } from "../../../../src/state/merge/records/seen.ts";
+import { computeStorePoint } from "../../../../src/state/store/history-rows.ts";
 import {
   putFile,
   putSerial,
@@ -240,7 +240,7 @@ test("a large export is rolled back outside the control thread", async (t) => {
   const file = join(shared.folder, "small");
   writeFileSync(file, apexText(1));
   const { zone, digest } = readZone({ apex: APEX, file, steered: [] });
-  const small = { ...zone, digest, apex: APEX, steered: steeredIndex([]) };
+  const small = { ...zone, digest, apex: APEX, steered: buildIndexOfSteeredNames([]) };
   const onMany = () => assert.fail("it takes long");
   assert.throws(() => overlayRows({ stateFolder: shared.folder }, small, onMany), /takes long/);
   await server.edit(1);
@@ -260,8 +260,8 @@ test("only records that came and went before the last 100 files can be forgotten
   const added = { version: 1, row: { base: "", rdatas: [[1]] } };
   const deleted = (version: number) => ({ version, row: { base: "ab", rdatas: [] } });
   const cases = [[added, deleted(9)], [added, deleted(10)], [added], [deleted(9)], []];
-  assert.deepEqual(cases.map(goneBefore(files)), [true, false, false, false, false]);
-  assert.equal(goneBefore(files.slice(1))(cases[0]), false);
+  assert.deepEqual(cases.map(createLongGoneTest(files)), [true, false, false, false, false]);
+  assert.equal(createLongGoneTest(files.slice(1))(cases[0]), false);
 });
 
 test("a large merge waits for the server that has claimed it, until the claim is old", async (t) => {
@@ -302,7 +302,7 @@ test("a change that has won against a rollout outlasts the rollback of the next 
   server.loop.rows.stage({ zones: [{ ...server.loop.core.zones.get(APEX)!.zone, file }] });
   await server.commit({ sets: setsOf(a("mail", 4)), author: { by: "test" } });
   assert.deepEqual(await edit(server, 2, a("mail", 3)), [a("mail", 4)]);
-  const point = pointAt(shared.reader, shared.reader.head().version);
+  const point = computeStorePoint(shared.reader, shared.reader.head().version);
   const source = server.loop.rows.served(APEX).file.slice(0, 12);
   const line = `; azimuth export of ${source} with the changes up to ${point}:`;
   await edit(server, 30, line, a("mail", 4));

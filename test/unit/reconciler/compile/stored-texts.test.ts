@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { indexZone, rrsetsOf } from "../../../../src/dns/zone/owner-index.ts";
+import { indexZone, iterateRRsets } from "../../../../src/dns/zone/owner-index.ts";
 import { packZones } from "../../../../src/reconciler/compile/pack-zones.ts";
 import { readStoredTexts } from "../../../../src/reconciler/compile/stored-texts.ts";
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
@@ -37,7 +37,7 @@ function createZones(t: TestContext) {
   const file = createFolder(t).write("zone", zoneText(9));
   for (const [apex, lines] of Object.entries(STORED)) {
     const zone = zoneValue(apex, zoneText(3, ...lines));
-    commit(writesOfNewZone(apex, [...rrsetsOf(zone, indexZone(zone))]));
+    commit(writesOfNewZone(apex, [...iterateRRsets(zone, indexZone(zone))]));
   }
   commit([putSerial(zoneScope("usual."), 0xfffffff0)]);
   const value = Uint8Array.of(0, 0, 0, 0, 9, 0, 4, 1);

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { cutZone, joinChunks } from "../../../../src/dns/zone/chunks.ts";
 import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import {
+  allocateChunkMemory,
   buildRanges,
-  chunkMemory,
   examineZone,
   scanChunks,
 } from "../../../../src/reconciler/compile/zone-parts.ts";
@@ -19,7 +19,7 @@ test("a zone built in parts equals one built whole, and its large arrays are in 
   const options = { apex: name("example.org."), file: "z", headSize: 60 };
   const octets = new TextEncoder().encode(text);
   const chunks = cutZone(octets, options, 4)!;
-  const memory = chunkMemory(chunks);
+  const memory = allocateChunkMemory(chunks);
   const scans = scanChunks(null, { text: octets, options, chunks, memory });
   const { zone, hashes } = joinChunks(options, chunks, scans, memory)!;
   const index = indexZone(zone, (size) => new SharedArrayBuffer(size), hashes);

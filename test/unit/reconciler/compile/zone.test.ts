@@ -5,7 +5,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { HELPER_SIZE_MIN } from "../../../../src/reconciler/compile/pool.ts";
 import { createWorkLinks, type WorkLink } from "../../../../src/reconciler/compile/shared-work.ts";
-import { compileZone, stampOf, type ZoneJob } from "../../../../src/reconciler/compile/zone.ts";
+import {
+  compileZone,
+  readFileStamp,
+  type ZoneJob,
+} from "../../../../src/reconciler/compile/zone.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
 
@@ -23,7 +27,7 @@ test("a zone with includes gives its segments and the list of its files", (t) =>
     result.files.map((one) => one.file),
     [file, join(folder, "parts/b.inc")],
   );
-  assert.ok(result.files.every((one) => one.stamp === stampOf(one.file) && one.stamp !== ""));
+  assert.ok(result.files.every((one) => one.stamp === readFileStamp(one.file) && one.stamp !== ""));
 });
 
 test("a zone too large for the table is refused before it is read, naming the files to fix", (t) => {
@@ -131,10 +135,10 @@ test("a strict zone with a warning is refused, and the refusal is reported with 
 test("a stamp changes with the file and is empty without one", (t) => {
   const { write } = createFolder(t);
   const file = write("f", "1");
-  const before = stampOf(file);
+  const before = readFileStamp(file);
   utimesSync(file, 1, 1);
-  assert.notEqual(stampOf(file), before);
-  assert.equal(stampOf(`${file}.not`), "");
+  assert.notEqual(readFileStamp(file), before);
+  assert.equal(readFileStamp(`${file}.not`), "");
 });
 
 /** As compileZone does it for a zone that is large, though nobody comes to help. */

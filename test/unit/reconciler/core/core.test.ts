@@ -7,7 +7,7 @@ import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
 import type { Outcome } from "../../../../src/steering/health/types.ts";
-import { served } from "../../../../src/steering/planning/state.ts";
+import { servingConfiguration } from "../../../../src/steering/planning/state.ts";
 import {
   CONFIG,
   createFolder,
@@ -184,7 +184,7 @@ test("saved-table-follows: a saved table follows verdicts while everything else 
     const effects = drive(core, { kind: "tick", now: 3 });
     assert.deepEqual(publications(effects), []);
     assert.ok(effects.some(({ kind }) => kind === "write-plans"));
-    assert.equal(served(core).desired.pops[1]!.longitude, -77);
+    assert.equal(servingConfiguration(core).desired.pops[1]!.longitude, -77);
     assert.ok(core.steeringDirty);
     const passes = fails.map((one) => ({ ...one, at: 4, passed: true }));
     for (let n = 0; n < 9; n += 1) {
@@ -402,7 +402,7 @@ test("probe-what-serves: active steering is still probed while new steering wait
 
   const refused = drive(core, configured(other, 1000), { refuse: () => true });
   assert.deepEqual(asked(refused).sort(), ["192.0.2.1", "192.0.2.9", "198.51.100.1"]);
-  assert.deepEqual([...served(core).endpoints.at.keys()], ["web/fra1", "web/iad1"]);
+  assert.deepEqual([...servingConfiguration(core).endpoints.at.keys()], ["web/fra1", "web/iad1"]);
   const effects = turned(false, 1100);
   assert.ok(effects.some((one) => one.kind === "write-plans"));
   const notes = effects.flatMap((one) => (one.kind === "note" ? one.notes : []));

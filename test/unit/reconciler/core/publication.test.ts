@@ -8,8 +8,8 @@ import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import type { ControlEvent } from "../../../../src/reconciler/core/event.ts";
 import { SOURCES_MS_MAX } from "../../../../src/reconciler/core/publication.ts";
 import { createServingView } from "../../../../src/reconciler/core/serving.ts";
-import { fewerZones } from "../../../../src/reconciler/core/signed-zones.ts";
-import { zoneCounts } from "../../../../src/reconciler/service-host/zone-counts.ts";
+import { chooseZonesToRetry } from "../../../../src/reconciler/core/signed-zones.ts";
+import { countZonesByState } from "../../../../src/reconciler/service-host/zone-counts.ts";
 import {
   CONFIG,
   createFolder,
@@ -247,12 +247,12 @@ test("a start with other steering waits for a slow zone, and unchanged zones tak
     published.map(({ put, steering }) => [put.map(({ serial }) => serial), steering]),
     [[[2], null]],
   );
-  assert.equal(zoneCounts({ core }).saved, 1);
+  assert.equal(countZonesByState({ core }).saved, 1);
 });
 
 test("several zones that do not fit hold up no smaller one, and a large change is not split", () => {
   const fewer = (...counts: number[]) =>
-    fewerZones(counts.map((ownerCount) => ({ waiting: { ownerCount } }))).map(
+    chooseZonesToRetry(counts.map((ownerCount) => ({ waiting: { ownerCount } }))).map(
       (one) => one.waiting.ownerCount,
     );
   assert.deepEqual(fewer(900, 3, 900, 4, 900), [3, 4]);

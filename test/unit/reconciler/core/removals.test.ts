@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  listRemovedApexes,
   noteRemovals,
   refuseRemoval,
-  removedZones,
 } from "../../../../src/reconciler/core/removals.ts";
 import type { Zone } from "../../../../src/steering/resource/types.ts";
 
@@ -14,8 +14,8 @@ const state = (...apexes: readonly string[]): { zones: readonly Zone[] } => ({
 const many = (count: number) => state(...Array.from({ length: count }, (_, i) => `z${i}`));
 
 test("removed zones are found, regardless of added ones", () => {
-  assert.deepEqual(removedZones(state("a", "b", "c"), state("c", "d")), ["a.", "b."]);
-  assert.deepEqual(removedZones(state(), many(3)), []);
+  assert.deepEqual(listRemovedApexes(state("a", "b", "c"), state("c", "d")), ["a.", "b."]);
+  assert.deepEqual(listRemovedApexes(state(), many(3)), []);
 });
 
 test("removing most or all zones needs confirmation, and removing fewer does not", () => {

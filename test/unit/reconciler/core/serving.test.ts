@@ -5,8 +5,8 @@ import { type FaultKey, fault } from "../../../../src/base/common/faults.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import {
   createServingView,
-  errorsOfAll,
-  lackOf,
+  findZoneLack,
+  listAllKnownErrors,
   type Serving,
 } from "../../../../src/reconciler/core/serving.ts";
 import { putZone } from "../../../../src/reconciler/core/zone-table.ts";
@@ -18,7 +18,7 @@ const faultOf = (key: FaultKey) => fault(key, { file: "", line: 0, column: 0 }, 
 function wordsOf(serving: Serving): string {
   if (serving.kind === "served") return "served";
   if (serving.kind === "pending") return `awaits ${serving.awaits}`;
-  return `failed ${serving.faults.map(({ key }) => key)} ${lackOf(serving) ?? ""}`.trim();
+  return `failed ${serving.faults.map(({ key }) => key)} ${findZoneLack(serving) ?? ""}`.trim();
 }
 
 function createWorld() {
@@ -33,7 +33,7 @@ function createWorld() {
   };
   set("a.");
   const ofAll = (): Serving => {
-    const [awaits, faults] = [view.awaited(), errorsOfAll(core, () => true)];
+    const [awaits, faults] = [view.awaited(), listAllKnownErrors(core, () => true)];
     if (awaits !== null) return { kind: "pending", awaits };
     return faults.length === 0 ? { kind: "served" } : { kind: "failed", faults };
   };

@@ -9,7 +9,10 @@ import {
 } from "../../../../src/reconciler/desired/catalog-producer.ts";
 import { ZONES_SCOPE } from "../../../../src/reconciler/desired/stored-zone-rows.ts";
 import { readCatalog } from "../../../../src/serving/transfer/catalog.ts";
-import { readStates, writesOfLaterSerial } from "../../../../src/state/store/catalog-rows.ts";
+import {
+  readCatalogStates,
+  writesOfLaterSerial,
+} from "../../../../src/state/store/catalog-rows.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import { readRRsetRows, readZoneHead, zoneScope } from "../../../../src/state/store/zone-rows.ts";
@@ -82,9 +85,10 @@ test("P1: adding a zone costs the same in a large catalog, which is complete onl
     const producer = start();
     const zones = Array.from({ length }, (_, i) => zone(`z${1000 + i}.`));
     settle(producer, zones, [ALL], () => {
-      if (readStates(reader).get(APEX)!.phase === "complete") assert.equal(listed().length, length);
+      if (readCatalogStates(reader).get(APEX)!.phase === "complete")
+        assert.equal(listed().length, length);
     });
-    assert.equal(readStates(reader).get(APEX)!.phase, "complete");
+    assert.equal(readCatalogStates(reader).get(APEX)!.phase, "complete");
     return settle(producer, [A, ...zones]);
   });
   assert.deepEqual(costs[1], costs[0]);

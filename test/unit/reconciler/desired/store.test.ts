@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import {
   createControlStore,
-  withoutPassingLags,
+  delayShortLivedLags,
 } from "../../../../src/reconciler/desired/store.ts";
 import type { StoreCall } from "../../../../src/runtime/dataplane/transfer-link.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
@@ -57,7 +57,7 @@ test("a change that is overtaken by another is prepared again", async (t) => {
 
 test("a lag is reported to the cluster only if it lasts", async () => {
   const sent: string[] = [];
-  const send = withoutPassingLags(({ version, lagging }) => {
+  const send = delayShortLivedLags(({ version, lagging }) => {
     sent.push(`${version} ${lagging.length}`);
   });
   const lagging = [{ scope: "s", since: 1 }];

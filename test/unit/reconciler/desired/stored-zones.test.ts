@@ -12,8 +12,8 @@ import { createStoredZones } from "../../../../src/reconciler/desired/stored-zon
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import { NOTHING_DESIRED } from "../../../../src/steering/planning/state.ts";
-import { remoteAt } from "../../../../src/steering/resource/address-remote.ts";
-import { zoneChanges } from "../../../../src/steering/resource/changes.ts";
+import { remoteFromAddressId } from "../../../../src/steering/resource/address-remote.ts";
+import { diffZones } from "../../../../src/steering/resource/changes.ts";
 import type { DesiredState } from "../../../../src/steering/resource/types.ts";
 import { createFolder } from "../../../support/control.ts";
 import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
@@ -59,7 +59,7 @@ test("work-per-row: a changed row changes one zone, and the others stay the same
   assert.deepEqual([apexesOf(before), zones.extend(files) === before], ["a.b.c.", true]);
   zones.take([...put("a.", null), ...put("d.", PRIMARY)]);
   const after = zones.extend(files);
-  assert.deepEqual(zoneChanges(before, after), { removed: ["a."], put: [after.zones[2]] });
+  assert.deepEqual(diffZones(before, after), { removed: ["a."], put: [after.zones[2]] });
   assert.equal(zones.take(null), false, "a copy with the same rows changes nothing");
   assert.deepEqual(start().extend(files), after);
 });
@@ -81,7 +81,7 @@ test("changed defaults and remotes apply to stored zones, and a missing remote i
   const { start, put } = createBench(t);
   put("a.", { settings: { allowTransfer: ["ns2"] }, attributes: {} });
   const zones = start();
-  const remotes = [{ ...remoteAt("192.0.2.2:53")!, id: "ns2" }];
+  const remotes = [{ ...remoteFromAddressId("192.0.2.2:53")!, id: "ns2" }];
   const [zone] = zones.extend({ ...files, remotes, zoneDefaults: { notify: ["ns2"] } }).zones;
   assert.deepEqual([zone!.transfer.allowTransfer.length, zone!.transfer.notify], [1, ["ns2"]]);
   assert.deepEqual(zones.warnings(), []);

@@ -4,7 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { entriesOf, valuesOf } from "../../../../src/base/common/packed-map.ts";
 import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
-import { createWants, wantedOf } from "../../../../src/reconciler/desired/wanted-transfers.ts";
+import {
+  buildTransferWanted,
+  createTransferWantedCache,
+} from "../../../../src/reconciler/desired/wanted-transfers.ts";
 import { changeState } from "../../../../src/steering/resource/changes.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 
@@ -18,7 +21,7 @@ test("a steered name is flattened to all endpoints of its policy, if the zone en
   const steeredZone = state.zones.find(({ steered }) => steered.length > 0)!;
   const flat = (steered: "refuse" | "flatten") => {
     const zones = [{ ...steeredZone, transfer: { ...steeredZone.transfer, steered } }];
-    const [zone] = wantedOf({ ...state, zones }, []).zones;
+    const [zone] = buildTransferWanted({ ...state, zones }, []).zones;
     assert.equal(zone!.steered, true);
     return [...entriesOf(zone!.flattened)].flatMap(([owner, rrsets]) =>
       rrsets.map(
@@ -38,7 +41,7 @@ test("flattening includes the endpoints of nested policies, with the shortest TT
   const text = CONFIG.replace("policies:", "policies:\n  www: { pool: policy:nearest }")
     .replace("www: nearest }", "www: www }, transferSteered: flatten")
     .replace("order: nearest", "ttlSecs: 20");
-  const { zones } = wantedOf(desiredState(createFolder(t).folder, text), []);
+  const { zones } = buildTransferWanted(desiredState(createFolder(t).folder, text), []);
   const [{ ttl, rdatas } = assert.fail()] = zones.flatMap(({ flattened }) =>
     [...valuesOf(flattened)].flat(),
   );
@@ -48,7 +51,7 @@ test("flattening includes the endpoints of nested policies, with the shortest TT
 test("an edit rebuilds only the affected zones", (t) => {
   const text = CONFIG.replace("www: nearest }", "www: nearest }, transferSteered: flatten");
   const state = desiredState(createFolder(t).folder, text);
-  const wants = createWants();
+  const wants = createTransferWantedCache();
   const first = wants(state, []);
   assert.equal(wants(state, []), first);
   const edited = changeState(state, {
@@ -56,7 +59,7 @@ test("an edit rebuilds only the affected zones", (t) => {
     zones: { removed: [], put: [{ ...state.zones[1]!, apex: "a.example." }] },
   });
   const second = wants(edited, []);
-  assert.deepEqual(second, wantedOf(edited, []));
+  assert.deepEqual(second, buildTransferWanted(edited, []));
   assert.equal(second.zones[1]!.flattened[0]!.values[0]![0]!.ttl, 7);
   assert.equal(second.zones[2], first.zones[1]);
 });

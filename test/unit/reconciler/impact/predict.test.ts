@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { jobOf } from "../../../../src/reconciler/impact/job.ts";
-import { predict } from "../../../../src/reconciler/impact/predict.ts";
-import { impactText } from "../../../../src/reconciler/impact/text.ts";
+import { createImpactJob } from "../../../../src/reconciler/impact/job.ts";
+import { predictImpact } from "../../../../src/reconciler/impact/predict.ts";
+import { formatImpact } from "../../../../src/reconciler/impact/text.ts";
 import type { Impact } from "../../../../src/state/documents/documents.ts";
-import { destinationsOf } from "../../../../src/steering/planning/destinations.ts";
+import { listPolicyDestinations } from "../../../../src/steering/planning/destinations.ts";
 import { decideForced } from "../../../../src/steering/planning/forced-order.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 import { countryMmdb } from "../../../support/daemon.ts";
@@ -55,7 +55,9 @@ function created(t: TestContext, { text = CONFIG, rates = RATES, loads = LOADS }
   }
   const traffic = { byRegion: (id: string) => (id === "www" ? own : null), ofPolicy: () => null };
   const of = (change) =>
-    predict(structuredClone(jobOf(core, change, { server: "ns1", traffic, now: 0 })));
+    predictImpact(
+      structuredClone(createImpactJob(core, change, { server: "ns1", traffic, now: 0 })),
+    );
   const statesOf = (subject: string, action = "drain") => {
     const order = { action, subject, forMs: null, reason: "", author: "ops" };
     return decideForced(core.desired, core.forced, order, 0).states;
@@ -91,12 +93,12 @@ test("a drain is predicted with its moves by traffic, and the overflow that the 
   assert.deepEqual(ways(impact), ["EU/IE,EU/GB lhr>fra 20", "EU/DE fra>iad 5"]);
   assert.deepEqual(sides(impact.pops).slice(0, 2), ["lhr: 20 0.4 > 0 0", "fra: 20 0.4 > 35 0.7"]);
   assert.match(
-    impactText(impact, false),
+    formatImpact(impact, false),
     /^www +fra 25 % +iad 25 % \(by load\) +5[.\d]* +EU\/DE$/m,
   );
   step(core, { kind: "forced", now: 150_001, unixMs: 0, states: statesOf("lhr"), why: "" });
   const real = { lhr: 0, fra: 0, iad: 0 };
-  for (const { pops, regions } of destinationsOf(core, "www")) {
+  for (const { pops, regions } of listPolicyDestinations(core, "www")) {
     const rate = regions.reduce((sum, { region }) => sum + (RATES[region] ?? 0), 0);
     for (const { pop, part } of pops) real[pop] += part * rate;
   }

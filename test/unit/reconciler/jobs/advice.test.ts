@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Fault } from "../../../../src/base/common/faults.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
-import { adviceOn, createAdviser } from "../../../../src/reconciler/jobs/advice.ts";
+import { createAdviser, listAdvice } from "../../../../src/reconciler/jobs/advice.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
@@ -42,9 +42,9 @@ test("advice on a state is made once, and again when a map has other regions", (
   const state = desiredState(createFolder(t).folder, CONFIG);
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
   const placeOf = () => ({ file: "azimuth.yaml", line: 1, column: 1 });
-  const first = adviceOn(state, core.maps, placeOf);
-  assert.equal(adviceOn(state, new Map(core.maps), placeOf), first);
+  const first = listAdvice(state, core.maps, placeOf);
+  assert.equal(listAdvice(state, new Map(core.maps), placeOf), first);
   const world = core.maps.get("world")!;
   Object.assign(world, { regions: world.regions.slice(1) });
-  assert.notEqual(adviceOn(state, core.maps, placeOf), first);
+  assert.notEqual(listAdvice(state, core.maps, placeOf), first);
 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { compileZone, readChangedZone } from "../../../../src/reconciler/compile/zone.ts";
-import { adviceOn } from "../../../../src/reconciler/jobs/advice.ts";
+import { listAdvice } from "../../../../src/reconciler/jobs/advice.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { createExplainer } from "../../../../src/reconciler/service-host/explainer.ts";
 import { placeNowhere } from "../../../../src/steering/resource/place.ts";
@@ -86,7 +86,7 @@ test("the hidden POP does not count as a second POP for failover", (t) => {
   const pools = desired.pools.map((pool) => {
     return { ...pool, endpoints: pool.endpoints.map((one) => ({ ...one, target: null })) };
   });
-  assert.deepEqual(adviceOn({ ...desired, pools }, maps, placeNowhere("")), []);
+  assert.deepEqual(listAdvice({ ...desired, pools }, maps, placeNowhere("")), []);
 });
 
 test("a record that does not fit is an error, unless an earlier release could read it", () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { indexZone, rrsetsOf } from "../../../../src/dns/zone/owner-index.ts";
+import { indexZone, iterateRRsets } from "../../../../src/dns/zone/owner-index.ts";
 import { createKnownZones } from "../../../../src/reconciler/jobs/known-zones.ts";
 import { createLoop, type UnchangedZones } from "../../../../src/reconciler/jobs/loop.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
@@ -167,7 +167,11 @@ test("zones of the store are compiled at a start only if their rows have changed
   t.after(writer.close);
   const create = (apex: string, base: number, ...lines: string[]) => {
     const zone = zoneValue(apex, zoneText(1, ...lines));
-    return { base, reads: [], writes: writesOfNewZone(apex, [...rrsetsOf(zone, indexZone(zone))]) };
+    return {
+      base,
+      reads: [],
+      writes: writesOfNewZone(apex, [...iterateRRsets(zone, indexZone(zone))]),
+    };
   };
   const apexes = Array.from({ length: COUNT }, (_, i) => `z${i}.example.`).sort();
   writer.apply(apexes.map((apex) => create(apex, 0)));
@@ -188,7 +192,7 @@ test("one large zone of the store is not compiled again at a start", async (t) =
   t.after(writer.close);
   const apex = "example.org.";
   const zone = zoneValue(apex, zoneText(1, "$GENERATE 1-5000 h$ A 192.0.2.1"));
-  const writes = writesOfNewZone(apex, [...rrsetsOf(zone, indexZone(zone))]);
+  const writes = writesOfNewZone(apex, [...iterateRRsets(zone, indexZone(zone))]);
   writer.apply([{ base: 0, reads: [], writes }]);
   const zones = [{ apex, file: "", isFromStore: true, steered: [], transfer: NO_TRANSFER }];
   const first = await startOn(t, folder, zones);

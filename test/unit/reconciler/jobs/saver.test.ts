@@ -8,7 +8,7 @@ import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { createSaver } from "../../../../src/reconciler/jobs/saver.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../../src/runtime/dataplane/publisher.ts";
-import { earlierTables } from "../../../../src/runtime/dataplane/saved/history.ts";
+import { listEarlierTables } from "../../../../src/runtime/dataplane/saved/history.ts";
 import { SAVED_TABLE_NAME } from "../../../../src/runtime/dataplane/saved/saved-name.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { imageSize, readImageHeader } from "../../../../src/serving/table/image.ts";
@@ -76,14 +76,17 @@ test("S2: the file has no increments after shutdown", async (t) => {
     return octets.length - imageSize(readImageHeader(octets, octets.length).value!);
   };
   saver.soon();
-  await until("it is saved", () => earlierTables(folder).length === 1);
+  await until("it is saved", () => listEarlierTables(folder).length === 1);
   rmSync(join(folder, "history"), { recursive: true });
   const file = write("example.org.zone", zoneText(2));
   const { built } = compileZone({ apex: "example.org.", file, steered: [], known: null });
   publish(publisher, { revision: 10, put: [built!] });
   saver.soon();
   await until("the change is appended", () => beyondImage() > 0);
-  await until("a history that was removed begins again", () => earlierTables(folder).length === 1);
+  await until(
+    "a history that was removed begins again",
+    () => listEarlierTables(folder).length === 1,
+  );
   await saver.close();
   assert.equal(beyondImage(), 0);
   assert.equal(createPublisher(loaded(folder).memory).image.revision, 10);

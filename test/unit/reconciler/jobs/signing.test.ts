@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Piscina } from "piscina";
 import { fault } from "../../../../src/base/common/faults.ts";
-import { policyVersion } from "../../../../src/serving/sign/variants.ts";
+import { computePolicyVersion } from "../../../../src/serving/sign/variants.ts";
 import { liveExtents } from "../../../../src/serving/table/table-image.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
 import {
@@ -66,10 +66,10 @@ test("steering takes effect only with its signatures, and the old signatures are
   await scene.configure(config(2));
   const seen: string[][] = [];
   signing.onServed(() => seen.push(signing.factsOf(APEX).versions.web));
-  const before = policyVersion(core.desired, "web");
+  const before = computePolicyVersion(core.desired, "web");
   // The other policy gives this one another number.
   await scene.configure(config(3, "aaa: { pool: web },"));
-  const now = policyVersion(core.desired, "web");
+  const now = computePolicyVersion(core.desired, "web");
   assert.deepEqual([seen[0], seen.at(-1)], [[before, now].sort(), [now]]);
   assert.equal(core.serving, null);
 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { errorsOfAll } from "../../../../src/reconciler/core/serving.ts";
+import { listAllKnownErrors } from "../../../../src/reconciler/core/serving.ts";
 import { createChangeWorld } from "../../../support/change-world.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
@@ -157,7 +157,7 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
 
   await world.drain();
   assert.deepEqual(
-    [serving.awaited(), errorsOfAll(world.loop.core, () => true)],
+    [serving.awaited(), listAllKnownErrors(world.loop.core, () => true)],
     [null, []],
     told("it never ends"),
   );

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { errorsOf } from "../../../../src/base/common/faults.ts";
-import { sharedFiles } from "../../../../src/cluster/client.ts";
+import { collectSharedFiles } from "../../../../src/cluster/client.ts";
 import { checkConfig } from "../../../../src/reconciler/offline/offline.ts";
 import { withCheckoutLine } from "../../../../src/state/config/checkout.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -97,7 +97,7 @@ for (const [way, change] of Object.entries(ESCAPES)) {
       assert.match(out, /outside the checkout/);
       assert.doesNotMatch(out + err, /pl4nted/);
     }
-    const shared = sharedFiles(config, { isCheckout: true, tokenFile: "" });
+    const shared = collectSharedFiles(config, { isCheckout: true, tokenFile: "" });
     assert.doesNotMatch(
       Buffer.concat(shared.files?.map(({ octets }) => octets) ?? []).toString(),
       /pl4nted/,
@@ -160,7 +160,7 @@ ${ZONES}`;
   );
   assert.doesNotMatch(JSON.stringify(report), /pl4nted/);
   assert.deepEqual(
-    sharedFiles(checkout.config).files.map(({ path }) => path),
+    collectSharedFiles(checkout.config).files.map(({ path }) => path),
     ["azimuth.yaml", "zone"],
   );
 });
@@ -191,12 +191,12 @@ test("links and includes within a checkout work, also below a linked folder", as
 
   const config = join(top, "link/azimuth.yaml");
   assert.deepEqual((await checkConfig(config, true)).faults, []);
-  assert.equal(sharedFiles(config).files.length, 3);
+  assert.equal(collectSharedFiles(config).files.length, 3);
 });
 
 test("on a server, apply follows the operator's links, but sends no key file", (t) => {
   const linked = createCheckout(t, () => ({ links: { zone: "../plain.example.zone" } }), false);
-  assert.equal(sharedFiles(linked.config).files.length, 2);
+  assert.equal(collectSharedFiles(linked.config).files.length, 2);
 
   for (const feed of ["a.key", "state/identity/signing.secret"]) {
     const { config } = createCheckout(t, () => ({ files: { [feed]: TOKEN } }), false);
@@ -204,7 +204,7 @@ test("on a server, apply follows the operator's links, but sends no key file", (
       config,
       `node: { state: state }\nkeys: { a: { secretFile: a.key } }\n${withFeed(feed)}`,
     );
-    assert.match(sharedFiles(config).error, /it is a key file/);
+    assert.match(collectSharedFiles(config).error, /it is a key file/);
   }
 });
 

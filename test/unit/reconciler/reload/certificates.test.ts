@@ -5,7 +5,7 @@ import { checkConfig } from "../../../../src/reconciler/offline/offline.ts";
 import {
   authorityFaults,
   certificateFaults,
-  fileFaults,
+  listCredentialFaults,
 } from "../../../../src/reconciler/reload/certificates.ts";
 import { listKeyFiles } from "../../../../src/state/config/bounds.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
@@ -44,7 +44,7 @@ test("check finds unusable client CAs and an unusable API certificate", async (t
   const ca = write("ca.pem", "nothing");
   const loaded = loadConfig(config, { defaultCountryFile: "" }).value!;
   assert.ok(loaded.files.includes(ca));
-  const keys = fileFaults(loaded).map(({ key }) => key);
+  const keys = listCredentialFaults(loaded).map(({ key }) => key);
   assert.deepEqual(keys, ["TLS_CERTIFICATE", "API_CLIENT_CA"]);
 });
 
@@ -55,7 +55,7 @@ test("check finds unusable CAs and an unusable secret of a webhook", (t) => {
   const files = [write("ca.pem", "nothing"), write("hook.secret", "c2hvcnQ=")];
   const loaded = loadConfig(config, { defaultCountryFile: "" }).value!;
   assert.ok(files.every((file) => loaded.files.includes(file)));
-  const faults = fileFaults(loaded);
+  const faults = listCredentialFaults(loaded);
   assert.deepEqual(
     faults.map(({ key, place }) => [key, place.file]),
     [
@@ -75,7 +75,7 @@ test("check finds unusable CAs and an unusable secret of a provider", (t) => {
   const loaded = loadConfig(config, { defaultCountryFile: "" }).value!;
   assert.ok(files.every((file) => loaded.files.includes(file)));
   assert.deepEqual(
-    fileFaults(loaded).map(({ key, place }) => `${key} ${place.file}`),
+    listCredentialFaults(loaded).map(({ key, place }) => `${key} ${place.file}`),
     [`API_PROVIDER_CA ${files[0]}`, `SECRET_FILE ${files[1]}`],
   );
 });
@@ -85,7 +85,7 @@ test("check finds unusable CAs and an unusable secret of a database", (t) => {
   const row = "file: city.mmdb, url: 'https://vendor.example/', secretFile: key, ca: ca.pem";
   const config = write("azimuth.yaml", `node: { databases: { city: { ${row} } } }\nzones: {}\n`);
   const files = [write("ca.pem", "nothing"), write("key", "two words")];
-  const faults = fileFaults(loadConfig(config, { defaultCountryFile: "" }).value!);
+  const faults = listCredentialFaults(loadConfig(config, { defaultCountryFile: "" }).value!);
   assert.deepEqual(
     faults.map(({ key, place }) => `${key} ${place.file}`),
     [`DATABASE_CA ${files[0]}`, `SECRET_FILE ${files[1]}`],
@@ -120,7 +120,7 @@ test("the client certificate of a remote is checked, and counts as a key file", 
     "remotes: { up: { addresses: [192.0.2.1], tls: { hostname: up.example, certificate: c.pem, key: k.pem } } }\nzones: {}\n",
   );
   const { node, state } = loadConfig(config, { defaultCountryFile: "" }).value!;
-  const keys = () => fileFaults({ node, state }).map((one) => one.key);
+  const keys = () => listCredentialFaults({ node, state }).map((one) => one.key);
 
   const pem = newCertificate();
   write("c.pem", pem.certificate);
@@ -139,7 +139,7 @@ test("a rule with a certificate gets a warning without node.tls.clientCa", (t) =
   );
   const { node, state } = loadConfig(config, { defaultCountryFile: "" }).value!;
   assert.deepEqual(
-    fileFaults({ node, state }).map((one) => one.key),
+    listCredentialFaults({ node, state }).map((one) => one.key),
     ["TLS_CLIENT_CA_MISSING"],
   );
 });
@@ -151,7 +151,7 @@ test("check finds unusable files for load requests", { skip }, (t) => {
     "loads:\n  own: { load: cpu, tls: true, host: a.example, certificate: c.pem, key: k.pem, tokenFile: t }\nzones: {}\n",
   );
   const { node, state, files } = loadConfig(config, { defaultCountryFile: "" }).value!;
-  const keys = () => fileFaults({ node, state }).map((one) => one.key);
+  const keys = () => listCredentialFaults({ node, state }).map((one) => one.key);
   const pem = newCertificate();
   write("c.pem", pem.certificate);
   write("k.pem", newCertificate().key);
@@ -209,7 +209,7 @@ test("probes that cannot be sent are warnings; the files of their secrets are wa
   const { env } = process;
   t.after(() => Object.assign(process, { env }));
   process.env = { ...env, AZIMUTH_NATIVE: "off" };
-  const keys = () => fileFaults(loaded).map(({ key }) => key);
+  const keys = () => listCredentialFaults(loaded).map(({ key }) => key);
   assert.deepEqual(keys(), ["PROBE_ICMP", "PROBE_SECRET"]);
   write("token", "one-word");
   assert.deepEqual(keys(), ["PROBE_ICMP"]);
@@ -220,7 +220,7 @@ test("a command that cannot be started is a warning", (t) => {
   const details = (node: string): string => {
     const text = `node: { ${node} }\nprobes: { own: { kind: command, command: [sh] } }\nzones: {}\n`;
     const loaded = loadConfig(write("azimuth.yaml", text), { defaultCountryFile: "" }).value!;
-    return fileFaults(loaded)
+    return listCredentialFaults(loaded)
       .map(({ key, detail }) => `${key} ${detail}`)
       .join();
   };

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { stampOf } from "../../../../src/reconciler/compile/zone.ts";
+import { readFileStamp } from "../../../../src/reconciler/compile/zone.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { createFilesRead } from "../../../../src/reconciler/jobs/files-read.ts";
 import type { Loop } from "../../../../src/reconciler/jobs/loop.ts";
@@ -64,7 +64,8 @@ test("revision-is-whole: a revision's zone files wait until it is loaded, and ot
   const { folder, write } = createFolder(t);
   const [shared, own] = [write("cluster/config/zone", zoneText(1)), write("own", zoneText(1))];
   const filesRead = { zones: createFilesRead(), maps: createFilesRead() };
-  for (const file of [shared, own]) filesRead.zones.set(file, [{ file, stamp: stampOf(file) }]);
+  for (const file of [shared, own])
+    filesRead.zones.set(file, [{ file, stamp: readFileStamp(file) }]);
   const { node, state } = loadConfig(write("azimuth.yaml", "node: { state: . }\nzones: {}\n"), {
     defaultCountryFile: "",
   }).value!;

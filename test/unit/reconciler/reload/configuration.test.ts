@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import {
-  changesOfNode,
+  listChangesNeedingRestart,
   openConfiguration,
 } from "../../../../src/reconciler/reload/configuration.ts";
 import { readLastGood } from "../../../../src/reconciler/reload/last-good.ts";
@@ -88,15 +88,20 @@ test("removing most zones takes an explicit reload, not just a change on disk", 
 
 test("the node section is compared with the running settings", () => {
   const api = { address: "127.0.0.1", port: 4711 };
-  const running = { name: "a", api, watch: true } as never as Parameters<typeof changesOfNode>[1];
-  assert.deepEqual(changesOfNode(running, running), []);
-  assert.deepEqual(changesOfNode({ ...running, api: { ...running.api!, port: 0 } }, running), []);
+  const running = { name: "a", api, watch: true } as never as Parameters<
+    typeof listChangesNeedingRestart
+  >[1];
+  assert.deepEqual(listChangesNeedingRestart(running, running), []);
+  assert.deepEqual(
+    listChangesNeedingRestart({ ...running, api: { ...running.api!, port: 0 } }, running),
+    [],
+  );
   const other = { ...running, name: "b", stateFolder: "/other" };
-  assert.deepEqual(changesOfNode(other, running), ["node.name", "node.state"]);
+  assert.deepEqual(listChangesNeedingRestart(other, running), ["node.name", "node.state"]);
   // What kernels are told of the node is in force with the reload.
-  assert.deepEqual(changesOfNode({ ...running, edns: {} as never }, running), []);
-  assert.deepEqual(changesOfNode({ ...running, api: null }, running), ["node.api"]);
-  assert.deepEqual(changesOfNode(running, { ...running, api: null }), ["node.api"]);
+  assert.deepEqual(listChangesNeedingRestart({ ...running, edns: {} as never }, running), []);
+  assert.deepEqual(listChangesNeedingRestart({ ...running, api: null }, running), ["node.api"]);
+  assert.deepEqual(listChangesNeedingRestart(running, { ...running, api: null }), ["node.api"]);
 });
 
 /** A configuration with the zone folder `old` and without a server; `keeps` save what was applied. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { severityOf } from "../../../../src/base/common/faults.ts";
 import { checkConfig } from "../../../../src/reconciler/offline/offline.ts";
-import { fileFaults } from "../../../../src/reconciler/reload/certificates.ts";
+import { listCredentialFaults } from "../../../../src/reconciler/reload/certificates.ts";
 import { watchCertificates } from "../../../../src/reconciler/reload/expiries.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import type { NodeConfig } from "../../../../src/state/config/node.ts";
@@ -95,10 +95,10 @@ for (const [use, metric] of [
     const [expired, valid] = [newExpiredCertificate(), newCertificate()];
     const file = install(expired);
     const loaded = loadConfig(config, { defaultCountryFile: "" }).value!;
-    const state = { credentialFaults: fileFaults(loaded) };
+    const state = { credentialFaults: listCredentialFaults(loaded) };
     const watch = watchCertificates(use, () => loaded.node, state, { warn() {} });
     const assertShows = ({ certificate }: Pem, warnings: number): void => {
-      state.credentialFaults = fileFaults(loaded);
+      state.credentialFaults = listCredentialFaults(loaded);
       const value = new X509Certificate(certificate).validToDate.getTime() / 1000;
       const families = watch.families().map(({ name, samples }) => ({ name, samples }));
       assert.deepEqual(families, [{ name: metric, samples: [{ labels: { file }, value }] }]);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { changedMembers } from "../../../../src/reconciler/reload/large-folders.ts";
+import { findChangedMembers } from "../../../../src/reconciler/reload/large-folders.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("added and removed members are found, and a missing folder gives no result", async (t) => {
@@ -10,6 +10,9 @@ test("added and removed members are found, and a missing folder gives no result"
   const [kept, come] = [write("z/b", ""), write("z/c", ""), write("z/below/d", "")];
   const [zones, gone] = [join(folder, "z"), join(folder, "z/a")];
   const zoneFiles = [gone, kept];
-  assert.deepEqual(await changedMembers({ folders: [zones], zoneFiles }), new Set([come, gone]));
-  assert.equal(await changedMembers({ folders: [join(folder, "none")], zoneFiles }), null);
+  assert.deepEqual(
+    await findChangedMembers({ folders: [zones], zoneFiles }),
+    new Set([come, gone]),
+  );
+  assert.equal(await findChangedMembers({ folders: [join(folder, "none")], zoneFiles }), null);
 });

@@ -15,11 +15,11 @@ import {
   openLastGood,
   packLastGood,
   readLastGood,
-  readUnchanged,
+  readUnchangedConfiguration,
   writeLastGood,
 } from "../../../../src/reconciler/reload/last-good.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
-import { changeState, zoneAt } from "../../../../src/steering/resource/changes.ts";
+import { changeState, findZoneByApex } from "../../../../src/steering/resource/changes.ts";
 import {
   compactNames,
   RELEASED_NAMES_MAX,
@@ -119,24 +119,24 @@ test("an unchanged configuration is not read again", (t) => {
     writeLastGood(folder, packLastGood(config, good));
     return good;
   };
-  assert.equal(readUnchanged(folder, config), null);
+  assert.equal(readUnchangedConfiguration(folder, config), null);
   const good = keep();
-  assert.deepEqual(readUnchanged(folder, config), { ...good, faults: [] });
-  assert.equal(readUnchanged(folder, `${config}.other`), null);
+  assert.deepEqual(readUnchangedConfiguration(folder, config), { ...good, faults: [] });
+  assert.equal(readUnchangedConfiguration(folder, `${config}.other`), null);
   write("azimuth.yaml", `${text}# another\n`);
-  assert.equal(readUnchanged(folder, config), null);
+  assert.equal(readUnchangedConfiguration(folder, config), null);
   write("azimuth.yaml", text);
-  assert.notEqual(readUnchanged(folder, config), null);
+  assert.notEqual(readUnchangedConfiguration(folder, config), null);
   // Zone files come and go in a folder without a change of the text.
   write("azimuth.yaml", `node: { state: ${folder} }\nzoneFolders: [.]\n`);
   keep();
-  assert.equal(readUnchanged(folder, config), null);
+  assert.equal(readUnchangedConfiguration(folder, config), null);
   // Another machine, or another release, may read the same text in another way.
   write("azimuth.yaml", text);
   keep();
   const kept = deserialize(readFileSync(join(folder, LAST_GOOD_NAME)));
   writeFileSync(join(folder, LAST_GOOD_NAME), serialize({ ...kept, reader: "another" }));
-  assert.equal(readUnchanged(folder, config), null);
+  assert.equal(readUnchangedConfiguration(folder, config), null);
 });
 
 test("another version uses the saved configuration, but not the result of checking its text", (t) => {
@@ -191,7 +191,7 @@ test("steered names are saved as release 0.2.0 reads them, or so that it ignores
     const rows = Array.from({ length: count }, (_, i) => {
       return { owner: `n${i + 100_000}.example.org.`, types: ["A"], policy: "nearest" };
     });
-    const put = [{ ...zoneAt(loaded.state, "example.org.")!, steered: compactNames(rows) }];
+    const put = [{ ...findZoneByApex(loaded.state, "example.org.")!, steered: compactNames(rows) }];
     const state = changeState(loaded.state, { zones: { removed: [], put } });
     const octets = packLastGood(config, { ...loaded, state });
     assert.deepEqual(openLastGood(octets, config)!.state, state);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { stampOf } from "../../../../src/reconciler/compile/stamps.ts";
+import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
 import { SLICE_FILES } from "../../../../src/reconciler/reload/sweep.ts";
 import { createWatcher } from "../../../../src/reconciler/reload/watch.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -16,7 +16,7 @@ test("W10: among very many files a requested check finds the changed ones, in se
   const watcher = createWatcher((files) => seen.push(...files), false);
   t.after(() => watcher.close());
   watcher.setFiles(
-    [first, ...missing, same, last].map((file) => ({ file, stamp: stampOf(file) })),
+    [first, ...missing, same, last].map((file) => ({ file, stamp: readFileStamp(file) })),
     [],
   );
   write("last", "22\n");

@@ -14,7 +14,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { stampOf } from "../../../../src/reconciler/compile/zone.ts";
+import { readFileStamp } from "../../../../src/reconciler/compile/zone.ts";
 import { AWAITED, createWatcher } from "../../../../src/reconciler/reload/watch.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
@@ -76,7 +76,7 @@ test("W8: any member of a removed and recreated folder may be new", async (t) =>
 test("a file that changed between its reading and its watching counts as changed", async (t) => {
   const { write } = createFolder(t);
   const file = write("a", "1");
-  const stamp = stampOf(file);
+  const stamp = readFileStamp(file);
   write("a", "22");
   const { seen, watcher } = watching(t);
   watcher.setFiles([{ file, stamp }], []);
@@ -90,7 +90,11 @@ test("W7: a file that a job will read gets its stamp from the job, and is compar
   const { seen, watcher } = watching(t, false);
   const awaited = [file, edited].map((one) => ({ file: one, stamp: AWAITED }));
   watcher.setFiles(awaited, []);
-  const read = [file, edited].map((one) => ({ file: one, stamp: stampOf(one), endsLine: true }));
+  const read = [file, edited].map((one) => ({
+    file: one,
+    stamp: readFileStamp(one),
+    endsLine: true,
+  }));
   watcher.check();
   assert.deepEqual(seen, []);
   write("b", "22\n");
@@ -178,7 +182,7 @@ test("W5: a known file that is replaced by rename is reported alone, and later o
   const calls: string[][] = [];
   const watcher = createWatcher((list) => calls.push([...list]));
   t.after(() => watcher.close());
-  const reads = files.map((file) => ({ file, stamp: stampOf(file) }));
+  const reads = files.map((file) => ({ file, stamp: readFileStamp(file) }));
   watcher.setFiles([...reads, unread(unknown)], []);
   const fresh = [...names, "e"].map((name) => write(`new/${name}`, "2\n"));
   // All events are there before the first one is heard.
@@ -243,7 +247,7 @@ test("W6: only the changed file among many is checked", async (t) => {
   const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
   const { seen, watcher } = watching(t);
   watcher.setFiles(
-    files.map((file) => ({ file, stamp: stampOf(file) })),
+    files.map((file) => ({ file, stamp: readFileStamp(file) })),
     [],
   );
   const count = await looks(t, async () => {
@@ -320,7 +324,7 @@ test("W6: a growing log beside the files causes only one check of all files", as
   const log = write("log", "begun\n");
   const { seen, watcher } = watching(t);
   watcher.setFiles(
-    files.map((file) => ({ file, stamp: stampOf(file) })),
+    files.map((file) => ({ file, stamp: readFileStamp(file) })),
     [],
   );
   const first = await looks(t, async () => {
@@ -339,7 +343,7 @@ test("W6: a growing log beside the files causes only one check of all files", as
   writeFileSync(target, "1\n");
   const link = join(folder, "link");
   symlinkSync(target, link);
-  watcher.addFiles([{ file: link, stamp: stampOf(link) }]);
+  watcher.addFiles([{ file: link, stamp: readFileStamp(link) }]);
   for (const text of ["22\n", "333\n"]) {
     seen.length = 0;
     appendFileSync(target, text);
@@ -370,7 +374,7 @@ test("W6: an ignored file is watched as soon as a zone uses it", async (t) => {
     return (await looks(t, () => pause(700))) >= 500;
   });
   watcher.addFiles([{ file, stamp: AWAITED }]);
-  watcher.addFiles([{ file, stamp: stampOf(file), endsLine: true }]);
+  watcher.addFiles([{ file, stamp: readFileStamp(file), endsLine: true }]);
   await untilSeenByEvent(t, seen, file);
 });
 

@@ -10,7 +10,7 @@ import {
   readLastGood,
   writeLastGood,
 } from "../../../../src/reconciler/reload/last-good.ts";
-import { toRuns } from "../../../../src/reconciler/reload/zone-runs.ts";
+import { zonesToRuns } from "../../../../src/reconciler/reload/zone-runs.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -21,7 +21,7 @@ test("the zones of large folders are stored in runs, and are restored unchanged"
   const file = join(folder, "azimuth.yaml");
   writeFileSync(file, "zoneFolders: [z]\nzones:\n  c.test: { strict: true }\n");
   const loaded = loadConfig(file, { defaultCountryFile: "" }).value!;
-  assert.equal(toRuns(loaded.state.zones).length, 3);
+  assert.equal(zonesToRuns(loaded.state.zones).length, 3);
   for (const isLarge of [false, true]) {
     const zoneFiles = new Array(isLarge ? LARGE_FOLDER_FILES : 1);
     writeLastGood(folder, packLastGood(file, { ...loaded, zoneFiles }));

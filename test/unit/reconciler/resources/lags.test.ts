@@ -4,20 +4,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fault } from "../../../../src/base/common/faults.ts";
 import {
-  narrowed,
+  listUnservedFollowers,
+  narrowLags,
   readReport,
-  summarise,
-  unservedFollowers,
+  summariseProgress,
 } from "../../../../src/cluster/publish/follower-progress.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { createServingView } from "../../../../src/reconciler/core/serving.ts";
 import { putZone } from "../../../../src/reconciler/core/zone-table.ts";
 import { SteeringLags } from "../../../../src/reconciler/resources/lags.ts";
 import {
+  checkChangeServed,
   NO_PROGRESS,
   STEERING_WAIT_MS,
   servedUpTo,
-  servingOf,
 } from "../../../../src/state/store/progress.ts";
 
 const fitting = () => ({ suspended: new Map(), early: [] });
@@ -26,7 +26,9 @@ const lag = (since: number, reason?: string) => [
 ];
 
 const resultsOf = (lagging, ...versions: number[]) =>
-  versions.map((version) => servingOf({ version: 9, lagging }, { version, scopes: ["steering"] }));
+  versions.map((version) =>
+    checkChangeServed({ version: 9, lagging }, { version, scopes: ["steering"] }),
+  );
 
 function open(isRunning = () => false, clock = { ms: 0 }) {
   const core = Object.assign(createCore(), { hasStarted: true });
@@ -96,7 +98,7 @@ test("each of many overlapping changes gets its own result, also through a relay
     let sent = NO_PROGRESS;
     const report = (): void => {
       const lagging = lags.list(() => ({ suspended, early: [] }));
-      sent = narrowed({ version: wanted.length, lagging }, sent);
+      sent = narrowLags({ version: wanted.length, lagging }, sent);
     };
 
     core.steeringDirty = true;
@@ -115,10 +117,10 @@ test("each of many overlapping changes gets its own result, also through a relay
     core.steeringDirty = false;
     report();
     const { progress } = readReport({ progress: sent });
-    const followers = summarise([{ name: "f", progress }], [], 0);
+    const followers = summariseProgress([{ name: "f", progress }], [], 0);
     const named = versions.map(
       (version) =>
-        unservedFollowers(followers, { version, scopes: ["steering"] })?.[0]?.reason ?? true,
+        listUnservedFollowers(followers, { version, scopes: ["steering"] })?.[0]?.reason ?? true,
     );
     assert.deepEqual([resultsOf(sent.lagging, ...versions), named], [wanted, wanted]);
   }
@@ -130,8 +132,10 @@ test("a change does not get the failure of a later one, and still waits for its 
   const suspended = new Map([["policies  site", { row, reason: "no location" }]]);
   const results = (...versions: number[]) => {
     const progress = { version: 9, lagging: lags.list(() => ({ suspended, early: [] })) };
-    assert.deepEqual(narrowed(progress, progress), progress, "also as the report of a follower");
-    return versions.map((version) => servingOf(progress, { version, scopes: ["steering"] }));
+    assert.deepEqual(narrowLags(progress, progress), progress, "also as the report of a follower");
+    return versions.map((version) =>
+      checkChangeServed(progress, { version, scopes: ["steering"] }),
+    );
   };
   core.steeringDirty = true;
   lags.note([{ key: "pops  fra", version: 3 }]);
@@ -191,6 +195,6 @@ test("failures are never reported as successes, even when there are too many to 
     const progress = { version: 41, lagging: lags.list(() => ({ suspended, early: [] })) };
     assert.ok(progress.lagging.length < 25);
     for (const version of versions)
-      assert.equal(typeof servingOf(progress, { version, scopes: ["steering"] }), "string");
+      assert.equal(typeof checkChangeServed(progress, { version, scopes: ["steering"] }), "string");
   }
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { createZoneTree } from "../../../../src/reconciler/review/zone-tree.ts";
-import { apexOf, parentOf, zoneAbove } from "../../../../src/steering/resource/changes.ts";
+import { apexOf, findEnclosingZone, parentOf } from "../../../../src/steering/resource/changes.ts";
 import type { Zone } from "../../../../src/steering/resource/types.ts";
 
 const NAMES = [".", "a.", "b.", "a.a.", "b.a.", "a.a.a.", "b.a.a.", "a.b.a.a.", "a.b.b."].sort();
@@ -16,7 +16,7 @@ test("after any changes the children of a zone are those that have it as the nex
       for (const zones of lists) {
         for (const zone of zones) {
           const isChild = ({ apex }: Zone) =>
-            apex !== "." && zoneAbove({ zones }, parentOf(apex)) === zone;
+            apex !== "." && findEnclosingZone({ zones }, parentOf(apex)) === zone;
           const found = childZones({ zones }, zone.apex).map(apexOf).sort();
           assert.deepEqual(found, zones.filter(isChild).map(apexOf));
         }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reviewZones } from "../../../../src/reconciler/review/zones.ts";
-import { zoneChanges } from "../../../../src/steering/resource/changes.ts";
+import { diffZones } from "../../../../src/steering/resource/changes.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 
 const CASES = [
@@ -26,7 +26,7 @@ test("only settings that take something away are reported as harmful", (t) => {
   for (const [old, next, expected] of CASES) {
     const [before, after] = [stateOf(old), stateOf(next)];
     assert.match(
-      reviewZones(before, zoneChanges(before, after), { isSigned: () => true }).join(),
+      reviewZones(before, diffZones(before, after), { isSigned: () => true }).join(),
       expected,
     );
   }

@@ -13,7 +13,7 @@ import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { createExplainer } from "../../../../src/reconciler/service-host/explainer.ts";
 import { createAnswerer } from "../../../../src/runtime/dataplane/answerer.ts";
-import { createMemory, planRowsOf } from "../../../../src/runtime/dataplane/memory.ts";
+import { countPlanMemoryRows, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../../src/runtime/dataplane/publisher.ts";
 import { putQuestion } from "../../../../src/runtime/dataplane/slow-link.ts";
 import { buildSteering } from "../../../../src/serving/table/build/build-steering.ts";
@@ -125,7 +125,7 @@ test("select, explain and the DNS answer never differ", (t) => {
     {
       ...memory,
       counters: new Float64Array(COUNTER_BLOCK_WORDS),
-      planRows: planRowsOf(memory.plans.buffer),
+      planRows: countPlanMemoryRows(memory.plans.buffer),
     },
     { udpSizeMax: 1232, worker: 0 },
   );

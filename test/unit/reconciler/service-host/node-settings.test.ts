@@ -7,8 +7,8 @@ import { test } from "node:test";
 import * as at from "../../../../src/base/layout/gen/settings.ts";
 import { limitModes, requestActions, settingsFlags } from "../../../../src/base/layout/settings.ts";
 import {
-  chanceSecret,
   createNodeSettings,
+  createRandomCookieSecret,
 } from "../../../../src/reconciler/service-host/node-settings.ts";
 import {
   createSettings,
@@ -24,7 +24,7 @@ const B = "ffeeddccbbaa99887766554433221100";
 function setUp() {
   const words = new Int32Array(SETTINGS_WORDS);
   const settings = createSettings(words);
-  const chance = chanceSecret();
+  const chance = createRandomCookieSecret();
   const keeper = createNodeSettings(words, chance);
   const apply = (raw: unknown, zones = { secondary: false, forwarded: false }) => {
     const machine = { hostName: "host".repeat(40), cpuCount: 1 };

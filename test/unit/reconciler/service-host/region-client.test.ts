@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { regionsMeant } from "../../../../src/reconciler/service-host/region-client.ts";
+import { matchRegions } from "../../../../src/reconciler/service-host/region-client.ts";
 
 const NAMES = ["AS/KR", "EU", "EU/DE/BE/Berlin", "EU/DE/BY/Munich", "EU/GB", "SA/BR", "net/office"];
 const BAVARIA = { name: "EU/DE/BY/Munich", alias: "EU/DE/Bavaria/Munich" };
 const KNOWN = [{ ...BAVARIA, location: "", latitude: null, longitude: null }];
 
 const meant = (text: string, names = NAMES): string =>
-  regionsMeant(names, text, KNOWN)
+  matchRegions(names, text, KNOWN)
     .map((i) => names[i])
     .join(" ");
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { phaseOf } from "../../../../src/reconciler/core/serving.ts";
+import { getShownPhase } from "../../../../src/reconciler/core/serving.ts";
 import { createZoneTable, putZone } from "../../../../src/reconciler/core/zone-table.ts";
-import { zoneCounts } from "../../../../src/reconciler/service-host/zone-counts.ts";
+import { countZonesByState } from "../../../../src/reconciler/service-host/zone-counts.ts";
 
 test("a version that the table refuses is not counted as loaded", () => {
   const records = [
@@ -16,8 +16,8 @@ test("a version that the table refuses is not counted as loaded", () => {
     putZone(zones, `z${i}.`, { ...record, faults: [] } as never);
   const loopWith = (refusal: readonly unknown[]) => ({ core: { zones, refusal } }) as never;
   const phasesWith = (refusal: readonly unknown[]) =>
-    records.map((one) => phaseOf(loopWith(refusal).core, one as never));
+    records.map((one) => getShownPhase(loopWith(refusal).core, one as never));
   assert.deepEqual(phasesWith([]), ["loaded", "loaded", "loaded"]);
   assert.deepEqual(phasesWith([{}]), ["stale", "failed", "loaded"]);
-  assert.deepEqual(zoneCounts(loopWith([{}])), { served: 2, failed: 1, stale: 1, saved: 0 });
+  assert.deepEqual(countZonesByState(loopWith([{}])), { served: 2, failed: 1, stale: 1, saved: 0 });
 });

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fullness, loadsOf } from "../../../../src/reconciler/what-if/fullness.ts";
+import {
+  computeEndpointLoads,
+  computePopFullness,
+} from "../../../../src/reconciler/what-if/fullness.ts";
 import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
@@ -14,14 +17,14 @@ test("names share the load, and a POP is as full as its limited endpoints, or as
   const { trial } = tryConfig(write("azimuth.yaml", text));
   const clients = [{ address: Uint8Array.of(85, 214, 0, 1), part: 1 }];
   const asking = trial!.names.map((name) => ({ name, clients }));
-  assert.deepEqual([...loadsOf(trial!, asking, 800)], [["web/fra1", 800]]);
+  assert.deepEqual([...computeEndpointLoads(trial!, asking, 800)], [["web/fra1", 800]]);
   const loads = new Map([
     ["web/fra1", 800],
     ["web/lhr1", 1000],
     ["web/lhr2", 5000],
   ]);
   assert.deepEqual(
-    [...fullness(trial!, loads)],
+    [...computePopFullness(trial!, loads)],
     [
       ["fra", 0.8],
       ["iad", 0],

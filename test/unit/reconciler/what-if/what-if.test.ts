@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { explainConfig } from "../../../../src/reconciler/offline/offline.ts";
-import { whatIfText } from "../../../../src/reconciler/what-if/text.ts";
+import { formatWhatIfReport } from "../../../../src/reconciler/what-if/text.ts";
 import type { WhatIfRequest } from "../../../../src/reconciler/what-if/what-if.ts";
 import { whatIf } from "../../../../src/reconciler/what-if/what-if.ts";
 import { zoneText } from "../../../support/daemon.ts";
@@ -194,7 +194,7 @@ test("many policies with the same plans have one table, and the load of one poli
   };
 
   const [single, all] = [await compare(TRIAL_CONFIG), await compare(many)].map((report) =>
-    whatIfText(report, false).split("\n"),
+    formatWhatIfReport(report, false).split("\n"),
   );
   assert.deepEqual(all.slice(ids.length), single.slice(1));
 });

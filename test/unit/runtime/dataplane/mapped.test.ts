@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { createSeenMemory } from "../../../../src/runtime/dataplane/mapped.ts";
-import { createMemory, planRowsOf } from "../../../../src/runtime/dataplane/memory.ts";
+import { createBpfMemory } from "../../../../src/runtime/dataplane/mapped.ts";
+import { countPlanMemoryRows, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import type { NativeAddon } from "../../../../src/runtime/dataplane/native.ts";
 import { closeMaps, seenMemory, xdpReason } from "../../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../../support/native.ts";
@@ -36,14 +36,14 @@ test("mapped memories have the usual sizes, except for the plans", { skip }, () 
   assert.equal(memory.control.length, plain.control.length);
   assert.equal(memory.settings.length, plain.settings.length);
   assert.equal(memory.table.u8.length, plain.table.u8.length);
-  assert.equal(planRowsOf(memory.plans.buffer), 419_430);
+  assert.equal(countPlanMemoryRows(memory.plans.buffer), 419_430);
   closeMaps(maps);
 });
 
 test("a system that provides no map is reported", () => {
   const refusing = { layMemory: () => -1 } as unknown as NativeAddon;
   assert.match(
-    String(createSeenMemory(refusing, 16)),
+    String(createBpfMemory(refusing, 16)),
     /^cannot create a BPF map of 16777216 .*: EPERM; allow/,
   );
 });

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import {
+  hashNativeSources,
   isOutdated,
   STAMP_NAME,
-  sourcesDigest,
 } from "../../../../src/runtime/dataplane/native-sources.ts";
 
 function checkout(t: TestContext) {
@@ -28,7 +28,7 @@ test("an addon is outdated when the sources differ from those it was built from"
   assert.ok(!isOutdated(addon), "nothing is known of it");
   stamp({ size: 1 });
   assert.ok(!isOutdated(addon), "nor here");
-  stamp({ sources: sourcesDigest(top) });
+  stamp({ sources: hashNativeSources(top) });
   write("native/src/a.cc", "native/src/a.cc");
   assert.ok(!isOutdated(addon), "contents count, not times");
   write("native/src/kernel/b.cc", "");

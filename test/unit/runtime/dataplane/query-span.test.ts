@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TRANSPORT_TCP } from "../../../../src/base/layout/gen/enums.ts";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
-import { querySpans } from "../../../../src/runtime/dataplane/query-span.ts";
+import { buildQuerySpans } from "../../../../src/runtime/dataplane/query-span.ts";
 
 const sample = {
   transport: TRANSPORT_TCP,
@@ -21,7 +21,7 @@ const sample = {
 
 test("a query span records the question, the client and the result", () => {
   const answer = Uint8Array.of(0, 0, 0x84, 3, 0);
-  const [span, ...stages] = querySpans({ ...sample, answer });
+  const [span, ...stages] = buildQuerySpans({ ...sample, answer });
   assert.deepEqual(span!.attributes, {
     "dns.question.name": "www.example.org.",
     "dns.question.type": "AAAA",
@@ -41,7 +41,11 @@ test("a query span records the question, the client and the result", () => {
   );
   assert.ok(stages.every((one) => one.parentSpanId === span!.spanId));
   assert.ok(stages.every((one) => one.traceId === span!.traceId));
-  const steered = querySpans({ ...sample, pickedAt: 5.75, answer: Uint8Array.of(0, 0, 0x84, 2) });
+  const steered = buildQuerySpans({
+    ...sample,
+    pickedAt: 5.75,
+    answer: Uint8Array.of(0, 0, 0x84, 2),
+  });
   assert.equal(steered[0]!.error, "SERVFAIL");
   assert.deepEqual(
     steered.slice(3).map(({ name, startMs }) => [name, startMs]),
@@ -54,7 +58,7 @@ test("a query span records the question, the client and the result", () => {
 
 test("a span is made for a message with an incomplete question and no answer", () => {
   const query = sample.query.slice(0, 20);
-  const spans = querySpans({ ...sample, query, foundAt: null, answer: null });
+  const spans = buildQuerySpans({ ...sample, query, foundAt: null, answer: null });
   assert.deepEqual(Object.keys(spans[0]!.attributes), ["network.transport", "client.address"]);
   assert.deepEqual(
     spans.map(({ name }) => name),

@@ -6,11 +6,11 @@ import { COUNTER_STEERED } from "../../../../src/base/layout/gen/counters.ts";
 import { counterBlock, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { createRates } from "../../../../src/runtime/dataplane/rates.ts";
 import {
+  allocateTallyRun,
   createTallies,
+  findPolicyTally,
   regionTally,
   replaceTallies,
-  tallyOf,
-  tallyRunFor,
 } from "../../../../src/runtime/dataplane/tallies.ts";
 
 test("rates cover the last half minute, at the first reading and across a change", () => {
@@ -18,7 +18,7 @@ test("rates cover the last half minute, at the first reading and across a change
   const tallies = createTallies(shared);
   const configure = (...ids: string[]) => {
     const policies = ids.map((id) => ({ id, regions: 2 }));
-    replaceTallies(tallies, tallyRunFor(tallies, policies, ["fra", "iad"]), 1 as Epoch);
+    replaceTallies(tallies, allocateTallyRun(tallies, policies, ["fra", "iad"]), 1 as Epoch);
   };
   configure("a", "b");
   const rates = createRates(tallies, 2);
@@ -26,7 +26,7 @@ test("rates cover the last half minute, at the first reading and across a change
   /** Region 1 of policy b asks, and gets both POPs from both readers. */
   const pass = (secs: number, perSecond: number) => {
     const { present } = tallies;
-    const word = regionTally(present, tallyOf(present, "b"), 1, 2);
+    const word = regionTally(present, findPolicyTally(present, "b"), 1, 2);
     for (let i = 0; i < secs; i += 1) {
       rates.tick(now);
       const words = counterBlock(shared, i % 2);

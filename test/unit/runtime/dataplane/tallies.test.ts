@@ -7,16 +7,16 @@ import { TALLIES_MAX } from "../../../../src/base/layout/limits.ts";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { counterBlock, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import {
+  allocateTallyRun,
   answersByPart,
-  answersByPop,
   createTallies,
+  findPolicyTally,
   reclaimTallies,
   regionTally,
   releaseTallies,
   replaceTallies,
+  sumAnswersByPolicyAndPop,
   type Tallies,
-  tallyOf,
-  tallyRunFor,
   totalsByPop,
   watchTallies,
 } from "../../../../src/runtime/dataplane/tallies.ts";
@@ -25,7 +25,7 @@ import { createWorld, replyOf, setFacts } from "../../../support/world.ts";
 const ZONE = "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n";
 
 const textOf = (tallies: Tallies): string[] =>
-  answersByPop(tallies, 3)
+  sumAnswersByPolicyAndPop(tallies, 3)
     .map(({ policy, pop, answers }) => `${policy} ${pop} ${answers}`)
     .sort();
 
@@ -69,7 +69,7 @@ test("the kernel counts each steered answer for its policy and POP", () => {
 test("counts outlive the configuration that they were made under", () => {
   const { shared } = createMemory(1);
   const tallies = createTallies(shared);
-  const first = tallyRunFor(
+  const first = allocateTallyRun(
     tallies,
     [
       { id: "p", regions: 1 },
@@ -79,7 +79,7 @@ test("counts outlive the configuration that they were made under", () => {
   )!;
   replaceTallies(tallies, first, 1 as Epoch);
   assert.equal(
-    tallyRunFor(
+    allocateTallyRun(
       tallies,
       [
         { id: "p", regions: 1 },
@@ -93,18 +93,18 @@ test("counts outlive the configuration that they were made under", () => {
     counterBlock(shared, reader)[at]! += count;
     counterBlock(shared, reader)[COUNTER_STEERED]! += count;
   };
-  add(0, tallyOf(first, "q") + 1, 5);
-  add(2, tallyOf(first, "q") + 1, 2);
-  const second = tallyRunFor(tallies, [{ id: "q", regions: 1 }], ["ams", "iad"])!;
+  add(0, findPolicyTally(first, "q") + 1, 5);
+  add(2, findPolicyTally(first, "q") + 1, 2);
+  const second = allocateTallyRun(tallies, [{ id: "q", regions: 1 }], ["ams", "iad"])!;
   replaceTallies(tallies, second, 2 as Epoch);
   // A reader that is still in the old table goes on counting there.
   reclaimTallies(tallies, 1 as Epoch);
-  add(0, tallyOf(first, "q") + 1, 1);
-  add(1, tallyOf(second, "q"), 4);
+  add(0, findPolicyTally(first, "q") + 1, 1);
+  add(1, findPolicyTally(second, "q"), 4);
   assert.deepEqual(textOf(tallies), ["q ams 4", "q iad 8"]);
   reclaimTallies(tallies, 2 as Epoch);
   assert.deepEqual(textOf(tallies), ["q ams 4", "q iad 8"]);
-  const third = tallyRunFor(tallies, [{ id: "x", regions: 1 }], ["fra"])!;
+  const third = allocateTallyRun(tallies, [{ id: "x", regions: 1 }], ["fra"])!;
   assert.equal(third.first, POLICY_TALLIES_AT, "the old words are given out again, and empty");
   replaceTallies(tallies, third, 3 as Epoch);
   assert.deepEqual(textOf(tallies), ["q ams 4", "q iad 8"]);
@@ -114,16 +114,16 @@ test("policies that do not fit are counted together, and a refused change frees 
   const tallies = createTallies(createMemory(1).shared);
   const pops = Array.from({ length: 256 }, (_, i) => `pop${i}`);
   const many = Array.from({ length: TALLIES_MAX / 256 }, (_, i) => ({ id: `p${i}`, regions: 1 }));
-  const run = tallyRunFor(tallies, many, pops)!;
+  const run = allocateTallyRun(tallies, many, pops)!;
   assert.equal(run.others.size, many.length / 2 + 1);
-  assert.equal(tallyOf(run, "p1"), run.first + 256);
-  assert.equal(tallyOf(run, many.at(-1)!.id), run.first + run.policies.get("*")!.at);
+  assert.equal(findPolicyTally(run, "p1"), run.first + 256);
+  assert.equal(findPolicyTally(run, many.at(-1)!.id), run.first + run.policies.get("*")!.at);
 
-  assert.ok(tallyRunFor(tallies, many, pops) !== null, "the next configuration has room");
-  assert.equal(tallyRunFor(tallies, [{ id: "x", regions: 1 }], ["fra"]), null);
-  assert.equal(tallyOf(null, "p1"), 0);
+  assert.ok(allocateTallyRun(tallies, many, pops) !== null, "the next configuration has room");
+  assert.equal(allocateTallyRun(tallies, [{ id: "x", regions: 1 }], ["fra"]), null);
+  assert.equal(findPolicyTally(null, "p1"), 0);
   releaseTallies(tallies, run);
-  assert.ok(tallyRunFor(tallies, [{ id: "x", regions: 1 }], ["fra"]) !== null);
+  assert.ok(allocateTallyRun(tallies, [{ id: "x", regions: 1 }], ["fra"]) !== null);
 });
 
 test("deleted policies and POPs lose their series, and the totals of POPs go on", () => {
@@ -131,7 +131,7 @@ test("deleted policies and POPs lose their series, and the totals of POPs go on"
   const words = counterBlock(tallies.shared, 0);
   for (let i = 1; i <= 50; i += 1) {
     const policies = ["kept", `p${i}`].map((id) => ({ id, regions: 1 }));
-    const run = tallyRunFor(tallies, policies, ["fra", `pop${i}`])!;
+    const run = allocateTallyRun(tallies, policies, ["fra", `pop${i}`])!;
     replaceTallies(tallies, run, i as Epoch);
     reclaimTallies(tallies, i as Epoch);
     words.fill(1, run.first, run.first + run.size)[COUNTER_STEERED] += run.size;
@@ -145,11 +145,12 @@ test("deleted policies and POPs lose their series, and the totals of POPs go on"
 
 test("regions are counted separately while there is room, and otherwise with their neighbours", () => {
   const tallies = createTallies(createMemory(1).shared);
-  const few = tallyRunFor(tallies, [{ id: "p", regions: 4 }], ["fra", "iad"])!;
+  const few = allocateTallyRun(tallies, [{ id: "p", regions: 4 }], ["fra", "iad"])!;
   replaceTallies(tallies, few, 1 as Epoch);
   const count = (run: typeof few, region: number, regions: number, pop: number): void => {
-    counterBlock(tallies.shared, 1)[regionTally(run, tallyOf(run, "p"), region, regions) + pop]! +=
-      1;
+    counterBlock(tallies.shared, 1)[
+      regionTally(run, findPolicyTally(run, "p"), region, regions) + pop
+    ]! += 1;
   };
   counterBlock(tallies.shared, 1)[COUNTER_STEERED] = 3;
   count(few, 0, 4, 0);
@@ -158,7 +159,7 @@ test("regions are counted separately while there is room, and otherwise with the
   assert.deepEqual([...answersByPart(tallies, 2).get("p")!], [1, 0, 0, 2]);
   assert.deepEqual(textOf(tallies), ["p fra 2", "p iad 1"]);
   const pops = Array.from({ length: 500 }, (_, i) => `pop${i}`);
-  const many = tallyRunFor(tallies, [{ id: "p", regions: 5000 }], pops)!;
+  const many = allocateTallyRun(tallies, [{ id: "p", regions: 5000 }], pops)!;
   replaceTallies(tallies, many, 2 as Epoch);
   count(many, 4999, 5000, 499);
   assert.equal(many.parts, 65);
@@ -168,12 +169,12 @@ test("regions are counted separately while there is room, and otherwise with the
 test("policies with one region do not merge the regions of another one", () => {
   const tallies = createTallies(createMemory(1).shared);
   const small = Array.from({ length: 5000 }, (_, i) => ({ id: `s${i}`, regions: 1 }));
-  const run = tallyRunFor(tallies, [...small, { id: "p", regions: 4 }], ["fra", "iad"])!;
+  const run = allocateTallyRun(tallies, [...small, { id: "p", regions: 4 }], ["fra", "iad"])!;
   replaceTallies(tallies, run, 1 as Epoch);
   const words = counterBlock(tallies.shared, 1);
   words[COUNTER_STEERED] = 4;
-  words[regionTally(run, tallyOf(run, "p"), 2, 4) + 1]! += 3;
-  words[regionTally(run, tallyOf(run, "s4999"), 0, 1)]! += 1;
+  words[regionTally(run, findPolicyTally(run, "p"), 2, 4) + 1]! += 3;
+  words[regionTally(run, findPolicyTally(run, "s4999"), 0, 1)]! += 1;
   assert.deepEqual([...answersByPart(tallies, 2).get("p")!], [0, 0, 3, 0]);
   assert.deepEqual(textOf(tallies), ["p iad 3", "s4999 fra 1"]);
 });

@@ -8,7 +8,7 @@ import { nameFromText, nameToText } from "../../../../src/dns/protocol/names.ts"
 import { publish, reclaimAll } from "../../../../src/runtime/dataplane/publisher.ts";
 import {
   answersByZone,
-  changeTallies,
+  beginZoneTallyChange,
   createZoneTallies,
   reclaimZoneTallies,
   type ZoneTallies,
@@ -44,17 +44,17 @@ test("zones beyond the last counter share one, and a refused change uses none", 
   const { memory, publisher } = createWorld({ zones: { "a.": TEXT } });
   const tallies = createZoneTallies(memory.shared, publisher.image);
   const [own] = [...tallies.zones.keys()];
-  const refused = changeTallies(tallies);
+  const refused = beginZoneTallyChange(tallies);
   assert.ok(refused.take(nameFromText("b.")!) > 0);
   refused.undo();
-  const change = changeTallies(tallies);
+  const change = beginZoneTallyChange(tallies);
   const taken = Array.from({ length: ZONE_TALLIES_MAX }, (_, i) =>
     change.take(nameFromText(`n${i}.`)!),
   );
   assert.equal(new Set([own, ...taken]).size, ZONE_TALLIES_MAX);
   assert.deepEqual(taken.slice(-2), [0, 0]);
   change.keep(1 as Epoch);
-  const next = changeTallies(tallies);
+  const next = beginZoneTallyChange(tallies);
   next.leave(own!);
   next.keep(2 as Epoch);
   reclaimZoneTallies(tallies, 1 as Epoch);

@@ -16,7 +16,7 @@ import { createSignal, signalEnd } from "../../../../src/runtime/failover/channe
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import type { ProberReport } from "../../../../src/steering/health/types.ts";
-import { plansOf } from "../../../../src/steering/planning/plan-contents.ts";
+import { buildPlansChange } from "../../../../src/steering/planning/plan-contents.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { rounds } from "../../../support/long.ts";
@@ -58,7 +58,7 @@ async function startThread({ failover }: Loop, prober?: MessagePort): Promise<()
 function assertSamePlans({ core, publisher: { plans, layout } }: Loop): void {
   const words = plans.words.slice(0, 1 << 16);
   const writer = { plans: { words }, layout, written: new Map(), unsaved: createUnsaved(false) };
-  putPlans(writer, layout, plansOf(core));
+  putPlans(writer, layout, buildPlansChange(core));
   assert.equal(writer.unsaved.rows.size, 0);
 }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { routes } from "../../../../src/app/api/routes.ts";
-import { digestTag, handleIf } from "../../../../src/runtime/http/condition.ts";
+import { digestTag, handleConditionalRequest } from "../../../../src/runtime/http/condition.ts";
 import { jsonReply } from "../../../../src/runtime/http/problem.ts";
 import { noQuery, type RouteRow, route } from "../../../../src/runtime/http/route.ts";
 import { view } from "../../app/api/sample.ts";
@@ -39,7 +39,8 @@ function counting(state: { value: number }, tagOf: RouteRow["tagOf"]): RouteRow 
 test("C1: only one of several writers that read the same version succeeds", async () => {
   const state = { value: 7 };
   const row = counting(state, () => `"${state.value}"`);
-  const write = (ifMatch?: string) => handleIf(row, view(), { ...request, ifMatch });
+  const write = (ifMatch?: string) =>
+    handleConditionalRequest(row, view(), { ...request, ifMatch });
   const all = await Promise.all([write('"7"'), write('"7"'), write('W/"7"'), write('"6", "7"')]);
   assert.deepEqual(
     all.map(({ status }) => status),
@@ -56,7 +57,7 @@ test("C1: only one of several writers that read the same version succeeds", asyn
 test("a condition on a resource without an ETag fails", async () => {
   const state = { value: 7 };
   const ask = (tagOf?: () => null) =>
-    handleIf(counting(state, tagOf), view(), { ...request, ifMatch: '"7"' });
+    handleConditionalRequest(counting(state, tagOf), view(), { ...request, ifMatch: '"7"' });
   assert.deepEqual([(await ask()).status, (await ask(() => null)).status], [412, 412]);
   assert.equal(state.value, 7);
 });
@@ -66,6 +67,6 @@ test("a resource has the same ETag in the route that changes it and the one that
   const tagged = routes.filter(({ method, tagOf }) => method !== "GET" && tagOf !== undefined);
   assert.ok(tagged.length > 10);
   const list = routes.find(({ id }) => id === "listForced")!;
-  const { headers } = await handleIf(list, at, request);
+  const { headers } = await handleConditionalRequest(list, at, request);
   assert.equal(headers?.["etag"], digestTag(at.forced()));
 });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as z from "zod";
 import { routes } from "../../../../src/app/api/routes.ts";
-import { handleIf } from "../../../../src/runtime/http/condition.ts";
+import { handleConditionalRequest } from "../../../../src/runtime/http/condition.ts";
 import { jsonReply } from "../../../../src/runtime/http/problem.ts";
 import { noQuery, one, route, routeOf } from "../../../../src/runtime/http/route.ts";
 import { view } from "../../app/api/sample.ts";
@@ -102,7 +102,7 @@ test("the route of a feature gets its service, also for the ETag, and may define
     caller: "",
     role: "read",
   } as const;
-  const { body, headers } = await handleIf(row, server, request);
+  const { body, headers } = await handleConditionalRequest(row, server, request);
   assert.deepEqual([JSON.parse(body), headers?.["etag"]], [{ count: 3 }, '"3"']);
   assert.deepEqual([row.replies[0]!.body, row.replies[0]!.defines], [{ one: "Count" }, document]);
 });

@@ -7,9 +7,9 @@ import { test } from "node:test";
 import tls from "node:tls";
 import { promisify } from "node:util";
 import {
-  createAuthorities,
+  createTlsContextCache,
   loadAuthorities,
-  readSystem,
+  readSystemAuthorities,
 } from "../../../../src/runtime/net/authorities.ts";
 import { newCertificate, skipTls as skip } from "../../../support/certificates.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -18,7 +18,7 @@ test("a TLS context is built once, rebuilt when its file changes, and kept while
   skip,
 }, (t) => {
   const { write } = createFolder(t);
-  const contextOf = createAuthorities();
+  const contextOf = createTlsContextCache();
   const file = write("ca.pem", newCertificate().certificate);
   const first = contextOf(file);
   assert.ok(typeof first === "object");
@@ -31,7 +31,7 @@ test("a TLS context is built once, rebuilt when its file changes, and kept while
 });
 
 test("the system's CAs are found, and a file without any is refused with a reason", (t) => {
-  const contextOf = createAuthorities();
+  const contextOf = createTlsContextCache();
   assert.equal(typeof contextOf(""), "object");
   assert.equal(contextOf(""), contextOf(""));
   const { folder, write } = createFolder(t);
@@ -43,13 +43,13 @@ test("the system's CAs are found, and a file without any is refused with a reaso
 /** Says who is trusted without a file: by a client of TLS, and by one for zones. */
 const CLIENT = `
   import { connect } from "node:tls";
-  import { createAuthorities } from "./src/runtime/net/authorities.ts";
+  import { createTlsContextCache } from "./src/runtime/net/authorities.ts";
   import { askSoa } from "./src/runtime/net/zone-client.ts";
   const port = Number(process.argv[1]);
   const tls = { hostname: "dns.test", ca: null };
   const remote = { id: "p", addresses: [{ host: "127.0.0.1", port }], key: null, source: null, tls };
   const { reason } = await askSoa({ remote, key: null }, Uint8Array.of(0));
-  const secureContext = createAuthorities()("");
+  const secureContext = createTlsContextCache()("");
   const socket = connect({ port, host: "127.0.0.1", servername: "dns.test", secureContext }, () => {
     console.log(JSON.stringify([socket.authorized, reason]));
     socket.destroy();
@@ -83,6 +83,6 @@ test("CAs that only the system has are trusted", {
 test("each CA is used once, and a Node.js that cannot list them uses its own", () => {
   const lists = { default: ["a", "b"], system: ["b", "c", "c"], bundled: [], extra: [] };
   const getCACertificates = (type: keyof typeof lists = "default") => lists[type];
-  assert.deepEqual(readSystem({ getCACertificates }), { ca: ["a", "b", "c"] });
-  assert.deepEqual(readSystem({}), {});
+  assert.deepEqual(readSystemAuthorities({ getCACertificates }), { ca: ["a", "b", "c"] });
+  assert.deepEqual(readSystemAuthorities({}), {});
 });

@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createTokens, readToken } from "../../../../src/runtime/net/token-file.ts";
+import { createTokenCache, readToken } from "../../../../src/runtime/net/token-file.ts";
 
 test("a token is read again when its file changes, and a broken file keeps the last good one", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const file = join(folder, "token");
-  const tokenOf = createTokens();
+  const tokenOf = createTokenCache();
   assert.match(String(tokenOf(file)), /ENOENT|no such file/);
   writeFileSync(file, "abc.DEF~1+/-_==\n");
   assert.equal(tokenOf(file), "abc.DEF~1+/-_==");

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   countAt,
-  idOf,
   listAt,
   nameAt,
   nameOfId,
+  nameToPowerDnsId,
   textAt,
 } from "../../../../src/runtime/powerdns/fields.ts";
 
@@ -17,7 +17,7 @@ test("an id stands for a name, with or without its final dot", () => {
     ["_a.test.", "=5Fa.test."],
     [".", "=2E"],
   ] as const) {
-    assert.deepEqual([idOf(name), nameOfId(id)], [id, name]);
+    assert.deepEqual([nameToPowerDnsId(name), nameOfId(id)], [id, name]);
   }
   assert.equal(nameOfId("Example.ORG"), "example.org.");
   assert.throws(() => nameOfId("a=2"), { status: 400 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readInstances } from "../../../../src/runtime/sources/consul-instances.ts";
-import { membersOf } from "../../../../src/steering/discovery/members.ts";
+import { buildSourceMembers } from "../../../../src/steering/discovery/members.ts";
 import { listOf, stateOf } from "../../../support/steering/discovery.ts";
 import { consulLookup } from "../../../support/steering/sources.ts";
 
@@ -76,7 +76,7 @@ test("beside instances with Consul's default weight, small weights multiply the 
     const list = weights.map((Passing, i) =>
       instance({ ID: `i${i}`, Weights: { Passing, Warning } }),
     );
-    return membersOf(sources![0]!, listOf(read(list).targets), pops).endpoints.map(
+    return buildSourceMembers(sources![0]!, listOf(read(list).targets), pops).endpoints.map(
       ({ weight }) => weight,
     );
   };

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as z from "zod";
-import { listOf, parseJson, shaped } from "../../../../src/runtime/sources/shapes.ts";
+import { listOf, parseJson, requireShape } from "../../../../src/runtime/sources/shapes.ts";
 
 test("wrong JSON is not quoted", () => {
   assert.throws(() => parseJson("secret"), { message: "not valid JSON" });
@@ -21,9 +21,9 @@ test("a list is checked up to its first wrong item", () => {
   let checks = 0;
   const item = z.custom(() => (checks += 1) < 2, "wrong");
   const schema = z.object({ list: listOf(z.object({ item })) });
-  assert.throws(() => shaped(schema, { list: Array(9).fill({ item: 0 }) }), {
+  assert.throws(() => requireShape(schema, { list: Array(9).fill({ item: 0 }) }), {
     message: "list[1].item: wrong",
   });
   assert.equal(checks, 2);
-  assert.deepEqual(shaped(schema, {}), { list: [] });
+  assert.deepEqual(requireShape(schema, {}), { list: [] });
 });

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { targetsOfGroups } from "../../../../src/runtime/sources/target-groups.ts";
+import { parseTargetGroups } from "../../../../src/runtime/sources/target-groups.ts";
 
-const one = (text: string) => targetsOfGroups([{ targets: [text] }], [])[0];
+const one = (text: string) => parseTargetGroups([{ targets: [text] }], [])[0];
 
 test("a target is an address or a name, with or without a port", () => {
   assert.deepEqual(one("192.0.2.1:80"), { id: "192.0.2.1:80", v4: "192.0.2.1", port: 80 });
@@ -48,7 +48,7 @@ test("only the wanted labels are kept, from the first group of a target", () => 
     { targets: null },
     { targets: ["a", "b"], labels: null },
   ];
-  assert.deepEqual(targetsOfGroups(groups, ["pop", "weight", "capacity", "constructor"]), [
+  assert.deepEqual(parseTargetGroups(groups, ["pop", "weight", "capacity", "constructor"]), [
     { id: "a", host: "a.", labels: { pop: "fra", weight: "5" } },
     { id: "b", host: "b." },
   ]);
@@ -64,7 +64,7 @@ test("another shape is an error, never an empty list", () => {
     [{ labels: [] }],
   ]) {
     assert.throws(
-      () => targetsOfGroups(value, []),
+      () => parseTargetGroups(value, []),
       /expected|only the keys/,
       JSON.stringify(value),
     );

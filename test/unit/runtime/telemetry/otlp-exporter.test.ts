@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
 import { type TestContext, test } from "node:test";
 import { createOtlpSender, WAITING_MAX } from "../../../../src/runtime/telemetry/otlp-exporter.ts";
-import { contextIn } from "../../../../src/runtime/telemetry/tracer.ts";
+import { createSpanContext } from "../../../../src/runtime/telemetry/tracer.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { gauge } from "../../../support/families.ts";
 import { startReceiver } from "../../../support/receiver.ts";
 
 const span = (name: string) => ({
-  ...{ ...contextIn(null), parentSpanId: "", name, isServer: false, startMs: 1, endMs: 2 },
+  ...{ ...createSpanContext(null), parentSpanId: "", name, isServer: false, startMs: 1, endMs: 2 },
   ...{ attributes: {}, error: "" },
 });
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { otlpRefusal } from "../../../../src/runtime/telemetry/otlp-reply.ts";
+import { readOtlpRefusal } from "../../../../src/runtime/telemetry/otlp-reply.ts";
 
 const refusal = (status: number, retryAfter?: string, body = "") =>
-  otlpRefusal({ status, retryAfter, body }, Date.UTC(2030, 0, 1));
+  readOtlpRefusal({ status, retryAfter, body }, Date.UTC(2030, 0, 1));
 
 test("only four statuses allow another try", () => {
   const statuses = [307, 400, 401, 404, 413, 429, 500, 502, 503, 504];

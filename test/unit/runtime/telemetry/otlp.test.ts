@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { HISTOGRAM_WORDS } from "../../../../src/base/layout/gen/counters.ts";
 import { addDurations } from "../../../../src/runtime/dataplane/durations.ts";
 import { durationSamples } from "../../../../src/runtime/telemetry/metrics.ts";
-import { otlpMetrics, otlpSpans } from "../../../../src/runtime/telemetry/otlp.ts";
+import { encodeOtlpMetrics, encodeOtlpSpans } from "../../../../src/runtime/telemetry/otlp.ts";
 import { counter, gauge } from "../../../support/families.ts";
 
 const source = { instance: "ns1", version: "1.2" };
@@ -25,7 +25,7 @@ test("metrics are encoded in base units, with their kind", () => {
     },
   ];
   const [{ resource, scopeMetrics }] = JSON.parse(
-    otlpMetrics(source, families, 1000, 2000.5),
+    encodeOtlpMetrics(source, families, 1000, 2000.5),
   ).resourceMetrics;
   assert.deepEqual(resource.attributes, [
     attribute("service.name", "azimuth"),
@@ -58,7 +58,8 @@ test("spans are encoded with their parents and errors", () => {
     { ...span, error: "full" },
     { ...span, isServer: true, error: "" },
   ];
-  const [bad, good] = JSON.parse(otlpSpans(source, spans)).resourceSpans[0].scopeSpans[0].spans;
+  const [bad, good] = JSON.parse(encodeOtlpSpans(source, spans)).resourceSpans[0].scopeSpans[0]
+    .spans;
   assert.deepEqual(bad, {
     ...{ traceId: span.traceId, spanId: span.spanId, parentSpanId: span.parentSpanId },
     ...{ name: "publish", kind: 1, startTimeUnixNano: "1000000", endTimeUnixNano: "2000000" },
@@ -70,6 +71,6 @@ test("spans are encoded with their parents and errors", () => {
 
 test("a gauge that is no ratio has no unit, so that Prometheus keeps its name", () => {
   const families = [gauge("azimuth_endpoint_up", "A.", 1), gauge("a_ratio", "B.", 1)];
-  const text = otlpMetrics({ instance: "ns1", version: "1" }, families, 0, 1);
+  const text = encodeOtlpMetrics({ instance: "ns1", version: "1" }, families, 0, 1);
   assert.deepEqual(text.match(/"unit":"\w*"/g), ['"unit":""', '"unit":"1"']);
 });

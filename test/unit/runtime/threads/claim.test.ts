@@ -11,7 +11,7 @@ import {
   CLAIM_NAME,
   claimAddresses,
   claimFolder,
-  serverIn,
+  findServerPid,
 } from "../../../../src/runtime/threads/claim.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
@@ -130,8 +130,8 @@ test("a server that sees another boot id is found, but not one of an earlier boo
   const start = readFileSync(`/proc/${child.pid}/stat`, "utf8").split(" ")[21];
 
   const file = write(CLAIM_NAME, `${child.pid} other/${start}\n`);
-  assert.equal(serverIn(folder), child.pid);
+  assert.equal(findServerPid(folder), child.pid);
 
   utimesSync(file, 1, 1);
-  assert.equal(serverIn(folder), null);
+  assert.equal(findServerPid(folder), null);
 });

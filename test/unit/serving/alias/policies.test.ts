@@ -5,7 +5,7 @@ import { ENDPOINTS_MAX } from "../../../../src/base/layout/limits.ts";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { addAliases } from "../../../../src/serving/alias/policies.ts";
 import type { Resolved } from "../../../../src/serving/alias/resolve.ts";
-import { variantsOf } from "../../../../src/serving/sign/variants.ts";
+import { getPolicyVariants } from "../../../../src/serving/sign/variants.ts";
 import { NOTHING_DESIRED } from "../../../../src/steering/planning/state.ts";
 
 const EIGHT = Array.from({ length: 8 }, (_, i) => `192.0.2.${i}`);
@@ -22,7 +22,7 @@ const GIVEN = new Map([
 test("equal addresses share a pool, which needs one signature", () => {
   const { state } = addAliases(NOTHING_DESIRED, GIVEN, () => 1);
   assert.equal(state.pools.length, 2);
-  assert.deepEqual([...variantsOf([state], "~alias:A:60::a.", Type.A).ends], [8]);
+  assert.deepEqual([...getPolicyVariants([state], "~alias:A:60::a.", Type.A).ends], [8]);
 });
 
 test("an ALIAS for which the table has no room fails alone", () => {

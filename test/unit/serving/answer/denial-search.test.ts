@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { compareOctets } from "../../../../src/base/common/octets.ts";
 import { ZONE_FLAG_NSEC3 } from "../../../../src/base/layout/gen/enums.ts";
 import * as at from "../../../../src/base/layout/gen/table.ts";
-import { search } from "../../../../src/serving/answer/denial-search.ts";
+import { searchDenial } from "../../../../src/serving/answer/denial-search.ts";
 import type { Kernel } from "../../../../src/serving/answer/scratch.ts";
 import { signUnsoundly } from "../../../support/dnssec/unsound-sign.ts";
 import { createWorld } from "../../../support/world.ts";
@@ -70,7 +70,7 @@ for (const nsec3 of [true, false]) {
         new Uint8Array(20).fill(255),
       ];
       for (const key of sought) {
-        search(k, key, key.length);
+        searchDenial(k, key, key.length);
         const { entry, exact } = k.proof;
         assert.deepEqual({ entry, exact }, expected(keys, key), Buffer.from(key).toString("hex"));
       }

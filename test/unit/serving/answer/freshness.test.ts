@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { freshness } from "../../../../src/serving/answer/freshness.ts";
+import { computeFreshnessSecs } from "../../../../src/serving/answer/freshness.ts";
 
 /** A message of one question and records `[section, ttl]`, with compressed names. */
 function message(
@@ -22,7 +22,8 @@ function message(
   ];
 }
 
-const of = (...args: Parameters<typeof message>) => freshness(Uint8Array.from(message(...args)));
+const of = (...args: Parameters<typeof message>) =>
+  computeFreshnessSecs(Uint8Array.from(message(...args)));
 
 test("RFC 8484 §5.1: the smallest TTL of the answer, or else of the authority", () => {
   assert.equal(of(0, [300, 20, 60], [5]), 20);
@@ -40,15 +41,17 @@ test("RFC 8484 §5.1: a denial holds no longer than the MINIMUM of its SOA, also
   for (const answers of [[], [300]]) {
     const denial = Uint8Array.from([...message(3, answers, []), ...soa]);
     denial[9] = 1;
-    assert.equal(freshness(denial), 30);
+    assert.equal(computeFreshnessSecs(denial), 30);
   }
 });
 
 test("N1: a truncated message has no freshness lifetime, and no input throws", () => {
   const whole = Uint8Array.from(message(0, [300, 300], []));
   for (let size = 0; size < whole.length; size += 1) {
-    assert.equal(freshness(whole.subarray(0, size)), 0, `${size}`);
+    assert.equal(computeFreshnessSecs(whole.subarray(0, size)), 0, `${size}`);
   }
-  assert.equal(freshness(whole), 300);
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (octets) => freshness(octets) >= 0));
+  assert.equal(computeFreshnessSecs(whole), 300);
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 80 }), (octets) => computeFreshnessSecs(octets) >= 0),
+  );
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  choose,
+  chooseUpstreams,
   createBreaker,
   FAILURES_MAX,
   noteAnswer,
@@ -15,7 +15,7 @@ const fail = ({ breaker }: ReturnType<typeof named>, now: number, times = FAILUR
   for (let i = 0; i < times; i += 1) noteFailure(breaker, now);
 };
 const namesOf = (all: readonly ReturnType<typeof named>[], now: number) => {
-  const { order, trial } = choose(all, now);
+  const { order, trial } = chooseUpstreams(all, now);
   return [order.map(({ name }) => name).join(), trial?.name ?? null];
 };
 

@@ -10,7 +10,11 @@ import {
   readMessage,
 } from "../../../../src/dns/protocol/message.ts";
 import { nameFromText, nameToText } from "../../../../src/dns/protocol/names.ts";
-import { keepAnswer, mismatch, writeAnswer } from "../../../../src/serving/forward/reply.ts";
+import {
+  findReplyMismatch,
+  packAnswerForCache,
+  writeAnswer,
+} from "../../../../src/serving/forward/reply.ts";
 
 const nameOf = (text: string) => nameFromText(text)!;
 const ASKED = { name: nameOf("www.corp.example."), type: Type.A, class: Class.IN };
@@ -45,9 +49,9 @@ const A = record(Type.A, 300, Uint8Array.of(192, 0, 2, 1));
 
 test("an answer is matched by its id and question, ignoring case", () => {
   const upper = { ...ASKED, name: nameOf("WWW.corp.example.") };
-  assert.equal(mismatch(answer({ questions: [upper] }), 7, ASKED), null);
-  assert.match(mismatch(answer(), 8, ASKED)!, /id/);
-  assert.match(mismatch(answer({ qr: false }), 7, ASKED)!, /id/);
+  assert.equal(findReplyMismatch(answer({ questions: [upper] }), 7, ASKED), null);
+  assert.match(findReplyMismatch(answer(), 8, ASKED)!, /id/);
+  assert.match(findReplyMismatch(answer({ qr: false }), 7, ASKED)!, /id/);
   for (const questions of [
     [{ ...ASKED, name: nameOf("other.corp.example.") }],
     [{ ...ASKED, type: Type.AAAA }],
@@ -55,16 +59,19 @@ test("an answer is matched by its id and question, ignoring case", () => {
     [ASKED, ASKED],
     [],
   ]) {
-    assert.match(mismatch(answer({ questions }), 7, ASKED)!, /another question/);
+    assert.match(findReplyMismatch(answer({ questions }), 7, ASKED)!, /another question/);
   }
-  assert.equal(mismatch(answer({ questions: [], rcode: 1 }), 7, ASKED), null);
-  assert.match(mismatch(answer({ questions: [], rcode: 3 }), 7, ASKED)!, /another question/);
+  assert.equal(findReplyMismatch(answer({ questions: [], rcode: 1 }), 7, ASKED), null);
+  assert.match(
+    findReplyMismatch(answer({ questions: [], rcode: 3 }), 7, ASKED)!,
+    /another question/,
+  );
 });
 
 test("a client gets its own id and question, no authority, and the TTL that is left", () => {
   const alias = record(Type.CNAME, 600, nameOf("a.corp.example."));
   const target = { ...A, owner: nameOf("a.corp.example.") };
-  const kept = keepAnswer(answer({ answers: [alias, target], edns: EDNS }), ASKED);
+  const kept = packAnswerForCache(answer({ answers: [alias, target], edns: EDNS }), ASKED);
   assert.equal(kept.ttlSecs, 300);
   const got = read(writeAnswer(kept, REQUEST, 100, EDNS, 1232));
   assert.deepEqual(
@@ -85,14 +92,14 @@ test("a client gets its own id and question, no authority, and the TTL that is l
 
 test("an answer that does not fit is truncated, and keeps OPT", () => {
   const answers = Array.from({ length: 40 }, () => A);
-  const kept = keepAnswer(answer({ answers }), ASKED);
+  const kept = packAnswerForCache(answer({ answers }), ASKED);
   const got = read(writeAnswer(kept, REQUEST, 0, EDNS, 512));
   assert.deepEqual([got.tc, got.answers.length, got.edns !== null], [true, 0, true]);
   assert.equal(read(writeAnswer(kept, REQUEST, 0, EDNS, 1232)).answers.length, 40);
 });
 
 test("RFC 2308 §5: a negative answer is cached for the TTL of its SOA; without one it is not", () => {
-  const ttlOf = (parts: Partial<Message>) => keepAnswer(answer(parts), ASKED).ttlSecs;
+  const ttlOf = (parts: Partial<Message>) => packAnswerForCache(answer(parts), ASKED).ttlSecs;
   assert.equal(ttlOf({ rcode: 3, authorities: [soa(600, 60)] }), 60);
   assert.equal(ttlOf({ authorities: [soa(30, 60)] }), 30);
   assert.equal(ttlOf({ rcode: 3, authorities: [soa(1e6, 1e6)] }), 10_800);
@@ -104,7 +111,7 @@ test("RFC 2308 §5: a negative answer is cached for the TTL of its SOA; without 
 });
 
 test("RFC 8767 §4: a stale answer is marked, and has a TTL of 30 seconds", () => {
-  const kept = keepAnswer(answer({ answers: [A] }), ASKED);
+  const kept = packAnswerForCache(answer({ answers: [A] }), ASKED);
   const got = read(writeAnswer(kept, REQUEST, 4000, EDNS, 1232));
   assert.equal(got.answers[0]!.ttl, 30);
   assert.deepEqual(got.edns!.options, [{ code: 15, data: Uint8Array.of(0, 3) }]);
@@ -112,7 +119,7 @@ test("RFC 8767 §4: a stale answer is marked, and has a TTL of 30 seconds", () =
 
 test("any message that composeMessage can write can be cached", () => {
   const message = answer({ answers: [A], authorities: [soa(60, 60)], additionals: [A] });
-  const { ttlsAt, octets } = keepAnswer(read(composeMessage(message)), ASKED);
+  const { ttlsAt, octets } = packAnswerForCache(read(composeMessage(message)), ASKED);
   const view = new DataView(octets.buffer, octets.byteOffset);
   assert.deepEqual(
     Array.from(ttlsAt, (at) => view.getUint32(at)),

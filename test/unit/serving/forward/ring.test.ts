@@ -13,7 +13,7 @@ import {
   entryAt,
   FORWARD_MEMORY_SIZE,
   findEntry,
-  hashOf,
+  hashEntryKey,
   isIntact,
   setAt,
 } from "../../../../src/serving/table/cache-entries.ts";
@@ -77,7 +77,7 @@ test("an entry that is replaced again and again evicts no other", () => {
 
 test("a full set loses the oldest entry that is not in use", () => {
   const ring = createRing(0);
-  const setOf = (n: number) => setAt(hashOf(memory, keyOf(n)));
+  const setOf = (n: number) => setAt(hashEntryKey(memory, keyOf(n)));
   const [set, same] = [setOf(0), [0]];
   for (let n = 1; same.length <= FORWARD_WAYS; n += 1) if (setOf(n) === set) same.push(n);
   for (const n of same) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { budgetOf, termsOf } from "../../../../src/serving/sign/budget.ts";
+import { computeSignatureBudget, listBudgetTerms } from "../../../../src/serving/sign/budget.ts";
 import { loadEdit } from "../../../../src/state/config/edit.ts";
 import { loadConfigText } from "../../../../src/state/config/load.ts";
 
@@ -29,12 +29,12 @@ const load = (octets: Uint8Array) =>
 
 test("each name and type needs its variants and one NODATA record, in signed zones only", () => {
   const { state } = load(text(18)).value!;
-  assert.deepEqual(termsOf(state, state.zones[0]!), [
+  assert.deepEqual(listBudgetTerms(state, state.zones[0]!), [
     { policy: "web", type: "A", names: 2, variants: 3, signatures: 8 },
     { policy: "web", type: "AAAA", names: 2, variants: 1, signatures: 4 },
   ]);
-  assert.equal(budgetOf(state).signatures, 18);
-  assert.equal(budgetOf(load(text(18, 1, "off")).value!.state).signatures, 12);
+  assert.equal(computeSignatureBudget(state).signatures, 18);
+  assert.equal(computeSignatureBudget(load(text(18, 1, "off")).value!.state).signatures, 12);
 });
 
 test("the limit is for all zones together, and the finding names the largest part", () => {

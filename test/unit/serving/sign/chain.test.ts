@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { putHashLabel } from "../../../../src/dns/protocol/hash-label.ts";
 import { compareNames } from "../../../../src/dns/protocol/names.ts";
 import {
-  collectKeys,
-  keyAfter,
-  keyOfName,
-  nameOfKey,
-  typeBitmap,
+  chainKeyFromName,
+  collectSortedKeys,
+  encodeNsecTypeBitmap,
+  findNextChainKey,
+  nameFromChainKey,
 } from "../../../../src/serving/sign/chain.ts";
 import { name } from "../../../support/table/tables.ts";
 
@@ -27,30 +27,30 @@ test("keys convert back to their names, and sort in canonical order", () => {
     "ab.",
   ];
   const names = owners.map((owner) => name(`${owner}example.`));
-  const added = collectKeys((add) => {
-    for (const one of names) add(keyOfName("nsec", one, apex));
+  const added = collectSortedKeys((add) => {
+    for (const one of names) add(chainKeyFromName("nsec", one, apex));
   });
   const sorted = names.toSorted(compareNames);
   for (const [i, one] of sorted.entries()) {
-    const next = keyAfter({ kept: null, added }, keyOfName("nsec", one, apex));
-    assert.deepEqual(nameOfKey(next, apex), sorted[(i + 1) % sorted.length]);
+    const next = findNextChainKey({ kept: null, added }, chainKeyFromName("nsec", one, apex));
+    assert.deepEqual(nameFromChainKey(next, apex), sorted[(i + 1) % sorted.length]);
   }
 });
 
 test("the key of NSEC3 is the hash without salt and iterations", () => {
   const label = new Uint8Array(33);
-  putHashLabel(label, 0, keyOfName("nsec3", name("a.example."), apex), 0);
+  putHashLabel(label, 0, chainKeyFromName("nsec3", name("a.example."), apex), 0);
   assert.equal(Buffer.from(label.subarray(1)).toString(), "6cd522290vma0nr8lqu1ivtcofj94rga");
 });
 
 test("a bitmap has a block for each 256 types, without zeros at its end (RFC 4034 §4.3)", () => {
   const first = [0, 6, 0x40, 1, 0, 0, 0, 3];
-  assert.deepEqual(typeBitmap([1, 15, 46, 47, 1234]), [
+  assert.deepEqual(encodeNsecTypeBitmap([1, 15, 46, 47, 1234]), [
     ...first,
     4,
     27,
     ...Array(26).fill(0),
     0x20,
   ]);
-  assert.deepEqual(typeBitmap([]), []);
+  assert.deepEqual(encodeNsecTypeBitmap([]), []);
 });

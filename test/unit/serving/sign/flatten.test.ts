@@ -3,16 +3,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
-import { flattenedVersions, flatteningOf } from "../../../../src/serving/sign/flatten.ts";
+import {
+  getCachedFlattening,
+  listFlattenedVersions,
+} from "../../../../src/serving/sign/flatten.ts";
 import type { PoolsAndPolicies } from "../../../../src/serving/sign/offers.ts";
 import { numbered, stateOf } from "./offered.ts";
 
 function flat(states: readonly PoolsAndPolicies[], type: number): string | undefined {
-  const found = flatteningOf(states).recordsOf("policy", type);
+  const found = getCachedFlattening(states).recordsOf("policy", type);
   return found?.rdatas.map((one) => `${found.ttl} ${rdataToText(type, one)}`).join();
 }
 
-const version = (...states: PoolsAndPolicies[]) => flattenedVersions(true, states, ["policy"])![0];
+const version = (...states: PoolsAndPolicies[]) =>
+  listFlattenedVersions(true, states, ["policy"])![0];
 
 test("the wanted steering is flattened, and the active one only fills in missing types", () => {
   const old = stateOf(numbered(1, () => ({ v6: "2001:db8::1" })));

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../../../src/dns/protocol/names.ts";
 import { rdatasFromText } from "../../../../src/dns/protocol/rdata-text.ts";
-import { type HintSource, hintVariantsOf } from "../../../../src/serving/sign/hint-variants.ts";
+import { type HintSource, listHintVariants } from "../../../../src/serving/sign/hint-variants.ts";
 import { numbered, stateOf, variantTexts } from "./offered.ts";
 
 const state = stateOf(numbered(2, (i) => ({ v6: i === 0 ? "2001:db8::1" : null })));
@@ -16,7 +16,7 @@ const sourceOf: HintSource = (target, type) => {
 function variants(...records: string[]): string[] {
   const rdatas = rdatasFromText(Type.HTTPS, records)!;
   const template = { owner: nameFromText("www.example.")!, type: Type.HTTPS, ttl: 60, rdatas };
-  return variantTexts(Type.HTTPS, hintVariantsOf([state], template, sourceOf)).sort();
+  return variantTexts(Type.HTTPS, listHintVariants([state], template, sourceOf)).sort();
 }
 
 test("steered hints hold both addresses of an endpoint, one of them, or none", () => {

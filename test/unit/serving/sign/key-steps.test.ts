@@ -3,28 +3,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
-import { phaseEnd } from "../../../../src/serving/sign/key-phases.ts";
+import { computePhaseEnd } from "../../../../src/serving/sign/key-phases.ts";
 import {
-  firstNeeds,
-  rolloverRefusal,
-  takenTags,
+  findRolloverRefusal,
+  listFirstKeyNeeds,
+  listTakenKeyTags,
 } from "../../../../src/serving/sign/key-rollovers.ts";
 import {
-  firstState,
-  importedState,
+  createFirstKeyState,
+  createImportedKeyState,
   type KeyState,
-  specOf,
+  signingSpecFromState,
 } from "../../../../src/serving/sign/key-state.ts";
-import { describe } from "../../../../src/serving/sign/key-status.ts";
+import { describeKeyState } from "../../../../src/serving/sign/key-status.ts";
 import {
-  advanced,
-  keysForProviders,
+  abortKeyRollover,
+  advanceKeyPhase,
+  applyDnssecSetting,
+  applyDsConfirmation,
+  listKeysForProviders,
   type ParentView,
-  succeeding,
-  withAbort,
-  withConfirmation,
+  replaceKeyState,
   withParent,
-  withSetting,
 } from "../../../../src/serving/sign/key-steps.ts";
 import { serialOffsetAt } from "../../../../src/serving/sign/windows.ts";
 import type { SigningPolicy } from "../../../../src/steering/resource/types.ts";
@@ -42,7 +42,7 @@ const PAIR = { ...POLICY, zskSecs: 1e6 };
 const SEEDS = [0, 1, 22, 333, 4444, 55_555, 666_666, 7_777_777];
 
 const first = (policy: SigningPolicy, now = START): KeyState =>
-  firstState(policy, firstNeeds(policy).map(modelKey), now);
+  createFirstKeyState(policy, listFirstKeyNeeds(policy).map(modelKey), now);
 
 function secure(policy: SigningPolicy, seed = 0, cheat: Cheat = {}): KeyWorld {
   const world = createKeyWorld(first(policy), [], seed, cheat);
@@ -57,7 +57,12 @@ function imported(seed: number, cheat: Cheat): KeyWorld {
     return { key: modelKey({ algorithm: 8, role }), role };
   });
   const keys = [ksk!, zsk!, { ...retired!, signsZone: false }];
-  const world = createKeyWorld(importedState(POLICY, { keys }, START), [ksk!.key], seed, cheat);
+  const world = createKeyWorld(
+    createImportedKeyState(POLICY, { keys }, START),
+    [ksk!.key],
+    seed,
+    cheat,
+  );
   world.runUntil("secure");
   world.run(30);
   assert.deepEqual(world.phases.slice(-2), ["awaiting-ds", "secure"]);
@@ -231,7 +236,7 @@ test("signing can be turned off, and on again, in any phase of a rollover", () =
 });
 
 function abort(world: KeyWorld): void {
-  const next = withAbort(world.state, { apex: APEX, now: world.now });
+  const next = abortKeyRollover(world.state, { apex: APEX, now: world.now });
   if (typeof next === "string") throw new Error(next);
   world.state = next;
 }
@@ -247,7 +252,7 @@ test("a rollover that is aborted at any moment returns to the same keys, and sta
         const { keys, policy } = world.state;
         scene.begin(world);
         world.runUntil(phase);
-        const isLast = () => world.now + 1 >= (phaseEnd(world.state) ?? Infinity);
+        const isLast = () => world.now + 1 >= (computePhaseEnd(world.state) ?? Infinity);
         for (let secs = 0; secs < i * i && !isLast(); secs += 1) world.run(1);
         abort(world);
         world.setting = policy;
@@ -267,7 +272,7 @@ test("a ZSK is replaced while the KSK waits for the parent, whose rollover then 
     world.roll("ksk");
     world.runUntil("ksk-ds");
     world.run(2 * i);
-    assert.equal(rolloverRefusal(world.state, "zsk"), "");
+    assert.equal(findRolloverRefusal(world.state, "zsk"), "");
     world.roll("zsk");
     world.runUntil("zsk-active");
     assert.throws(() => abort(world), /last phase/);
@@ -287,28 +292,29 @@ test("keys are replaced by their lifetimes, one rollover at a time", () => {
   const before = world.state.keys.map(({ tag }) => tag);
   world.runUntil("zsk-published");
   assert.equal(world.state.since, START + 150);
-  assert.match(rolloverRefusal(world.state, "ksk"), /another rollover is under way/);
+  assert.match(findRolloverRefusal(world.state, "ksk"), /another rollover is under way/);
   world.runUntil("ksk-ds");
   world.runUntil("secure");
   assert.ok(world.state.keys.every(({ tag }) => !before.includes(tag)));
-  assert.ok(before.every((tag) => takenTags(world.state).includes(tag)));
+  assert.ok(before.every((tag) => listTakenKeyTags(world.state).includes(tag)));
 });
 
 test("each changed spec raises step and serial, also through off and on", () => {
   const world = secure(PAIR, 3);
   const offsetOf = (state: KeyState) =>
-    serialOffsetAt(specOf(state), nameFromText(APEX)!, world.now);
+    serialOffsetAt(signingSpecFromState(state), nameFromText(APEX)!, world.now);
   const changes = [{ ...PAIR, denial: "nsec3", renewSecs: 32 }, { ...POLICY }, "off"] as const;
   for (let secs = 0; secs < 400; secs += 1) {
     const before = world.state;
     world.setting = changes[Math.min(2, Math.floor(secs / 100))];
     world.run(1);
-    if (world.state.step === before.step) assert.deepEqual(specOf(world.state), specOf(before));
+    if (world.state.step === before.step)
+      assert.deepEqual(signingSpecFromState(world.state), signingSpecFromState(before));
     else assert.ok(offsetOf(world.state) > offsetOf(before));
   }
   const off = world.state;
-  assert.deepEqual([off.phase, specOf(off).denial], ["off", "nsec3"]);
-  world.state = succeeding(off, first(POLICY, world.now), { apex: APEX, now: world.now });
+  assert.deepEqual([off.phase, signingSpecFromState(off).denial], ["off", "nsec3"]);
+  world.state = replaceKeyState(off, first(POLICY, world.now), { apex: APEX, now: world.now });
   assert.ok(world.state.step > off.step && offsetOf(world.state) > offsetOf(off));
   world.setting = POLICY;
   world.runUntil("secure");
@@ -319,10 +325,16 @@ test("a zone whose line is removed stays signed, and a changed policy restarts n
   world.roll("zsk");
   world.run(2);
   const [{ state }, at] = [world, { apex: APEX, now: world.now }];
-  assert.equal(withSetting(state, undefined, at), state);
-  const changed = withSetting(state, { ...PAIR, validitySecs: 900 }, at);
-  assert.deepEqual([changed.step, phaseEnd(changed)], [state.step + 1, phaseEnd(state)]);
-  assert.equal(withSetting(withSetting(state, "off", at), undefined, at).isLeaving, false);
+  assert.equal(applyDnssecSetting(state, undefined, at), state);
+  const changed = applyDnssecSetting(state, { ...PAIR, validitySecs: 900 }, at);
+  assert.deepEqual(
+    [changed.step, computePhaseEnd(changed)],
+    [state.step + 1, computePhaseEnd(state)],
+  );
+  assert.equal(
+    applyDnssecSetting(applyDnssecSetting(state, "off", at), undefined, at).isLeaving,
+    false,
+  );
 });
 
 test("the old key stays unless all servers of the parent agree, also at the end of the wait", () => {
@@ -334,7 +346,7 @@ test("the old key stays unless all servers of the parent agree, also at the end 
   const at = { apex: APEX, now: world.now + 100 };
   const done = { isComplete: true, atAll: [next], atAny: [next], algorithms: [13], ttlSecs: 20 };
   const endWith = (state: KeyState, view: Partial<ParentView>) =>
-    phaseEnd(withParent(state, { ...done, ...view }, at.now));
+    computePhaseEnd(withParent(state, { ...done, ...view }, at.now));
   assert.equal(endWith(world.state, {}), at.now + 20);
   for (const view of [{ isComplete: false }, { atAll: [] }, { atAny: [old, next] }]) {
     assert.equal(endWith(world.state, view), null);
@@ -342,23 +354,26 @@ test("the old key stays unless all servers of the parent agree, also at the end 
   const waiting = withParent(world.state, done, at.now);
   const late = { ...at, now: at.now + 20 };
   assert.equal(endWith(waiting, { isComplete: false, atAny: [old] }), null);
-  assert.equal(advanced(waiting, late, false), waiting);
-  assert.equal(advanced(waiting, late, true).phase, "steady");
-  const confirmed = withConfirmation(world.state, { kind: "ds-seen", ttlSecs: 50 }, at.now);
-  assert.equal(phaseEnd(confirmed as KeyState), at.now + 50);
-  assert.equal(advanced(confirmed as KeyState, { ...at, now: at.now + 50 }, false).phase, "steady");
+  assert.equal(advanceKeyPhase(waiting, late, false), waiting);
+  assert.equal(advanceKeyPhase(waiting, late, true).phase, "steady");
+  const confirmed = applyDsConfirmation(world.state, { kind: "ds-seen", ttlSecs: 50 }, at.now);
+  assert.equal(computePhaseEnd(confirmed as KeyState), at.now + 50);
+  assert.equal(
+    advanceKeyPhase(confirmed as KeyState, { ...at, now: at.now + 50 }, false).phase,
+    "steady",
+  );
   assert.equal(endWith(confirmed as KeyState, { atAny: [old] }), null);
 });
 
 test("the status gives a DS only when it is safe, and names the next step", () => {
   const world = createKeyWorld(first(PAIR), [], 0);
-  const status = () => describe(world.state, world.now);
+  const status = () => describeKeyState(world.state, world.now);
   assert.deepEqual([status().dsKeys, status().until], [[], null]);
   assert.match(
-    `${withConfirmation(world.state, { kind: "ds-seen" }, START)}`,
+    `${applyDsConfirmation(world.state, { kind: "ds-seen" }, START)}`,
     /no change of the DS is expected/,
   );
-  assert.deepEqual(keysForProviders(world.state), world.state.keys.slice(1));
+  assert.deepEqual(listKeysForProviders(world.state), world.state.keys.slice(1));
   world.run(2);
   assert.match(status().next, /^CDS and CDNSKEY are published.* at 2027-01-15T08:00:16Z$/);
   world.runUntil("awaiting-ds");

@@ -6,7 +6,7 @@ import { checkZone } from "../../../../src/dns/zone/check.ts";
 import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import { zoneOfRRsets } from "../../../../src/dns/zone/records.ts";
 import { buildZone } from "../../../../src/serving/table/build/build-zone.ts";
-import { zoneRRsets } from "../../../../src/serving/table/zone-records.ts";
+import { readZoneRRsets } from "../../../../src/serving/table/zone-records.ts";
 import {
   ALL_KINDS,
   keysOf,
@@ -77,7 +77,10 @@ test("NSEC3 has links for empty non-terminals and for cuts without DS", () => {
 test("a secondary that loads the signed records finds no gap, and builds the same segments", () => {
   for (const denial of ["nsec", "nsec3"] as const) {
     const signed = sign(ALL_KINDS, denial).value!;
-    const zone = zoneOfRRsets(signed.apex, zoneRRsets(table.image.views, table.inForce()!.header));
+    const zone = zoneOfRRsets(
+      signed.apex,
+      readZoneRRsets(table.image.views, table.inForce()!.header),
+    );
     const index = indexZone(zone);
     assert.deepEqual(
       checkZone(zone, index).filter(({ key }) => /RRSIG|DENIAL|NSEC/.test(key)),
@@ -125,7 +128,7 @@ test("an RRset without room for its signatures is a finding, and all of its reco
   // No answer has that record.
   sign(texts("y"));
   assert.equal(table.signed, 1);
-  const all = [...zoneRRsets(table.image.views, table.inForce()!.header)];
+  const all = [...readZoneRRsets(table.image.views, table.inForce()!.header)];
   assert.equal(
     all
       .find(({ type }) => type === Type.TXT)!

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
-import { blockOf } from "../../../../src/serving/sign/steered.ts";
-import { policyVersion } from "../../../../src/serving/sign/variants.ts";
+import { readVariantBlock } from "../../../../src/serving/sign/steered.ts";
+import { computePolicyVersion } from "../../../../src/serving/sign/variants.ts";
 import { zoneNode } from "../../../../src/serving/table/zone-records.ts";
 import {
   APEX,
@@ -23,7 +23,7 @@ const dual = (count: number) => stateOf(numbered(count, (i) => ({ v6: `2001:db8:
 
 function block(table: SignedTable, owner: string, type: number) {
   const { views, header } = table.inForce()!;
-  return blockOf(zoneNode(views, header, name(`${owner}.${APEX}`)), type)!;
+  return readVariantBlock(zoneNode(views, header, name(`${owner}.${APEX}`)), type)!;
 }
 
 test("the chain lists steered types, and the NODATA record of each lacks only that one", () => {
@@ -79,7 +79,7 @@ test("a changed pool signs only its new variants, and leaves the serial alone", 
   const { serial } = table.sign({ source: sourceWith("", WWW), states: [before] }).value!;
   assert.equal(table.sign({ states: [before, after] }).value!.serial, serial);
   assert.equal(table.signed, 2);
-  const versions = [before, after].map((state) => policyVersion(state, "policy"));
+  const versions = [before, after].map((state) => computePolicyVersion(state, "policy"));
   assert.deepEqual(table.facts().versions, { policy: versions.toSorted() });
   table.sign({ states: [before] });
   assert.equal(table.signed, 0);

@@ -9,7 +9,10 @@ import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
 import type { SignInput } from "../../../../src/serving/sign/zone.ts";
 import { isWholeInTable } from "../../../../src/serving/table/flattened.ts";
 import { zoneSoa } from "../../../../src/serving/table/zone-records.ts";
-import { differenceOf, haveSameRecords } from "../../../../src/serving/transfer/difference.ts";
+import {
+  computeZoneDifference,
+  haveSameRecords,
+} from "../../../../src/serving/transfer/difference.ts";
 import { createPacker } from "../../../../src/serving/transfer/pack.ts";
 import type { TransferRecord } from "../../../../src/serving/transfer/receive.ts";
 import { axfrMessages } from "../../../../src/serving/transfer/wire.ts";
@@ -104,7 +107,7 @@ test("the serial moves if and only if a transfer changes, and the difference lea
     const { views, header } = table.inForce()!;
     assert.equal(header.serial > old.serial, moves, what);
     assert.equal(haveSameRecords(views, old, header), !moves, what);
-    const { removed = [], added = [] } = differenceOf(views, old, header) ?? {};
+    const { removed = [], added = [] } = computeZoneDifference(views, old, header) ?? {};
     const kept = before.filter((line) => !removed.some((one) => lineOf(one) === line));
     assert.deepEqual([...kept, ...added.map(lineOf)].sort(), axfr(table), what);
     const has = (pattern: RegExp) => axfr(table).some((line) => pattern.test(line));

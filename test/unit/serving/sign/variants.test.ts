@@ -3,12 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import type { PoolsAndPolicies } from "../../../../src/serving/sign/offers.ts";
-import { countVariants, policyVersion, variantsOf } from "../../../../src/serving/sign/variants.ts";
+import {
+  computePolicyVersion,
+  countVariants,
+  getPolicyVariants,
+} from "../../../../src/serving/sign/variants.ts";
 import { policy, pool } from "../../steering/rules/world.ts";
 import { numbered, stateOf, variantTexts } from "./offered.ts";
 
 const texts = (states: readonly PoolsAndPolicies[], type: number = Type.A) =>
-  variantTexts(type, variantsOf(states, "policy", type));
+  variantTexts(type, getPolicyVariants(states, "policy", type));
 
 test("a free policy has every set of up to `answers` addresses, each once", () => {
   const state = stateOf([...numbered(3), ...numbered(1, () => ({ id: "again" }))], { answers: 2 });
@@ -22,7 +26,7 @@ test("a free policy has every set of up to `answers` addresses, each once", () =
 test("a policy is bundled beyond 32 variants for each endpoint", () => {
   const count = (n: number, answers: number) => {
     const state = stateOf(numbered(n), { answers });
-    const listed = variantsOf([state], "policy", Type.A).ends.length;
+    const listed = getPolicyVariants([state], "policy", Type.A).ends.length;
     assert.equal(countVariants([state], "policy", Type.A), listed);
     return listed;
   };
@@ -61,15 +65,15 @@ test("nested policies contribute their pools, pickers and TTLs", () => {
     ],
   };
   assert.deepEqual(texts([state]), ["10.0.0.0", "10.0.0.1", "10.0.0.0 + 10.0.0.1"]);
-  assert.equal(variantsOf([state], "policy", Type.A).originalTtl, 900);
+  assert.equal(getPolicyVariants([state], "policy", Type.A).originalTtl, 900);
 });
 
 test("two states, or a staged twin, give the union, in either order", () => {
   const [old, next] = [stateOf(numbered(2)), stateOf(numbered(3).slice(1), { ttlSecs: 600 })];
-  const both = variantsOf([old, next], "policy", Type.A);
+  const both = getPolicyVariants([old, next], "policy", Type.A);
   assert.deepEqual(variantTexts(Type.A, both), ["10.0.0.0", "10.0.0.1", "10.0.0.2"]);
   assert.equal(both.originalTtl, 600);
-  assert.equal(variantsOf([next, old], "policy", Type.A), both);
+  assert.equal(getPolicyVariants([next, old], "policy", Type.A), both);
   const staged = {
     pools: [...old.pools, { ...next.pools[0]!, id: "p~2" }],
     policies: [
@@ -77,14 +81,14 @@ test("two states, or a staged twin, give the union, in either order", () => {
       policy({ id: "policy~2", ttlSecs: 600, match: [{ location: "default", pools: ["p~2"] }] }),
     ],
   };
-  assert.deepEqual(variantsOf([staged], "policy", Type.A), both);
+  assert.deepEqual(getPolicyVariants([staged], "policy", Type.A), both);
   assert.equal(countVariants([staged], "policy", Type.A), 3);
-  assert.notEqual(policyVersion(staged, "policy"), policyVersion(old, "policy"));
+  assert.notEqual(computePolicyVersion(staged, "policy"), computePolicyVersion(old, "policy"));
 });
 
 test("V2: the version changes with the variants, and with nothing else", () => {
   const version = (...given: Parameters<typeof stateOf>) =>
-    policyVersion(stateOf(...given), "policy");
+    computePolicyVersion(stateOf(...given), "policy");
   const first = version(numbered(3));
   const alike = [
     version(numbered(3).reverse()),

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  isDue,
-  nextRenewal,
+  computeNextRenewal,
+  computeSignatureWindows,
+  isSigningDue,
   nextSerialOffset,
   SERIAL_STEP,
   serialOffsetAt,
   specDigest,
-  windowsAt,
 } from "../../../../src/serving/sign/windows.ts";
 import type { SignedFacts } from "../../../../src/serving/table/signed-facts.ts";
 import { APEX, DAY, madeUpKey, NOW, specWith } from "../../../support/dnssec/signed-table.ts";
@@ -24,7 +24,7 @@ function factsAt(
   before: SignedFacts | null = null,
   own = spec,
 ): SignedFacts {
-  const windows = windowsAt(own, apex, owners, nowSecs);
+  const windows = computeSignatureWindows(own, apex, owners, nowSecs);
   const serialOffset = nextSerialOffset(before, own, apex, owners, nowSecs);
   return {
     step: 1,
@@ -39,7 +39,7 @@ function factsAt(
 
 test("signatures begin two hours early, and ten of their fourteen days always remain", () => {
   for (let now = NOW; now < NOW + 9 * DAY; now += 40_009) {
-    for (const { inception, expiration } of windowsAt(spec, apex, LARGE, now)) {
+    for (const { inception, expiration } of computeSignatureWindows(spec, apex, LARGE, now)) {
       assert.ok(inception <= now - 7200 && expiration > now + 10 * DAY);
       assert.equal(expiration - inception, 14 * DAY + 7200);
     }
@@ -57,9 +57,9 @@ test("a zone is due from its next renewal on, and each one moves one slice and t
     let now = NOW;
     for (let round = 0; round < 20; round += 1) {
       const before = factsAt(owners, now, null, own);
-      now = nextRenewal(own, apex, owners, now);
-      assert.equal(isDue(before, own, apex, owners, now - 0.5), false);
-      assert.equal(isDue(before, own, apex, owners, now), true);
+      now = computeNextRenewal(own, apex, owners, now);
+      assert.equal(isSigningDue(before, own, apex, owners, now - 0.5), false);
+      assert.equal(isSigningDue(before, own, apex, owners, now), true);
       const { windows, serialOffset } = factsAt(owners, now, before, own);
       assert.equal(windows.length, slices);
       assert.equal(
@@ -80,13 +80,13 @@ test("a zone is due from its next renewal on, and each one moves one slice and t
 test("zones do not all get new serials at once", () => {
   const hours = Array.from(
     { length: 200 },
-    (_, i) => nextRenewal(spec, name(`z${i}.example.`), 10, NOW) / 3600,
+    (_, i) => computeNextRenewal(spec, name(`z${i}.example.`), 10, NOW) / 3600,
   );
   assert.ok(new Set(hours.map(Math.floor)).size > 70);
 });
 
 test("the serial of a zone that shrinks goes on, and agrees with other signers after a renewal", () => {
-  const now = nextRenewal(spec, apex, 10, NOW) + 3 * DAY;
+  const now = computeNextRenewal(spec, apex, 10, NOW) + 3 * DAY;
   const large = factsAt(LARGE, now);
   assert.ok(factsAt(10, now).serialOffset < large.serialOffset);
   const small = factsAt(10, now, large);
@@ -96,7 +96,7 @@ test("the serial of a zone that shrinks goes on, and agrees with other signers a
 
 test("after a clock that was ahead is corrected, signatures are made again under a newer serial", () => {
   const future = factsAt(10, NOW + 400 * DAY);
-  assert.equal(isDue(future, spec, apex, 10, NOW), true);
+  assert.equal(isSigningDue(future, spec, apex, 10, NOW), true);
   const corrected = factsAt(10, NOW, future);
   assert.equal(corrected.serialOffset, future.serialOffset + 1);
   assert.deepEqual(factsAt(10, NOW, corrected), corrected);
@@ -105,14 +105,14 @@ test("after a clock that was ahead is corrected, signatures are made again under
 test("any change of the spec, except the order of keys, is due and raises the serial", () => {
   const keys = [madeUpKey(1), madeUpKey(2)];
   const facts = factsAt(10, NOW, null, specWith({ keys }));
-  assert.equal(isDue(facts, specWith({ keys: keys.toReversed() }), apex, 10, NOW), false);
+  assert.equal(isSigningDue(facts, specWith({ keys: keys.toReversed() }), apex, 10, NOW), false);
   const other = specWith({ keys: [madeUpKey(1), madeUpKey(2, { isForParent: true })] });
   assert.equal(factsAt(10, NOW, facts, other).serialOffset, facts.serialOffset + 1);
 });
 
 test("without keys nothing is renewed", () => {
   const off = specWith({ keys: [] });
-  assert.equal(isDue(factsAt(10, NOW, null, off), off, apex, 10, NOW + 99 * DAY), false);
-  assert.equal(nextRenewal(off, apex, 10, NOW), Number.POSITIVE_INFINITY);
+  assert.equal(isSigningDue(factsAt(10, NOW, null, off), off, apex, 10, NOW + 99 * DAY), false);
+  assert.equal(computeNextRenewal(off, apex, 10, NOW), Number.POSITIVE_INFINITY);
   assert.equal(serialOffsetAt(off, apex, NOW + 99 * DAY), 1);
 });

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { zoneOfRRsets } from "../../../../src/dns/zone/records.ts";
 import { verifyZonemd } from "../../../../src/dns/zone/zonemd.ts";
 import { DIGEST_ONLY_SPEC } from "../../../../src/serving/sign/windows.ts";
-import { zoneRRsets } from "../../../../src/serving/table/zone-records.ts";
+import { readZoneRRsets } from "../../../../src/serving/table/zone-records.ts";
 import {
   ALL_KINDS,
   DAY,
@@ -23,7 +23,7 @@ const STALE = `@ 300 ZONEMD 1 1 1 ${"00".repeat(48)}\n`;
 
 function findMismatch(table: SignedTable): string | null {
   const { views, header } = table.inForce()!;
-  return verifyZonemd(zoneOfRRsets(header.apex, zoneRRsets(views, header)), createHash);
+  return verifyZonemd(zoneOfRRsets(header.apex, readZoneRRsets(views, header)), createHash);
 }
 
 const SPECS = {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { nameToText } from "../../../../src/dns/protocol/names.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../../src/runtime/dataplane/publisher.ts";
-import { changedZones, findZoneHeader } from "../../../../src/serving/table/find-zone.ts";
+import { findZoneHeader, listChangedZones } from "../../../../src/serving/table/find-zone.ts";
 import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { findZone } from "../../../../src/serving/table/table-image.ts";
 import { apexText, builtZone, name } from "../../../support/table/tables.ts";
@@ -42,7 +42,7 @@ test("the zones that differ between two roots are found, also while the index gr
     const before = currentRoot(memory.control);
     const put = apexes.map((apex) => builtZone(apex, apexText(serial)));
     assert.ok("epoch" in publish(publisher, { revision: serial, put, remove: remove.map(name) }));
-    const found = changedZones(memory.table, before, currentRoot(memory.control));
+    const found = listChangedZones(memory.table, before, currentRoot(memory.control));
     assert.deepEqual(found.map((apex) => nameToText(apex)).sort(), apexes.toSorted());
   };
   const apexes = Array.from({ length: 700 }, (_, i) => `z${i}.example.`);

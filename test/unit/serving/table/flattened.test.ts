@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
-import { readFlattened, withFlattened } from "../../../../src/serving/table/flattened.ts";
+import { appendFlattened, readFlattened } from "../../../../src/serving/table/flattened.ts";
 import {
   buildVariants,
   indexVariants,
@@ -19,7 +19,7 @@ test("the flattened RRset is read back at every size, and the variants stay", ()
   assert.equal(readFlattened(block), null);
   for (const size of [0, 1, 2, 3]) {
     const flat = { ttl: 70_000, rdatas: [address, new Uint8Array(size)], signatures: [signature] };
-    const longer = withFlattened(block, Type.A, flat);
+    const longer = appendFlattened(block, Type.A, flat);
     assert.equal(longer.length % 4, 0);
     assert.deepEqual(readFlattened(longer), flat);
     assert.deepEqual(readVariants(longer).signaturesOf([address]), [signature]);
@@ -27,7 +27,7 @@ test("the flattened RRset is read back at every size, and the variants stay", ()
 });
 
 test("a wrong size does not lead out of the block", () => {
-  const longer = withFlattened(block, Type.A, { ttl: 1, rdatas: [address], signatures: [] });
+  const longer = appendFlattened(block, Type.A, { ttl: 1, rdatas: [address], signatures: [] });
   longer.set([255, 255], block.length + 6);
   const table = Uint8Array.of(...longer, 1, 2, 3, 4);
   assert.deepEqual(readFlattened(table.subarray(0, longer.length))?.rdatas, [address]);

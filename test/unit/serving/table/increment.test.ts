@@ -6,8 +6,8 @@ import { DIGEST_SIZE } from "../../../../src/serving/table/digest.ts";
 import {
   applyIncrement,
   buildIncrement,
-  headerAfter,
-  incrementSize,
+  readHeaderAfterIncrement,
+  readIncrementSize,
 } from "../../../../src/serving/table/increment.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 
@@ -31,21 +31,21 @@ const build = (ranges = RANGES) =>
 
 test("an increment brings its ranges and its outline", () => {
   const octets = build();
-  assert.equal(incrementSize(octets, octets.length), octets.length);
-  const after = headerAfter(octets, BEFORE, sha256)!;
+  assert.equal(readIncrementSize(octets, octets.length), octets.length);
+  const after = readHeaderAfterIncrement(octets, BEFORE, sha256)!;
   assert.deepEqual(after, { ...OUTLINE, layout: 7, digest: octets.slice(-DIGEST_SIZE) });
   const [found, expected] = [memories(), memories()];
   assert.ok(applyIncrement(octets, after, found));
   expected[0].fill(1, 128, 158);
   expected[1].fill(2, 4, 12);
   assert.deepEqual(found, expected);
-  assert.equal(headerAfter(octets, after, sha256), null, "G2");
+  assert.equal(readHeaderAfterIncrement(octets, after, sha256), null, "G2");
 });
 
 test("even with a faulty writer, nothing is written outside of the table", () => {
   const random = createPrng(3);
   const sound = build();
-  const after = headerAfter(sound, BEFORE, sha256)!;
+  const after = readHeaderAfterIncrement(sound, BEFORE, sha256)!;
   let refused = 0;
   for (let run = 0; run < 3000; run += 1) {
     const octets = sound.slice();

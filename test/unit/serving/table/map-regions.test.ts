@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as layout from "../../../../src/base/layout/gen/table.ts";
 import { buildMap } from "../../../../src/serving/table/build/build-map.ts";
-import { regionsOf } from "../../../../src/serving/table/map-regions.ts";
+import { readMapRegions } from "../../../../src/serving/table/map-regions.ts";
 import { viewsOf } from "../../../../src/serving/table/reader.ts";
-import { withSizes } from "../../../../src/steering/geo/sizes.ts";
+import { addRegionSizes } from "../../../../src/steering/geo/sizes.ts";
 import type { Region } from "../../../../src/steering/geo/types.ts";
 import { digest, leaf, worldMap } from "../../../support/table/tables.ts";
 
@@ -28,11 +28,11 @@ const regions: readonly Region[] = [
 test("a table gives back the regions that its map was built from", () => {
   const map = { ...worldMap(), regions, v4Leaves: Uint32Array.of(leaf(3, 0)) };
   const { octets } = buildMap("m", map, digest);
-  assert.deepEqual(regionsOf(viewsOf(octets), 0), withSizes(map));
+  assert.deepEqual(readMapRegions(viewsOf(octets), 0), addRegionSizes(map));
   // Of an earlier version: it ends behind the name.
   const earlier = octets.slice();
   const view = new DataView(earlier.buffer);
   const name = view.getUint32(layout.SEGMENT_SIZE + layout.MAP_NAME, true);
   view.setUint32(layout.SEGMENT_LENGTH, name + 8, true);
-  assert.equal(regionsOf(viewsOf(earlier), 0), null);
+  assert.equal(readMapRegions(viewsOf(earlier), 0), null);
 });

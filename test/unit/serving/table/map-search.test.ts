@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { leafLayers } from "../../../../src/base/layout/table.ts";
 import { sha256 } from "../../../../src/base/system/digest.ts";
 import { buildMap } from "../../../../src/serving/table/build/build-map.ts";
-import { largestNetwork, regionNames } from "../../../../src/serving/table/map-search.ts";
+import { findLargestNetwork, regionNames } from "../../../../src/serving/table/map-search.ts";
 import { tableViews } from "../../../../src/serving/table/reader.ts";
 import { printPrefix } from "../../../../src/steering/geo/prefix.ts";
 
@@ -33,7 +33,7 @@ test("the largest public network of some regions is found, of IPv6 if there is n
   );
   const table = tableViews(new Uint8Array(octets).buffer);
   assert.deepEqual(regionNames(table, 0), names);
-  const found = [[0], [1], [1, 0], [2], [3], []].map((some) => largestNetwork(table, 0, some));
+  const found = [[0], [1], [1, 0], [2], [3], []].map((some) => findLargestNetwork(table, 0, some));
   assert.deepEqual(
     found.map((one) => one && printPrefix(one)),
     ["200.1.0.0/16", "128.0.2.0/23", "200.1.0.0/16", "2001:db8:1::/48", null, null],

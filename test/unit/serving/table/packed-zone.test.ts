@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { packZones } from "../../../../src/reconciler/compile/pack-zones.ts";
-import { arenaUse, reclaim } from "../../../../src/serving/table/arena.ts";
-import { openTable } from "../../../../src/serving/table/open/open.ts";
+import { arenaUse, reclaimExtents } from "../../../../src/serving/table/arena.ts";
+import { verifyTable } from "../../../../src/serving/table/open/open.ts";
 import { PackedZone, shardDigestsOf } from "../../../../src/serving/table/packed-zone.ts";
 import { applyChange, retireAll } from "../../../../src/serving/table/patch.ts";
 import { OFFLINE } from "../../../../src/serving/table/publish.ts";
@@ -62,10 +62,10 @@ test("C2, C3: any changes give the same table with packed zones as with built on
         [plain, expected],
       ]) {
         retireAll(one, retired, revision);
-        reclaim(one.arena, OFFLINE);
+        reclaimExtents(one.arena, OFFLINE);
       }
       assert.deepEqual(patch.digest, expected.digest);
-      assert.deepEqual(openTable(image.views, patch.root, { digest }), []);
+      assert.deepEqual(verifyTable(image.views, patch.root, { digest }), []);
       const { total, free } = arenaUse(image.arena);
       const sizes = [...liveExtents(image)].map(({ size }) => Math.ceil(size / 16) * 16);
       assert.equal(

@@ -3,9 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { Epoch } from "../../../../src/base/common/units.ts";
-import { arenaUse, createArena, POISON, reclaim } from "../../../../src/serving/table/arena.ts";
+import {
+  arenaUse,
+  createArena,
+  POISON,
+  reclaimExtents,
+} from "../../../../src/serving/table/arena.ts";
 import { type BuiltZone, buildEmptyZone } from "../../../../src/serving/table/build/build-zone.ts";
-import { openTable } from "../../../../src/serving/table/open/open.ts";
+import { verifyTable } from "../../../../src/serving/table/open/open.ts";
 import { applyChange, retireAll, type TableChange } from "../../../../src/serving/table/patch.ts";
 import { OFFLINE } from "../../../../src/serving/table/publish.ts";
 import {
@@ -104,9 +109,9 @@ test("any sequence of patches gives the same table as a full build", () => {
         const { retired } = applied(image, { revision: 1, ...change });
         epoch += 1;
         retireAll(image, retired, epoch as Epoch);
-        reclaim(image.arena, epoch as Epoch);
+        reclaimExtents(image.arena, epoch as Epoch);
         const root = image.directory!.ref;
-        assert.deepEqual(openTable(image.views, root, { digest, planRowCount: 6 }), []);
+        assert.deepEqual(verifyTable(image.views, root, { digest, planRowCount: 6 }), []);
         // As each save does, so that what it remembers of earlier shards counts below.
         liveEnd(image);
       }
@@ -180,7 +185,7 @@ test("C1: a full arena changes nothing, and the image stays usable", () => {
   }
   assert.equal(image.directory!.digest, digestBefore);
   applied(image, { revision: 2, put: [zoneOf("b.test.", 1)] });
-  assert.deepEqual(openTable(image.views, image.directory!.ref, { digest }), []);
+  assert.deepEqual(verifyTable(image.views, image.directory!.ref, { digest }), []);
 });
 
 test("a change that refers to something missing is refused", () => {
@@ -211,7 +216,7 @@ test("the index grows and shrinks with the number of zones", () => {
   assert.equal(image.index.length, 1);
   applied(image, { revision: 2, put: all.slice(256) });
   assert.equal(image.index.length, 4);
-  assert.deepEqual(openTable(image.views, image.directory!.ref, { digest }), []);
+  assert.deepEqual(verifyTable(image.views, image.directory!.ref, { digest }), []);
   applied(image, { revision: 3, remove: all.slice(10).map((zone) => zone.apex) });
   assert.equal(image.index.length, 1);
   assert.equal(image.zoneCount, 10);
@@ -227,9 +232,9 @@ test("readers of the old root see the old table until they left it", () => {
   const second = applied(image, { revision: 2, put: [zoneOf("a.test.", 3)] });
   retireAll(image, second.retired, 2 as Epoch);
   applied(image, { revision: 3, put: [zoneOf("b.test.", 3)] });
-  assert.equal(reclaim(image.arena, 1 as Epoch), 0);
+  assert.equal(reclaimExtents(image.arena, 1 as Epoch), 0);
   assert.equal(dumpTable(image.views, first.root), before);
-  reclaim(image.arena, OFFLINE as Epoch);
+  reclaimExtents(image.arena, OFFLINE as Epoch);
   assert.equal(image.views.u8[first.root], POISON);
 });
 
@@ -244,7 +249,7 @@ test("a restored image is patched like the one that was built", () => {
   const b = applied(restored, next);
   assert.deepEqual(a.digest, b.digest);
   assert.equal(dumpTable(image.views, a.root), dumpTable(restored.views, b.root));
-  assert.deepEqual(openTable(restored.views, b.root, { digest }), []);
+  assert.deepEqual(verifyTable(restored.views, b.root, { digest }), []);
 });
 
 test("a zone follows a policy that has another name at the same number", () => {
@@ -275,6 +280,6 @@ test("a signed zone and its source get other numbers as in a full build", () => 
   const { root, placed, retired } = applied(image, { revision: 1, ...withPolicies("a", "p") });
   applied(fresh, { ...first, ...withPolicies("a", "p") });
   assert.deepEqual(image.directory!.digest, fresh.directory!.digest);
-  assert.deepEqual(openTable(image.views, root, { digest, planRowCount: 4 }), []);
+  assert.deepEqual(verifyTable(image.views, root, { digest, planRowCount: 4 }), []);
   assert.equal(retired.length, placed.length);
 });

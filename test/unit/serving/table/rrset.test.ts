@@ -10,14 +10,14 @@ import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import { recordOwner, recordRdata, recordType } from "../../../../src/dns/zone/records.ts";
 import type { ZoneValue } from "../../../../src/dns/zone/value.ts";
 import { createWriter } from "../../../../src/serving/table/build/writer.ts";
-import { createSource, putRRset, rrsetFlagsOf } from "../../../../src/serving/table/rrset.ts";
+import { createRRsetSource, putRRset, rrsetFlagsOf } from "../../../../src/serving/table/rrset.ts";
 import { zoneValue } from "../../../support/table/tables.ts";
 
 /** Writes all records of a zone as one RRset. */
 function written(zone: ZoneValue, ttlCap?: number) {
   const index = indexZone(zone);
   const w = createWriter();
-  const source = createSource(zone);
+  const source = createRRsetSource(zone);
   const at = putRRset(w, source, index.order, 0, index.order.length, ttlCap);
   const u16 = (offset: number): number => w.view.getUint16(offset, true);
   const first = at + layout.RRSET_SIZE;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   createSpace,
-  giveRun,
+  freeRun,
   reclaimRuns,
   retireRun,
   type Space,
@@ -55,7 +55,7 @@ test("any sequence of allocating, freeing, retiring and reclaiming keeps A1 to A
         } else if (first !== undefined) {
           held.delete(first[0]);
           epoch += 1;
-          if (kind === "give") giveRun(space, ...first);
+          if (kind === "give") freeRun(space, ...first);
           else retireRun(space, ...first, epoch);
         }
         assertSound(space, held);

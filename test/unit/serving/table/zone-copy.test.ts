@@ -6,7 +6,7 @@ import { createPublisher, publish } from "../../../../src/runtime/dataplane/publ
 import { findZoneHeader } from "../../../../src/serving/table/find-zone.ts";
 import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { copyZone } from "../../../../src/serving/table/zone-copy.ts";
-import { zoneRRsets } from "../../../../src/serving/table/zone-records.ts";
+import { readZoneRRsets } from "../../../../src/serving/table/zone-records.ts";
 import { apexText, builtZone, name } from "../../../support/table/tables.ts";
 
 test("a copy of a zone reads like the zone, and does not change with the table", () => {
@@ -19,8 +19,8 @@ test("a copy of a zone reads like the zone, and does not change with the table",
   const { views, zone, serial, octets } = copyZone(memory.table, ref);
   assert.equal(serial, 7);
   assert.ok(octets > 2000 * 16);
-  const before = [...zoneRRsets(views, zone)];
+  const before = [...readZoneRRsets(views, zone)];
   assert.equal(before.length, 2002);
   memory.table.u8.fill(0xff, ref);
-  assert.deepEqual([...zoneRRsets(views, zone)], before);
+  assert.deepEqual([...readZoneRRsets(views, zone)], before);
 });

@@ -4,27 +4,27 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { SEGMENT_DIGEST } from "../../../../src/base/layout/gen/table.ts";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
-import { policyVersion } from "../../../../src/serving/sign/variants.ts";
+import { computePolicyVersion } from "../../../../src/serving/sign/variants.ts";
 import { createArena } from "../../../../src/serving/table/arena.ts";
 import { buildSteering } from "../../../../src/serving/table/build/build-steering.ts";
 import { writeShard } from "../../../../src/serving/table/edit/write-nodes.ts";
-import { openTable } from "../../../../src/serving/table/open/open.ts";
+import { verifyTable } from "../../../../src/serving/table/open/open.ts";
 import { applyChange } from "../../../../src/serving/table/patch.ts";
 import { readShard } from "../../../../src/serving/table/shard-nodes.ts";
 import {
   createImage,
-  headerOf,
+  findHeaderRef,
   readZoneHeader,
 } from "../../../../src/serving/table/table-image.ts";
 import { readVariants } from "../../../../src/serving/table/variants.ts";
 import {
+  findPieceProblem,
   isPiece,
   joinPieces,
-  lackingPieces,
-  outlineOf,
+  listLackingPieces,
+  outlineSignedZone,
   PIECES_FORMAT,
   pieceKey,
-  pieceTrouble,
 } from "../../../../src/serving/table/zone-pieces.ts";
 import { zoneNode } from "../../../../src/serving/table/zone-records.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
@@ -52,9 +52,9 @@ zones: { example.org: { file: example.org.zone, steer: { www: web } } }
 `;
 
 test("the pieces of another version are served, and this version would send the same", (t) => {
-  for (const [key, piece] of lackingPieces(outline, null)) {
+  for (const [key, piece] of listLackingPieces(outline, null)) {
     assert.ok(isPiece(piece, pieces.get(key)!, digest));
-    assert.equal(pieceTrouble(outline, piece, pieces.get(key)!), "");
+    assert.equal(findPieceProblem(outline, piece, pieces.get(key)!), "");
   }
   const state = desiredState(createFolder(t).folder, STEERING);
   const maps = [builtMap("world")];
@@ -63,17 +63,17 @@ test("the pieces of another version are served, and this version would send the 
   const put = [joinPieces(outline, pieces)];
   const { value } = applyChange(image, { revision: 1, put, maps, steering, planRows: [0], digest });
   const { views } = image;
-  assert.deepEqual(openTable(views, value!.root, { digest }), []);
-  const header = readZoneHeader(views, headerOf(image, outline.zone.apex));
-  assert.deepEqual(header.signing!.facts.versions, { web: [policyVersion(state, "web")] });
+  assert.deepEqual(verifyTable(views, value!.root, { digest }), []);
+  const header = readZoneHeader(views, findHeaderRef(image, outline.zone.apex));
+  assert.deepEqual(header.signing!.facts.versions, { web: [computePolicyVersion(state, "web")] });
   const block = zoneNode(views, header, name("www.example.org."))!.steered.find(
     ({ type }) => type === Type.A,
   )!.signed!;
   assert.equal(readVariants(block).signaturesOf([Uint8Array.of(192, 0, 2, 1)])!.length, 1);
-  assert.equal(lackingPieces(outline, header).size, 0);
+  assert.equal(listLackingPieces(outline, header).size, 0);
 
   assert.equal(format, PIECES_FORMAT);
-  assert.deepEqual(outlineOf(header, ["web"]), outline);
+  assert.deepEqual(outlineSignedZone(header, ["web"]), outline);
   const nodes = [...readShard(views, header.shardRefs[0]!, header.apex).values()];
   assert.deepEqual(writeShard({ apex: header.apex, policies: ["web"], digest }, nodes), {
     octets: list[0],
@@ -82,10 +82,10 @@ test("the pieces of another version are served, and this version would send the 
 });
 
 test("a piece with a changed octet, or of another kind, is refused", () => {
-  const [shard, denial] = lackingPieces(outline, null).values();
+  const [shard, denial] = listLackingPieces(outline, null).values();
   const octets = pieces.get(pieceKey(shard!.digest))!;
   assert.ok(!isPiece(shard!, octets.with(-1, octets.at(-1)! ^ 1), digest));
-  assert.match(pieceTrouble(outline, denial!, octets), /malformed/);
-  assert.match(pieceTrouble(outline, shard!, octets.subarray(0, -4)), /malformed/);
-  assert.match(pieceTrouble({ ...outline, policies: [] }, shard!, octets), /names the policy/);
+  assert.match(findPieceProblem(outline, denial!, octets), /malformed/);
+  assert.match(findPieceProblem(outline, shard!, octets.subarray(0, -4)), /malformed/);
+  assert.match(findPieceProblem({ ...outline, policies: [] }, shard!, octets), /names the policy/);
 });

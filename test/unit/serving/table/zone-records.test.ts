@@ -8,9 +8,9 @@ import { zoneOfRRsets } from "../../../../src/dns/zone/records.ts";
 import { findZone, readZoneHeader } from "../../../../src/serving/table/table-image.ts";
 import {
   copiedRRsets,
+  readZoneRRsets,
   servedZone,
   zoneNode,
-  zoneRRsets,
   zoneSoa,
 } from "../../../../src/serving/table/zone-records.ts";
 import { signUnsoundly } from "../../../support/dnssec/unsound-sign.ts";
@@ -47,7 +47,7 @@ function served() {
 test("the table gives back every record that was put in, occluded ones too", () => {
   const { views, header } = served();
   assert.ok(header.shardRefs.length > 1, "more than one shard");
-  const back = zoneOfRRsets(apex, zoneRRsets(views, header));
+  const back = zoneOfRRsets(apex, readZoneRRsets(views, header));
   assert.deepEqual(diffZones(zoneValue("example.org.", text), back), { removed: [], added: [] });
 });
 
@@ -57,7 +57,7 @@ for (const chain of [{}, { nsec3: true, salt: "ab", optOut: true }]) {
     const image = newImage();
     applied(image, { revision: 1, put: [builtZone("example.org.", signed)] });
     const header = readZoneHeader(image.views, findZone(image, apex)!.header.ref);
-    const back = zoneOfRRsets(apex, zoneRRsets(image.views, header));
+    const back = zoneOfRRsets(apex, readZoneRRsets(image.views, header));
     const value = zoneValue("example.org.", signed);
     assert.equal(back.recordCount, value.recordCount);
     assert.deepEqual(diffZones(value, back), { removed: [], added: [] });
@@ -99,7 +99,7 @@ test("a single owner is found by name", () => {
 
 test("a copy keeps its records, whatever happens to the table later", () => {
   const { views, header } = served();
-  const before = [...zoneRRsets(views, header)];
+  const before = [...readZoneRRsets(views, header)];
   const copy = copiedRRsets(views, header);
   views.u8.fill(0);
   assert.deepEqual([...copy], before);

@@ -10,11 +10,11 @@ import {
   type ZoneHeader,
 } from "../../../../src/serving/table/table-image.ts";
 import {
-  condense,
+  computeZoneDifference,
+  condenseSteps,
   DIFFERENCE_SEGMENTS_MAX,
-  differenceOf,
+  listTransferRecords,
   recordKey,
-  records,
 } from "../../../../src/serving/transfer/difference.ts";
 import type { TransferStep } from "../../../../src/serving/transfer/receive.ts";
 import { apexText, builtZone, name } from "../../../support/table/tables.ts";
@@ -48,13 +48,15 @@ test("a step leads from one version to the other, and condensed steps from the f
   fc.assert(
     fc.property(fc.array(text, { minLength: 2, maxLength: 4 }), (texts) => {
       const { views, headers } = versions(texts);
-      const keys = headers.map((header) => [...records(views, header)].map(recordKey).sort());
+      const keys = headers.map((header) =>
+        [...listTransferRecords(views, header)].map(recordKey).sort(),
+      );
       const steps = headers.slice(1).map((header, i) => {
-        const step = differenceOf(views, headers[i]!, header)!;
+        const step = computeZoneDifference(views, headers[i]!, header)!;
         assert.deepEqual(apply(keys[i]!, step), keys[i + 1]);
         return step;
       });
-      assert.deepEqual(apply(keys[0]!, condense(steps)), keys.at(-1));
+      assert.deepEqual(apply(keys[0]!, condenseSteps(steps)), keys.at(-1));
     }),
     { numRuns: 25 },
   );
@@ -66,5 +68,8 @@ test("no difference is computed if too many segments have changed", () => {
     ...header,
     shardRefs: new Uint32Array(DIFFERENCE_SEGMENTS_MAX + 1).map((_, i) => from + i),
   });
-  assert.equal(differenceOf(views, many(headers[0]!, 1), many(headers[1]!, 1_000_000)), null);
+  assert.equal(
+    computeZoneDifference(views, many(headers[0]!, 1), many(headers[1]!, 1_000_000)),
+    null,
+  );
 });

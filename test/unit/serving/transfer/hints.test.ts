@@ -10,7 +10,7 @@ import type { RRset } from "../../../../src/dns/zone/records.ts";
 import { findZoneHeader } from "../../../../src/serving/table/find-zone.ts";
 import { readZoneHeader } from "../../../../src/serving/table/table-image.ts";
 import { zoneNode } from "../../../../src/serving/table/zone-records.ts";
-import { filledRRset } from "../../../../src/serving/transfer/hints.ts";
+import { fillHintsForTransfer } from "../../../../src/serving/transfer/hints.ts";
 import { apexText, applied, builtZone, newImage } from "../../../support/table/tables.ts";
 import { flattenedOf } from "../../../support/zones/flattened.ts";
 
@@ -37,7 +37,7 @@ function filled(owner: string, flattened: readonly RRset[] = []): (string | numb
   const header = readZoneHeader(views, findZoneHeader(views, root, nameFromText(APEX)!));
   assert.ok(header.hinted);
   const node = zoneNode(views, header, nameFromText(`${owner}.${APEX}`)!)!;
-  const { ttl, rdatas } = filledRRset(
+  const { ttl, rdatas } = fillHintsForTransfer(
     views,
     header,
     node.rrsets.get(Type.HTTPS)!,

@@ -7,12 +7,12 @@ import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { concat } from "../../../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import {
+  countSurplusEntries,
   decodeEntry,
   encodeEntry,
   entriesFrom,
   JOURNAL_HEAD,
   readJournal,
-  surplus,
 } from "../../../../src/serving/transfer/journal.ts";
 import type { TransferRecord, TransferStep } from "../../../../src/serving/transfer/receive.ts";
 
@@ -106,8 +106,8 @@ test("the oldest entries are dropped when a limit is exceeded, leaving room to s
   const entries = Array.from({ length: 10 }, (_, i) => ({
     ...{ from: i, to: i + 1, mark, at: i * 100, size: 100 },
   }));
-  assert.equal(surplus(entries, 1000, 10), 0);
-  assert.equal(surplus(entries, 999, 10), 3);
-  assert.equal(surplus(entries, 1000, 9), 3);
-  assert.equal(surplus(entries.slice(0, 1), 99, 9), 1);
+  assert.equal(countSurplusEntries(entries, 1000, 10), 0);
+  assert.equal(countSurplusEntries(entries, 999, 10), 3);
+  assert.equal(countSurplusEntries(entries, 1000, 9), 3);
+  assert.equal(countSurplusEntries(entries.slice(0, 1), 99, 9), 1);
 });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
-import { nativePacker } from "../../../../src/runtime/dataplane/native-packer.ts";
+import { loadNativePacker } from "../../../../src/runtime/dataplane/native-packer.ts";
 import { createPublisher, publish } from "../../../../src/runtime/dataplane/publisher.ts";
 import { findZone, readZoneHeader } from "../../../../src/serving/table/table-image.ts";
 import { zoneSoa } from "../../../../src/serving/table/zone-records.ts";
@@ -30,7 +30,7 @@ const DATA = [
 ];
 
 test("S1: both packers write the same octets, whatever the records and the room", { skip }, () => {
-  const native = nativePacker();
+  const native = loadNativePacker();
   assert.ok(native !== null);
   const sets = fc.uniqueArray(fc.tuple(fc.constantFrom(...OWNERS), fc.constantFrom(...DATA)), {
     minLength: 1,

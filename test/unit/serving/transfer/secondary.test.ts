@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
+  computeZoneExpiry,
   createSecondary,
-  dueAt,
-  expiryOf,
   PATIENCE_MS,
   type Secondary,
   type SecondaryEffect,
   type SecondaryReport,
   type SoaTimes,
+  secondaryDueAt,
   spreadRefresh,
   stepSecondary,
 } from "../../../../src/serving/transfer/secondary.ts";
@@ -147,7 +147,7 @@ test("B2: a zone that its primary confirms never expires, whatever its times", (
     }
   }
   const times = { refreshSecs: 60, retrySecs: 30, expireSecs: 5 };
-  assert.equal(expiryOf(0, times, null, null), 90_000);
+  assert.equal(computeZoneExpiry(0, times, null, null), 90_000);
 });
 
 test("without data retries are quick at first and then slower", () => {
@@ -284,7 +284,7 @@ test("RFC 7314 §4: a primary's EXPIRE option can shorten the expiry, but never 
   assert.equal(w.say(4 * HOUR, soa(6)), "ixfr@0");
   w.say(4 * HOUR, { ...received(6), left: 1 });
   assert.equal(w.state.expiresAt, 4 * HOUR + 1000);
-  assert.equal(expiryOf(0, TIMES, null, 5 * DAY), DAY, "a server without the option");
+  assert.equal(computeZoneExpiry(0, TIMES, null, 5 * DAY), DAY, "a server without the option");
 });
 
 test("no tick before `dueAt` changes anything, and a spread refresh comes no later", () => {
@@ -292,7 +292,7 @@ test("no tick before `dueAt` changes anything, and a spread refresh comes no lat
   const events = [tick, noSoa(), soa(6, 1), received(6), tick, soa(6), tick, tick];
   let now = 0;
   for (const event of events) {
-    const due = dueAt(w.state)!;
+    const due = secondaryDueAt(w.state)!;
     const early = stepSecondary(w.state, { ...tick, now: due - 1, chance: 0 });
     assert.equal(early.secondary, w.state);
     now = event === tick ? due : now + 1;

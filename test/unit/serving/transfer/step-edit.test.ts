@@ -6,7 +6,7 @@ import { hasError } from "../../../../src/base/common/faults.ts";
 import { APPENDABLE_SIZE_MIN, differenceText } from "../../../../src/dns/zone/appended.ts";
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { findZone, readZoneHeader } from "../../../../src/serving/table/table-image.ts";
-import { differenceOf, recordKey } from "../../../../src/serving/transfer/difference.ts";
+import { computeZoneDifference, recordKey } from "../../../../src/serving/transfer/difference.ts";
 import type { TransferStep } from "../../../../src/serving/transfer/receive.ts";
 import { editByDiff } from "../../../../src/serving/transfer/step-edit.ts";
 import { diffOfSteps } from "../../../../src/serving/transfer/steps.ts";
@@ -93,7 +93,7 @@ for (const signing of SIGNINGS) {
       const wanted = applied(newImage(), { revision: 1, put: [fresh.built!] }).digest;
       const before = header();
       assert.deepEqual(applied(image, { revision: 1, put: [made.built] }).digest, wanted);
-      assert.deepEqual(keysOf(differenceOf(image.views, before, header())!), keysOf(step));
+      assert.deepEqual(keysOf(computeZoneDifference(image.views, before, header())!), keysOf(step));
       const difference = { from: before.serial, to: serial, changes: made.changes };
       file = Buffer.concat([file, differenceText(difference, file.length, digest)]);
       const again = compiled(file).built!;

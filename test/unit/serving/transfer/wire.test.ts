@@ -6,7 +6,7 @@ import { isMessage, readMessage } from "../../../../src/dns/protocol/message.ts"
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../../src/runtime/dataplane/publisher.ts";
 import { findZone, readZoneHeader } from "../../../../src/serving/table/table-image.ts";
-import { recordKey, records } from "../../../../src/serving/transfer/difference.ts";
+import { listTransferRecords, recordKey } from "../../../../src/serving/transfer/difference.ts";
 import { createPacker } from "../../../../src/serving/transfer/pack.ts";
 import { axfrMessages } from "../../../../src/serving/transfer/wire.ts";
 import { apexText, builtZone, name } from "../../../support/table/tables.ts";
@@ -31,7 +31,7 @@ for (const apex of ["example.org.", "."]) {
       assert.ok("epoch" in publish(publisher, { revision: 1, put: [builtZone(apex, text)] }));
       const entry = findZone(publisher.image, name(apex))!;
       const header = readZoneHeader(memory.table, entry.header.ref);
-      const all = [...records(memory.table, header)];
+      const all = [...listTransferRecords(memory.table, header)];
       const soa = all.find(({ type }) => type === Type.SOA)!;
       const packer = createPacker({ id: 1, rd: false, apex: name(apex), type: Type.AXFR, room });
       const whole = { views: memory.table, zone: header, soa, flattened: [] };

@@ -12,8 +12,8 @@ import {
   readZoneHeader,
   type ZoneHeader,
 } from "../../../../src/serving/table/table-image.ts";
-import { zoneRRsets } from "../../../../src/serving/table/zone-records.ts";
-import { differenceOf, recordKey } from "../../../../src/serving/transfer/difference.ts";
+import { readZoneRRsets } from "../../../../src/serving/table/zone-records.ts";
+import { computeZoneDifference, recordKey } from "../../../../src/serving/transfer/difference.ts";
 import { recordsOf } from "../../../../src/serving/transfer/outgoing.ts";
 import { diffOfSteps, patchRRsets } from "../../../../src/serving/transfer/steps.ts";
 import { viewForSteps } from "../../../../src/serving/transfer/zone-view.ts";
@@ -51,11 +51,11 @@ for (const denial of [{ nsec3: false }, { nsec3: true }, { nsec3: true, salt: "a
       return readZoneHeader(memory.table, entry.header.ref);
     });
     const { table } = memory;
-    const steps = [differenceOf(table, before!, after!)!];
+    const steps = [computeZoneDifference(table, before!, after!)!];
     const diff = diffOfSteps(viewForSteps(table, before!), steps);
     assert.ok(diff !== null);
-    const patched = patchRRsets(zoneRRsets(table, before!), diff);
-    assert.deepEqual(keysOf(patched), keysOf(zoneRRsets(table, after!)));
+    const patched = patchRRsets(readZoneRRsets(table, before!), diff);
+    assert.deepEqual(keysOf(patched), keysOf(readZoneRRsets(table, after!)));
     assert.equal(diffOfSteps(viewForSteps(table, after!), steps), null, "of another zone");
   });
 }

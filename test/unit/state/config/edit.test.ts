@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import fc from "fast-check";
 import { type LoadedText, loadEdit } from "../../../../src/state/config/edit.ts";
-import { plainText, sectionsIn } from "../../../../src/state/config/edited-rows.ts";
+import { findSectionSpans, toPlainUtf8 } from "../../../../src/state/config/edited-rows.ts";
 import { loadConfigText } from "../../../../src/state/config/load.ts";
 import { NODES_MAX } from "../../../../src/state/config/yaml-values.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -69,7 +69,7 @@ function open(t: TestContext) {
     const whole = load(octets);
     assert.deepEqual(edited.faults, whole.faults);
     assert.deepEqual({ ...edited.value, placeOf: null }, { ...whole.value, placeOf: null });
-    assert.deepEqual(edited.sections, sectionsIn(plainText(octets)!));
+    assert.deepEqual(edited.sections, findSectionSpans(toPlainUtf8(octets)!));
     return edited;
   };
   const remove = (name: string) => rmSync(join(folder, name), { force: true });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { editedRows, sectionsIn } from "../../../../src/state/config/edited-rows.ts";
+import { findEditedRows, findSectionSpans } from "../../../../src/state/config/edited-rows.ts";
 
 const TEXT = `---
 # of the company
@@ -17,11 +17,11 @@ zones: # all
 pops: {}
 `;
 
-const sectionsOf = (text: string) => sectionsIn(Buffer.from(text));
+const sectionsOf = (text: string) => findSectionSpans(Buffer.from(text));
 
 /** The section, its old rows and its new ones. */
 function edited(after: string, before = TEXT) {
-  const found = editedRows(Buffer.from(before), Buffer.from(after), sectionsOf(before)!);
+  const found = findEditedRows(Buffer.from(before), Buffer.from(after), sectionsOf(before)!);
   return found && [found.section, before.slice(found.span.at, found.span.end), `${found.rows}`];
 }
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
-import { optionRows, yamlOf } from "../../../../src/state/config/rows.ts";
+import { formatFlowYaml, listOptionSections } from "../../../../src/state/config/rows.ts";
 import { fileFields } from "../../../../src/state/config/schema.ts";
 
-const sections = optionRows();
+const sections = listOptionSections();
 const row = (section: string, key: string) =>
   sections.find((s) => s.key === section)?.rows.find((r) => r.key === key);
 
@@ -47,8 +47,8 @@ test("nested keys, user-chosen ids and list items have distinct paths", () => {
 });
 
 test("defaults are written as YAML", () => {
-  assert.equal(yamlOf(["a", 1]), "[a, 1]");
-  assert.equal(yamlOf({ a: "b c" }), '{ a: "b c" }');
-  assert.equal(yamlOf({}), "{}");
-  assert.equal(yamlOf("[::1]:53"), '"[::1]:53"');
+  assert.equal(formatFlowYaml(["a", 1]), "[a, 1]");
+  assert.equal(formatFlowYaml({ a: "b c" }), '{ a: "b c" }');
+  assert.equal(formatFlowYaml({}), "{}");
+  assert.equal(formatFlowYaml("[::1]:53"), '"[::1]:53"');
 });

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
-  cookieSecretsOf,
-  tsigNameOf,
-  tsigSecretOf,
+  parseCookieSecrets,
+  parseTsigKeyName,
+  parseTsigSecret,
 } from "../../../../src/state/config/secret-text.ts";
 
 const SECRET = "//Ak9nH0Fzhw/lW7TJFpahi5g4n4wbzkEbvHFgYnJpU=";
@@ -34,8 +34,8 @@ test("a secret is found in each form", () => {
     `Private-key-format: v1.3\nAlgorithm: 163 (HMAC_SHA256)\nKey: ${SECRET}\nBits: AAA=\n`,
   ];
   forms.push(`edge. 300 IN KEY 512 3 163 ${SECRET.slice(0, 20)} ${SECRET.slice(20)}\n`);
-  for (const form of forms) assert.equal(tsigSecretOf(form, "hmac-sha256"), SECRET, form);
-  assert.equal(tsigSecretOf("secret==", "hmac-sha256"), "secret==");
+  for (const form of forms) assert.equal(parseTsigSecret(form, "hmac-sha256"), SECRET, form);
+  assert.equal(parseTsigSecret("secret==", "hmac-sha256"), "secret==");
 });
 
 test("the name of the key is found where the file has one", () => {
@@ -45,9 +45,9 @@ test("the name of the key is found where the file has one", () => {
     `key:\n    name: "edge"\n    algorithm: hmac-sha256\n    secret: "${SECRET}"\n`,
     ...[`hmac-sha256:edge:${SECRET}`, `edge. IN KEY 512 3 163 ${SECRET}`],
   ];
-  for (const form of forms) assert.equal(tsigNameOf(form), "edge.", form);
+  for (const form of forms) assert.equal(parseTsigKeyName(form), "edge.", form);
   for (const form of [SECRET, WRAPPED, `TSIG_SECRET=${SECRET}`])
-    assert.equal(tsigNameOf(form), null);
+    assert.equal(parseTsigKeyName(form), null);
 });
 
 test("a file without a secret is reported with its place, and without its content", () => {
@@ -71,7 +71,7 @@ test("a file without a secret is reported with its place, and without its conten
     ],
   ];
   for (const [text, line, reason] of cases) {
-    const found = tsigSecretOf(text, "hmac-sha256");
+    const found = parseTsigSecret(text, "hmac-sha256");
     assert.ok(typeof found !== "string", text);
     assert.equal(found.line, line, text);
     assert.match(found.error, reason);
@@ -83,15 +83,15 @@ test("cookie secrets are read one per line, bare or in the syntax of other serve
   const lines = [COOKIE, `"${COOKIE}"`, `cookie-secret "${COOKIE}";`, `cookie-secret: "${COOKIE}"`];
   for (const line of [...lines, `  - secret: 0x${COOKIE}`, `active : ${COOKIE}`]) {
     assert.deepEqual(
-      cookieSecretsOf(`# today\r\n${line}\r\n${OTHER} # before\n`),
+      parseCookieSecrets(`# today\r\n${line}\r\n${OTHER} # before\n`),
       [COOKIE, OTHER],
       line,
     );
   }
-  assert.deepEqual(cookieSecretsOf(" \n"), { line: 0, error: "the file has no secret" });
+  assert.deepEqual(parseCookieSecrets(" \n"), { line: 0, error: "the file has no secret" });
   for (const wrong of [`${COOKIE}0`, `a${COOKIE}`, COOKIE.slice(1), "secret"]) {
     assert.deepEqual(
-      cookieSecretsOf(`${COOKIE}\n${wrong}`),
+      parseCookieSecrets(`${COOKIE}\n${wrong}`),
       { line: 2, error: "this line is not a cookie secret of 32 hexadecimal digits" },
       wrong,
     );
@@ -117,9 +117,9 @@ test("any text gives a secret or a reason", () => {
     fc.property(
       fc.array(fc.oneof(piece, fc.string({ maxLength: 5 })), { maxLength: 40 }),
       (all) => {
-        const found = tsigSecretOf(all.join(""), "hmac-sha256");
+        const found = parseTsigSecret(all.join(""), "hmac-sha256");
         assert.ok(typeof found !== "string" || /^[A-Za-z0-9+/]+={0,2}$/.test(found));
-        cookieSecretsOf(all.join(""));
+        parseCookieSecrets(all.join(""));
       },
     ),
   );

@@ -6,7 +6,11 @@ import { type TestContext, test } from "node:test";
 import { createConfigReader } from "../../../../src/reconciler/reload/config-reader.ts";
 import type { LoadOptions } from "../../../../src/state/config/load.ts";
 import { octetsDigest } from "../../../../src/state/config/text-digest.ts";
-import { JOINED_FILE, loadedText, treeText } from "../../../../src/state/revision/revision.ts";
+import {
+  formatRevisionStamp,
+  JOINED_FILE,
+  treeText,
+} from "../../../../src/state/revision/revision.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const NODE = `node:
@@ -46,7 +50,7 @@ function openServer(t: TestContext, own = NODE, onRead = (): void => {}) {
         write(`cluster/files/${tree.get(path)}`, text);
         write(`cluster/config/${path}`, text);
       }
-      write("cluster/loaded", loadedText(number, treeText(tree)));
+      write("cluster/loaded", formatRevisionStamp(number, treeText(tree)));
     },
   };
 }

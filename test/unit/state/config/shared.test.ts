@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { withoutNode } from "../../../../src/state/config/shared.ts";
-import { loadedText } from "../../../../src/state/revision/revision.ts";
+import { formatRevisionStamp } from "../../../../src/state/revision/revision.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const NODE = `node:
@@ -29,7 +29,7 @@ test("the latest revision is in force, with files of its own and of the machine"
   write("st/cluster/config/azimuth.yaml", SHARED);
   write("st/cluster/config/zones/a", "");
   write("st/cluster/config/more/b.example.zone", "");
-  write("st/cluster/loaded", loadedText(1, "files"));
+  write("st/cluster/loaded", formatRevisionStamp(1, "files"));
   const { value, faults } = loadConfig(file, options);
   assert.deepEqual(zones(), [`${shared}/zones/a`, `${shared}/more/b.example.zone`]);
   assert.equal(value?.state.keys[0]?.secretFile, `${folder}/k.secret`);
@@ -42,7 +42,7 @@ test("the latest revision is in force, with files of its own and of the machine"
   assert.equal(value.placeOf(["node", "name"]).file, file);
 
   const before = value.digest;
-  write("st/cluster/loaded", loadedText(2, "other files"));
+  write("st/cluster/loaded", formatRevisionStamp(2, "other files"));
   write("azimuth.yaml", NODE);
   const next = loadConfig(file, options);
   assert.notEqual(next.value?.digest, before);

@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { loadConfigText } from "../../../../src/state/config/load.ts";
 import { PARSED_SIZE_MAX } from "../../../../src/state/config/read-text.ts";
 import { parseConfig } from "../../../../src/state/config/steer-cut.ts";
-import { namesIn } from "../../../../src/steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../../../src/steering/resource/steered-names.ts";
 import { rounds } from "../../../support/long.ts";
 
 const HEAD = `pops: { fra: { latitude: 50, longitude: 8, records: { TXT: hello } } }
@@ -28,7 +28,7 @@ function load(text: string) {
   const { value, faults } = loadConfigText("/c/a.yaml", Buffer.from(text), {
     defaultCountryFile: "",
   });
-  const names = value?.state.zones.map(({ steered }) => [...namesIn(steered)]);
+  const names = value?.state.zones.map(({ steered }) => [...iterateSteeredNames(steered)]);
   return {
     value,
     names,

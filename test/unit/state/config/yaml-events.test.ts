@@ -5,16 +5,16 @@ import { join } from "node:path";
 import test from "node:test";
 import fc from "fast-check";
 import { stringify } from "yaml";
-import { readEvents } from "../../../../src/state/config/yaml-events.ts";
-import { readTree } from "../../../../src/state/config/yaml-tree.ts";
+import { parseYamlByEvents } from "../../../../src/state/config/yaml-events.ts";
+import { parseYamlByTree } from "../../../../src/state/config/yaml-tree.ts";
 import { rounds } from "../../../support/long.ts";
 
 /** False if the text is declined. */
 function compareWithTree(text: string): boolean {
-  const quick = readEvents("f", text);
+  const quick = parseYamlByEvents("f", text);
   if (quick === null) return false;
 
-  const tree = readTree("f", text);
+  const tree = parseYamlByTree("f", text);
   assert.deepEqual(tree.faults, []);
   assert.deepEqual([quick.value, quick.nodes], [tree.value, tree.nodes]);
   assert.equal(JSON.stringify(quick.value), JSON.stringify(tree.value), "the order of keys");
@@ -58,7 +58,7 @@ test("examples and released configurations need no syntax tree, however a progra
 
   for (const file of files) {
     const text = readFileSync(file, "utf8");
-    const { value } = readTree(file, text);
+    const { value } = parseYamlByTree(file, text);
     const forms = [text, stringify(value), stringify(value, { collectionStyle: "flow" })];
     for (const form of forms) assert.ok(compareWithTree(form), file);
   }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
 import { parseYaml } from "../../../../src/state/config/yaml.ts";
-import { placesIn } from "../../../../src/state/config/yaml-outline.ts";
+import { createOffsetLocator } from "../../../../src/state/config/yaml-outline.ts";
 import type { Path } from "../../../../src/steering/resource/place.ts";
 
 const parse = (text: string) => parseYaml("f", new TextEncoder().encode(text));
@@ -63,7 +63,7 @@ test("a mapping merged in many ways is searched once", () => {
 test("the line of an offset follows from the line ends before it", () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom("a", "\n", "\r"), maxLength: 30 }), (text) => {
-      const placeAt = placesIn("f", text);
+      const placeAt = createOffsetLocator("f", text);
       for (let at = 0; at <= text.length; at += 1) {
         const lines = text.slice(0, at).split("\n");
         assert.deepEqual(placeAt(at), {

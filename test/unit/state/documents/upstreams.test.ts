@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  listUpstreamStatuses,
   type UpstreamStatus,
-  upstreamStatuses,
 } from "../../../../src/state/documents/upstreams.ts";
 
 const zone = (...hosts: readonly string[]) => {
@@ -16,7 +16,7 @@ const failed: UpstreamStatus = {
 
 test("each configured resolver is listed once, with its reported state", () => {
   const gone = { ...failed, upstream: "10.0.0.9:53" };
-  const all = upstreamStatuses(
+  const all = listUpstreamStatuses(
     [zone("10.0.0.1", "fd00::1"), zone("10.0.0.1"), { zone: {} }],
     [failed, gone],
   );

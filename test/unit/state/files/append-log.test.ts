@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { appendFileSync, existsSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { appendLog, openAsyncAppendLog } from "../../../../src/state/files/append-log.ts";
+import { createAppendLog, openAsyncAppendLog } from "../../../../src/state/files/append-log.ts";
 import { createFolder } from "../../../support/control.ts";
 
 for (const isDurable of [true, false]) {
   test(`A1, A2: a record follows the last complete one (durable: ${isDurable})`, (t) => {
     const path = join(createFolder(t).folder, "logs/a");
-    const log = appendLog(path, { size: 0, isDurable });
+    const log = createAppendLog(path, { size: 0, isDurable });
     log.rewrite(Buffer.from("head "));
     assert.equal(statSync(path).mode & 0o777, 0o600);
     appendFileSync(path, "the rest of a failed write");

@@ -4,10 +4,10 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { parseRows, stateFile } from "../../../../src/state/files/state-file.ts";
+import { defineStateFile, parseRows } from "../../../../src/state/files/state-file.ts";
 import { createFolder } from "../../../support/control.ts";
 
-const file = stateFile("a.json", {
+const file = defineStateFile("a.json", {
   sizeMax: 100,
   parse: (document) => parseRows(document, "rows", ({ n }) => (typeof n === "number" ? n : null)),
 });
@@ -44,7 +44,7 @@ test("S1, S2: a damaged file is set aside by its owner, and not by other readers
 });
 
 test("S1: a schema that throws makes the file damaged", (t) => {
-  const strict = stateFile("a.json", { sizeMax: 100, parse: () => assert.fail() });
+  const strict = defineStateFile("a.json", { sizeMax: 100, parse: () => assert.fail() });
   assert.match(
     strict.read(folderWith(t, "{}").folder).problem!,
     /^the file has an unknown format; /,
@@ -72,9 +72,9 @@ test("S3: a file that cannot be opened for lack of descriptors is not lost", (t)
   const { folder, names, textOf } = folderWith(t, '"old"');
   const script = `
     import { closeSync, openSync } from "node:fs";
-    import { stateFile } from "${import.meta.resolve("../../../../src/state/files/state-file.ts")}";
+    import { defineStateFile } from "${import.meta.resolve("../../../../src/state/files/state-file.ts")}";
     const folder = process.argv[1];
-    const file = stateFile("a.json", { sizeMax: 100, parse: (value) => ({ value, problem: null }) });
+    const file = defineStateFile("a.json", { sizeMax: 100, parse: (value) => ({ value, problem: null }) });
     const held = [];
     try { for (;;) held.push(openSync(folder, "r")); } catch {}
     const read = file.read(folder);

@@ -5,8 +5,8 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
 import {
+  createUpdatesFinder,
   findJournals,
-  updatesFinder,
   updatesPath,
 } from "../../../../src/state/files/updates-file.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -14,7 +14,7 @@ import { wantedZone } from "../../../support/zones/transfer-thread.ts";
 
 test("a journal is found by its zone, and the zone by its journal", (t) => {
   const { folder } = createFolder(t);
-  assert.equal(updatesFinder(folder)(wantedZone("example.org.")), null);
+  assert.equal(createUpdatesFinder(folder)(wantedZone("example.org.")), null);
   mkdirSync(join(folder, "updates"));
   const apexes = [
     "example.org.",
@@ -24,9 +24,9 @@ test("a journal is found by its zone, and the zone by its journal", (t) => {
   ];
   const paths = apexes.map((apex) => updatesPath(folder, apex));
   for (const path of [...paths, `${paths[0]}.new`]) writeFileSync(path, "");
-  assert.equal(updatesFinder(folder)(wantedZone("example.org.")), paths[0]);
-  assert.equal(updatesFinder(folder)(wantedZone("example.org.", { primaries: ["p"] })), null);
-  assert.equal(updatesFinder(folder)(wantedZone("example.net.")), null);
+  assert.equal(createUpdatesFinder(folder)(wantedZone("example.org.")), paths[0]);
+  assert.equal(createUpdatesFinder(folder)(wantedZone("example.org.", { primaries: ["p"] })), null);
+  assert.equal(createUpdatesFinder(folder)(wantedZone("example.net.")), null);
   const found = findJournals(folder);
   assert.equal(found.size, 4);
   assert.deepEqual(
@@ -44,7 +44,7 @@ test("a zone keeps its journal while the server lacks descriptors", (t) => {
     });
     syncBuiltinESMExports();
     try {
-      return updatesFinder(folder)(wantedZone("example.org."));
+      return createUpdatesFinder(folder)(wantedZone("example.org."));
     } finally {
       failing.mock.restore();
       syncBuiltinESMExports();

@@ -6,37 +6,50 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
-import { indexZone, rrsetsOf } from "../../../../src/dns/zone/owner-index.ts";
+import { indexZone, iterateRRsets } from "../../../../src/dns/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../../../src/dns/zone/records.ts";
-import { prepare } from "../../../../src/features/zones/changes/prepare.ts";
-import { steeredIndex } from "../../../../src/reconciler/compile/steered-owners.ts";
+import { prepareTransaction } from "../../../../src/features/zones/changes/prepare.ts";
+import { buildIndexOfSteeredNames } from "../../../../src/reconciler/compile/steered-owners.ts";
 import { overlayRows } from "../../../../src/reconciler/compile/stored-rows.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
-import { readStored } from "../../../../src/reconciler/desired/stored-steering.ts";
+import { readStoredConfiguration } from "../../../../src/reconciler/desired/stored-steering.ts";
 import { putStoredZone, ZONES_SCOPE } from "../../../../src/reconciler/desired/stored-zone-rows.ts";
 import { createStoredZones } from "../../../../src/reconciler/desired/stored-zones.ts";
 import { prepareChange } from "../../../../src/reconciler/resources/prepare.ts";
 import { createArena } from "../../../../src/serving/table/arena.ts";
 import { createImage } from "../../../../src/serving/table/table-image.ts";
-import { zoneExportLine, zoneExportOf } from "../../../../src/state/merge/records/export-line.ts";
-import { rrsetsAt } from "../../../../src/state/merge/records/judge.ts";
+import {
+  formatZoneExportLine,
+  readZoneExportLine,
+} from "../../../../src/state/merge/records/export-line.ts";
+import { listFileRRsetsAt } from "../../../../src/state/merge/records/judge.ts";
 import { putStaged, putTtls } from "../../../../src/state/merge/records/past.ts";
-import { shownSettings, withEdit } from "../../../../src/state/merge/settings/field-changes.ts";
-import { afterDeletion, deletionIn } from "../../../../src/state/merge/settings/home.ts";
+import {
+  buildShownSettings,
+  recordSettingsEdit,
+} from "../../../../src/state/merge/settings/field-changes.ts";
+import {
+  inheritZoneDeletion,
+  recordZoneDeletion,
+} from "../../../../src/state/merge/settings/home.ts";
 import { createOverridesAfterExport } from "../../../../src/state/merge/steering/after-export.ts";
-import { conflictLines, merge, wantedCopies } from "../../../../src/state/merge/steering/merge.ts";
+import {
+  describeSteeringConflicts,
+  listWantedCopies,
+  mergeSteering,
+} from "../../../../src/state/merge/steering/merge.ts";
 import { isSame } from "../../../../src/state/merge/steering/three-way.ts";
 import {
-  formerSets,
+  computeStorePoint,
   type HistoryEntry,
-  pointAt,
+  listFormerSets,
   withHistory,
 } from "../../../../src/state/store/history-rows.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import {
+  planSteeringWrites,
   readOverrides,
   STEERING_SCOPE,
-  steeringWrites,
 } from "../../../../src/state/store/steering-rows.ts";
 import type { Write } from "../../../../src/state/store/transaction.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
@@ -52,12 +65,12 @@ import {
   writesOfNewZone,
   zoneScope,
 } from "../../../../src/state/store/zone-rows.ts";
-import { zoneAt } from "../../../../src/steering/resource/changes.ts";
-import { keyOf } from "../../../../src/steering/resource/overlay/keys.ts";
-import { valueIn, viewOfFiles } from "../../../../src/steering/resource/overlay/view.ts";
+import { findZoneByApex } from "../../../../src/steering/resource/changes.ts";
+import { resourceKeyFromText } from "../../../../src/steering/resource/overlay/keys.ts";
+import { findValueInView, viewOfFiles } from "../../../../src/steering/resource/overlay/view.ts";
 import { lostToRolloutText } from "../../../../src/steering/resource/staged.ts";
 import { canonicalText } from "../../../../src/steering/resource/written.ts";
-import { decodeSettings } from "../../../../src/steering/resource/zone-settings.ts";
+import { decodeApiZoneSettings } from "../../../../src/steering/resource/zone-settings.ts";
 import { name, zoneValue } from "../../../support/table/tables.ts";
 import { createWorld, loadFiles } from "../../steering/resource/overlay/support.ts";
 import {
@@ -81,7 +94,7 @@ export function openStore(folder: string) {
       const [result] = writer.apply([{ base: reader.head().version, reads: [], writes: all }]);
       assert.equal(result!.kind, "done");
     },
-    point: () => pointAt(reader, reader.head().version),
+    point: () => computeStorePoint(reader, reader.head().version),
     dump: (scope: string, show: (value: Buffer, key: string) => string) =>
       reader
         .list(scope)
@@ -127,8 +140,8 @@ function scanZoneFile(seed: number, files: Files<ZoneSource>) {
     value,
     index: indexZone(value),
     digest: files.source ? hash("sha256", text) : NO_FILE,
-    exported: zoneExportOf(Buffer.from(text)),
-    steered: steeredIndex([]),
+    exported: readZoneExportLine(Buffer.from(text)),
+    steered: buildIndexOfSteeredNames([]),
   };
 }
 
@@ -143,7 +156,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
 
   if (first.source === null) {
     const value = zoneValue(APEX, writeZoneFile(seed, first));
-    store.write(writesOfNewZone(APEX, [...rrsetsOf(value, indexZone(value))]));
+    store.write(writesOfNewZone(APEX, [...iterateRRsets(value, indexZone(value))]));
   } else {
     const head = { digest: file.digest, serial: 1, revision };
     store.write([putFile(SCOPE, head), putSerial(SCOPE, 1)]);
@@ -159,7 +172,9 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
   };
   let zone = overlay();
   const findRRset = (item: string) =>
-    changed.has(item) ? changed.get(item)! : (rrsetsAt(zone, name(`${item}.${APEX}`))[0] ?? null);
+    changed.has(item)
+      ? changed.get(item)!
+      : (listFileRRsetsAt(zone, name(`${item}.${APEX}`))[0] ?? null);
 
   return {
     first,
@@ -190,7 +205,10 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
         ...putTtls(reader, SCOPE, before && !value ? [before.ttl] : []),
         putSerial(SCOPE, readZoneHead(reader, SCOPE).serial + 1),
       ];
-      const sets = formerSets({ removed: before ? [before] : [], added: to === 0 ? [] : [after] });
+      const sets = listFormerSets({
+        removed: before ? [before] : [],
+        added: to === 0 ? [] : [after],
+      });
       store.write(writes, { by: "", apex: APEX, sets });
       changed.set(item, to === 0 ? null : after);
       return "done";
@@ -198,7 +216,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
     export() {
       const from = { digest: file.digest, earlier: file.exported };
       const { serial } = readZoneHead(reader, SCOPE);
-      return { line: zoneExportLine(reader, SCOPE, store.point(), from), serial };
+      return { line: formatZoneExportLine(reader, SCOPE, store.point(), from), serial };
     },
     canEdit: ({ source }) => source !== null,
     // In a cluster an edit need not raise the serial.
@@ -217,7 +235,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
       if (zone.basis.rebase === undefined) return;
       const context = { store: reader, memory: {}, watch: { read: (visit) => visit(0) } };
       const basis = { ...zone.basis, revision };
-      const prepared = prepare(context as never, { apex: APEX } as never, basis, []);
+      const prepared = prepareTransaction(context as never, { apex: APEX } as never, basis, []);
       assert.ok(prepared.kind === "rebase");
       store.write(prepared.transaction.writes);
       zone = overlay();
@@ -236,7 +254,7 @@ const { node } = loadFiles();
 
 function markExport(store: Store, state): ExportMark {
   const loaded = { node, state, revision: state.revision };
-  const { lastExport } = readStored("/azimuth.yaml", loaded as never, store.reader);
+  const { lastExport } = readStoredConfiguration("/azimuth.yaml", loaded as never, store.reader);
   return { exportNumber: lastExport + 1, exportPoint: store.point() };
 }
 
@@ -261,8 +279,10 @@ const EMPTY_TABLE = createImage(createArena(new Uint8Array(2 ** 26)));
 const NO_TABLE = { control: new Int32Array(64), table: null };
 
 function findResourceKey(item: string) {
-  if (item.startsWith("machine")) return keyOf(`endpoints spare ${item}`);
-  return keyOf(item.startsWith("group") ? `pools  ${item}` : `names ${APEX} ${item}.${APEX}`);
+  if (item.startsWith("machine")) return resourceKeyFromText(`endpoints spare ${item}`);
+  return resourceKeyFromText(
+    item.startsWith("group") ? `pools  ${item}` : `names ${APEX} ${item}.${APEX}`,
+  );
 }
 
 function writeResource(seed: number, item: string, value: number): unknown {
@@ -308,7 +328,7 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
   let overrides = readOverrides(store.reader);
 
   const mergeNow = () =>
-    merge(files, beside!(overrides, files.state), files.state.revision, context);
+    mergeSteering(files, beside!(overrides, files.state), files.state.revision, context);
   let merged = mergeNow();
   const commit = (writes: readonly Write[], ...history: HistoryEntry[]): void => {
     if (writes.length === 0) return;
@@ -321,12 +341,14 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
     first,
     kind: "steering",
     read: () =>
-      mapItems(items, (item) => readResource(item, valueIn(merged.view, findResourceKey(item)))),
+      mapItems(items, (item) =>
+        readResource(item, findValueInView(merged.view, findResourceKey(item))),
+      ),
     change(item, to) {
       let key = findResourceKey(item);
       let value = writeResource(seed, item, to);
-      if (key.kind === "pools" && to > 0 && valueIn(merged.view, key) !== null)
-        [key, value] = [keyOf(`endpoints ${item} a`), value!["endpoints"].a];
+      if (key.kind === "pools" && to > 0 && findValueInView(merged.view, key) !== null)
+        [key, value] = [resourceKeyFromText(`endpoints ${item} a`), value!["endpoints"].a];
 
       const { revision, exportNumber = 0, exportPoint } = files.state;
       const rollout = staged && {
@@ -342,7 +364,7 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
       );
       if ("refusal" in prepared) return "refused";
 
-      const [former, inFiles] = [valueIn(merged.view, key), valueIn(files, key)];
+      const [former, inFiles] = [findValueInView(merged.view, key), findValueInView(files, key)];
       const resources = [
         { ...key, value: former, etag: null, ...(!isSame(inFiles, former) && { inFiles }) },
       ];
@@ -358,9 +380,9 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
     load(next, revision) {
       [files, staged] = [viewOfFiles(loadState(next, revision)), null];
       merged = mergeNow();
-      return [...merged.overridden, ...conflictLines(merged)];
+      return [...merged.overridden, ...describeSteeringConflicts(merged)];
     },
-    settle: () => commit(steeringWrites(overrides, merged.updates, wantedCopies(merged))),
+    settle: () => commit(planSteeringWrites(overrides, merged.updates, listWantedCopies(merged))),
     dump: () => store.dump(STEERING_SCOPE, showJson),
   };
 }
@@ -393,7 +415,7 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
   const first = { values: CUSTOMERS, source: {} };
   let files = loadState(first, variant.isCluster ? { revision: 1 } : {});
 
-  const findZone = (item: string) => zoneAt(zones.extend(files), toApex(item));
+  const findZone = (item: string) => findZoneByApex(zones.extend(files), toApex(item));
   const commit = (writes: readonly Write[], ...history: HistoryEntry[]): void => {
     const { version } = store.reader.head();
     store.write(writes, ...history);
@@ -417,17 +439,28 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
 
       const shown =
         zone &&
-        (before!.exported ? shownSettings(files, zone, before!.exported) : before!.settings);
+        (before!.exported ? buildShownSettings(files, zone, before!.exported) : before!.settings);
       const settings = writeSettings(seed, to);
       const makeRow = () => {
-        if (to === 0) return { settings: null, ...afterDeletion(files, before) };
-        if (!zone) return { settings, ...deletionIn(before) };
-        if (zone.isFromApi) return { ...before, settings, ...deletionIn(before) };
-        const [inFiles, staged] = [zoneAt(files, apex)!, zones.stagedZone(apex)];
-        const exported = withEdit(files, inFiles, before!.exported!, [shown!, settings], staged);
-        return { ...before!, exported, ...deletionIn(before) };
+        if (to === 0) return { settings: null, ...recordZoneDeletion(files, before) };
+        if (!zone) return { settings, ...inheritZoneDeletion(before) };
+        if (zone.isFromApi) return { ...before, settings, ...inheritZoneDeletion(before) };
+        const [inFiles, staged] = [findZoneByApex(files, apex)!, zones.stagedZone(apex)];
+        const exported = recordSettingsEdit(
+          files,
+          inFiles,
+          before!.exported!,
+          [shown!, settings],
+          staged,
+        );
+        return { ...before!, exported, ...inheritZoneDeletion(before) };
       };
-      const after = to > 0 && { apex, file: "", steered: [], ...decodeSettings(settings, files) };
+      const after = to > 0 && {
+        apex,
+        file: "",
+        steered: [],
+        ...decodeApiZoneSettings(settings, files),
+      };
       const put = putStoredZone(apex, { ...makeRow(), attributes: {} });
       const warnings = after ? zones.lostToRollout({ before: zone, after, writes: [put] }) : [];
 

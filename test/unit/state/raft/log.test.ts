@@ -5,10 +5,10 @@ import {
   appendEntries,
   compactLog,
   createLog,
+  currentMembersOf,
   entriesFrom,
   lastIndex,
   lastTerm,
-  membersOf,
   resetLog,
   termAt,
 } from "../../../../src/state/raft/log.ts";
@@ -21,9 +21,9 @@ const start = { index: 0, term: 0, members: some() };
 test("L2: members count from the entry that names them until it is replaced", () => {
   const log = createLog(start, [{ index: 1, term: 1, kind: "members", members: some("a", "b") }]);
   appendEntries(log, [{ index: 2, term: 1, kind: "members", members: some("a") }, entry(3, 1)]);
-  assert.deepEqual(membersOf(log), some("a"));
+  assert.deepEqual(currentMembersOf(log), some("a"));
   appendEntries(log, [entry(2, 2)]);
-  assert.deepEqual(membersOf(log), some("a", "b"));
+  assert.deepEqual(currentMembersOf(log), some("a", "b"));
   assert.deepEqual([lastIndex(log), lastTerm(log)], [2, 2]);
 });
 
@@ -48,7 +48,7 @@ test("a compacted log knows the term and the members before it", () => {
     [null, 2, 3, null],
   );
   resetLog(log, { index: 9, term: 4, members: some("b") });
-  assert.deepEqual([lastIndex(log), lastTerm(log), membersOf(log)], [9, 4, some("b")]);
+  assert.deepEqual([lastIndex(log), lastTerm(log), currentMembersOf(log)], [9, 4, some("b")]);
 });
 
 test("a message holds entries up to its size limit, and at least one of any size", () => {

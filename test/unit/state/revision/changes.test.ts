@@ -8,8 +8,8 @@ import {
   type ClusterState,
   type Command,
   createClusterState,
-  currentNumber,
-  finishedIndex,
+  currentRevisionNumber,
+  findCompactableIndex,
 } from "../../../../src/state/revision/changes.ts";
 import { treeText } from "../../../../src/state/revision/revision.ts";
 
@@ -56,7 +56,7 @@ test("V3: a duplicate change is applied once", () => {
   const commands = commandsFor(0, { "azimuth.yaml": "zones: {}" });
   run(state, commands);
   assert.equal(run(state, commands).at(-1)?.kind, "repeated");
-  assert.equal(currentNumber(state), 1);
+  assert.equal(currentRevisionNumber(state), 1);
 });
 
 test("files of the previous revision need not be sent again, and others must be complete", () => {
@@ -78,9 +78,9 @@ test("entries are kept until the change that they belong to is made", () => {
   const commands = commandsFor(0, { "azimuth.yaml": "a" });
   const first = index + 1;
   run(state, commands.slice(0, 2));
-  assert.equal(finishedIndex(state, index), first - 1);
+  assert.equal(findCompactableIndex(state, index), first - 1);
   run(state, commands.slice(2));
-  assert.equal(finishedIndex(state, index), index);
+  assert.equal(findCompactableIndex(state, index), index);
 });
 
 test("files of changes that were never made do not fill the memory", () => {

@@ -6,9 +6,13 @@ import {
   createClusterState,
   NOTHING_SAVED,
   type SavedCluster,
-  savedOf,
+  toSavedCluster,
 } from "../../../../src/state/revision/changes.ts";
-import { laterState, marksAfter, mergeStates } from "../../../../src/state/revision/lineage.ts";
+import {
+  appendChangeMark,
+  chooseLaterState,
+  mergeStates,
+} from "../../../../src/state/revision/lineage.ts";
 
 let atMs = 0;
 
@@ -24,26 +28,26 @@ function after(saved: SavedCluster, ...steps: readonly string[]): SavedCluster {
       const number = (state.revisions.at(-1)?.number ?? 0) + 1;
       state.revisions = [...state.revisions, { ...revision, number }];
       state.index += 1;
-      state.marks = marksAfter(state, { ...revision, kind: "change", base: 0 });
+      state.marks = appendChangeMark(state, { ...revision, kind: "change", base: 0 });
     } else {
       const forced = status === "" ? null : { until: null, state: status };
       const command = { ...about, kind: "forced", subject, state: forced } as const;
       applyCommand(state, state.index + 1, command);
-      state.marks = marksAfter(state, command);
+      state.marks = appendChangeMark(state, command);
     }
   }
-  return savedOf(state);
+  return toSavedCluster(state);
 }
 
 /** As an earlier version writes it. */
 const unmarked = ({ marks: _, ...saved }: SavedCluster): SavedCluster => saved;
 
 function merged(own: SavedCluster, stored: SavedCluster): string {
-  assert.equal(laterState(own, stored), "both");
+  assert.equal(chooseLaterState(own, stored), "both");
   const both = mergeStates(own, stored, { request: "merge", atMs });
   for (const one of [own, stored]) {
     assert.ok(both.index > one.index);
-    assert.equal(laterState(one, both), "stored");
+    assert.equal(chooseLaterState(one, both), "stored");
   }
   const revisions = both.revisions.map(({ number, reason }) => `${number}${reason}`);
   return `${revisions}; ${both.forced.map(({ subject, state }) => `${subject}=${state.state}`)}`;
@@ -54,13 +58,13 @@ test("G1: of two states of one history the later one counts, however far apart",
   for (const count of [1, 500]) {
     const next = after(old, ...Array<string>(count).fill("fra=draining"));
     for (const write of [(saved: SavedCluster) => saved, unmarked]) {
-      assert.equal(laterState(old, write(next)), "stored");
-      assert.equal(laterState(next, write(next)), "stored");
-      assert.equal(laterState(next, write(old)), "own");
+      assert.equal(chooseLaterState(old, write(next)), "stored");
+      assert.equal(chooseLaterState(next, write(next)), "stored");
+      assert.equal(chooseLaterState(next, write(old)), "own");
     }
   }
-  assert.equal(laterState(old, NOTHING_SAVED), "own");
-  assert.equal(laterState(NOTHING_SAVED, old), "stored");
+  assert.equal(chooseLaterState(old, NOTHING_SAVED), "own");
+  assert.equal(chooseLaterState(NOTHING_SAVED, old), "stored");
 });
 
 test("G2: changes from before and after a restore are all kept", () => {
@@ -72,7 +76,7 @@ test("G2: changes from before and after a restore are all kept", () => {
   assert.equal(merged(own, after(NOTHING_SAVED, "e")), "1a,2b,3c,4e; ams=draining,iad=draining");
   const far = after(backup, ...Array<string>(200).fill("ams="));
   assert.equal(merged(far, after(backup, "f")), "1a,2f; lhr=draining");
-  assert.equal(laterState(unmarked(own), unmarked(stored)), "both");
+  assert.equal(chooseLaterState(unmarked(own), unmarked(stored)), "both");
 });
 
 test("G3: the combined states of both sides remove no last address", () => {
@@ -83,5 +87,5 @@ test("G3: the combined states of both sides remove no last address", () => {
 
 test("a server of another cluster takes the longer history", () => {
   const [own, stored] = [after(NOTHING_SAVED, "x"), after(NOTHING_SAVED, "a", "b")];
-  assert.equal(laterState(own, stored), "stored");
+  assert.equal(chooseLaterState(own, stored), "stored");
 });

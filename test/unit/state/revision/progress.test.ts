@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conditionOf, progressOf } from "../../../../src/state/revision/progress.ts";
+import {
+  assessClusterCondition,
+  assessRevisionProgress,
+} from "../../../../src/state/revision/progress.ts";
 import { NO_REPORT } from "../../../../src/state/revision/served.ts";
 
 test("reasons count only for the revision that they are about", () => {
   const of = (revision: number, refused: number) =>
-    progressOf({ revision, refused, reasons: ["some"], report: NO_REPORT }, 5);
+    assessRevisionProgress({ revision, refused, reasons: ["some"], report: NO_REPORT }, 5);
   assert.deepEqual(
     [of(4, 5), of(5, 5), of(3, 4), of(5, 0), of(5, 6)],
     ["refuses", "refuses", "pending", "serves", "serves"],
@@ -14,7 +17,7 @@ test("reasons count only for the revision that they are about", () => {
 });
 
 test("a server of release 0.2.0 counts as refusing a part if it lists an error beside the revision", () => {
-  const of = (reason: string) => progressOf({ revision: 5, reasons: [reason] }, 5);
+  const of = (reason: string) => assessRevisionProgress({ revision: 5, reasons: [reason] }, 5);
   assert.equal(of("/zone error ZONE_UPDATES_EDITED the file has serial 1"), "refuses");
   assert.equal(of("/zones/example.net error FILE_UNREADABLE no such file"), "serves");
   assert.equal(
@@ -33,7 +36,7 @@ test("servers differ by drains of their own, unless all have the same", () => {
       const report = has ? { ...NO_REPORT, localForced } : NO_REPORT;
       return { ...about, role: "member", reasons: [], report } as const;
     });
-    return conditionOf({ ...about, leader: "", term: 0, trouble: "", members });
+    return assessClusterCondition({ ...about, leader: "", term: 0, trouble: "", members });
   };
   assert.deepEqual(
     [of(false, false), of(true, false), of(true, true)],
@@ -43,5 +46,8 @@ test("servers differ by drains of their own, unless all have the same", () => {
 
 test("a server that joins is awaited until it has reported on its first revision", () => {
   const server = { revision: 1, reasons: [], report: { ...NO_REPORT, ownZones: ["a.example."] } };
-  assert.deepEqual([progressOf(server, 1), progressOf(server, 0)], ["pending", "serves"]);
+  assert.deepEqual(
+    [assessRevisionProgress(server, 1), assessRevisionProgress(server, 0)],
+    ["pending", "serves"],
+  );
 });

@@ -7,15 +7,18 @@ import {
   stagedRevision,
 } from "../../../../src/state/revision/changes.ts";
 import {
-  numberAbove,
-  recoveredNumber,
-  recoveredState,
+  buildRecoveredState,
+  chooseRecoveryRevision,
+  skipRevisionNumbers,
 } from "../../../../src/state/revision/recovery.ts";
 import { beginRollout } from "../../../../src/state/revision/rollout.ts";
 
 test("revision numbers continue at a multiple of 1,000 that is far enough ahead", () => {
-  assert.deepEqual([12, 500, 501, 1000, 1499].map(numberAbove), [1000, 1000, 2000, 2000, 2000]);
-  assert.equal(recoveredNumber(NOTHING_SAVED, 5000), 0);
+  assert.deepEqual(
+    [12, 500, 501, 1000, 1499].map(skipRevisionNumbers),
+    [1000, 1000, 2000, 2000, 2000],
+  );
+  assert.equal(chooseRecoveryRevision(NOTHING_SAVED, 5000), 0);
 });
 
 test("recovery keeps history and drains, makes the active files a revision, and ends a rollout", () => {
@@ -27,11 +30,14 @@ test("recovery keeps history and drains, makes the active files a revision, and 
   const forced = [{ subject: "pop:fra", state: { until: null } }];
   const revisions = [revision(1), { ...revision(2), rollout }];
   const before = { ...NOTHING_SAVED, index: 9, revisions, forced };
-  assert.deepEqual([recoveredNumber(before), recoveredNumber(before, 1234)], [1000, 1234]);
+  assert.deepEqual(
+    [chooseRecoveryRevision(before), chooseRecoveryRevision(before, 1234)],
+    [1000, 1234],
+  );
   const snapshot = { index: 700, term: 50, members: { voters: ["ns1/a"], learners: [] } };
   const lost = [{ name: "ns2", address: "192.0.2.2:5301" }];
   const who = { name: "ns1", author: "ops", request: "a", atMs: 2 };
-  const after = recoveredState(before, { ...who, lost, revision: 1000, snapshot });
+  const after = buildRecoveredState(before, { ...who, lost, revision: 1000, snapshot });
   assert.deepEqual(
     after.revisions.map(({ number }) => number),
     [1, 2, 1000],

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isInside, parseTree, treeText } from "../../../../src/state/revision/revision.ts";
+import {
+  isSafeRelativePath,
+  parseTree,
+  treeText,
+} from "../../../../src/state/revision/revision.ts";
 
 const digest = "0123456789abcdef".repeat(4);
 
@@ -17,9 +21,9 @@ test("a list of files has the same text, whatever their input order", () => {
 
 test("a list with paths that lead out of the folder is refused", () => {
   for (const path of ["../x", "/etc/passwd", "a/../../b", "a//b", "./a", "a\n"]) {
-    assert.equal(isInside(path), false, path);
+    assert.equal(isSafeRelativePath(path), false, path);
     assert.equal(parseTree(`${digest} azimuth.yaml\n${digest} ${path}\n`), null, path);
   }
-  assert.equal(isInside("zones/my zone.db"), true);
+  assert.equal(isSafeRelativePath("zones/my zone.db"), true);
   assert.equal(parseTree(`${digest} other.yaml\n`), null, "without a configuration");
 });

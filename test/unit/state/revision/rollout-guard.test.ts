@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  evaluateGuards,
   type GuardLimits,
-  judgeFigures,
   type StageFigures,
 } from "../../../../src/state/revision/rollout-guard.ts";
 
@@ -17,12 +17,12 @@ const nothing: StageFigures = {
 
 /** Guards that fail. */
 const failing = (figures: Partial<StageFigures>): readonly string[] =>
-  judgeFigures({ ...nothing, ...figures }, limits)
+  evaluateGuards({ ...nothing, ...figures }, limits)
     .filter(({ holds }) => !holds)
     .map(({ guard }) => guard);
 
 test("a guard gives no verdict without figures", () => {
-  assert.deepEqual(judgeFigures(nothing, limits), []);
+  assert.deepEqual(evaluateGuards(nothing, limits), []);
 });
 
 test("the success rate is compared with other endpoints, and a few failures are tolerated", () => {

@@ -7,15 +7,15 @@ import {
   type ClusterState,
   type Command,
   createClusterState,
-  currentNumber,
+  currentRevisionNumber,
   REVISIONS_MAX,
   stagedRevision,
 } from "../../../../src/state/revision/changes.ts";
 import { treeText } from "../../../../src/state/revision/revision.ts";
 import {
+  checkRolloutStages,
   nextStage,
   type RolloutPlan,
-  stagesTrouble,
 } from "../../../../src/state/revision/rollout.ts";
 
 const plan: RolloutPlan = {
@@ -56,10 +56,10 @@ test("a staged revision comes into force with its last stage", () => {
   run(state, change(0, "one"));
   assert.equal(run(state, change(1, "two", plan))?.kind, "accepted");
   assert.equal(stagedRevision(state)?.number, 2);
-  assert.equal(currentNumber(state), 1);
+  assert.equal(currentRevisionNumber(state), 1);
   assert.ok(isText(state.tree, "one") && isText(state.staged, "two"));
   run(state, [move(2, 1, 30), move(2, 2, 100)]);
-  assert.equal(currentNumber(state), 2);
+  assert.equal(currentRevisionNumber(state), 2);
   assert.ok(isText(state.tree, "two") && state.staged.size === 0);
   assert.equal(stagedRevision(state), null);
 });
@@ -70,7 +70,7 @@ test("O1: other changes are refused during a rollout, and possible after it was 
   const refused = run(state, change(1, "three"));
   assert.ok(refused?.kind === "busy" && refused.rolledOut.number === 2);
   assert.equal(run(state, [move(2, 1, 0)])?.kind, "moved");
-  assert.equal(currentNumber(state), 1);
+  assert.equal(currentRevisionNumber(state), 1);
   const next = run(state, change(1, "three"));
   // The number of the withdrawn revision stays with it.
   assert.ok(next?.kind === "accepted" && next.revision.number === 3);
@@ -93,7 +93,7 @@ test("O2: of two moves of one step the second changes nothing, and a repeated on
   assert.equal(stagedRevision(state)?.rollout.step, 2);
   run(state, [move(2, 2, 0, "c")]);
   assert.equal(run(state, [move(2, 3, 100, "d")])?.kind, "late");
-  assert.equal(currentNumber(state), 1);
+  assert.equal(currentRevisionNumber(state), 1);
 });
 
 test("the revision in force is kept, however many were withdrawn after it", () => {
@@ -104,14 +104,14 @@ test("the revision in force is kept, however many were withdrawn after it", () =
     run(state, [move(i + 2, 1, 0, `end ${i}`)]);
   }
   assert.equal(state.revisions.length, REVISIONS_MAX);
-  assert.equal(currentNumber(state), 1);
+  assert.equal(currentRevisionNumber(state), 1);
   assert.ok(isText(state.tree, "one"));
 });
 
 test("stages are ascending percentages", () => {
-  for (const good of [[5, 30, 100], [50], [99, 100]]) assert.equal(stagesTrouble(good), "");
+  for (const good of [[5, 30, 100], [50], [99, 100]]) assert.equal(checkRolloutStages(good), "");
   for (const bad of [[], [100], [5, 5], [30, 5], [0, 5], [5, 101], [0.5, 100], [Number.NaN]]) {
-    assert.notEqual(stagesTrouble(bad), "", String(bad));
+    assert.notEqual(checkRolloutStages(bad), "", String(bad));
   }
   assert.equal(nextStage({ stages: [5, 30], percent: 5 }), 30);
   // An operator may go to a share between two stages.

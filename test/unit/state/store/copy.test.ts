@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { copyStore, readPage } from "../../../../src/state/store/copy.ts";
+import { copyStore, readCopyPage } from "../../../../src/state/store/copy.ts";
 import { createStore, put } from "./support.ts";
 
 type Store = ReturnType<typeof createStore>;
@@ -9,7 +9,7 @@ type Store = ReturnType<typeof createStore>;
 function copy(from: Store, to: Store, between = () => {}) {
   return copyStore(
     async (after) => {
-      const page = readPage(from.reader, after);
+      const page = readCopyPage(from.reader, after);
       if (page.next !== null) between();
       return page;
     },
@@ -51,7 +51,7 @@ test("a damaged copy changes nothing", async (t) => {
   const [from, to] = [createStore(t), createStore(t)];
   from.commit([put("a", "1"), put("b", "1")]);
   const lossy = async () => {
-    const page = readPage(from.reader, 0);
+    const page = readCopyPage(from.reader, 0);
     return { ...page, rows: page.rows.slice(1) };
   };
   await assert.rejects(copyStore(lossy, to.reader, to.writer));

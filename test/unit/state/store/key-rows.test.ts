@@ -2,11 +2,11 @@
 /** The rows with the state of keys. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { firstState, isKeyState } from "../../../../src/serving/sign/key-state.ts";
+import { createFirstKeyState, isKeyState } from "../../../../src/serving/sign/key-state.ts";
 import { apexOfKeyRow, decodeKeyState, keyScope } from "../../../../src/state/store/key-rows.ts";
 import { APEX, modelKey, POLICY, START } from "../../../support/dnssec/key-world.ts";
 
-const state = firstState(POLICY, [modelKey({ algorithm: 13, role: "csk" })], START);
+const state = createFirstKeyState(POLICY, [modelKey({ algorithm: 13, role: "csk" })], START);
 const decode = (text: string) => decodeKeyState(APEX, new TextEncoder().encode(text));
 
 test("a state is read as it was written", () => {

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   createLookupBook,
-  headWrite,
   type LookupBook,
-  targetWrites,
+  planTargetWrites,
+  putLookupHead,
 } from "../../../../src/state/store/lookup-rows.ts";
 import type { Row } from "../../../../src/state/store/transaction.ts";
 
@@ -17,8 +17,8 @@ function write(book: LookupBook, key: string, ids: readonly number[], atMs = 1):
   const stored = book.lookups.get(key);
   const targets = new Map(ids.map((id) => [`t${id}`, { id: `t${id}`, v4: "192.0.2.1" }]));
   const changed = new Set([...targets.keys(), ...(stored?.targets.keys() ?? [])]);
-  const rows = targetWrites(key, stored, { targets, changed }, 100) as unknown as Row[];
-  book.take([headWrite(key, STATE, { by: "a", atMs }) as unknown as Row, ...rows]);
+  const rows = planTargetWrites(key, stored, { targets, changed }, 100) as unknown as Row[];
+  book.take([putLookupHead(key, STATE, { by: "a", atMs }) as unknown as Row, ...rows]);
   assert.deepEqual(book.lookups.get(key)!.targets, targets);
   return rows.map((row) => row.key.slice(key.length + 1));
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { servingOf } from "../../../../src/state/store/progress.ts";
+import { checkChangeServed } from "../../../../src/state/store/progress.ts";
 
 test("a change is served unless one of its scopes has lagged since that version or earlier", () => {
   const lagging = [
@@ -9,7 +9,7 @@ test("a change is served unless one of its scopes has lagged since that version 
     { scope: "broken", since: 3, reason: "it has an error" },
   ];
   const serving = (version: number, ...scopes: string[]) =>
-    servingOf({ version: 7, lagging }, { version, scopes });
+    checkChangeServed({ version: 7, lagging }, { version, scopes });
   assert.equal(serving(7, "other"), true);
   assert.equal(serving(8, "other"), false);
   assert.equal(serving(4, "slow"), true);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { linesOf } from "../../../../src/dns/zone/master.ts";
-import { indexZone, rrsetsOf } from "../../../../src/dns/zone/owner-index.ts";
+import { rrsetToLines } from "../../../../src/dns/zone/master.ts";
+import { indexZone, iterateRRsets } from "../../../../src/dns/zone/owner-index.ts";
 import {
   apexOfScope,
   baseOf,
@@ -19,7 +19,7 @@ import { createStore } from "./support.ts";
 
 function setsOf(text: string) {
   const zone = zoneValue("example.org.", `$TTL 300\n${text}\n`);
-  return [...rrsetsOf(zone, indexZone(zone))];
+  return [...iterateRRsets(zone, indexZone(zone))];
 }
 
 test("the rows of a new zone read back, over several pages and whatever the names", (t) => {
@@ -29,8 +29,10 @@ test("the rows of a new zone read back, over several pages and whatever the name
     'a\\032b\\.c TXT "x y" ""\n\\255 TYPE999 \\# 0\n$GENERATE 1-1100 h$ A 192.0.2.1',
   );
   commit(writesOfNewZone("example.org.", [...setsOf("@ SOA ns host 77 1 2 3 4"), ...odd]));
-  const lines = [...readRRsetRows(reader, scope)].map(linesOf).filter((one) => !/SOA/.test(one));
-  assert.deepEqual(lines.sort(), odd.map(linesOf).sort());
+  const lines = [...readRRsetRows(reader, scope)]
+    .map(rrsetToLines)
+    .filter((one) => !/SOA/.test(one));
+  assert.deepEqual(lines.sort(), odd.map(rrsetToLines).sort());
   assert.equal(readZoneHead(reader, scope).serial, 77);
   const scopes = [zoneScope("absent.example."), scope];
   const oneByOne = () => scopes.map((one) => readZoneHead(reader, one));

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createFetched } from "../../../../src/steering/agent/fetched.ts";
+import { createFetchedFile } from "../../../../src/steering/agent/fetched.ts";
 import { serveHttp } from "../plugins/servers.ts";
 
 async function start(t: TestContext, own: { check?: string; hook?: string } = {}) {
@@ -16,7 +16,7 @@ async function start(t: TestContext, own: { check?: string; hook?: string } = {}
   });
   const file = join(folder, "file");
   const accepted: string[] = [];
-  const fetched = createFetched(
+  const fetched = createFetchedFile(
     { url: `http://127.0.0.1:${port}/`, file, intervalMs: 1000, check: "", hook: "", ...own },
     async (text) => {
       if (text.startsWith("bad")) throw new Error("line 1 is bad");

@@ -7,11 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import {
+  addressToClientNetwork,
   CONNECTIONS_MAX,
   createReader,
   measureLatencies,
   NETWORKS_MAX,
-  networkOf,
 } from "../../../../src/steering/agent/latencies.ts";
 import { skipWithout } from "../../../support/steering/load-sources.ts";
 
@@ -53,10 +53,10 @@ test("an operator's own list has an address or network and milliseconds on each 
 });
 
 test("a client is reported by its /24 or /48 network, never by its address", () => {
-  assert.equal(networkOf("192.0.2.7"), "192.0.2.0/24");
-  assert.equal(networkOf("2001:db8::7"), "2001:db8:0::/48");
-  assert.equal(networkOf("2001:db8:1:2:3:4:5:6"), "2001:db8:1::/48");
-  assert.equal(networkOf("::1"), null);
+  assert.equal(addressToClientNetwork("192.0.2.7"), "192.0.2.0/24");
+  assert.equal(addressToClientNetwork("2001:db8::7"), "2001:db8:0::/48");
+  assert.equal(addressToClientNetwork("2001:db8:1:2:3:4:5:6"), "2001:db8:1::/48");
+  assert.equal(addressToClientNetwork("::1"), null);
 });
 
 test("work and report size are bounded, and each report covers different networks", () => {

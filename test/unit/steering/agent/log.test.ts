@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createAgentLog, createTroubles } from "../../../../src/steering/agent/log.ts";
+import { createAgentLog, createTroubleReporter } from "../../../../src/steering/agent/log.ts";
 
 test("a line is JSON with level, time and message", () => {
   const lines: string[] = [];
@@ -13,7 +13,7 @@ test("a line is JSON with level, time and message", () => {
 
 test("a problem is logged when it begins, changes and ends", () => {
   const said: string[] = [];
-  const trouble = createTroubles((level, message) => said.push(`${level} ${message}`));
+  const trouble = createTroubleReporter((level, message) => said.push(`${level} ${message}`));
   for (const reason of [null, "gone", "gone", "empty", null, null]) trouble("requests", reason);
   assert.deepEqual(said, [
     "warn requests: gone",

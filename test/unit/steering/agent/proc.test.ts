@@ -4,18 +4,18 @@ import { test } from "node:test";
 import {
   countConnections,
   cpuShare,
-  cpuTimes,
   memoryShare,
-  trafficByInterface,
+  parseCpuTimes,
+  parseInterfaceTraffic,
 } from "../../../../src/steering/agent/proc.ts";
 
 test("CPU time counts everything but idle time and I/O wait", () => {
-  const first = cpuTimes("cpu  100 0 50 800 40 5 5 0 30 0\ncpu0 1 2 3 4\n")!;
+  const first = parseCpuTimes("cpu  100 0 50 800 40 5 5 0 30 0\ncpu0 1 2 3 4\n")!;
   assert.deepEqual(first, { busy: 160, total: 1000 });
-  const second = cpuTimes("cpu  150 0 75 900 60 5 10 0 60 0\n")!;
+  const second = parseCpuTimes("cpu  150 0 75 900 60 5 10 0 60 0\n")!;
   assert.equal(cpuShare(first, second), 80 / 200);
   assert.equal(cpuShare(first, first), null);
-  assert.equal(cpuTimes(""), null);
+  assert.equal(parseCpuTimes(""), null);
 });
 
 test("used memory is the memory that is not available to programs", () => {
@@ -30,8 +30,8 @@ test("octets are counted for each interface", () => {
     lo: 24088 24689    0    0    0     0          0         0 24088 24689    0    0    0     0       0          0
 enp1s0:1000       1    0    0    0     0          0         0     7000       3    0    0    0     0       0          0
 `;
-  assert.deepEqual(trafficByInterface(text).get("enp1s0"), { received: 1000, sent: 7000 });
-  assert.deepEqual([...trafficByInterface(text).keys()], ["lo", "enp1s0"]);
+  assert.deepEqual(parseInterfaceTraffic(text).get("enp1s0"), { received: 1000, sent: 7000 });
+  assert.deepEqual([...parseInterfaceTraffic(text).keys()], ["lo", "enp1s0"]);
 });
 
 const HEADING =

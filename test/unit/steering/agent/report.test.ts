@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseSelector, sumSeries } from "../../../../src/base/common/prometheus.ts";
-import { jsonReport, metricsReport } from "../../../../src/steering/agent/report.ts";
+import { reportToJson, reportToMetrics } from "../../../../src/steering/agent/report.ts";
 import type { LoadQuery } from "../../../../src/steering/health/types.ts";
 import { readFigures } from "../../../../src/steering/plugins/load-http/read.ts";
 
@@ -16,7 +16,7 @@ test("a name server reads what the agent writes", () => {
   const query: LoadQuery = {
     ...{ format: "agent", load: "requests", capacity: "", rate: false, tokenFile: "" },
   };
-  assert.deepEqual(readFigures(query, jsonReport(report), report.at + 40, null), {
+  assert.deepEqual(readFigures(query, reportToJson(report), report.at + 40, null), {
     ...{ load: 812.5, capacity: 2000, ageMs: 40, draining: true },
   });
 });
@@ -27,7 +27,7 @@ test("a name server reads the latencies of clients, and skips invalid ones", () 
   };
   const ms = { "192.0.2.0/24": 12.5, a: 0, b: -1, c: 1e9, d: "7" as never, e: null as never };
   const read = (latencies: object) => {
-    const found = readFigures(query, jsonReport({ ...report, latencies } as never), 0, null);
+    const found = readFigures(query, reportToJson({ ...report, latencies } as never), 0, null);
     return typeof found === "string" ? found : found.latencies;
   };
   assert.deepEqual(read({ at: 5, ms }), { at: 5, networks: [["192.0.2.0/24", 12.5]] });
@@ -38,10 +38,10 @@ test("a name server reads the latencies of clients, and skips invalid ones", () 
 });
 
 test("Prometheus can read the report, and a family without samples is omitted", () => {
-  const page = metricsReport(report);
+  const page = reportToMetrics(report);
   const sum = (name: string) => sumSeries(page, parseSelector(name)!)?.value;
   assert.equal(sum('azimuth_agent_load{name="cpu"}'), 0.25);
   assert.equal(sum('azimuth_agent_capacity{name="requests"}'), 2000);
   assert.equal(sum("azimuth_agent_draining"), 1);
-  assert.ok(!metricsReport({ ...report, capacity: {} }).includes("azimuth_agent_capacity"));
+  assert.ok(!reportToMetrics({ ...report, capacity: {} }).includes("azimuth_agent_capacity"));
 });

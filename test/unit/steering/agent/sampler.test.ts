@@ -5,7 +5,11 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parseOptions } from "../../../../src/steering/agent/options.ts";
-import { createSampler, pauseAfter, ratesOf } from "../../../../src/steering/agent/sampler.ts";
+import {
+  computeCounterRates,
+  computeSamplePauseMs,
+  createSampler,
+} from "../../../../src/steering/agent/sampler.ts";
 
 /** A machine as it shows itself in files. */
 function machine(t: TestContext) {
@@ -29,12 +33,16 @@ test("rates are the growth between two measurements", () => {
     ...{ atMs, cpu: { busy, total: atMs / 10 }, traffic: { received, sent }, requests },
   });
   const before = at(0, 0, 1000, 5000, 100);
-  assert.deepEqual(ratesOf(before, at(5000, 100, 2000, 130_000, 1100)), {
+  assert.deepEqual(computeCounterRates(before, at(5000, 100, 2000, 130_000, 1100)), {
     ...{ cpu: 0.2, requests: 200, bandwidth: 200_000 },
   });
   // A counter that has begun again is no load of zero.
-  assert.equal(ratesOf(before, at(5000, 100, 2000, 6000, 7))["requests"], null);
-  assert.deepEqual(ratesOf(before, before), { cpu: null, requests: null, bandwidth: null });
+  assert.equal(computeCounterRates(before, at(5000, 100, 2000, 6000, 7))["requests"], null);
+  assert.deepEqual(computeCounterRates(before, before), {
+    cpu: null,
+    requests: null,
+    bandwidth: null,
+  });
 });
 
 test("values that cannot be measured are omitted from the report", async (t) => {
@@ -76,8 +84,8 @@ test("a machine with two interfaces and a bridge is measured correctly", async (
 });
 
 test("S1: measurements take at most a hundredth of the time", () => {
-  assert.equal(pauseAfter(3, 5000), 5000);
-  assert.equal(pauseAfter(120, 5000), 12_000);
+  assert.equal(computeSamplePauseMs(3, 5000), 5000);
+  assert.equal(computeSamplePauseMs(120, 5000), 12_000);
 });
 
 test("latencies of clients are measured once a minute, and are missing after an error", async (t) => {

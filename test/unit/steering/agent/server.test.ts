@@ -4,15 +4,19 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createAuthorities } from "../../../../src/runtime/net/authorities.ts";
-import { createPages, type DoorOptions, openDoor } from "../../../../src/steering/agent/server.ts";
+import { createTlsContextCache } from "../../../../src/runtime/net/authorities.ts";
+import {
+  type AgentServerOptions,
+  createPages,
+  openAgentServer,
+} from "../../../../src/steering/agent/server.ts";
 import type { LoadQuery } from "../../../../src/steering/health/types.ts";
 import { startLoadRequests } from "../../../../src/steering/plugins/load-http/run.ts";
 import { newCertificate, skipTls as skip } from "../../../support/certificates.ts";
 import { target } from "../plugins/servers.ts";
 
 const report = { at: Date.now(), draining: false, load: { cpu: 0.5 }, capacity: { cpu: 1 } };
-const plain: DoorOptions = {
+const plain: AgentServerOptions = {
   ...{ listen: { host: "127.0.0.1", port: 0 }, certificate: "", key: "", clientCa: "" },
 };
 
@@ -25,7 +29,7 @@ async function open(
     () => found,
     () => token,
   );
-  const door = await openDoor(plain, pages);
+  const door = await openAgentServer(plain, pages);
   t.after(() => door.close());
   return `http://127.0.0.1:${door.port}`;
 }
@@ -78,9 +82,9 @@ test("with a CA only its clients are served, and a renewed certificate is used",
     () => report,
     () => "",
   );
-  const door = await openDoor({ ...plain, ...own!, clientCa: client!.certificate }, pages);
+  const door = await openAgentServer({ ...plain, ...own!, clientCa: client!.certificate }, pages);
   t.after(() => door.close());
-  const runner = startLoadRequests({ secureContext: createAuthorities(), tokenOf: () => "" });
+  const runner = startLoadRequests({ secureContext: createTlsContextCache(), tokenOf: () => "" });
   t.after(() => runner.retain(new Set()));
   const ask = async (identity: Partial<LoadQuery>, ca = own!.certificate, host = "edge.test") => {
     const probe = { kind: "https", method: "GET", path: "/load", host, ca } as const;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { outputOf, readPage, readSource } from "../../../../src/steering/agent/sources.ts";
+import { readPage, readSource, runShellCommand } from "../../../../src/steering/agent/sources.ts";
 import { deadPort, serveHttp } from "../plugins/servers.ts";
 
 const messageOf = (value: number | Error) => (typeof value === "number" ? value : value.message);
@@ -32,8 +32,8 @@ test("a command must print a number and exit in time", async () => {
   assert.equal(await run("echo 3 | tr 3 4"), 4);
   assert.equal(await run("echo 3; exit 2"), "the command exited with 2");
   assert.equal(await run("echo none"), NO_NUMBER);
-  await assert.rejects(outputOf("exec sleep 30", {}, 50), /took too long/);
-  assert.equal(await outputOf('printf "$FILE"', { FILE: "a b" }), "a b");
+  await assert.rejects(runShellCommand("exec sleep 30", {}, 50), /took too long/);
+  assert.equal(await runShellCommand('printf "$FILE"', { FILE: "a b" }), "a b");
 });
 
 test("a metric is the sum of its series", async (t) => {

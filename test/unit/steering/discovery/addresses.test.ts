@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  addressRefusal,
-  allowedPart,
+  findAddressRefusal,
   findOwnKind,
+  removeRefusedAddresses,
 } from "../../../../src/steering/discovery/addresses.ts";
 
 test("special addresses are refused in every form, and others pass", () => {
@@ -19,10 +19,10 @@ test("special addresses are refused in every form, and others pass", () => {
     reserved: ["255.255.255.255", "::10.0.0.1", "64:ff9b:1::1"],
   };
   for (const [kind, all] of Object.entries(kinds)) {
-    for (const address of all) assert.equal(addressRefusal(address), kind, address);
+    for (const address of all) assert.equal(findAddressRefusal(address), kind, address);
   }
   for (const address of ["192.0.2.1", "172.32.0.1", "2001:db8::1", "64:ff9b::c000:201"]) {
-    assert.equal(addressRefusal(address), null, address);
+    assert.equal(findAddressRefusal(address), null, address);
   }
 });
 
@@ -33,11 +33,11 @@ test("a target keeps the addresses that are allowed", () => {
   ];
   const found = { targets: new Map(all.map((one) => [one.id, one])) };
   const allowed = ["10.0.0.0/16"];
-  const part = allowedPart(found, allowed);
+  const part = removeRefusedAddresses(found, allowed);
   assert.deepEqual([...part.targets.values()], [{ id: "a", v4: "10.0.0.1" }]);
   assert.deepEqual(part.refusals, ["fd00::1 is private", "10.1.0.1 is private"]);
-  assert.equal(allowedPart(found).targets.size, 0);
-  assert.equal(allowedPart(found, allowed), part);
+  assert.equal(removeRefusedAddresses(found).targets.size, 0);
+  assert.equal(removeRefusedAddresses(found, allowed), part);
 });
 
 test("the addresses that lead to this machine are found in every form", () => {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLimiter } from "../../../../src/reconciler/desired/outside-limits.ts";
-import { memberId, membersOf } from "../../../../src/steering/discovery/members.ts";
+import { buildMemberId, buildSourceMembers } from "../../../../src/steering/discovery/members.ts";
 import { expandPools } from "../../../../src/steering/discovery/pools.ts";
 import { withStaged } from "../../../../src/steering/resource/staged.ts";
 import type { DesiredState } from "../../../../src/steering/resource/types.ts";
@@ -50,13 +50,13 @@ test("labels give POP, weight and capacity, and bad ones leave the target out", 
     { capacity: "-1" },
   ];
   const found = listOf(targets(5).map((one, i) => ({ ...one, labels: labels[i] as never })));
-  const { endpoints, leftOut } = membersOf(state.sources![0]!, found, state.pops);
+  const { endpoints, leftOut } = buildSourceMembers(state.sources![0]!, found, state.pops);
   const values = endpoints.map(({ pop, weight, capacity }) => `${pop} ${weight} ${capacity}`);
   assert.deepEqual(values, ["iad 7 2.5", "fra 100 0"]);
   assert.equal(leftOut.length, 3);
   for (const line of leftOut) assert.match(line, /^[ -~]{1,140}$/);
-  assert.match(memberId("eu~3", "a/b~1@c"), /^eu:a_b_1_c-\w+$/);
-  assert.notEqual(memberId("eu", "a/b"), memberId("eu", "a b"));
+  assert.match(buildMemberId("eu~3", "a/b~1@c"), /^eu:a_b_1_c-\w+$/);
+  assert.notEqual(buildMemberId("eu", "a/b"), buildMemberId("eu", "a b"));
 });
 
 test("P2: unchanged resources stay the same objects", () => {

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Target } from "../../../../src/steering/discovery/types.ts";
 import {
+  applySourceReport,
   createWatch,
   reviewHold,
-  takeReport,
   type Watch,
   WINDOW_MS,
 } from "../../../../src/steering/discovery/watch.ts";
@@ -17,7 +17,12 @@ const some = (count: number, from = 0): Target[] =>
   Array.from({ length: count }, (_, i) => ({ id: `t${from + i}`, v4: "192.0.2.1" }));
 
 function list(watch: Watch, put: readonly Target[], nowMs = 0): Watch {
-  takeReport(watch, { key: "", isWhole: true, put, removed: [], failure: null }, GUARD, nowMs);
+  applySourceReport(
+    watch,
+    { key: "", isWhole: true, put, removed: [], failure: null },
+    GUARD,
+    nowMs,
+  );
   return watch;
 }
 
@@ -26,8 +31,8 @@ const ten = () => list(createWatch(null), some(10));
 test("W1: a failure removes nothing, and keeps its first time", () => {
   const watch = ten();
   const report = { key: "", isWhole: false, put: [], removed: [] };
-  takeReport(watch, { ...report, failure: "refused" }, GUARD, 5);
-  takeReport(watch, { ...report, failure: "timeout" }, GUARD, 9);
+  applySourceReport(watch, { ...report, failure: "refused" }, GUARD, 5);
+  applySourceReport(watch, { ...report, failure: "timeout" }, GUARD, 9);
   assert.deepEqual(
     [watch.targets.size, watch.state.failure],
     [10, { sinceMs: 5, reason: "timeout" }],

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { feedProblem, readGeofeed } from "../../../../src/steering/geo/geofeed.ts";
+import { findFeedProblem, readGeofeed } from "../../../../src/steering/geo/geofeed.ts";
 import { printPrefix } from "../../../../src/steering/geo/prefix.ts";
 
 const rowsOf = (text: string) =>
@@ -27,9 +27,9 @@ test("a geofeed is read in its common formats", () => {
 test("a line or a feed that claims implausibly much address space is rejected", () => {
   const feed = readGeofeed("192.0.2.0/24,US\n0.0.0.0/1,US\n2000::/3,US\n192.0.3.0/24,USA\n");
   assert.deepEqual([feed.rows.length, feed.skipped, feed.firstSkipped], [1, 3, 2]);
-  assert.equal(feedProblem(feed), null);
+  assert.equal(findFeedProblem(feed), null);
   const many = Array.from({ length: 17 }, (_, i) => `${20 + i}.0.0.0/8,US`).join("\n");
-  assert.match(feedProblem(readGeofeed(many)), /more than a \/4/);
+  assert.match(findFeedProblem(readGeofeed(many)), /more than a \/4/);
 });
 
 test("any text is parsed as a feed without an exception", () => {

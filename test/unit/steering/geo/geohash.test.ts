@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { distanceKm } from "../../../../src/steering/geo/distance.ts";
 import {
+  findNearestKeys,
   geohash,
   indexPlaces,
-  nearestKeys,
   type Place,
 } from "../../../../src/steering/geo/geohash.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
@@ -34,7 +34,7 @@ function search(places: readonly Place[], from: Point, most: number) {
     return keyOf(place);
   };
   const index = indexPlaces(places);
-  const keys = nearestKeys(index, from, most, counted, (km) => keyFrom(km, places));
+  const keys = findNearestKeys(index, from, most, counted, (km) => keyFrom(km, places));
   return { looks, found: keys.map((key) => key % places.length) };
 }
 

@@ -7,7 +7,7 @@ import {
   geoLayers,
   leafValue,
   REGION_COUNT_MAX,
-  regionOf,
+  regionFromLeaf,
 } from "../../../../src/steering/geo/layers.ts";
 
 test("the copied layer constants equal those of the table layout", () => {
@@ -18,6 +18,6 @@ test("the copied layer constants equal those of the table layout", () => {
 test("a leaf has region, prefix length and layer", () => {
   const leaf = leafValue(65534, geoLayers.PRIVATE) | (128 << 16);
   assert.equal(leaf, 0x0780fffe);
-  assert.equal(regionOf(leaf), 65534);
+  assert.equal(regionFromLeaf(leaf), 65534);
   assert.ok(leafValue(0, 7) > 0);
 });

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
-  ancestors,
-  cleanPart,
+  cleanPathPart,
+  listPathAncestors,
+  listRegionMatchNames,
   matchLocation,
-  matchNames,
   parseLocation,
 } from "../../../../src/steering/geo/location.ts";
 
@@ -39,9 +39,14 @@ test("invalid paths are refused", () => {
 });
 
 test("ancestors come most specific first, without the placeholder", () => {
-  assert.deepEqual(ancestors("EU/DE/BE/Berlin"), ["EU/DE/BE/Berlin", "EU/DE/BE", "EU/DE", "EU"]);
-  assert.deepEqual(ancestors("AS/SG/-/Singapore"), ["AS/SG/-/Singapore", "AS/SG", "AS"]);
-  assert.deepEqual(ancestors(""), []);
+  assert.deepEqual(listPathAncestors("EU/DE/BE/Berlin"), [
+    "EU/DE/BE/Berlin",
+    "EU/DE/BE",
+    "EU/DE",
+    "EU",
+  ]);
+  assert.deepEqual(listPathAncestors("AS/SG/-/Singapore"), ["AS/SG/-/Singapore", "AS/SG", "AS"]);
+  assert.deepEqual(listPathAncestors(""), []);
 });
 
 test("the most specific row wins, a rule's own name first", () => {
@@ -60,17 +65,21 @@ test("the most specific row wins, a rule's own name first", () => {
 });
 
 test("clients that no layer knows are at the default location", () => {
-  assert.deepEqual(matchNames({ name: "default", location: "EU/DE" }), ["EU/DE", "EU", "default"]);
-  assert.deepEqual(matchNames({ name: "default", location: "" }), ["default"]);
+  assert.deepEqual(listRegionMatchNames({ name: "default", location: "EU/DE" }), [
+    "EU/DE",
+    "EU",
+    "default",
+  ]);
+  assert.deepEqual(listRegionMatchNames({ name: "default", location: "" }), ["default"]);
   assert.equal(matchLocation({ name: "EU", location: "EU" }, [{ location: "AS" }]), -1);
 });
 
 test("a sanitized path part is valid", () => {
-  assert.equal(cleanPart(" Ville/Marie\t\u0000 x "), "Ville Marie x");
+  assert.equal(cleanPathPart(" Ville/Marie\t\u0000 x "), "Ville Marie x");
   fc.assert(
     fc.property(fc.string({ unit: fc.nat(0xff).map((c) => String.fromCharCode(c)) }), (text) => {
-      const part = cleanPart(text);
-      assert.equal(cleanPart(part), part);
+      const part = cleanPathPart(text);
+      assert.equal(cleanPathPart(part), part);
       assert.ok(!part.includes("/"));
     }),
   );
@@ -82,7 +91,7 @@ test("a region with a code and a name matches either, at each depth", () => {
     location: "NA/US/CA/Fresno",
     alias: "NA/US/California/Fresno",
   };
-  assert.deepEqual(matchNames(region), [
+  assert.deepEqual(listRegionMatchNames(region), [
     ...["NA/US/CA/Fresno", "NA/US/California/Fresno", "NA/US/CA", "NA/US/California"],
     ...["NA/US", "NA", "default"],
   ]);

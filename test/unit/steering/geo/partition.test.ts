@@ -4,12 +4,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   type Cover,
-  coverOf,
+  coverFromSteps,
   NONE,
-  overlay,
+  overlaySteps,
   type Steps,
-  stepsOf,
-  sweep,
+  stepsFromNetworks,
+  sweepSteps,
 } from "../../../../src/steering/geo/partition.ts";
 import { covers, keyHigh, keyLow } from "../../../../src/steering/geo/prefix.ts";
 import {
@@ -33,7 +33,7 @@ function steps(rows: readonly Row[]): Steps {
     lows: Uint32Array.from(sorted, (r) => keyLow(r.prefix.octets)),
     lengths: Uint8Array.from(sorted, (r) => r.prefix.length),
   };
-  return stepsOf(networks, (i) => sorted[i]!.value);
+  return stepsFromNetworks(networks, (i) => sorted[i]!.value);
 }
 
 function show(cover: Cover, family: 4 | 6): readonly string[] {
@@ -44,8 +44,8 @@ function show(cover: Cover, family: 4 | 6): readonly string[] {
 }
 
 test("an empty layer is a single network without a value", () => {
-  assert.deepEqual(show(coverOf(steps([]), 32), 4), ["0.0.0.0/0 -"]);
-  assert.deepEqual(show(coverOf(steps([]), 64), 6), ["0:0:0:0::/0 -"]);
+  assert.deepEqual(show(coverFromSteps(steps([]), 32), 4), ["0.0.0.0/0 -"]);
+  assert.deepEqual(show(coverFromSteps(steps([]), 64), 6), ["0:0:0:0::/0 -"]);
 });
 
 test("equal neighbours become the largest aligned networks", () => {
@@ -55,14 +55,16 @@ test("equal neighbours become the largest aligned networks", () => {
     ["192.0.3.0/24", 1],
     ["192.0.4.0/24", 1],
   ];
-  const found = show(coverOf(steps(rows), 32), 4).filter((line) => line.endsWith(" 1"));
+  const found = show(coverFromSteps(steps(rows), 32), 4).filter((line) => line.endsWith(" 1"));
   assert.deepEqual(found, ["192.0.2.0/23 1", "192.0.4.0/24 1"]);
 });
 
 test("a hole leaves the pieces that avoid it (RFC 7871 §7.2.1)", () => {
   const under = steps([["198.51.96.0/20", 1]]);
   const over = steps([["198.51.100.0/24", 2]]);
-  const found = show(coverOf(overlay(under, over), 32), 4).filter((line) => !line.endsWith("-"));
+  const found = show(coverFromSteps(overlaySteps(under, over), 32), 4).filter(
+    (line) => !line.endsWith("-"),
+  );
   assert.deepEqual(found, [
     "198.51.96.0/22 1",
     "198.51.100.0/24 2",
@@ -77,17 +79,17 @@ test("networks at both ends of the address space are covered correctly", () => {
     ["0.0.0.0/32", 1],
     ["255.255.255.255/32", 2],
   ]);
-  const shown = show(coverOf(v4, 32), 4);
+  const shown = show(coverFromSteps(v4, 32), 4);
   assert.deepEqual([shown[0], shown.at(-1)], ["0.0.0.0/32 1", "255.255.255.255/32 2"]);
   assert.equal(shown.length, 2 + 31 + 31);
-  const v6 = show(coverOf(steps([["ffff:ffff:ffff:ffff::/64", 1]]), 64), 6);
+  const v6 = show(coverFromSteps(steps([["ffff:ffff:ffff:ffff::/64", 1]]), 64), 6);
   assert.deepEqual(v6.slice(-2), ["ffff:ffff:ffff:fffe::/64 -", "ffff:ffff:ffff:ffff::/64 1"]);
-  assert.deepEqual(show(coverOf(steps([["::/0", 7]]), 64), 6), ["0:0:0:0::/0 7"]);
+  assert.deepEqual(show(coverFromSteps(steps([["::/0", 7]]), 64), 6), ["0:0:0:0::/0 7"]);
 });
 
 test("unordered or nested networks fail an assertion", () => {
   const build = (highs: readonly number[], lengths: readonly number[]) => () =>
-    stepsOf(
+    stepsFromNetworks(
       { highs: Uint32Array.from(highs), lows: null, lengths: Uint8Array.from(lengths) },
       () => 1,
     );
@@ -100,7 +102,7 @@ test("a sweep visits the common refinement", () => {
   const a = steps([["64.0.0.0/2", 1]]);
   const b = steps([["0.0.0.0/1", 2]]);
   const pieces: string[] = [];
-  sweep(a, b, (high, _, x, y) =>
+  sweepSteps(a, b, (high, _, x, y) =>
     pieces.push(`${high >>> 24} ${x === NONE ? "-" : x} ${y === NONE ? "-" : y}`),
   );
   assert.deepEqual(pieces, ["0 - 2", "64 1 2", "128 - -"]);
@@ -115,7 +117,7 @@ for (const family of [4, 6] as const) {
         const keep = (list: readonly Row[]) =>
           disjoint(list.map(([text]) => text)).map((t) => list.find(([text]) => text === t)!);
         const [under, over] = [keep(a), keep(b)];
-        const cover = coverOf(overlay(steps(under), steps(over)), bits);
+        const cover = coverFromSteps(overlaySteps(steps(under), steps(over)), bits);
         const lows = family === 4 ? null : cover.lows;
         const starts = Array.from(
           cover.highs,

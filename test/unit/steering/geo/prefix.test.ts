@@ -11,7 +11,7 @@ import {
   keyLow,
   type Prefix,
   parseAddress,
-  parseLogged,
+  parseLoggedAddress,
   parsePrefix,
   printPrefix,
   v4Octets,
@@ -65,9 +65,9 @@ test("an invalid address is refused", () => {
 
 test("a mapped address in a log is the IPv4 address that it stands for", () => {
   const texts = ["::ffff:192.0.2.1", "::FFFF:c000:201", "192.0.2.1", "::192.0.2.1", "::fffe:0:1"];
-  const read = texts.map((text) => addressText(parseLogged(text)!.octets));
+  const read = texts.map((text) => addressText(parseLoggedAddress(text)!.octets));
   assert.deepEqual(read, ["192.0.2.1", "192.0.2.1", "192.0.2.1", "::c000:201", "::fffe:0:1"]);
-  assert.equal(parseLogged("::ffff:192.0.2"), null);
+  assert.equal(parseLoggedAddress("::ffff:192.0.2"), null);
 });
 
 test("prefixes are refused with a reason", () => {

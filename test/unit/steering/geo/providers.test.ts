@@ -3,16 +3,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildMap } from "../../../../src/serving/table/build/build-map.ts";
-import { regionsOf } from "../../../../src/serving/table/map-regions.ts";
+import { readMapRegions } from "../../../../src/serving/table/map-regions.ts";
 import { viewsOf } from "../../../../src/serving/table/reader.ts";
 import { foldMap } from "../../../../src/steering/geo/build.ts";
 import { readLatencies } from "../../../../src/steering/geo/latency.ts";
-import { matchNames } from "../../../../src/steering/geo/location.ts";
+import { listRegionMatchNames } from "../../../../src/steering/geo/location.ts";
 import { PROVIDERS_MAX } from "../../../../src/steering/geo/providers.ts";
-import { withSizes } from "../../../../src/steering/geo/sizes.ts";
+import { addRegionSizes } from "../../../../src/steering/geo/sizes.ts";
 import { browsersPlace } from "../../../../src/steering/health/verdict.ts";
 import { editPolicies } from "../../../../src/steering/resource/edit.ts";
-import { absentAt } from "../../../../src/steering/rules/absent.ts";
+import { findAbsentGroups } from "../../../../src/steering/rules/absent.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 import {
   asnRule,
@@ -65,14 +65,20 @@ test("only large providers that share a place with others get a region, in both 
 test("a provider has the place, the rules and the outages of its parent", () => {
   const [name, parent] = ["NA/US/California AS7922", "NA/US/California"];
   assert.deepEqual(findRegion(name), { ...findRegion(parent), name, parent });
-  assert.ok(matchNames(findRegion(name)).includes("NA/US/CA"));
+  assert.ok(listRegionMatchNames(findRegion(name)).includes("NA/US/CA"));
 
   for (const place of [parent, browsersPlace(parent)])
-    assert.deepEqual(absentAt(findRegion(name), [{ absent: { [place]: 1 } }]), new Map([[0, 1]]));
+    assert.deepEqual(
+      findAbsentGroups(findRegion(name), [{ absent: { [place]: 1 } }]),
+      new Map([[0, 1]]),
+    );
 });
 
 test("a saved table gives providers back with their parents", () => {
-  assert.deepEqual(regionsOf(viewsOf(buildMap("m", map, digest).octets), 0), withSizes(map));
+  assert.deepEqual(
+    readMapRegions(viewsOf(buildMap("m", map, digest).octets), 0),
+    addRegionSizes(map),
+  );
 });
 
 test("providers are bounded in number, and independent of the order of records", () => {

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { geoLayers } from "../../../../src/steering/geo/layers.ts";
 import {
+  computeMeanCoordinates,
   isFineEnough,
   layerOfPath,
-  meansOf,
   pathOfRecord,
   pointOfPath,
 } from "../../../../src/steering/geo/regions.ts";
@@ -60,15 +60,15 @@ test("mean positions are weighted by network, handle the date line, and do not d
     ["198.51.100.0/24", { ...here, latitude: -17, longitude: -179 }],
     ["2001:db8::/32", { ...here, city: "Labasa", latitude: -16.4, longitude: 179.4 }],
   ] as const;
-  const means = meansOf(database(rows));
+  const means = computeMeanCoordinates(database(rows));
   assert.equal(Math.abs(means.get("OC/FJ/N/Taveuni")!.longitude), 180);
   assert.ok(means.get("OC/FJ/N")!.longitude > 179);
   assert.equal(means.has("OC/FJ"), false);
-  assert.deepEqual(meansOf(database(rows.toReversed())), new Map(means));
+  assert.deepEqual(computeMeanCoordinates(database(rows.toReversed())), new Map(means));
 });
 
 test("a path is located at its own mean, else at its parent's, else by a built-in row", () => {
-  const means = meansOf(
+  const means = computeMeanCoordinates(
     database([
       ["192.0.2.0/24", { country: "DE", subdivision: "BE", latitude: 52.5, longitude: 13.4 }],
     ]),
@@ -80,14 +80,14 @@ test("a path is located at its own mean, else at its parent's, else by a built-i
   );
   assert.equal(pointOfPath("EU", means)!.latitude, 50);
   assert.equal(pointOfPath("", means), null);
-  assert.deepEqual(meansOf(null), new Map());
+  assert.deepEqual(computeMeanCoordinates(null), new Map());
 });
 
 test("records without coordinates do not affect the mean", () => {
   const rows = [
     ["192.0.2.0/24", { country: "DE", subdivision: "BE", latitude: 52.5, longitude: null }],
   ] as const;
-  assert.equal(meansOf(database(rows)).size, 0);
+  assert.equal(computeMeanCoordinates(database(rows)).size, 0);
 });
 
 test("a database is detailed enough if one record is", () => {
@@ -110,7 +110,7 @@ test("a record counts once for each network that has it", () => {
     v4Lengths: Uint8Array.of(24, 24, 24),
     v4Records: Uint32Array.of(0, 1, 1),
   };
-  assert.equal(meansOf(two).get("EU/DE/BE")!.latitude, 15);
+  assert.equal(computeMeanCoordinates(two).get("EU/DE/BE")!.latitude, 15);
   // atan(2 sin 30° / (1 + 2 cos 30°))
-  assert.equal(meansOf(three).get("EU/DE/BE")!.latitude, 20.1039);
+  assert.equal(computeMeanCoordinates(three).get("EU/DE/BE")!.latitude, 20.1039);
 });

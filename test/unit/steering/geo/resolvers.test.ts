@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { printPrefix } from "../../../../src/steering/geo/prefix.ts";
 import {
-  doubtOf,
+  findResolverListProblem,
+  findResolverListWarning,
   placeResolvers,
-  problemOf,
   readResolvers,
 } from "../../../../src/steering/geo/resolvers.ts";
 import { database } from "../../../support/steering/geo.ts";
@@ -130,28 +130,34 @@ test("columns may have any order, and resolvers are recognised by a title or by 
   );
   const usual = usesOf(2, (resolver, user) => `${resolver},${user}`);
   const turned = usesOf(2, (resolver, user) => `${user},${resolver}`);
-  assert.equal(problemOf(read(...usual)), null);
-  assert.match(problemOf(read(...turned))!, /columns seem to be swapped: name the columns/);
-  assert.match(problemOf(read("10.2.3.4,8.8.8.8"))!, /swapped/);
+  assert.equal(findResolverListProblem(read(...usual)), null);
+  assert.match(
+    findResolverListProblem(read(...turned))!,
+    /columns seem to be swapped: name the columns/,
+  );
+  assert.match(findResolverListProblem(read("10.2.3.4,8.8.8.8"))!, /swapped/);
   const extra = turned.map((line) => `2026-12-20,${line},x`);
   for (const list of [
     read("user,resolver", ...turned),
     read("day;Client IP;DNS server", ...extra),
   ]) {
-    assert.equal(problemOf(list), null);
+    assert.equal(findResolverListProblem(list), null);
     assert.deepEqual(list.uses, read(...usual).uses);
   }
 });
 
 test("if it is unclear which column has the resolvers, a title is asked for", () => {
   const even = usesOf(30, (resolver, user) => `${resolver},${user}`);
-  assert.match(doubtOf(readResolvers(even.join("\n")))!, /it is unclear which column/);
-  assert.equal(doubtOf(readResolvers(["resolver,user", ...even].join("\n"))), null);
   assert.match(
-    doubtOf(readResolvers("10.1.1.1,10.2.1.1"))!,
+    findResolverListWarning(readResolvers(even.join("\n")))!,
+    /it is unclear which column/,
+  );
+  assert.equal(findResolverListWarning(readResolvers(["resolver,user", ...even].join("\n"))), null);
+  assert.match(
+    findResolverListWarning(readResolvers("10.1.1.1,10.2.1.1"))!,
     /no resolver is listed with users from 20 or more networks/,
   );
-  assert.equal(problemOf(readResolvers("resolver,location")), "it has no entries");
+  assert.equal(findResolverListProblem(readResolvers("resolver,location")), "it has no entries");
 });
 
 test("a city that is not in UTF-8 is named, since no policy could name it", () => {

@@ -6,11 +6,11 @@ import { readPlaces } from "../../../../scripts/gen/landmarks.ts";
 import { countries } from "../../../../src/base/common/countries.ts";
 import { readFolded } from "../../../../src/reconciler/compile/folded-file.ts";
 import { distanceKm } from "../../../../src/steering/geo/distance.ts";
-import { route, routeKm } from "../../../../src/steering/geo/routes.ts";
-import { REACH_KM_MAX, wayKm } from "../../../../src/steering/rules/reach.ts";
+import { routeKm, toRoutedPlace } from "../../../../src/steering/geo/routes.ts";
+import { measurePathKm, REACH_KM_MAX } from "../../../../src/steering/rules/reach.ts";
 import { pop } from "../rules/world.ts";
 
-const at = (code: string) => route(countries.get(code), code);
+const at = (code: string) => toRoutedPlace(countries.get(code), code);
 
 test("routes between areas follow the cables", () => {
   for (const [client, near, far] of [
@@ -43,7 +43,7 @@ test("a place without a country is in the area around it", () => {
     [32.7, -117.2],
     [39, -77.5],
   ])
-    assert.equal(route({ latitude, longitude }).area, at("US").area);
+    assert.equal(toRoutedPlace({ latitude, longitude }).area, at("US").area);
 });
 
 test("a POP in any large city is reached directly from its region, with or without country", () => {
@@ -64,7 +64,8 @@ test("a POP in any large city is reached directly from its region, with or witho
     return [country, ""]
       .filter(
         (given) =>
-          wayKm(home.region, { ...pop("own", latitude, longitude), country: given }) > home.km,
+          measurePathKm(home.region, { ...pop("own", latitude, longitude), country: given }) >
+          home.km,
       )
       .map((given) => `${name} with country "${given}"`);
   });
@@ -74,7 +75,7 @@ test("a POP in any large city is reached directly from its region, with or witho
 test("the states with cables of their own are areas by themselves", () => {
   const apart = readFolded("")!.regions.filter((region) => {
     const [, country, state] = region.name.split("/");
-    return state !== undefined && route(region, country).area !== at(country!).area;
+    return state !== undefined && toRoutedPlace(region, country).area !== at(country!).area;
   });
   assert.deepEqual(
     apart.map(({ name }) => name.slice(3)),

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import {
   beginAttempt,
   countsAgainst,
-  cutFamilies,
   endAttempt,
+  listCutFamilies,
   newWays,
   setWayTargets,
 } from "../../../../src/steering/health/abstain.ts";
@@ -70,9 +70,9 @@ test("A2: when the uplink fails, no endpoint is marked down, neither at once nor
   // From here on nothing gets out.
   const counted = Array.from({ length: 9 }, (_, i) => round([b, c, a][i % 3]));
   assert.deepEqual(counted, Array(9).fill(false));
-  assert.deepEqual(cutFamilies(ways), [6]);
+  assert.deepEqual(listCutFamilies(ways), [6]);
   round(b, false);
-  assert.deepEqual(cutFamilies(ways), []);
+  assert.deepEqual(listCutFamilies(ways), []);
 });
 
 test("A3: targets on this machine are no evidence for targets beyond it", () => {
@@ -82,7 +82,7 @@ test("A3: targets on this machine are no evidence for targets beyond it", () => 
     round(b, false);
     assert.equal(round(a), false);
   }
-  assert.deepEqual(cutFamilies(ways), [6]);
+  assert.deepEqual(listCutFamilies(ways), [6]);
   const local = world([a!, b!], () => true);
   local.round(a);
   local.round(b, false);
@@ -91,18 +91,18 @@ test("A3: targets on this machine are no evidence for targets beyond it", () => 
 
 test("A4: a family is cut off when the last attempt to each target had no route", () => {
   const { round, ways } = world([a!, b!, v4]);
-  assert.deepEqual(cutFamilies(ways), []);
+  assert.deepEqual(listCutFamilies(ways), []);
   round(a);
-  assert.deepEqual(cutFamilies(ways), [], "b was not asked yet");
+  assert.deepEqual(listCutFamilies(ways), [], "b was not asked yet");
   round(b);
   round(v4, false);
-  assert.deepEqual(cutFamilies(ways), [6]);
+  assert.deepEqual(listCutFamilies(ways), [6]);
   setWayTargets(ways, [v4], () => false);
-  assert.deepEqual(cutFamilies(ways), [], "nobody asks for the family any more");
+  assert.deepEqual(listCutFamilies(ways), [], "nobody asks for the family any more");
 });
 
 test("a family with one target is never judged by no-route errors", () => {
   const { round, ways } = world([a!, v4]);
   for (let i = 0; i < 9; i += 1) assert.equal(round(a), false);
-  assert.deepEqual(cutFamilies(ways), [6]);
+  assert.deepEqual(listCutFamilies(ways), [6]);
 });

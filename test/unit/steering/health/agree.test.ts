@@ -5,9 +5,9 @@ import { test } from "node:test";
 import {
   type AgreedTrack,
   agreeOnTracks,
+  buildVantageReport,
   listAgreedTracks,
   listTargets,
-  reportOf,
 } from "../../../../src/steering/health/agree.ts";
 import { newTrack, type Track } from "../../../../src/steering/health/track.ts";
 import type { VantageReport } from "../../../../src/steering/health/types.ts";
@@ -39,7 +39,7 @@ test("a report has a letter for each target, and no verdict for targets that can
     ["a", track("up")],
     ["b", track("up", { abstained: true })],
   ]);
-  assert.deepEqual(reportOf(list, tracks), { digest: list.digest, statuses: "u-" });
+  assert.deepEqual(buildVantageReport(list, tracks), { digest: list.digest, statuses: "u-" });
   assert.notEqual(listTargets(["ab"]).digest, listTargets(["a", "b"]).digest);
 });
 

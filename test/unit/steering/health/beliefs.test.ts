@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { listTargets } from "../../../../src/steering/health/agree.ts";
 import {
+  encodeStatuses,
   LATENCIES_MAX,
   packLatencies,
   packLoads,
-  statusesOf,
   unpackLoads,
 } from "../../../../src/steering/health/beliefs.ts";
 
@@ -15,7 +15,7 @@ test("each target has a letter, in the order of their keys", () => {
     ["b", { status: "down" } as const],
     ["a", { status: "up" } as const],
   ]);
-  assert.equal(statusesOf(listTargets(["c", "b", "a"]), tracks), "ud-");
+  assert.equal(encodeStatuses(listTargets(["c", "b", "a"]), tracks), "ud-");
 });
 
 test("latencies have one row for each place, and a bound", () => {

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   type DelayRule,
-  delayOf,
   delayVerdict,
   type EndpointDelays,
+  findPendingDelay,
   resumeDelays,
 } from "../../../../src/steering/health/delay.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../../../../src/steering/health/verdict.ts";
@@ -41,7 +41,7 @@ function follow(rule: DelayRule = RULE) {
     resume: (now: number) => {
       delays = resumeDelays(delays!, now);
     },
-    delay: () => delayOf(delays!, rule),
+    delay: () => findPendingDelay(delays!, rule),
   };
 }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ProbeSettings } from "../../../../src/base/common/probe.ts";
-import { probeFor } from "../../../../src/steering/health/endpoint-probe.ts";
+import { adaptProbeToEndpoint } from "../../../../src/steering/health/endpoint-probe.ts";
 import { planTargets, targetKey } from "../../../../src/steering/health/targets.ts";
 import { target } from "../plugins/servers.ts";
 
@@ -12,8 +12,8 @@ const OWN = { target: null };
 const CDN = { target: null, host: "x.cdn.example." };
 
 test("N1, N2, N4: the endpoint's setting, then its name, then the probe's host", () => {
-  const names = (endpoint: Parameters<typeof probeFor>[1], probe = web) => {
-    const { host, sni } = probeFor(probe, endpoint);
+  const names = (endpoint: Parameters<typeof adaptProbeToEndpoint>[1], probe = web) => {
+    const { host, sni } = adaptProbeToEndpoint(probe, endpoint);
     return `${host} ${sni}`;
   };
   assert.equal(names(OWN), "www.example.org pop.example.org");
@@ -32,8 +32,9 @@ test("N1, N2, N4: the endpoint's setting, then its name, then the probe's host",
 });
 
 test("N3: an endpoint with a name gets secrets only if the probe lists the name", () => {
-  const gets = (endpoint: Parameters<typeof probeFor>[1], ...trustedHosts: string[]) =>
-    probeFor({ ...web, secrets, trustedHosts, forceHost: true }, endpoint).secrets !== undefined;
+  const gets = (endpoint: Parameters<typeof adaptProbeToEndpoint>[1], ...trustedHosts: string[]) =>
+    adaptProbeToEndpoint({ ...web, secrets, trustedHosts, forceHost: true }, endpoint).secrets !==
+    undefined;
   assert.ok(gets(OWN) && gets(CDN, "x.cdn.example") && gets(CDN, "*.example"));
   assert.ok(!gets(CDN) && !gets({ target: "y.example." }));
   assert.ok(!gets(CDN, "cdn.example", "*.dn.example", "*.x.cdn.example"));

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   expireLoad,
-  factOf,
   type LoadRule,
   type LoadTrack,
   newLoadTrack,
   observeLoad,
+  readLoadFact,
 } from "../../../../src/steering/health/load.ts";
 import type { Figure, LoadFigures } from "../../../../src/steering/health/types.ts";
 
@@ -31,14 +31,14 @@ function after(reports: readonly (Figure | LoadFigures | Error)[], own = rule, s
 }
 
 const loadAfter = (reports: readonly (Figure | LoadFigures | Error)[], own = rule) =>
-  factOf(after(reports, own), 0)?.load;
+  readLoadFact(after(reports, own), 0)?.load;
 const close = (actual: number | undefined, expected: number) =>
   assert.ok(Math.abs(actual! - expected) < 1e-9, `${actual} is not ${expected}`);
 
 test("L1: load is unknown without a report, and zero is a valid load", () => {
-  assert.equal(factOf(newLoadTrack(0), 100), null);
+  assert.equal(readLoadFact(newLoadTrack(0), 100), null);
   assert.equal(loadAfter([new Error("connection refused")]), undefined);
-  assert.deepEqual(factOf(after([0]), 0), { load: 0, capacity: 0 });
+  assert.deepEqual(readLoadFact(after([0]), 0), { load: 0, capacity: 0 });
   assert.equal(newLoadTrack(0).status, "waiting");
   assert.equal(after([0]).status, "known");
 });
@@ -64,10 +64,10 @@ test("text, negative numbers, NaN and infinity are refused, and the last good on
     ] as const
   ).map(([bad, reason]) => {
     const track = after([80, bad]);
-    assert.equal(factOf(track, 0)!.load, 80);
+    assert.equal(readLoadFact(track, 0)!.load, 80);
     assert.deepEqual(track.load.refusal, { cause: "invalid", reason });
     const first = after([bad]);
-    assert.equal(factOf(first, 0), null);
+    assert.equal(readLoadFact(first, 0), null);
     return first.status;
   });
   assert.deepEqual(new Set(refusals), new Set(["waiting"]));
@@ -96,7 +96,7 @@ test("L3: a load is unknown three intervals after the last good report", () => {
   const track = after([70, new Error("status 500")]);
   assert.equal(expireLoad(track, 20_000, 5000), track);
   const gone = expireLoad(track, 20_001, 5000);
-  assert.equal(factOf(gone, 0), null);
+  assert.equal(readLoadFact(gone, 0), null);
   assert.equal(gone.status, "unknown");
   assert.equal(gone.since, 20_001);
   assert.deepEqual(gone.load.refusal, { cause: "unanswered", reason: "status 500" });
@@ -108,7 +108,7 @@ test("L3: a load is unknown three intervals after the last good report", () => {
   assert.equal(expireLoad(newLoadTrack(0), 15_001, 5000).status, "waiting");
   // What comes then counts as it is.
   const back = observeLoad(gone, { key: "k", at: 30_000, figures: figures(5), reason: "" }, rule);
-  assert.deepEqual([back.status, factOf(back, 0)!.load], ["known", 5]);
+  assert.deepEqual([back.status, readLoadFact(back, 0)!.load], ["known", 5]);
 });
 
 test("L4: the load of a counter is its growth per second", () => {
@@ -119,7 +119,7 @@ test("L4: the load of a counter is its growth per second", () => {
   close(loadAfter([1_000_000, 1_000_500, 1_001_500], counter), 100 * 0.85 + 200 * 0.15);
   // After a restart it begins anew, which is no negative load.
   const restarted = after([1_000_000, 1_000_500, 20], counter);
-  assert.equal(factOf(restarted, 0)!.load, 100);
+  assert.equal(readLoadFact(restarted, 0)!.load, 100);
   assert.equal(restarted.load.refusal!.reason, "the counter was reset");
   close(loadAfter([1_000_000, 1_000_500, 20, 520], counter), 100);
   // Over a gap it is the mean.
@@ -142,12 +142,12 @@ test("day-old figures are refused, and a small clock skew is tolerated", () => {
 
 test("the capacity comes from the configuration, else from the report, else it is unknown", () => {
   const reported = after([figures(50, { capacity: 400 })]);
-  assert.deepEqual(factOf(reported, 0), { load: 50, capacity: 400 });
-  assert.deepEqual(factOf(reported, 1000), { load: 50, capacity: 1000 });
-  assert.deepEqual(factOf(after([50]), 0), { load: 50, capacity: 0 });
+  assert.deepEqual(readLoadFact(reported, 0), { load: 50, capacity: 400 });
+  assert.deepEqual(readLoadFact(reported, 1000), { load: 50, capacity: 1000 });
+  assert.deepEqual(readLoadFact(after([50]), 0), { load: 50, capacity: 0 });
   // It is not smoothed, but bounded and refused like a load.
   const next = (capacity: Figure) =>
-    factOf(after([figures(50, { capacity: 400 }), figures(50, { capacity })]), 0)!.capacity;
+    readLoadFact(after([figures(50, { capacity: 400 }), figures(50, { capacity })]), 0)!.capacity;
   assert.equal(next(800), 800);
   assert.equal(next(400_000), 400);
   assert.equal(next("much"), 400);
@@ -157,7 +157,7 @@ test("the capacity comes from the configuration, else from the report, else it i
   assert.equal(named.load.refusal, null);
   // A capacity that is reported no longer is forgotten, and the load stays.
   const gone = after([figures(50, { capacity: 400 }), 50, 50, 50, 50]);
-  assert.deepEqual(factOf(expireLoad(gone, 25_000, 5000), 0), { load: 50, capacity: 0 });
+  assert.deepEqual(readLoadFact(expireLoad(gone, 25_000, 5000), 0), { load: 50, capacity: 0 });
 });
 
 test("L5: a draining endpoint stays so until a report ends it", () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { agreeOnTracks, listTargets } from "../../../../src/steering/health/agree.ts";
-import { statusesOf } from "../../../../src/steering/health/beliefs.ts";
+import { encodeStatuses } from "../../../../src/steering/health/beliefs.ts";
 import { planTargets } from "../../../../src/steering/health/targets.ts";
 import { newTrack, observeOutcome, type Track } from "../../../../src/steering/health/track.ts";
 import type { ProbedConfiguration, ProbeTarget } from "../../../../src/steering/health/types.ts";
@@ -79,7 +79,7 @@ test("G5: a pushed verdict cannot be outvoted, and a file's verdict ends when mo
   const after = (statuses: string): string => {
     const reports = [1, 2].map(() => ({ digest: list.digest, statuses }));
     agreed = agreeOnTracks(list, tracks, { servers: 3, reports }, agreed, 1);
-    return statusesOf(list, new Map([...agreed].map(([key, { track }]) => [key, track])));
+    return encodeStatuses(list, new Map([...agreed].map(([key, { track }]) => [key, track])));
   };
   assert.deepEqual(["uu", "dd", "nn", "uu"].map(after), ["ud", "dd", "nd", "ud"]);
 });

@@ -7,7 +7,7 @@ import {
   agreeOnTracks,
   listTargets,
 } from "../../../../src/steering/health/agree.ts";
-import { listSpeakers, placeStatuses } from "../../../../src/steering/health/speakers.ts";
+import { computePlaceStatuses, listSpeakers } from "../../../../src/steering/health/speakers.ts";
 import { newTrack, type Track } from "../../../../src/steering/health/track.ts";
 import type { VantageReport } from "../../../../src/steering/health/types.ts";
 import "../../../support/seeded.ts";
@@ -204,5 +204,5 @@ test("for any votes, the majority of servers that can judge decides, equally on 
 
 test("regions that agree with the common status are not listed", () => {
   const speakers = [{ place: "EU", servers: [0, 1] }];
-  assert.equal(placeStatuses(speakers, ["u", "u", "u"], ["a", "b", "c"], "up"), undefined);
+  assert.equal(computePlaceStatuses(speakers, ["u", "u", "u"], ["a", "b", "c"], "up"), undefined);
 });

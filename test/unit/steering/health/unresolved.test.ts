@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { expandHosts } from "../../../../src/steering/discovery/hosts.ts";
 import { planTargets } from "../../../../src/steering/health/targets.ts";
-import { unresolvedWarnings } from "../../../../src/steering/health/unresolved.ts";
+import { listUnresolvedWarnings } from "../../../../src/steering/health/unresolved.ts";
 import { judgeEndpoint } from "../../../../src/steering/health/verdict.ts";
 import { foundOf } from "../../../support/steering/hosts.ts";
 import { endpoint, pool } from "../rules/world.ts";
@@ -32,7 +32,7 @@ test("without addresses a host gets no clients; a target loses them only if its 
       targets.map((one) => judgeEndpoint(one, new Map()).status),
       [host, target],
     );
-    assert.deepEqual(unresolvedWarnings(pools), [
+    assert.deepEqual(listUnresolvedWarnings(pools), [
       `endpoint p/h gets no clients: h.test. ${words}`,
       `endpoint p/t ${target === "up" ? "is in service without probes" : "gets no clients"}: t.test. ${words}`,
     ]);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createFieldReader, fieldNames } from "../../../../src/steering/mmdb/fields.ts";
+import { createFieldReader, listRecordFieldNames } from "../../../../src/steering/mmdb/fields.ts";
 import { double, encode, type MmdbValue, uint16 } from "../../../support/steering/mmdb-writer.ts";
 
 const PATHS = [["city", "names", "en"], ["city"], ["parts", 1, "code"], ["size"], ["point", "lat"]];
@@ -50,7 +50,7 @@ test("the names of fields are the keys at the top of a record, with pointers or 
     encode("größe", octets, strings);
     const at = octets.length;
     encode(record, octets, strings);
-    assert.deepEqual(fieldNames(Buffer.from(octets), at, 0), Object.keys(record));
-    assert.deepEqual(fieldNames(Buffer.from(octets), 0, 0), []);
+    assert.deepEqual(listRecordFieldNames(Buffer.from(octets), at, 0), Object.keys(record));
+    assert.deepEqual(listRecordFieldNames(Buffer.from(octets), 0, 0), []);
   }
 });

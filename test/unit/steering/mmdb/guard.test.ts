@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createGuard, isSound, metadataStart } from "../../../../src/steering/mmdb/guard.ts";
+import { createGuard, findMetadataMarker, isSound } from "../../../../src/steering/mmdb/guard.ts";
 import { encode, type MmdbValue, putPointer } from "../../../support/steering/mmdb-writer.ts";
 
 const sound = (octets: readonly number[], at = 0) =>
@@ -90,8 +90,8 @@ test("the whole file has a budget too", () => {
 
 test("the last marker begins the metadata", () => {
   const marker = [0xab, 0xcd, 0xef, ...new TextEncoder().encode("MaxMind.com")];
-  assert.equal(metadataStart(Uint8Array.from([...marker, ...marker, 0xe0])), 14);
-  assert.equal(metadataStart(Uint8Array.from([0, 0, ...marker, 0xe0])), 2);
-  assert.equal(metadataStart(Uint8Array.from(marker.slice(1))), -1);
-  assert.equal(metadataStart(new Uint8Array(0)), -1);
+  assert.equal(findMetadataMarker(Uint8Array.from([...marker, ...marker, 0xe0])), 14);
+  assert.equal(findMetadataMarker(Uint8Array.from([0, 0, ...marker, 0xe0])), 2);
+  assert.equal(findMetadataMarker(Uint8Array.from(marker.slice(1))), -1);
+  assert.equal(findMetadataMarker(new Uint8Array(0)), -1);
 });

@@ -12,7 +12,7 @@ import { foldMap } from "../../../../src/steering/geo/build.ts";
 import { v4Octets } from "../../../../src/steering/geo/prefix.ts";
 import type { WalkedDatabase } from "../../../../src/steering/geo/types.ts";
 import { readMmdb, walkMmdb } from "../../../../src/steering/mmdb/mmdb.ts";
-import { readRecord } from "../../../../src/steering/mmdb/record.ts";
+import { extractGeoRecord } from "../../../../src/steering/mmdb/record.ts";
 import { mapRules } from "../../../support/steering/geo.ts";
 import {
   asnFile,
@@ -53,7 +53,7 @@ function agreeWithLibrary(octets: Uint8Array, db: WalkedDatabase, every = 1): nu
   const compare = (address: Uint8Array, length: number, record: number, extraBits: number) => {
     const text = addressText(address);
     const [data, found] = reader.getWithPrefixLength(text);
-    assert.deepEqual(readRecord(data), db.records[record], text);
+    assert.deepEqual(extractGeoRecord(data), db.records[record], text);
     assert.equal(Math.min(found, 64 + extraBits), length + extraBits, text);
     seen += 1;
   };

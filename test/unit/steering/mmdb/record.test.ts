@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { readRecord } from "../../../../src/steering/mmdb/record.ts";
+import { extractGeoRecord } from "../../../../src/steering/mmdb/record.ts";
 
 const nothing = {
   continent: "",
@@ -24,7 +24,7 @@ test("the record formats of all vendors are read", () => {
     autonomous_system_number: 64496,
   };
   const cologne = { city: "Cologne", latitude: 50.9, longitude: 6.9, asn: 64496 };
-  assert.deepEqual(readRecord(maxmind), {
+  assert.deepEqual(extractGeoRecord(maxmind), {
     continent: "EU",
     country: "DE",
     subdivision: "BE",
@@ -37,7 +37,7 @@ test("the record formats of all vendors are read", () => {
     latitude: 50.9,
     longitude: 6.9,
   };
-  assert.deepEqual(readRecord(flat), {
+  assert.deepEqual(extractGeoRecord(flat), {
     ...nothing,
     country: "DE",
     subdivision: "NRW",
@@ -45,7 +45,7 @@ test("the record formats of all vendors are read", () => {
     asn: 0,
   });
   const ipinfo = { country: "DE", continent: "EU", region: "NRW", asn: "AS64496" };
-  assert.deepEqual(readRecord(ipinfo), {
+  assert.deepEqual(extractGeoRecord(ipinfo), {
     ...nothing,
     continent: "EU",
     country: "DE",
@@ -53,19 +53,20 @@ test("the record formats of all vendors are read", () => {
     asn: 64496,
   });
   const named = { subdivisions: [{ names: { en: "Bavaria" } }] };
-  assert.equal(readRecord(named).subdivision, "Bavaria");
+  assert.equal(extractGeoRecord(named).subdivision, "Bavaria");
 });
 
 test("invalid field values are omitted", () => {
-  assert.deepEqual(readRecord({ latitude: 91, longitude: 0 }), nothing);
-  assert.deepEqual(readRecord({ location: { latitude: 1 } }), nothing);
-  assert.deepEqual(readRecord({ location: { latitude: Number.NaN, longitude: 1 } }), nothing);
-  assert.deepEqual(readRecord({ country: 7, city: [], subdivisions: "BE" }), nothing);
-  for (const asn of [-1, 1.5, 2 ** 32, "ASx", "", 7n]) assert.equal(readRecord({ asn }).asn, 0);
+  assert.deepEqual(extractGeoRecord({ latitude: 91, longitude: 0 }), nothing);
+  assert.deepEqual(extractGeoRecord({ location: { latitude: 1 } }), nothing);
+  assert.deepEqual(extractGeoRecord({ location: { latitude: Number.NaN, longitude: 1 } }), nothing);
+  assert.deepEqual(extractGeoRecord({ country: 7, city: [], subdivisions: "BE" }), nothing);
+  for (const asn of [-1, 1.5, 2 ** 32, "ASx", "", 7n])
+    assert.equal(extractGeoRecord({ asn }).asn, 0);
 });
 
 test("the registered country is not used as the client's location", () => {
-  assert.equal(readRecord({ registered_country: { iso_code: "US" } }).country, "");
+  assert.equal(extractGeoRecord({ registered_country: { iso_code: "US" } }).country, "");
 });
 
 test("any value gives a record", () => {
@@ -74,8 +75,8 @@ test("any value gives a record", () => {
       fc.anything(),
       fc.constantFrom("country", "location", "subdivisions", "asn"),
       (x, key) => {
-        assert.equal(typeof readRecord(x).country, "string");
-        assert.ok(Number.isInteger(readRecord({ [key]: x }).asn));
+        assert.equal(typeof extractGeoRecord(x).country, "string");
+        assert.ok(Number.isInteger(extractGeoRecord({ [key]: x }).asn));
       },
     ),
   );
@@ -85,20 +86,20 @@ test("textual coordinates, region codes and AS numbers under traits are read", (
   const older = { country: "US", region: "California", city: "Mountain View" };
   const place = { ...nothing, country: "US", city: "Mountain View" };
   const point = { latitude: 37.4, longitude: -122.1 };
-  assert.deepEqual(readRecord({ ...older, lat: "37.4", lng: "-122.1" }), {
+  assert.deepEqual(extractGeoRecord({ ...older, lat: "37.4", lng: "-122.1" }), {
     ...place,
     ...point,
     subdivision: "California",
   });
   const newer = { ...older, country: "United States", country_code: "US", region_code: "CA" };
-  assert.deepEqual(readRecord({ ...newer, latitude: "37.4", longitude: "-122.1" }), {
+  assert.deepEqual(extractGeoRecord({ ...newer, latitude: "37.4", longitude: "-122.1" }), {
     ...place,
     ...point,
     subdivision: "CA",
     subdivisionName: "California",
   });
   for (const lat of ["", " ", "N 37", "0x10", "91"]) {
-    assert.equal(readRecord({ lat, lng: "1" }).latitude, null, lat);
+    assert.equal(extractGeoRecord({ lat, lng: "1" }).latitude, null, lat);
   }
-  assert.equal(readRecord({ traits: { autonomous_system_number: 64496 } }).asn, 64496);
+  assert.equal(extractGeoRecord({ traits: { autonomous_system_number: 64496 } }).asn, 64496);
 });

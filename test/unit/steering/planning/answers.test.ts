@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { askedBy, riseOf } from "../../../../src/steering/planning/answers.ts";
+import { countRecentQueries, findQueryRise } from "../../../../src/steering/planning/answers.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("recent queries of regions count, and merged neighbours are split by their addresses", (t) => {
@@ -17,19 +17,25 @@ test("recent queries of regions count, and merged neighbours are split by their 
       now: 0,
       answers: new Map([["nearest", Float64Array.from(totals)]]),
     });
-  assert.equal(askedBy(core, "nearest", 0), null);
+  assert.equal(countRecentQueries(core, "nearest", 0), null);
   count(0, 0);
-  assert.equal(askedBy(core, "nearest", 0), null);
+  assert.equal(countRecentQueries(core, "nearest", 0), null);
   count(100, 300);
-  assert.deepEqual([askedBy(core, "nearest", 0), askedBy(core, "nearest", 1)], [100, 300]);
+  assert.deepEqual(
+    [countRecentQueries(core, "nearest", 0), countRecentQueries(core, "nearest", 1)],
+    [100, 300],
+  );
   count(100, 500);
-  assert.deepEqual([askedBy(core, "nearest", 0), askedBy(core, "nearest", 1)], [92, 476]);
+  assert.deepEqual(
+    [countRecentQueries(core, "nearest", 0), countRecentQueries(core, "nearest", 1)],
+    [92, 476],
+  );
   // A new configuration counts both in one word, from 0.
   count(50);
-  const both = [0, 1].map((region) => askedBy(core, "nearest", region)!);
+  const both = [0, 1].map((region) => countRecentQueries(core, "nearest", region)!);
   assert.ok(Math.abs(both[0]! + both[1]! - 50) < 1e-9);
   assert.ok(both.every((one) => one > 0));
-  assert.equal(askedBy(core, "gone", 0), null);
+  assert.equal(countRecentQueries(core, "gone", 0), null);
 });
 
 test("a sudden rise of queries is flagged for some steps, but pauses, waves and new servers are not", (t) => {
@@ -44,7 +50,7 @@ test("a sudden rise of queries is flagged for some steps, but pauses, waves and 
       now,
       answers: new Map([["nearest", Float64Array.of(total, 0)]]),
     });
-    return Math.round(riseOf(core, "nearest", 0));
+    return Math.round(findQueryRise(core, "nearest", 0));
   };
   const counts = (steps: number, more: number) => Array.from({ length: steps }, () => count(more));
   assert.deepEqual(
@@ -54,5 +60,5 @@ test("a sudden rise of queries is flagged for some steps, but pauses, waves and 
   assert.deepEqual(counts(6, 200), [2, 2, 2, 2, 1, 1]);
   const gathered = { servers: 1, answers: new Map([["nearest", Float32Array.of(900, 70)]]) };
   step(core, { kind: "answers-gathered", now, gathered });
-  assert.deepEqual([count(200), askedBy(core, "nearest", 1)], [1, 70]);
+  assert.deepEqual([count(200), countRecentQueries(core, "nearest", 1)], [1, 70]);
 });

@@ -3,12 +3,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
-import { balanceOf, reliefOf } from "../../../../src/steering/planning/balance.ts";
+import { updateBalance, updateRelief } from "../../../../src/steering/planning/balance.ts";
 import { createRowSharer } from "../../../../src/steering/planning/balanced-rows.ts";
-import { estimateOf } from "../../../../src/steering/planning/estimate.ts";
+import { buildSharedEstimate } from "../../../../src/steering/planning/estimate.ts";
 import { sharedEstimateSchema } from "../../../../src/steering/planning/estimate-check.ts";
 import { replan } from "../../../../src/steering/planning/plan.ts";
-import { scoreTable, strategyQuestions } from "../../../../src/steering/planning/strategies.ts";
+import {
+  buildScoreTable,
+  listStrategyQuestions,
+} from "../../../../src/steering/planning/strategies.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { isLong } from "../../../support/long.ts";
 import { type LoopCase, runLoop } from "../../../support/steering/load-loop.ts";
@@ -16,8 +19,8 @@ import { openLoopCore } from "../../../support/steering/load-loop-core.ts";
 
 test("without load reports there is neither relief nor balance, and a policy stays as it is", () => {
   const core = createCore();
-  assert.equal(reliefOf(core, 0), null);
-  assert.equal(balanceOf(core, core.planned, [], 0), null);
+  assert.equal(updateRelief(core, 0), null);
+  assert.equal(updateBalance(core, core.planned, [], 0), null);
   const record = {
     ...{ structure: { policy: { id: "p" } }, plans: [], rows: [], moved: null },
     nextChangeAt: Number.POSITIVE_INFINITY,
@@ -189,11 +192,11 @@ test("the next pool takes the overflow, whichever scorer is used", (t) => {
       state: desiredState(folder, text),
       tableInForce: false,
     });
-    const questions = strategyQuestions(core);
+    const questions = listStrategyQuestions(core);
     const scores = questions.map(({ sites }) =>
       sites.map(({ pool, pop }) => (pool === "own" ? 0 : score!(pop))),
     );
-    core.scores = scoreTable(questions, scores);
+    core.scores = buildScoreTable(questions, scores);
     core.answered = new Map([
       ["nearest", { totals: null, recent: Float64Array.of(0, 1), isAsked: true }],
     ]);
@@ -239,7 +242,7 @@ test("B5: a server serves the shares of the estimating server until it has bette
     core.policies.get("nearest")!.rows.map(({ entries }) => entries);
   assert.notDeepEqual(plans(other), plans(first));
   const estimate = sharedEstimateSchema().parse(
-    JSON.parse(JSON.stringify(estimateOf(first, "ns1"))),
+    JSON.parse(JSON.stringify(buildSharedEstimate(first, "ns1"))),
   );
   step(other, { kind: "estimate-shared", now: 10_100, estimate });
   for (const now of [10_250, 20_000]) {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
-import { resumeEndpoints, waitingOf } from "../../../../src/steering/planning/delays.ts";
+import { listWaitingEndpoints, resumeEndpoints } from "../../../../src/steering/planning/delays.ts";
 import { previewForced } from "../../../../src/steering/planning/preview.ts";
 import { withStaged } from "../../../../src/steering/resource/staged.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
@@ -92,8 +92,8 @@ test("an operator sees what a resume would move, and ends the wait with it", (t)
   const core = open(t, "manualResume: true");
   report(core, 1000, FRA);
   report(core, 2000);
-  assert.deepEqual(waitingOf(core, { scope: "pop", id: "iad" }), []);
-  const waiting = waitingOf(core, { scope: "pop", id: "fra" });
+  assert.deepEqual(listWaitingEndpoints(core, { scope: "pop", id: "iad" }), []);
+  const waiting = listWaitingEndpoints(core, { scope: "pop", id: "fra" });
   assert.deepEqual(waiting, ["web/fra1"]);
   const delays = resumeEndpoints(core.delays, waiting, 3000);
   const { moves } = previewForced(core, [], 3000, delays);
@@ -114,7 +114,7 @@ test("an endpoint that waits gets no clients of a staged revision, until an oper
   drive(core, { kind: "configured", now: 3000, state: staged, tableInForce: true });
   report(core, 4000);
   assert.deepEqual([europe(core), europe(core, "nearest~7")], [["iad"], ["iad"]]);
-  const waiting = waitingOf(core, { scope: "endpoint", id: "web/fra1" });
+  const waiting = listWaitingEndpoints(core, { scope: "endpoint", id: "web/fra1" });
   assert.deepEqual(waiting, ["web/fra1", "web~7/fra1"]);
   // It waits on when the revision comes into force.
   drive(core, { kind: "configured", now: 5000, state: next, tableInForce: true });

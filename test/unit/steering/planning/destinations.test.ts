@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
-import { destinationsOf } from "../../../../src/steering/planning/destinations.ts";
+import { listPolicyDestinations } from "../../../../src/steering/planning/destinations.ts";
 import { decideForced, type ForcedAction } from "../../../../src/steering/planning/forced-order.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
@@ -34,7 +34,7 @@ function force(core: ControlCore, action: ForcedAction, subject: string): void {
 
 /** `default US → iad 1: nearest` */
 function lines(core: ControlCore): readonly string[] {
-  return destinationsOf(core, "nearest")!
+  return listPolicyDestinations(core, "nearest")!
     .map(({ regions, pops, why, detail }) => {
       const to = pops.map(({ pop, part, family }) => `${pop} ${part}${family ?? ""}`);
       const from = regions.map(({ region }) => region);
@@ -45,7 +45,7 @@ function lines(core: ControlCore): readonly string[] {
 
 test("each region goes to its nearest POP", (t) => {
   assert.deepEqual(lines(created(t)), ["NA/US → iad 1: nearest", "default → fra 1: nearest"]);
-  assert.equal(destinationsOf(created(t), "other"), null);
+  assert.equal(listPolicyDestinations(created(t), "other"), null);
 });
 
 test("with rules by region, the reason names the pool", (t) => {
@@ -78,7 +78,7 @@ test("a POP that is drained or down is named as the reason", (t) => {
 
 test("the POP or pool that a reason names is also given as a cause", (t) => {
   const listCauses = (core: ControlCore) =>
-    destinationsOf(core, "nearest")!.flatMap(({ causes = [] }) => causes);
+    listPolicyDestinations(core, "nearest")!.flatMap(({ causes = [] }) => causes);
   const core = created(t);
   assert.deepEqual(listCauses(core), []);
   force(core, "drain", "fra");
@@ -98,7 +98,7 @@ test("a pool that falls below minUpRatio also loses the clients of its healthy P
     .replace("maps:", "  far: { endpoints: { a: { pop: iad, v4: 192.0.2.9 } } }\nmaps:");
   const core = created(t, text);
   const listPops = () =>
-    destinationsOf(core, "nearest")!.flatMap(({ regions, pops }) =>
+    listPolicyDestinations(core, "nearest")!.flatMap(({ regions, pops }) =>
       regions.some(({ region }) => region === "default") ? pops.map(({ pop }) => pop) : [],
     );
   assert.deepEqual(listPops(), ["fra"]);
@@ -114,7 +114,7 @@ test("a destination is marked if shares decide", (t) => {
   const text = CONFIG.replace("pool: web,", "shares: { web: 90, far: 10 },")
     .replace("    probes: [web]\n", "")
     .replace("maps:", "  far: { endpoints: { a: { pop: fra, v4: 192.0.2.9 } } }\nmaps:");
-  const { detail, byShares } = destinationsOf(created(t, text), "nearest")![0]!;
+  const { detail, byShares } = listPolicyDestinations(created(t, text), "nearest")![0]!;
   assert.deepEqual([detail, byShares], ["shares: web 90 %, far 10 %", true]);
 });
 
@@ -145,7 +145,7 @@ test("a full POP is named, with what its clients still get", (t) => {
     ["web/iad1", { load: 5, capacity: 0 }],
   ]);
   step(core, { kind: "tick", now: 10_000 });
-  const shared = destinationsOf(core, "nearest")!.filter(({ why }) => why === "load");
+  const shared = listPolicyDestinations(core, "nearest")!.filter(({ why }) => why === "load");
   assert.deepEqual([...new Set(shared.map(({ detail }) => detail))], ["fra is full"]);
   assert.deepEqual(shared[0]!.causes, [{ kind: "pop", id: "fra", state: "full" }]);
   for (const { pops } of shared)

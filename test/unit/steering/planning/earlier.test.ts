@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { targetList } from "../../../../src/steering/health/agree.ts";
-import { downForOf } from "../../../../src/steering/health/endpoint-status.ts";
+import { findTargetList } from "../../../../src/steering/health/agree.ts";
+import { listRegionalOutages } from "../../../../src/steering/health/endpoint-status.ts";
 import type { VantageReport } from "../../../../src/steering/health/types.ts";
 import {
   type EarlierTarget,
-  targetsToRemember,
+  listTargetsToRemember,
 } from "../../../../src/steering/planning/earlier.ts";
-import { learnedBy, type Recalled } from "../../../../src/steering/planning/learned.ts";
+import { type Recalled, snapshotLearned } from "../../../../src/steering/planning/learned.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const HOUR = 3_600_000;
@@ -24,7 +24,7 @@ function start(
   const core = createCore();
   const state = desiredState(createFolder(t).folder);
   drive(core, { kind: "configured", now, state, tableInForce: false, earlier, recalled });
-  const { keys, digest } = targetList(core.probed);
+  const { keys, digest } = findTargetList(core.probed);
   const fra = keys.findIndex((key) => core.probed.get(key)!.address === "192.0.2.1");
   /** Probes of ns1, in which the endpoint at fra passes or not. */
   const probe = (at: number, passed: boolean): void => {
@@ -46,14 +46,14 @@ function start(
     step(core, { kind: "vantages", now: at, vantages: { servers: 4, reports, ...own } });
   };
   const verdict = () => core.verdicts[core.endpoints.at.get("web/fra1")!]!;
-  const downFor = () => downForOf(verdict()).map(({ region }) => region);
+  const downFor = () => listRegionalOutages(verdict()).map(({ region }) => region);
   return {
     core,
     probe,
     hear,
     verdict,
     downFor,
-    remember: (at: number) => targetsToRemember(core, at),
+    remember: (at: number) => listTargetsToRemember(core, at),
   };
 }
 
@@ -174,7 +174,7 @@ test("E1: a target that was down stays down until a probe passes, also with a ch
 test("an inherited down lasts until a probe passes, however late the probes are", (t) => {
   const first = start(t, 0);
   first.probe(0, false);
-  const learned = learnedBy(first.core, 1000);
+  const learned = snapshotLearned(first.core, 1000);
 
   // A crash, an upgrade, and a reboot.
   for (const recalled of [null, { learned, ageMs: 0 }, { learned, ageMs: 60_000 }]) {

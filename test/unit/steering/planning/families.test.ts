@@ -4,8 +4,8 @@ import { type TestContext, test } from "node:test";
 import { endpointFlags } from "../../../../src/base/layout/table.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
-import { targetList } from "../../../../src/steering/health/agree.ts";
-import { statusesOf } from "../../../../src/steering/health/beliefs.ts";
+import { findTargetList } from "../../../../src/steering/health/agree.ts";
+import { encodeStatuses } from "../../../../src/steering/health/beliefs.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../../../../src/steering/health/verdict.ts";
 import { followOtherFamily } from "../../../../src/steering/planning/families.ts";
 import type { EndpointIndex } from "../../../../src/steering/rules/endpoints.ts";
@@ -51,8 +51,12 @@ test("IPv6 that cannot be probed follows the status of IPv4, on a follower too",
   const [core, follower] = [open(t), open(t, true)];
   const round = (now: number, dead?: string) => {
     probe(core, now, dead);
-    const list = targetList(core.probed);
-    const beliefs = { digest: list.digest, statuses: statusesOf(list, core.tracks), loads: null };
+    const list = findTargetList(core.probed);
+    const beliefs = {
+      digest: list.digest,
+      statuses: encodeStatuses(list, core.tracks),
+      loads: null,
+    };
     // A new revision each time, so that the follower doubts no failure.
     const followed = { revision: now, beliefs, at: now, own: null };
     drive(follower, { kind: "followed", now, followed });

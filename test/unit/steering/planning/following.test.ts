@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
-import { targetList } from "../../../../src/steering/health/agree.ts";
+import { findTargetList } from "../../../../src/steering/health/agree.ts";
 import { packLoads } from "../../../../src/steering/health/beliefs.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
 import {
@@ -63,7 +63,7 @@ function tell(
   revision = 1,
   more: Partial<Followed> = {},
 ): readonly ControlEffect[] {
-  const { digest } = targetList(core.probed);
+  const { digest } = findTargetList(core.probed);
   const beliefs = { digest, statuses, loads: null };
   const followed = { revision, beliefs, at: now, own: null, ...more };
   return drive(core, { kind: "followed", now, followed });
@@ -90,7 +90,7 @@ test("a target that is down for one region only is treated the same on a followe
   const places = ["EU", "default"];
   const down = { EU: { status: "down", servers: ["ns1", "ns2"] } } as const;
   const divided = Array.from({ length: COUNT }, (_, i) => [i, down] as const);
-  const { digest } = targetList(core.probed);
+  const { digest } = findTargetList(core.probed);
   const beliefs = { digest, statuses: "u".repeat(COUNT), loads: null };
   const followed = { revision: 1, at: 1, own: null };
   const about = { ...followed, beliefs: { ...beliefs, regions: { places, divided } } };
@@ -177,13 +177,13 @@ test("W3: a new revision may take out any number of endpoints, and forced ones d
 test("W3: endpoints that are new with a revision may be down from the start", (t) => {
   const core = follower(t);
   tell(core, 1, "uuuuuuuuuu");
-  const { digest } = targetList(core.probed);
+  const { digest } = findTargetList(core.probed);
   // The revision is known before its targets are.
   tell(core, 2, "uuuuuuuuuu", 2);
   const { folder } = createFolder(t);
   const state = desiredState(folder, configOf(100).replaceAll("192.0.2.", "198.51.100."));
   drive(core, { kind: "configured", now: 3, state, tableInForce: true });
-  assert.notEqual(targetList(core.probed).digest, digest);
+  assert.notEqual(findTargetList(core.probed).digest, digest);
   // The former targets are listed until their successors have a verdict.
   tell(core, 4, "uuuuuuuuuuuuuudddddd", 2);
   assert.equal(statusOf(core), "uuuudddddd");
@@ -193,7 +193,7 @@ test("a restarted server begins with its previous health statuses", (t) => {
   const core = follower(t);
   const own: OwnBeliefs = {
     revision: 1,
-    digest: targetList(core.probed).digest,
+    digest: findTargetList(core.probed).digest,
     statuses: "dddduuuuuu",
   };
   // Some of the last table were in doubt, and still are.
@@ -205,7 +205,7 @@ test("a restarted server begins with its previous health statuses", (t) => {
 /** Ten rounds of own probes with these results, from `now` on. */
 function probeHere(core: ControlCore, now: number, results: string): void {
   for (let at = now; at < now + 10; at += 1) {
-    const outcomes = targetList(core.probed).keys.map((key, i) => {
+    const outcomes = findTargetList(core.probed).keys.map((key, i) => {
       return { key, at, passed: results[i] === "u", rttMs: 1, reason: "" };
     });
     drive(core, { kind: "probe-reported", now: at, outcomes });
@@ -223,7 +223,7 @@ test("W5: local probes decide while the cluster's health is stale, and the clust
   // A cluster thread that starts again announces the table on its disk.
   tell(core, 21_000, "duuuuuuuuu", 1, { at: 1 });
   assert.equal(statusOf(core), "udduuuuuuu");
-  const key = targetList(core.probed).keys[9]!;
+  const key = findTargetList(core.probed).keys[9]!;
   const outcomes = [{ key, at: 22_000, passed: false, rttMs: 1, reason: "" }];
   drive(core, { kind: "probe-reported", now: 22_000, outcomes });
   assert.deepEqual(probed(tell(core, 23_000, "uduuuuuuuu")), []);
@@ -240,14 +240,18 @@ test("W5: local probes also decide without a table, with tables for other target
   assert.equal(probed(tell(behind, HEALTH_OLD_MS + 2, "", 2, { beliefs }))?.length, 2 * COUNT);
 
   const started = follower(t);
-  const own = { revision: 1, digest: targetList(started.probed).digest, statuses: "duuuuuuuuu" };
+  const own = {
+    revision: 1,
+    digest: findTargetList(started.probed).digest,
+    statuses: "duuuuuuuuu",
+  };
   tell(started, 1, "uduuuuuuuu", 1, { own, at: -60_000 });
   assert.equal(statusOf(started), "duuuuuuuuu");
 });
 
 test("W5: statuses from before a start do not override later probes", (t) => {
   const core = follower(t);
-  const own = { revision: 1, digest: targetList(core.probed).digest, statuses: "duuuuuuuuu" };
+  const own = { revision: 1, digest: findTargetList(core.probed).digest, statuses: "duuuuuuuuu" };
   tell(core, 1, "", 2, { own, beliefs: { digest: "10-0", statuses: own.statuses, loads: null } });
   tick(core, HEALTH_OLD_MS + 2);
   probeHere(core, 20_000, "uduuuuuuuu");
@@ -270,7 +274,7 @@ test("W1: loads are kept for a while, and then fade", (t) => {
   const ids = core.loadTable.plan.endpoints.keys();
   const facts = new Map([["web/e1", { load: 64, capacity: 128 }]]);
   const loads = packLoads(ids, facts, new Set(["web/e2"]));
-  const { digest } = targetList(core.probed);
+  const { digest } = findTargetList(core.probed);
   const beliefs = { digest, statuses: "u".repeat(COUNT), loads };
   tell(core, 0, "", 1, { beliefs });
   const load = (): number | undefined => core.loads.get("web/e1")?.load;
@@ -290,7 +294,11 @@ test("W5: without the cluster a follower polls loads itself, and keeps those tha
   const { plan } = core.loadTable;
   const facts = new Map(["web/e1", "web/e2"].map((id) => [id, { load: 64, capacity: 128 }]));
   const loads = packLoads(plan.endpoints.keys(), facts, new Set(["web/e2"]));
-  const beliefs = { digest: targetList(core.probed).digest, statuses: "u".repeat(COUNT), loads };
+  const beliefs = {
+    digest: findTargetList(core.probed).digest,
+    statuses: "u".repeat(COUNT),
+    loads,
+  };
   tell(core, 0, "", 1, { beliefs });
   let now = HEALTH_OLD_MS + 1;
   const [first, second] = [...facts.keys()].map((id) => plan.endpoints.get(id)!.key!);
@@ -329,7 +337,7 @@ function shrink(core: ControlCore, now: number, count: number): void {
 
 test("health and loads for the previous list of endpoints still count", (t) => {
   const core = follower(t);
-  const { digest } = targetList(core.probed);
+  const { digest } = findTargetList(core.probed);
   const facts = new Map([["web/e1", { load: 8, capacity: 16 }]]);
   const loads = packLoads(core.loadTable.plan.endpoints.keys(), facts, new Set());
   tell(core, 1, "", 1, { beliefs: { digest, statuses: "uuuuuuuuuu", loads } });

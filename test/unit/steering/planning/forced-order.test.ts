@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
-import { forcedFor, forcedTable } from "../../../../src/steering/planning/forced.ts";
+import { buildForcedTable, findForcedState } from "../../../../src/steering/planning/forced.ts";
 import {
   decideForced,
   FORCED_MAX,
@@ -90,8 +90,10 @@ test("endpoints of a staged revision are found by their listed names and their f
     const found = decideForced(staged, [], order("drain", text), 0);
     assert.ok(!("refusal" in found) && found.subject?.id === id, text);
     const { endpoints } = indexEndpoints(staged);
-    const table = forcedTable(staged, found.states);
-    const drained = endpoints.filter((one) => forcedFor(table, one) !== null).map((one) => one.id);
+    const table = buildForcedTable(staged, found.states);
+    const drained = endpoints
+      .filter((one) => findForcedState(table, one) !== null)
+      .map((one) => one.id);
     assert.deepEqual(drained, id === "web" ? endpoints.map((one) => one.id) : ["web~7/fra2"], text);
   }
 });

@@ -6,9 +6,9 @@ import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
 import {
-  configuredDrains,
   expireForced,
   forcedText,
+  listConfiguredDrains,
   resumeForced,
   shiftForced,
 } from "../../../../src/steering/planning/forced.ts";
@@ -68,7 +68,7 @@ test("a command overrides the configuration of the same subject only", (t) => {
   const text = CONFIG.replace("fra: { latitude", "fra: { drain: true, latitude");
   const state = desiredState(folder, text);
   assert.deepEqual(
-    configuredDrains(state).map(({ scope, id }) => [scope, id]),
+    listConfiguredDrains(state).map(({ scope, id }) => [scope, id]),
     [["pop", "fra"]],
   );
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
@@ -81,7 +81,7 @@ test("a command overrides the configuration of the same subject only", (t) => {
   const inPool = CONFIG.replace("probes: [web]", "probes: [web]\n    drain: true");
   const other = desiredState(folder, inPool.replace("fra1: {", "fra1: { drain: true,"));
   assert.deepEqual(
-    configuredDrains(other).map(({ scope, id }) => [scope, id]),
+    listConfiguredDrains(other).map(({ scope, id }) => [scope, id]),
     [
       ["pool", "web"],
       ["endpoint", "web/fra1"],

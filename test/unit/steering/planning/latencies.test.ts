@@ -4,10 +4,10 @@ import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import {
   createLatencies,
-  knownLatencies,
   LATENCY_MAX_AGE_MS,
   type LatencyTable,
-  measuredPairs,
+  listKnownLatencies,
+  listMeasuredPairs,
   measureLatency,
   PAIRS_MAX,
   settleLatencies,
@@ -24,7 +24,7 @@ function measure(table: LatencyTable, from: number, count: number, ms: number, n
 
 function figure(table: LatencyTable, now = 0): number | undefined {
   settleLatencies(table, now);
-  return knownLatencies(table)[0]?.ms;
+  return listKnownLatencies(table)[0]?.ms;
 }
 
 test("twenty networks are needed, however many measurements one of them sends", () => {
@@ -32,7 +32,7 @@ test("twenty networks are needed, however many measurements one of them sends", 
   measure(table, 1, 19, 30);
   for (let i = 0; i < 1000; i += 1) measureLatency(table, PAIR, 1, 30, 0);
   assert.equal(figure(table), undefined);
-  assert.deepEqual(measuredPairs(table, 0), [{ ...PAIR, ms: null, networks: 19 }]);
+  assert.deepEqual(listMeasuredPairs(table, 0), [{ ...PAIR, ms: null, networks: 19 }]);
   measure(table, 20, 1, 30);
   assert.equal(figure(table), 30);
   assert.equal(settleLatencies(table, 0), false, "nothing is new");
@@ -66,7 +66,7 @@ test("day-old measurements are forgotten, also after a restart, and their number
   for (let i = 0; i <= PAIRS_MAX; i += 1) measureLatency(full, { ...PAIR, pop: `p${i}` }, 1, 9, i);
   settleLatencies(full, PAIRS_MAX);
   assert.equal(full.pairs.size, PAIRS_MAX);
-  assert.equal(measuredPairs(full, 0)[0]!.pop, "p1");
+  assert.equal(listMeasuredPairs(full, 0)[0]!.pop, "p1");
 });
 
 test("a policy that wants the fastest POP follows what browsers have measured", (t) => {
@@ -120,7 +120,7 @@ test("the smoothing of a map holds from the next measurement on", () => {
       measureLatency(table, { ...PAIR, source: "agents" }, n, ms, minute * 60_000);
     }
     settleLatencies(table, minute * 60_000, () => smoothing);
-    return knownLatencies(table)[0]!.ms;
+    return listKnownLatencies(table)[0]!.ms;
   };
   report(20, 0, 0.5);
   assert.equal(report(40, 1, 0.5), 30);

@@ -4,9 +4,12 @@ import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
-import { targetsToRemember } from "../../../../src/steering/planning/earlier.ts";
-import { learnedBy } from "../../../../src/steering/planning/learned.ts";
-import { scoreTable, strategyQuestions } from "../../../../src/steering/planning/strategies.ts";
+import { listTargetsToRemember } from "../../../../src/steering/planning/earlier.ts";
+import { snapshotLearned } from "../../../../src/steering/planning/learned.ts";
+import {
+  buildScoreTable,
+  listStrategyQuestions,
+} from "../../../../src/steering/planning/strategies.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const FRA = "192.0.2.1";
@@ -21,8 +24,8 @@ function createServer(t: TestContext, text = CONFIG) {
   const server = {
     core: createCore(),
     now: 0,
-    restart(ageMs: number, earlier = targetsToRemember(server.core, server.now)) {
-      const learned = JSON.parse(JSON.stringify(learnedBy(server.core, server.now)));
+    restart(ageMs: number, earlier = listTargetsToRemember(server.core, server.now)) {
+      const learned = JSON.parse(JSON.stringify(snapshotLearned(server.core, server.now)));
       server.core = createCore();
       server.now = 0;
       const kept = { earlier, recalled: { learned, ageMs } };
@@ -150,9 +153,9 @@ test("R4: shares hold before the first report, and the capacity of a silent agen
 test("R2: scores, and a drain by an agent, are kept however long the gap", (t) => {
   const server = createServer(t, WITH_LOAD.replace("order: nearest", "strategy: own"));
   server.probe();
-  const questions = strategyQuestions(server.core);
+  const questions = listStrategyQuestions(server.core);
   const scores = questions.map(({ sites }) => sites.map(({ pop }) => +(pop === "iad")));
-  step(server.core, { kind: "scored", now: 0, scores: scoreTable(questions, scores) });
+  step(server.core, { kind: "scored", now: 0, scores: buildScoreTable(questions, scores) });
   server.probe();
   server.probe();
   const plans = plansOf(server.core)!;

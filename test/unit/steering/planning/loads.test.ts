@@ -6,7 +6,7 @@ import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
 import type { Figure } from "../../../../src/steering/health/types.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
-import { loadOf, NOTES_MAX } from "../../../../src/steering/planning/loads.ts";
+import { describeEndpointLoad, NOTES_MAX } from "../../../../src/steering/planning/loads.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const LOADS = "loads: { agent: { load: requests } }\npools:";
@@ -69,7 +69,7 @@ test("known loads are in `loads`, with the capacity of the configuration; unknow
   });
   report(core, "busy", 6000);
   assert.equal(loads.size, 2);
-  assert.equal(loadOf(core.loadTable, "web/fra1")!.refusal!.cause, "invalid");
+  assert.equal(describeEndpointLoad(core.loadTable, "web/fra1")!.refusal!.cause, "invalid");
   tick(core, 16_000);
   assert.equal(loads.size, 2);
   tick(core, 16_001);
@@ -126,13 +126,13 @@ test("a reload keeps the loads of unchanged requests, and forgets the others", (
   assert.equal(core.loads.size, 0);
   configure(CONFIG, 4000);
   assert.equal(core.loadTable.tracks.size, 0);
-  assert.equal(loadOf(core.loadTable, "web/fra1"), null);
+  assert.equal(describeEndpointLoad(core.loadTable, "web/fra1"), null);
 });
 
 test("an endpoint without an address is reported", (t) => {
   const pool = "  cdn: { load: agent, endpoints: { a: { pop: fra, target: cdn.example } } }";
   const { core } = configured(t, TEXT.replace("pools:", `pools:\n${pool}`));
-  assert.deepEqual(loadOf(core.loadTable, "cdn/a"), {
+  assert.deepEqual(describeEndpointLoad(core.loadTable, "cdn/a"), {
     fact: null,
     refusal: { cause: "unanswered", reason: "the endpoint has no address: add probeAddress" },
   });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ProbeTarget } from "../../../../src/steering/health/types.ts";
-import { lostAddresses } from "../../../../src/steering/planning/lost-addresses.ts";
+import { findLostAddresses } from "../../../../src/steering/planning/lost-addresses.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 
 function losses(t: TestContext, after: string, down = "") {
@@ -12,7 +12,7 @@ function losses(t: TestContext, after: string, down = "") {
     answerOf: () => false,
   });
   const statusOf = ({ address }: ProbeTarget) => (address === down ? "down" : "up");
-  const found = lostAddresses(version(CONFIG), version(after), { statusOf, forced: [] });
+  const found = findLostAddresses(version(CONFIG), version(after), { statusOf, forced: [] });
   return found.map(({ text, isEmpty }) => [text.replace("www.example.org.: ", ""), isEmpty]);
 }
 

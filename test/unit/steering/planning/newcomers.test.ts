@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { readHealth, writeHealth } from "../../../../src/features/probes/health-file.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
-import { targetsToRemember } from "../../../../src/steering/planning/earlier.ts";
+import { listTargetsToRemember } from "../../../../src/steering/planning/earlier.ts";
 import { HANDOVER_MS_MAX } from "../../../../src/steering/planning/handover.ts";
 import { listAnsweredEndpoints } from "../../../../src/steering/planning/in-service.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
@@ -49,7 +49,7 @@ function open(t: TestContext, { earlier = [], settings = "" } = {}) {
     return probe(down);
   };
   const restart = () => {
-    writeHealth(folder, targetsToRemember(core, now), -now);
+    writeHealth(folder, listTargetsToRemember(core, now), -now);
     return open(t, { earlier: readHealth(folder, 0, 0).targets, settings });
   };
   return { configure, probe, restart };

@@ -5,11 +5,11 @@ import fc from "fast-check";
 import { endpointFlags } from "../../../../src/base/layout/table.ts";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
-import { targetList } from "../../../../src/steering/health/agree.ts";
-import { downForOf } from "../../../../src/steering/health/endpoint-status.ts";
+import { findTargetList } from "../../../../src/steering/health/agree.ts";
+import { listRegionalOutages } from "../../../../src/steering/health/endpoint-status.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
-import { destinationsOf } from "../../../../src/steering/planning/destinations.ts";
-import { placeWarnings } from "../../../../src/steering/planning/places.ts";
+import { listPolicyDestinations } from "../../../../src/steering/planning/destinations.ts";
+import { listPlaceWarnings } from "../../../../src/steering/planning/places.ts";
 import { previewForced } from "../../../../src/steering/planning/preview.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
 import "../../../support/seeded.ts";
@@ -47,7 +47,7 @@ function createWorld(t: TestContext, text = CONFIG) {
   };
   const see = (down: Readonly<Record<string, readonly string[]>>) => {
     lines.length = 0;
-    const { keys, digest } = targetList(core.probed);
+    const { keys, digest } = findTargetList(core.probed);
     const isDown = (server: string, key: string): boolean => {
       const { address } = core.probed.get(key)!;
       return (down[server] ?? []).some((one) => namesOf.get(address)!.includes(one));
@@ -87,13 +87,13 @@ test("a POP that is down for one region is left out there, and all others keep i
   assert.deepEqual(see({}), { EU: "fra", "NA/US": "iad" });
   assert.deepEqual(see({ ns1: ["fra"], ns2: ["fra"] }), { EU: "iad", "NA/US": "iad" });
   const [fra] = core.verdicts;
-  assert.deepEqual(downForOf(fra!), [{ region: "EU", servers: ["ns1", "ns2"] }]);
+  assert.deepEqual(listRegionalOutages(fra!), [{ region: "EU", servers: ["ns1", "ns2"] }]);
   assert.deepEqual(lines, [
     "web/fra1: up → down for EU (down for EU (seen by ns1, ns2))",
     "fra: up → down for EU (down for EU (seen by ns1, ns2))",
     "nearest: normal → degraded (1 of 2 regions: web/fra1 degraded: down for EU (seen by ns1, ns2))",
   ]);
-  const [europe] = destinationsOf(core, "nearest")!.filter(({ why }) => why === "failover");
+  const [europe] = listPolicyDestinations(core, "nearest")!.filter(({ why }) => why === "failover");
   assert.equal(europe?.detail, "fra is down for these clients");
   // A command that would take the other one away says so.
   const drain: ForcedState = {
@@ -123,7 +123,7 @@ test("the majority of all does not take a POP away from a region whose servers f
   see({});
   const na = { ns3: ["fra"], ns4: ["fra"], ns5: ["fra"] };
   assert.deepEqual(see(na), { EU: "fra", "NA/US": "iad" });
-  assert.deepEqual(downForOf(core.verdicts[0]!), [
+  assert.deepEqual(listRegionalOutages(core.verdicts[0]!), [
     { region: "NA", servers: ["ns3", "ns4", "ns5"] },
     { region: "default", servers: [] },
   ]);
@@ -150,11 +150,11 @@ test("a regional failure never removes a region's last POP, and clients move onc
 
 test("a region with a single server is a warning", (t) => {
   const { see, core } = createWorld(t);
-  assert.deepEqual(placeWarnings(core), []);
+  assert.deepEqual(listPlaceWarnings(core), []);
   see({});
-  assert.deepEqual(placeWarnings(core), []);
+  assert.deepEqual(listPlaceWarnings(core), []);
   see({ ns2: ["itself"] });
-  assert.deepEqual(placeWarnings(core), [
+  assert.deepEqual(listPlaceWarnings(core), [
     "only one server reports health for EU (node.cluster.speaksFor), but two are needed, so the cluster-wide health applies there",
   ]);
 });

@@ -2,9 +2,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { mapsComplete, refusePlans } from "../../../../src/reconciler/core/publication.ts";
-import { judgeAll, planAll, popStatus, replan } from "../../../../src/steering/planning/plan.ts";
-import { groupContents, policyPlans } from "../../../../src/steering/planning/plan-contents.ts";
+import {
+  areMapsComplete,
+  findPlanLimitFault,
+} from "../../../../src/reconciler/core/publication.ts";
+import {
+  computePopStatus,
+  judgeAll,
+  planAll,
+  replan,
+} from "../../../../src/steering/planning/plan.ts";
+import {
+  listGroupContents,
+  listPolicyPlans,
+} from "../../../../src/steering/planning/plan-contents.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 function replanByRow(core, now) {
@@ -20,13 +31,13 @@ test("policies have plans for every region, and these name existing groups", (t)
   const core = createCore();
   const state = desiredState(folder);
   step(core, { kind: "configured", now: 0, state, tableInForce: false });
-  assert.equal(mapsComplete(core), false);
+  assert.equal(areMapsComplete(core), false);
   drive(core, { kind: "files-changed", now: 0, zones: [], maps: ["world"] });
-  assert.equal(mapsComplete(core), true);
+  assert.equal(areMapsComplete(core), true);
   const regions = core.maps.get("world")!.regions.length;
   const { policies, planned } = planAll(core, 0, core, (id) => core.maps.get(id)!.regions);
-  const [plans] = policyPlans(policies);
-  const groups = groupContents(planned);
+  const [plans] = listPolicyPlans(policies);
+  const groups = listGroupContents(planned);
   assert.equal(plans!.rows.length, regions);
   for (const { entries } of plans!.rows) {
     assert.ok(entries.length > 0 && entries.every(({ group }) => groups[group] !== undefined));
@@ -63,7 +74,7 @@ test("a POP's health follows its endpoints whose status is known", () => {
     [["draining", "draining"], "draining"],
   ];
   for (const [endpoints, status] of rows)
-    assert.equal(popStatus(endpoints), status, `${endpoints}`);
+    assert.equal(computePopStatus(endpoints), status, `${endpoints}`);
 });
 
 test("the same facts change no row, and new facts change only the rows that they affect", (t) => {
@@ -169,7 +180,7 @@ test("a staged revision is refused if its policies have no number in a plan", ()
   const refused = (first: object) => {
     const policies = [{ ...plain[0], ...first }, ...plain.slice(1)];
     const maps = new Map([["world", { regions: [{}] }]]);
-    return refusePlans({ desired: { policies }, maps } as never)?.detail ?? "";
+    return findPlanLimitFault({ desired: { policies }, maps } as never)?.detail ?? "";
   };
   assert.equal(refused({}), "");
   assert.match(refused({ staged: { policy: "cdn~2", share: 13 } }), /65537 policies are too many/);

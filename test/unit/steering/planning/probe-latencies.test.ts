@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { comparedLatencies } from "../../../../src/steering/planning/balance.ts";
+import { listComparedLatencies } from "../../../../src/steering/planning/balance.ts";
 import {
-  allProbeLatencies,
-  probeDocuments,
-  probedMs,
-  probeLatencies,
+  findProbedMs,
+  listProbeLatencies,
+  listProbeLatencyDocuments,
+  measureProbeLatencies,
 } from "../../../../src/steering/planning/probe-latencies.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
@@ -17,12 +17,12 @@ test("a server's probes count for its region, and for those above and below it",
     { location: "NA/US/VA", ms: { iad: 1 } },
     { location: "NA/US/CA", ms: { iad: 60 } },
   ];
-  assert.equal(probedMs(all, "EU/DE", "iad"), 92);
-  assert.equal(probedMs(all, "EU/DE/BE/Berlin", "iad"), 92);
-  assert.equal(probedMs(all, "EU/FR", "iad"), null);
-  assert.equal(probedMs(all, "NA/US", "iad"), 1, "of several servers the nearest");
-  assert.equal(probedMs(all, "NA/US", "fra"), null);
-  assert.equal(probedMs(all, "", "iad"), null);
+  assert.equal(findProbedMs(all, "EU/DE", "iad"), 92);
+  assert.equal(findProbedMs(all, "EU/DE/BE/Berlin", "iad"), 92);
+  assert.equal(findProbedMs(all, "EU/FR", "iad"), null);
+  assert.equal(findProbedMs(all, "NA/US", "iad"), 1, "of several servers the nearest");
+  assert.equal(findProbedMs(all, "NA/US", "fra"), null);
+  assert.equal(findProbedMs(all, "", "iad"), null);
 });
 
 test("where no client has measured, a policy follows the probes of this server and of others", (t) => {
@@ -51,7 +51,7 @@ test("where no client has measured, a policy follows the probes of this server a
   step(core, { kind: "tick", now: 10_000 });
   assert.equal(popOf(), "iad");
 
-  const probes = probeLatencies(core, "NA/US");
+  const probes = measureProbeLatencies(core, "NA/US");
   assert.deepEqual(probes, { location: "NA/US", ms: { fra: 90, iad: 180 } });
   const latencies = { browsers: new Map(), agents: new Map(), probes };
   step(core, { kind: "latencies-measured", now: 10_000, latencies });
@@ -61,12 +61,12 @@ test("where no client has measured, a policy follows the probes of this server a
   const region = core.policies
     .get("nearest")!
     .structure.regions.findIndex(({ name }) => name === "NA/US");
-  assert.deepEqual(Object.fromEntries(comparedLatencies(core, "nearest", region)), {
+  assert.deepEqual(Object.fromEntries(listComparedLatencies(core, "nearest", region)), {
     fra: { latencyMs: 95, latencyBy: "probes" },
     iad: { latencyMs: 185, latencyBy: "probes" },
   });
   const row = { map: "world", region: "NA/US", source: "probes", networks: 0 };
-  assert.deepEqual(probeDocuments(core), [
+  assert.deepEqual(listProbeLatencyDocuments(core), [
     { ...row, pop: "fra", ms: 90 },
     { ...row, pop: "iad", ms: 180 },
   ]);
@@ -78,18 +78,18 @@ test("where no client has measured, a policy follows the probes of this server a
   });
   const reports = [{ digest: "", statuses: "", latencies: probes }];
   step(core, { kind: "vantages", now: 70_000, vantages: { servers: 3, reports } });
-  assert.deepEqual(allProbeLatencies(core), [probes], "another server is there");
+  assert.deepEqual(listProbeLatencies(core), [probes], "another server is there");
 
   step(core, { kind: "vantages", now: 70_000, vantages: null });
-  assert.deepEqual(allProbeLatencies(core), []);
+  assert.deepEqual(listProbeLatencies(core), []);
   const beliefs = { digest: "", statuses: "", loads: null };
   const follow = (latencies: object) => {
     const followed = { revision: 1, beliefs: { ...beliefs, ...latencies }, at: 70_000, own: null };
     step(core, { kind: "followed", now: 70_000, followed });
   };
   follow({ latencies: [probes] });
-  assert.deepEqual(allProbeLatencies(core), [probes], "a cluster that is followed has measured");
+  assert.deepEqual(listProbeLatencies(core), [probes], "a cluster that is followed has measured");
   // One with an older version does not send any.
   follow({});
-  assert.deepEqual(allProbeLatencies(core), []);
+  assert.deepEqual(listProbeLatencies(core), []);
 });

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   countSample,
-  decide,
+  decideReachability,
   type Figures,
+  listSuspectRegions,
   mergeSummaries,
-  summarize,
-  suspectRegions,
+  summarizeTallies,
   type Tallies,
 } from "../../../../src/steering/planning/reachability.ts";
 
@@ -28,7 +28,7 @@ function summaryOf(sent: readonly Sent[], now = 0) {
   for (const [network, failed, at = 0] of sent) {
     countSample(tallies, PAIR, { network, slot: network % 64, failed }, at, 1000);
   }
-  return summarize(tallies, now, () => 1000);
+  return summarizeTallies(tallies, now, () => 1000);
 }
 
 const times = (count: number, of: (i: number) => Sent) =>
@@ -43,8 +43,8 @@ test("R1: a network has one vote, however often and to however many servers it r
   ]);
   const figures = mergeSummaries([...first, ...summaryOf(loud), ...summaryOf(loud)]);
   assert.deepEqual(figures, [{ ...PAIR, networks: 10, samples: 12, failureRatio: 0.1 }]);
-  assert.deepEqual(suspectRegions(first), []);
-  assert.equal(suspectRegions(summaryOf(times(2, (i) => [i, true]))).length, 1);
+  assert.deepEqual(listSuspectRegions(first), []);
+  assert.equal(listSuspectRegions(summaryOf(times(2, (i) => [i, true]))).length, 1);
 });
 
 test("the last three results of a network count, until the window is over", () => {
@@ -63,7 +63,9 @@ const of = (destination: string, failureRatio: number, more: Partial<Figures> = 
   ...more,
 });
 const outOf = (figures: Figures[], before: Figures[] = []) =>
-  decide(figures, before, RULE, 100).leftOut.map((one) => `${one.region} ${one.destination}`);
+  decideReachability(figures, before, RULE, 100).leftOut.map(
+    (one) => `${one.region} ${one.destination}`,
+  );
 
 test("R2: a POP is left out only above the floors, and only if another POP works", () => {
   assert.deepEqual(outOf([of("fra", 0.5), of("ams", 0.2)]), ["EU/DE fra"]);
@@ -93,5 +95,5 @@ test("R4: the limits hold, and a POP that is left out keeps its entry", () => {
   ]);
   assert.deepEqual(outOf(figures), ["C fra", "B fra"]);
   assert.deepEqual(outOf(figures, [figures[1]!]), ["A lhr", "C fra"]);
-  assert.equal(decide(figures, [], RULE, 100).heldBack.length, 4);
+  assert.equal(decideReachability(figures, [], RULE, 100).heldBack.length, 4);
 });

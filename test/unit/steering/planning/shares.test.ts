@@ -3,7 +3,11 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
-import { type PopShare, popShares, watchShares } from "../../../../src/steering/planning/shares.ts";
+import {
+  comparePopShares,
+  type PopShare,
+  watchShares,
+} from "../../../../src/steering/planning/shares.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 
@@ -28,7 +32,7 @@ function after(core: ControlCore, ...counts: readonly Cells[]): readonly PopShar
     list.set(cells);
     watchShares(core, watch, { pops: POPS, cells: new Map([["nearest", list]]) });
   }
-  return popShares(core, watch);
+  return comparePopShares(core, watch);
 }
 
 test("clients that are shared by weight: a large difference is reported, a small one is not", (t) => {
@@ -57,7 +61,7 @@ test("a failover makes no difference: each answer is compared with the plans of 
   drive(core, { kind: "forced", now: 1, unixMs: 1, states: forced, why: null });
   watchShares(core, watch, at(520, 900));
   for (let n = 1; n < 20; n += 1) watchShares(core, watch, at(520, 900 + n * 500));
-  const [fra, iad] = popShares(core, watch);
+  const [fra, iad] = comparePopShares(core, watch);
   assert.ok(Math.abs(fra!.wanted - fra!.given) < 1e-9 && fra!.given < 0.1);
   assert.deepEqual([fra!.differs, iad!.differs], [false, false]);
 });

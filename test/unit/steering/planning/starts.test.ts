@@ -7,10 +7,10 @@ import { readHealth, writeHealth } from "../../../../src/features/probes/health-
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { expandPools } from "../../../../src/steering/discovery/pools.ts";
 import type { Phase, Target } from "../../../../src/steering/discovery/types.ts";
-import { createWatch, takeReport } from "../../../../src/steering/discovery/watch.ts";
+import { applySourceReport, createWatch } from "../../../../src/steering/discovery/watch.ts";
 import {
   type EarlierTarget,
-  targetsToRemember,
+  listTargetsToRemember,
 } from "../../../../src/steering/planning/earlier.ts";
 import { HANDOVER_MS_MAX } from "../../../../src/steering/planning/handover.ts";
 import { START_MS } from "../../../../src/steering/planning/starts.ts";
@@ -68,7 +68,7 @@ function open(t: TestContext, pool: string, { earlier = [], holdRatio = 0 }: Opt
       ([id, phase]): Target => ({ id, v4: `192.0.2.${id}`, ...(phase !== "ready" && { phase }) }),
     );
     const report = { key: "", isWhole: true, put: all, removed: [], failure: null };
-    takeReport(watch, report, { ratio: holdRatio, isUsable: () => true }, now);
+    applySourceReport(watch, report, { ratio: holdRatio, isUsable: () => true }, now);
     const state = expandPools(written, finder({ eu: listOf([...watch.targets.values()]) }));
     drive(core, { kind: "configured", now, state, tableInForce: false, earlier });
     drive(core, { kind: "tick", now });
@@ -92,7 +92,7 @@ function open(t: TestContext, pool: string, { earlier = [], holdRatio = 0 }: Opt
   };
   /** The next server, whose clock begins at 0. */
   const restart = () => {
-    writeHealth(folder, targetsToRemember(core, now), -now);
+    writeHealth(folder, listTargetsToRemember(core, now), -now);
     return open(t, pool, { earlier: readHealth(folder, 0, 0).targets });
   };
   return { core, restart, announce, wait, list, probe, served, row };

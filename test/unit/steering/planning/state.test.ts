@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { isAwaited } from "../../../../src/reconciler/core/state.ts";
+import { isAwaitingFirstTransfer } from "../../../../src/reconciler/core/state.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 
 const CONFIG = `
@@ -20,8 +20,8 @@ test("a zone is awaited only if it is a secondary whose sole fault is a missing 
   const place = { file: "", line: 0, column: 0 };
   const unread = { key: "FILE_UNREADABLE", place, detail: "" } as const;
   const broken = { key: "ZONE_NO_SOA", place, detail: "" } as const;
-  assert.ok(isAwaited(core, { apex: "second.example.", faults: [unread] }));
-  assert.ok(!isAwaited(core, { apex: "second.example.", faults: [unread, broken] }));
-  assert.ok(!isAwaited(core, { apex: "plain.example.", faults: [unread] }));
-  assert.ok(!isAwaited(core, { apex: "other.example.", faults: [unread] }));
+  assert.ok(isAwaitingFirstTransfer(core, { apex: "second.example.", faults: [unread] }));
+  assert.ok(!isAwaitingFirstTransfer(core, { apex: "second.example.", faults: [unread, broken] }));
+  assert.ok(!isAwaitingFirstTransfer(core, { apex: "plain.example.", faults: [unread] }));
+  assert.ok(!isAwaitingFirstTransfer(core, { apex: "other.example.", faults: [unread] }));
 });

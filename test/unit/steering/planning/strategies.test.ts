@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { replan } from "../../../../src/steering/planning/plan.ts";
-import { scoreTable, strategyQuestions } from "../../../../src/steering/planning/strategies.ts";
+import {
+  buildScoreTable,
+  listStrategyQuestions,
+} from "../../../../src/steering/planning/strategies.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("a strategy is asked for the regions of its policy, and its scores decide", (t) => {
@@ -19,7 +22,7 @@ test("a strategy is asked for the regions of its policy, and its scores decide",
     state: desiredState(folder, text),
     tableInForce: false,
   });
-  const questions = strategyQuestions(core);
+  const questions = listStrategyQuestions(core);
   const [first] = questions;
   assert.deepEqual([first!.strategy, first!.region.policy], ["own", "nearest"]);
   assert.deepEqual(first!.sites.map(({ pop }) => pop).sort(), ["fra", "iad"]);
@@ -30,7 +33,7 @@ test("a strategy is asked for the regions of its policy, and its scores decide",
   };
   assert.deepEqual(popsNow(), ["fra", "iad"]);
   const scores = questions.map(({ sites }) => sites.map(({ pop }) => (pop === "iad" ? 1 : null)));
-  step(core, { kind: "scored", now: 1, scores: scoreTable(questions, scores) });
+  step(core, { kind: "scored", now: 1, scores: buildScoreTable(questions, scores) });
   replan(core, 10_000);
   assert.deepEqual(popsNow(), ["iad"]);
   // What is not known of a site leaves the region to its distance.

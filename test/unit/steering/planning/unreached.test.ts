@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VERDICT_UNPROBED } from "../../../../src/steering/health/verdict.ts";
-import { inseparable, judgeUnreached } from "../../../../src/steering/planning/unreached.ts";
+import {
+  judgeUnreached,
+  listInseparablePairs,
+} from "../../../../src/steering/planning/unreached.ts";
 import type { DesiredState } from "../../../../src/steering/resource/types.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 
@@ -47,7 +50,7 @@ test("U1: a CDN and the machines at its POP fail independently", () => {
 test("U2: a CDN stays if it shares pool and POP with one that is reached", () => {
   assert.deepEqual(marked("cdn/b"), []);
   const staying = (...all: string[]) =>
-    inseparable(
+    listInseparablePairs(
       index,
       all.map((destination) => ({ map: "m", region: "EU", destination, pools: null })),
     ).map((one) => one.destination);

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createAuthorities } from "../../../../src/runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../../../src/runtime/net/authorities.ts";
 import {
-  authorityOf,
+  buildProbeAuthority,
   certificateName,
   openConnection,
 } from "../../../../src/steering/plugins/connect.ts";
-import { attempt } from "../../../../src/steering/plugins/probe.ts";
+import { runProbeAttempt } from "../../../../src/steering/plugins/probe.ts";
 import { serveSilence, target } from "./servers.ts";
 
 test("the certificate is for the host without its port, or for the address", () => {
@@ -24,18 +24,18 @@ test("the certificate is for the host without its port, or for the address", () 
 
 test("the authority has a port only where it is not that of the scheme", () => {
   const authority = (port: number, kind: "http" | "https", address = "192.0.2.1") =>
-    authorityOf(target(port, { kind }, address));
+    buildProbeAuthority(target(port, { kind }, address));
   assert.equal(authority(80, "http"), "192.0.2.1");
   assert.equal(authority(443, "https", "2001:db8::1"), "[2001:db8::1]");
   assert.equal(authority(443, "http"), "192.0.2.1:443");
-  assert.equal(authorityOf(target(1, { host: "a.example" })), "a.example");
+  assert.equal(buildProbeAuthority(target(1, { host: "a.example" })), "a.example");
 });
 
 test("a handshake that hangs is given up, and its connection closed", async (t) => {
   const server = await serveSilence(t);
   const asked = target(server.port, { kind: "https" });
-  const tools = { secureContext: createAuthorities() };
-  const result = await attempt(50, (settle) =>
+  const tools = { secureContext: createTlsContextCache() };
+  const result = await runProbeAttempt(50, (settle) =>
     openConnection(asked, "http/1.1", tools, settle, () => settle.passed("never")),
   );
   assert.equal(result.reason, "no answer within 50 ms");

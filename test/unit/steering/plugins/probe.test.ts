@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { resetSocket } from "../../../../src/base/common/reset.ts";
-import { attempt, type Settle } from "../../../../src/steering/plugins/probe.ts";
+import { runProbeAttempt, type Settle } from "../../../../src/steering/plugins/probe.ts";
 import { serveSilence } from "./servers.ts";
 
 const failure = (code: string) => Object.assign(new Error("failed"), { code });
@@ -11,7 +11,7 @@ const failure = (code: string) => Object.assign(new Error("failed"), { code });
 test("an attempt settles once and drops its connection once", async () => {
   let drops = 0;
   let settle: Settle | null = null;
-  const running = attempt(3000, (given) => {
+  const running = runProbeAttempt(3000, (given) => {
     settle = given;
     setImmediate(() => given.passed("first"));
     return () => {
@@ -27,7 +27,7 @@ test("an attempt settles once and drops its connection once", async () => {
 
 test("an attempt that settles before it has begun also drops its connection", async () => {
   let drops = 0;
-  const result = await attempt(3000, (settle) => {
+  const result = await runProbeAttempt(3000, (settle) => {
     settle.failed("at once");
     return () => {
       drops += 1;
@@ -38,7 +38,7 @@ test("an attempt that settles before it has begun also drops its connection", as
 
 test("the deadline ends an attempt without a result", async () => {
   let drops = 0;
-  const result = await attempt(5, () => () => {
+  const result = await runProbeAttempt(5, () => () => {
     drops += 1;
   });
   assert.equal(result.passed, false);
@@ -48,7 +48,7 @@ test("the deadline ends an attempt without a result", async () => {
 
 test("errors of the endpoint fail, errors of the prober abstain", async () => {
   const broken = (code: string) =>
-    attempt(3000, (settle) => {
+    runProbeAttempt(3000, (settle) => {
       settle.broken(failure(code));
       return () => {};
     });
@@ -63,7 +63,7 @@ test("errors of the endpoint fail, errors of the prober abstain", async () => {
 });
 
 test("an exception at the start is a failure, not a crash", async () => {
-  const result = await attempt(3000, () => {
+  const result = await runProbeAttempt(3000, () => {
     throw new TypeError("a bad setting");
   });
   assert.deepEqual(reasonOf(result), ["a bad setting", false]);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
-import { createAuthorities } from "../../../../src/runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../../../src/runtime/net/authorities.ts";
 import { probePluginOf, probePlugins } from "../../../../src/steering/plugins/gen/probe-plugins.ts";
 import { startProbes } from "../../../../src/steering/plugins/registry.ts";
 import { deadPort, serveHttp, serveSilence, target } from "./servers.ts";
@@ -22,7 +22,7 @@ test("each probe plug-in is found by its kinds and has a folder with a README", 
 });
 
 test("a target is probed by the plug-in of its kind", async (t) => {
-  const probes = startProbes({ secureContext: createAuthorities() });
+  const probes = startProbes({ secureContext: createTlsContextCache() });
   t.after(() => probes.retain(new Set()));
   const silent = await serveSilence(t);
   const web = await serveHttp(t, (_, response) => void response.end());

@@ -7,8 +7,11 @@ import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
-import { createAuthorities } from "../../../../src/runtime/net/authorities.ts";
-import { createSecrets, createTokens } from "../../../../src/runtime/net/token-file.ts";
+import { createTlsContextCache } from "../../../../src/runtime/net/authorities.ts";
+import {
+  createSecretHeaderCache,
+  createTokenCache,
+} from "../../../../src/runtime/net/token-file.ts";
 import { targetKey } from "../../../../src/steering/health/targets.ts";
 import type { ProbeSettings, ProbeTarget } from "../../../../src/steering/health/types.ts";
 import type {
@@ -55,10 +58,11 @@ export function target(
 
 export function probeTools(): ProbeTools {
   return {
-    secureContext: createAuthorities(),
-    tokenOf: createTokens(),
-    secretOf: createSecrets(),
-    loadIcmp: async () => (await import("../../../../src/runtime/dataplane/icmp.ts")).createIcmp(),
+    secureContext: createTlsContextCache(),
+    tokenOf: createTokenCache(),
+    secretOf: createSecretHeaderCache(),
+    loadIcmp: async () =>
+      (await import("../../../../src/runtime/dataplane/icmp.ts")).createIcmpOpener(),
   };
 }
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  extractStrategy,
   type Strategy,
   scoreInput,
-  strategyIn,
 } from "../../../../src/steering/plugins/strategy.ts";
 
 const site = (pop: string, distanceKm: number) => ({
@@ -20,8 +20,11 @@ const run = (strategy: Partial<Strategy>, isOverflow = false) =>
 
 test("a module has its strategy as default export; its file gives the name", () => {
   const score = () => 1;
-  assert.deepEqual(strategyIn({ default: { score } }, "night"), { name: "night", score });
-  assert.deepEqual(strategyIn({ default: { name: "a", score } }, "night"), { name: "a", score });
+  assert.deepEqual(extractStrategy({ default: { score } }, "night"), { name: "night", score });
+  assert.deepEqual(extractStrategy({ default: { name: "a", score } }, "night"), {
+    name: "a",
+    score,
+  });
   for (const module of [
     null,
     {},
@@ -29,7 +32,7 @@ test("a module has its strategy as default export; its file gives the name", () 
     { default: { score, filter: 1 } },
     { default: { score, name: "a b" } },
   ]) {
-    assert.ok("error" in strategyIn(module, "night"), JSON.stringify(module));
+    assert.ok("error" in extractStrategy(module, "night"), JSON.stringify(module));
   }
 });
 

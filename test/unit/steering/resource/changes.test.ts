@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   changeState,
-  resourceOf,
-  stateChanges,
-  zoneAt,
+  diffStates,
+  findResource,
+  findZoneByApex,
 } from "../../../../src/steering/resource/changes.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 
@@ -18,9 +18,12 @@ test("changes of zones and policies are found and applied, and other changes giv
     policies: { removed: [], put: [policy] },
   };
   const next = changeState(state, changes);
-  assert.deepEqual(stateChanges(state, next), changes);
-  assert.deepEqual([zoneAt(next, "a.example."), zoneAt(next, "example.org.")], [zone, undefined]);
-  assert.equal(resourceOf(next.policies, policy.id), policy);
+  assert.deepEqual(diffStates(state, next), changes);
+  assert.deepEqual(
+    [findZoneByApex(next, "a.example."), findZoneByApex(next, "example.org.")],
+    [zone, undefined],
+  );
+  assert.equal(findResource(next.policies, policy.id), policy);
   assert.equal(changeState(state, {}), state);
-  assert.equal(stateChanges(state, { ...next, pops: [...state.pops] }), null);
+  assert.equal(diffStates(state, { ...next, pops: [...state.pops] }), null);
 });

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { continentOf, countries } from "../../../../src/base/common/countries.ts";
 import {
-  countryRefusal,
-  meantCountry,
-  replacementOf,
+  describeUnknownCountry,
+  findReplacementCountry,
+  guessIntendedCountry,
 } from "../../../../src/steering/resource/country.ts";
 
 const LETTERS = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
@@ -18,28 +18,28 @@ test("withdrawn country codes map to the same successors as in the platform's li
   for (const code of codes) {
     const known = new Intl.Locale(`und-${code}`).region!;
     if (countries.has(code) || known === code || !countries.has(known)) continue;
-    assert.equal(replacementOf(code), known, code);
+    assert.equal(findReplacementCountry(code), known, code);
     count += 1;
   }
   assert.ok(count > 20, `${count} codes`);
 });
 
 test("common unofficial codes map to a country, and other codes to none", () => {
-  assert.equal(replacementOf("UK"), "GB");
-  assert.equal(replacementOf("EL"), "GR");
-  assert.equal(replacementOf("GB"), null);
-  assert.equal(replacementOf("ZZ"), null);
+  assert.equal(findReplacementCountry("UK"), "GB");
+  assert.equal(findReplacementCountry("EL"), "GR");
+  assert.equal(findReplacementCountry("GB"), null);
+  assert.equal(findReplacementCountry("ZZ"), null);
 });
 
 test("a dissolved country maps to its nearest successor, or to the one on the continent", () => {
-  assert.equal(replacementOf("SU"), "RU");
-  assert.equal(replacementOf("SU", tallinn), "EE");
-  assert.equal(continentOf(replacementOf("SU", { continent: "AS" })!), "AS");
-  assert.equal(replacementOf("AN", { latitude: 18, longitude: -63 }), "SX");
+  assert.equal(findReplacementCountry("SU"), "RU");
+  assert.equal(findReplacementCountry("SU", tallinn), "EE");
+  assert.equal(continentOf(findReplacementCountry("SU", { continent: "AS" })!), "AS");
+  assert.equal(findReplacementCountry("AN", { latitude: 18, longitude: -63 }), "SX");
 });
 
 test("a typo maps to a country only if one fits much better than all others", () => {
-  const meant = (written: string, hint = {}) => meantCountry(written, hint);
+  const meant = (written: string, hint = {}) => guessIntendedCountry(written, hint);
   assert.equal(meant(" de"), "DE");
   assert.equal(meant("Germany"), "DE");
   assert.equal(meant("ED", frankfurt), "DE");
@@ -52,7 +52,7 @@ test("a typo maps to a country only if one fits much better than all others", ()
 
 test("a refusal names the POP and the country that was meant", () => {
   assert.equal(
-    countryRefusal("lhr", "UK", {}),
+    describeUnknownCountry("lhr", "UK", {}),
     'pops.lhr.country: "UK" is not a country code; did you mean GB?',
   );
 });

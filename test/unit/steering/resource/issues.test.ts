@@ -4,11 +4,11 @@ import test from "node:test";
 import { z } from "zod";
 import { referenceList } from "../../../../src/steering/resource/fields.ts";
 import {
-  check,
-  describe,
-  keysAt,
-  keysOf,
-  salvage,
+  checkWithSchema,
+  describeConfigValue,
+  listSchemaKeys,
+  listSchemaKeysAt,
+  salvageValidPart,
 } from "../../../../src/steering/resource/issues.ts";
 import { type Path, pathText } from "../../../../src/steering/resource/place.ts";
 
@@ -27,13 +27,13 @@ function faultsOf(raw: unknown): string[] {
     asked.push(`${part === "key" ? "key " : ""}${pathText(path)}`);
     return { file: asked.at(-1)!, line: 1, column: 1 };
   };
-  return check(schema, raw, ["top"], placeOf).faults.map(
+  return checkWithSchema(schema, raw, ["top"], placeOf).faults.map(
     (f) => `${f.place.file} ${f.key}: ${f.detail}`,
   );
 }
 
 test("a right value comes back with its defaults", () => {
-  const result = check(schema, {}, [], () => ({ file: "", line: 0, column: 0 }));
+  const result = checkWithSchema(schema, {}, [], () => ({ file: "", line: 0, column: 0 }));
   assert.deepEqual(result, { value: { count: 2 }, faults: [], issues: [] });
 });
 
@@ -49,7 +49,7 @@ test("an unknown key is reported at its own place, with a suggestion", () => {
 
 test("a text or number alone stands for a list of one, wherever a list is wanted", () => {
   const value = (raw: unknown) =>
-    check(schema, raw, [], () => ({ file: "", line: 0, column: 0 })).value;
+    checkWithSchema(schema, raw, [], () => ({ file: "", line: 0, column: 0 })).value;
   assert.deepEqual(value({ items: "a" })?.items, ["a"]);
   assert.deepEqual(value({ list: "a" })?.list, "a", "what takes both is left alone");
   const raw = { items: "a", count: 9 };
@@ -105,23 +105,23 @@ test("a union reports the faults of the intended branch, or else names all branc
 });
 
 test("values are described shortly", () => {
-  assert.equal(describe(null), "empty");
-  assert.equal(describe(Number.POSITIVE_INFINITY), "Infinity");
-  assert.equal(describe([1]), "a list");
-  assert.equal(describe({}), "a mapping");
-  assert.ok(describe("x".repeat(200)).length < 90);
+  assert.equal(describeConfigValue(null), "empty");
+  assert.equal(describeConfigValue(Number.POSITIVE_INFINITY), "Infinity");
+  assert.equal(describeConfigValue([1]), "a list");
+  assert.equal(describeConfigValue({}), "a mapping");
+  assert.ok(describeConfigValue("x".repeat(200)).length < 90);
 });
 
 test("known keys are found through defaults, records and unions", () => {
-  assert.deepEqual(keysOf(schema), ["count", "word", "list", "items", "rows"]);
-  assert.deepEqual(keysAt(schema, ["rows", "any"]), ["name"]);
-  assert.deepEqual(keysAt(schema, ["nowhere", "at", "all"]), []);
+  assert.deepEqual(listSchemaKeys(schema), ["count", "word", "list", "items", "rows"]);
+  assert.deepEqual(listSchemaKeysAt(schema, ["rows", "any"]), ["name"]);
+  assert.deepEqual(listSchemaKeysAt(schema, ["nowhere", "at", "all"]), []);
 });
 
 test("the valid rows of a broken value are kept", () => {
   const salvaged = (raw: unknown) => {
     const placeOf = () => ({ file: "", line: 0, column: 0 });
-    return salvage(schema, raw, check(schema, raw, [], placeOf).issues);
+    return salvageValidPart(schema, raw, checkWithSchema(schema, raw, [], placeOf).issues);
   };
   const rows = { a: { name: "xy" }, b: { name: 1 }, c: { nam: "xy" } };
   assert.deepEqual(salvaged({ x: 1, rows }), { count: 2, rows: { a: { name: "xy" } } });

@@ -4,21 +4,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import {
-  labelsOf,
+  createZoneTest,
   matchesInZone,
   type NamePattern,
-  parsePattern,
-  zoneTest,
+  nameToLabels,
+  parseNamePattern,
 } from "../../../../src/steering/resource/name-pattern.ts";
 
-const labels = (text: string) => labelsOf(nameFromText(text)!);
+const labels = (text: string) => nameToLabels(nameFromText(text)!);
 const NAMES = ["@", "www", "a.www", "b.a.www", "*.www", "_acme", "_acme.a.b", "x._acme", "a\\.www"];
 
 function matching(pattern: string, zone = "example.org", names = NAMES): readonly string[] {
   const apex = nameFromText(zone)!;
-  const parsed = parsePattern(pattern) as NamePattern;
+  const parsed = parseNamePattern(pattern) as NamePattern;
   return names.filter((name) =>
-    matchesInZone(parsed, labelsOf(nameFromText(name, apex)!), labelsOf(apex)),
+    matchesInZone(parsed, nameToLabels(nameFromText(name, apex)!), nameToLabels(apex)),
   );
 }
 
@@ -46,7 +46,7 @@ test("a name is relative unless it ends with a dot or with the zone", () => {
 
 test("a wildcard inside a label is refused, and so is an invalid name", () => {
   for (const text of ["www*", "***", "a..b", "", "x".repeat(64)]) {
-    assert.equal(typeof parsePattern(text), "string", text);
+    assert.equal(typeof parseNamePattern(text), "string", text);
   }
 });
 
@@ -56,11 +56,11 @@ test("many wildcards do not multiply the work", () => {
 });
 
 test("zones are matched by their whole name", () => {
-  const has = zoneTest(["Example.org", "*.example.net."]);
+  const has = createZoneTest(["Example.org", "*.example.net."]);
   const zones = ["example.org", "a.example.org", "example.net", "a.example.net", "b.a.example.net"];
   assert.deepEqual(
     zones.filter((zone) => has(labels(zone))),
     ["example.org", "a.example.net"],
   );
-  assert.ok(zoneTest(["**"])(labels(".")));
+  assert.ok(createZoneTest(["**"])(labels(".")));
 });

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { applyPeriods, periodAt, plannedEnds } from "../../../../src/steering/resource/periods.ts";
+import {
+  applyPeriods,
+  evaluatePeriodAt,
+  listPlannedEnds,
+} from "../../../../src/steering/resource/periods.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 
 test("outside of its time a row counts as drained, and the next change is known", (t) => {
@@ -51,7 +55,7 @@ test("an endpoint ends with the first of its own schedule, its pool and its POP"
   const text = CONFIG.replace("fra1: {", "fra1: { active: { until: 2026-12-20 },")
     .replace("fra: {", "fra: { active: { until: 2026-12-10 },")
     .replace("iad: {", "iad: { active: { from: 2026-12-10 },");
-  const ends = (time: number) => [...plannedEnds(desiredState(folder, text), time, 7)];
+  const ends = (time: number) => [...listPlannedEnds(desiredState(folder, text), time, 7)];
   const day = 86_400_000;
   const start = Date.UTC(2026, 11, 9);
   assert.deepEqual(ends(start), [["web/fra1", day + 7]]);
@@ -74,5 +78,8 @@ test("a row is never active again after its last period", () => {
     weekly: { timeZone: "UTC", spans },
   };
   const friday = Date.UTC(2026, 11, 22);
-  assert.deepEqual(periodAt(period, friday), { isActive: false, nextAt: Number.POSITIVE_INFINITY });
+  assert.deepEqual(evaluatePeriodAt(period, friday), {
+    isActive: false,
+    nextAt: Number.POSITIVE_INFINITY,
+  });
 });

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { parse } from "yaml";
 import { typeNumber } from "../../../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
-import { rightsIn } from "../../../../src/steering/resource/rights.ts";
+import { evaluateZoneRights } from "../../../../src/steering/resource/rights.ts";
 import { rightsField } from "../../../../src/steering/resource/schema/schema-rights.ts";
 import type { Rights } from "../../../../src/steering/resource/types.ts";
 import { quoteBlock, quoteLine } from "../../../machine/manual.ts";
@@ -15,7 +15,7 @@ import { quoteBlock, quoteLine } from "../../../machine/manual.ts";
 const DOCS = join(import.meta.dirname, "../../../../docs");
 
 const open = (written: unknown, zone: string) =>
-  rightsIn(rightsField("").parse(written) as Rights, nameFromText(zone)!);
+  evaluateZoneRights(rightsField("").parse(written) as Rights, nameFromText(zone)!);
 
 /** Those of `records`, such as `www A`, that the rights allow. Each name has an A record now. */
 function listAllowed(written: unknown, records: readonly string[], zone = "example.org") {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type, typeNumber } from "../../../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
-import { rightsIn } from "../../../../src/steering/resource/rights.ts";
+import { evaluateZoneRights } from "../../../../src/steering/resource/rights.ts";
 import type { Rights } from "../../../../src/steering/resource/types.ts";
 
 const apex = nameFromText("Example.org")!;
@@ -13,7 +13,7 @@ const zones = ["example.org"];
 function denied(rights: Rights, record: string, present?: readonly number[]): string | null {
   const [name, type] = record.split(" ");
   const target = { owner: nameFromText(name!, apex)!, type: typeNumber(type!) };
-  return rightsIn(rights, apex).firstDenied([target], present && (() => present));
+  return evaluateZoneRights(rights, apex).firstDenied([target], present && (() => present));
 }
 
 test("R1: the first rule that matches decides, and without one the change is refused", () => {
@@ -34,7 +34,7 @@ test("R1: the first rule that matches decides, and without one the change is ref
 
 test("R2: a zone is seen with any right in it, and managed only without an earlier denial", () => {
   const of = (...rights: Rights): string => {
-    const { mayRead, mayManage } = rightsIn(rights, apex);
+    const { mayRead, mayManage } = evaluateZoneRights(rights, apex);
     return `${mayRead ? "read" : ""}${mayManage ? " manage" : ""}`;
   };
   const all = { zones: ["**"], manage: true };

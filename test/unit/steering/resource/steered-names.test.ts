@@ -4,11 +4,11 @@ import { test } from "node:test";
 import {
   compactNames,
   countNames,
+  findSteeredRows,
   isPacked,
-  namesAt,
-  namesIn,
-  ownersBelow,
-  policiesIn,
+  iterateSteeredNames,
+  listOwnersBelow,
+  listSteeredPolicyIds,
   sameNames,
   sampleNames,
   withNames,
@@ -24,10 +24,13 @@ const ROWS = [
 test("packed names and plain rows give the same results", () => {
   assert.ok(isPacked(compactNames(ROWS)));
   for (const names of [ROWS, compactNames(ROWS)]) {
-    assert.deepEqual([...namesIn(names)], ROWS);
-    assert.deepEqual([namesAt(names, "two.x."), namesAt(names, "x.")], [ROWS.slice(-2), []]);
-    assert.deepEqual([countNames(names), policiesIn(names)], [33, ["web", "mail"]]);
-    assert.deepEqual(ownersBelow(names, "sub.x."), ["a.sub.x."]);
+    assert.deepEqual([...iterateSteeredNames(names)], ROWS);
+    assert.deepEqual(
+      [findSteeredRows(names, "two.x."), findSteeredRows(names, "x.")],
+      [ROWS.slice(-2), []],
+    );
+    assert.deepEqual([countNames(names), listSteeredPolicyIds(names)], [33, ["web", "mail"]]);
+    assert.deepEqual(listOwnersBelow(names, "sub.x."), ["a.sub.x."]);
     assert.ok(sameNames(ROWS, withNames(names, [["n10.x.", [{ ...row(""), isFromApi: true }]]])));
     assert.ok(!sameNames(ROWS, withNames(names, [["n10.x.", [row("", "other")]]])));
   }

@@ -4,7 +4,7 @@ import test from "node:test";
 import fc from "fast-check";
 import {
   editDistance,
-  hasMistyped,
+  hasMistypedKey,
   suggest,
   suggestionText,
 } from "../../../../src/steering/resource/suggest.ts";
@@ -46,10 +46,10 @@ test("the suggestion is the end of a sentence, or empty", () => {
 
 test("a mistyped key is recognised, and another known key is not taken for it", () => {
   const known = ["pool", "pools", "order"];
-  assert.ok(hasMistyped({ Pool: "a" }, ["pool"], known));
-  assert.ok(!hasMistyped({ pools: "a" }, ["pool"], known), "this one is right");
-  assert.ok(!hasMistyped({ Order: "a" }, ["pool"], known));
-  assert.ok(!hasMistyped(null, ["pool"], known));
+  assert.ok(hasMistypedKey({ Pool: "a" }, ["pool"], known));
+  assert.ok(!hasMistypedKey({ pools: "a" }, ["pool"], known), "this one is right");
+  assert.ok(!hasMistypedKey({ Order: "a" }, ["pool"], known));
+  assert.ok(!hasMistypedKey(null, ["pool"], known));
 });
 
 test("the distance is a metric: symmetric, and zero only for equals", () => {

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  momentAt,
   timeZoneRefusal,
-  wallTime,
+  unixToWallTime,
+  wallTimeToUnix,
 } from "../../../../src/steering/resource/time-zone.ts";
 
 const at = (wall: string, zone: string): string =>
-  new Date(momentAt(Date.parse(`${wall}Z`), zone)).toISOString().slice(0, 19);
+  new Date(wallTimeToUnix(Date.parse(`${wall}Z`), zone)).toISOString().slice(0, 19);
 
 test("the same wall-clock time is a different instant in summer", () => {
   assert.equal(at("2026-01-15T18:00:00", "Europe/Berlin"), "2026-01-15T17:00:00");
@@ -32,7 +32,7 @@ test("conversion round-trips for every hour of a year, except repeated hours", (
     let twice = 0;
     for (let hour = 0; hour < 8760; hour += 1) {
       const moment = Date.UTC(2026, 0, 1, hour);
-      const back = momentAt(wallTime(moment, zone), zone);
+      const back = wallTimeToUnix(unixToWallTime(moment, zone), zone);
       if (back !== moment) twice += 1;
       assert.ok(back <= moment && moment - back <= 3_600_000, `${zone} ${hour}`);
     }

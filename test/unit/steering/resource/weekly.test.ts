@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseWeekly, weeklyAt } from "../../../../src/steering/resource/weekly.ts";
+import { evaluateWeeklyAt, parseWeekly } from "../../../../src/steering/resource/weekly.ts";
 
 test("days and times are parsed in their common forms", () => {
   const rows: Record<string, [string, ...string[]]> = {
@@ -48,7 +48,7 @@ test("an ambiguous schedule is refused with a remedy", () => {
 const look = (text: string, moment: string, timeZone = "Europe/Berlin") => {
   const spans = parseWeekly(text);
   assert.ok(typeof spans !== "string");
-  const { isActive, nextAt } = weeklyAt({ timeZone, spans }, Date.parse(moment));
+  const { isActive, nextAt } = evaluateWeeklyAt({ timeZone, spans }, Date.parse(moment));
   return `${isActive ? "on" : "off"} until ${new Date(nextAt).toISOString().slice(0, 16)}`;
 };
 
@@ -85,7 +85,10 @@ test("no span begins on omitted days, however many there are", () => {
   assert.ok(typeof spans !== "string");
   const day = (date: string): number => Date.parse(date) / 86_400_000;
   const at = (moment: string, except: readonly number[]) => {
-    const { isActive, nextAt } = weeklyAt({ timeZone: "UTC", spans, except }, Date.parse(moment));
+    const { isActive, nextAt } = evaluateWeeklyAt(
+      { timeZone: "UTC", spans, except },
+      Date.parse(moment),
+    );
     return [isActive, new Date(nextAt).toISOString().slice(0, 10)];
   };
   const holidays = ["2026-12-25", "2027-01-01", "2027-01-08"].map(day);

@@ -5,14 +5,17 @@ import fc from "fast-check";
 import { planStates } from "../../../../src/base/layout/plan.ts";
 import { endpointFlags } from "../../../../src/base/layout/table.ts";
 import type { Policy } from "../../../../src/steering/resource/types.ts";
-import { absentAt } from "../../../../src/steering/rules/absent.ts";
+import { findAbsentGroups } from "../../../../src/steering/rules/absent.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { structureOf } from "../../../../src/steering/rules/lines.ts";
+import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
 import type { RegionPlan } from "../../../../src/steering/rules/region-plan.ts";
-import { type EndpointFact, strengthOf } from "../../../../src/steering/rules/strength.ts";
+import {
+  computeGroupStrength,
+  type EndpointFact,
+} from "../../../../src/steering/rules/strength.ts";
 import "../../../support/seeded.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
@@ -43,9 +46,9 @@ function plansOf(facts: Readonly<Record<string, EndpointFact>>, fields: Partial<
   const index = indexEndpoints({ pools, pops });
   const table = createGroups(index);
   const match = [{ location: "default", pools: ["p", "last"] }];
-  const structure = structureOf(policy({ match, ...fields }), regions, table);
+  const structure = buildPolicyStructure(policy({ match, ...fields }), regions, table);
   const known = index.endpoints.map(({ id }) => facts[id] ?? UP);
-  const strengths = table.groups.map((group) => strengthOf(group, index, known, 0));
+  const strengths = table.groups.map((group) => computeGroupStrength(group, index, known, 0));
   const planOf = createPlanner(structure, strengths, 0);
   const popsOf = ({ entries }: RegionPlan, flag: number) =>
     entries
@@ -54,7 +57,8 @@ function plansOf(facts: Readonly<Record<string, EndpointFact>>, fields: Partial<
       .join();
   const shown = (plan: RegionPlan) => [popsOf(plan, V4), popsOf(plan, V6)];
   return {
-    absent: (i: number, { despite }: RegionPlan) => absentAt(regions[i]!, strengths, despite),
+    absent: (i: number, { despite }: RegionPlan) =>
+      findAbsentGroups(regions[i]!, strengths, despite),
     plans: regions.map((_, i) => planOf(i)),
     common: regions.map((_, i) => planRegion(structure, i, strengths, 0)),
     shown: regions.map((_, i) => shown(planOf(i))),

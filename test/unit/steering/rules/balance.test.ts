@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { type Balance, balanceClients } from "../../../../src/steering/rules/balance.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { structureOf } from "../../../../src/steering/rules/lines.ts";
+import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
-import { strengthOf } from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
 import { isLong } from "../../../support/long.ts";
 import { runLoadWorld } from "../../../support/steering/load-world.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
@@ -29,7 +29,7 @@ function small(match = [{ location: "default", pools: ["main"] }], ttlSecs = 60)
     { ...region("near", 50, 1), addresses: 3 },
     { ...region("between", 50, 9), addresses: 1 },
   ];
-  const structure = structureOf(policy({ match, ttlSecs }), regions, table);
+  const structure = buildPolicyStructure(policy({ match, ttlSecs }), regions, table);
   return (
     loads: Record<string, number>,
     now: number,
@@ -37,7 +37,7 @@ function small(match = [{ location: "default", pools: ["main"] }], ttlSecs = 60)
     dead: string[] = [],
   ) => {
     const facts = index.endpoints.map(({ id }) => (dead.includes(id) ? DOWN : UP));
-    const strengths = table.groups.map((group) => strengthOf(group, index, facts, now));
+    const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, now));
     const plans = regions.map((_, i) => createPlanner(structure, strengths, now)(i));
     const reports = Object.entries(loads).map(([id, load]) => [id, { load, capacity: 0 }] as const);
     const input = { policies: [{ structure, plans }], index, groups: table.groups, strengths };

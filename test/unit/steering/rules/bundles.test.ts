@@ -5,9 +5,9 @@ import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { typeNumber } from "../../../../src/dns/protocol/iana.ts";
 import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
 import { explain } from "../../../../src/serving/answer/explain.ts";
-import { countVariants, variantsOf } from "../../../../src/serving/sign/variants.ts";
+import { countVariants, getPolicyVariants } from "../../../../src/serving/sign/variants.ts";
 import type { Policy } from "../../../../src/steering/resource/types.ts";
-import { bundleRings, bundlesOf } from "../../../../src/steering/rules/bundles.ts";
+import { bundleRings, splitIntoBundles } from "../../../../src/steering/rules/bundles.ts";
 import { createPrng } from "../../../support/prng.ts";
 import {
   randomSender,
@@ -57,10 +57,12 @@ function answers(world: World): number[][] {
 
 test("a group is cut evenly into bundles of like families and weights, in whatever order it comes", () => {
   const members = numbered(28, (i) => ({ weight: i % 2 === 0 ? 1 : 3, v6: i < 14 ? "::1" : null }));
-  const bundles = bundlesOf(members);
+  const bundles = splitIntoBundles(members);
   const kinds = bundles.map((one) => new Set(one.map((i) => `${i % 2} ${i < 14}`)).size);
   assert.deepEqual(kinds, [1, 1, 1, 1]);
-  const reversed = bundlesOf(members.toReversed()).map((one) => one.map((i) => 27 - i).reverse());
+  const reversed = splitIntoBundles(members.toReversed()).map((one) =>
+    one.map((i) => 27 - i).reverse(),
+  );
   assert.deepEqual(reversed, bundles);
   assert.deepEqual(bundleRings(numbered(3)), [1, 2, 0]);
 });
@@ -78,7 +80,7 @@ test("R5: a bundled answer begins as one of a single endpoint, and is filled fro
     [16, "random"],
     [40, "wrr"],
   ] as const) {
-    const bundles = bundlesOf(numbered(count));
+    const bundles = splitIntoBundles(numbered(count));
     const isWithin = (answer: number[]) =>
       bundles.some((one) => answer.every((i) => one.includes(i)));
     const world = poolWorld(count, { picker, answers: 4 });
@@ -100,7 +102,7 @@ test("R5: a bundled answer begins as one of a single endpoint, and is filled fro
 test("the picker all returns the live members of a bundle, and each bundle in turn", () => {
   const world = poolWorld(10, { picker: "all" });
   setFacts(world, { "www/e3": { status: "down" } });
-  const living = bundlesOf(numbered(10)).map((one) => one.filter((i) => i !== 3).join());
+  const living = splitIntoBundles(numbered(10)).map((one) => one.filter((i) => i !== 3).join());
   const given = answers(world).map((one) => one.sort().join());
   assert.deepEqual(new Set(given), new Set(living));
 });
@@ -113,7 +115,7 @@ test("V1: whatever the health, the load and the stage, an answer is among the va
     const states = [stateOfWorld(world)];
     for (const type of [...STEERED_TYPES, "CNAME"]) {
       const number = typeNumber(type);
-      const variants = variantsOf(states, "www", number);
+      const variants = getPolicyVariants(states, "www", number);
       assert.ok(variants.ends.length <= countVariants(states, "www", number));
       const known = new Set(
         variantTexts(number, variants).map((one) => one.split(" + ").sort().join()),

@@ -5,11 +5,14 @@ import fc from "fast-check";
 import { planStates } from "../../../../src/base/layout/plan.ts";
 import type { Region } from "../../../../src/steering/geo/types.ts";
 import type { Policy, Pool } from "../../../../src/steering/resource/types.ts";
-import { structuresOf } from "../../../../src/steering/rules/compose.ts";
+import { buildPolicyStructures } from "../../../../src/steering/rules/compose.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
-import { type EndpointFact, strengthOf } from "../../../../src/steering/rules/strength.ts";
+import {
+  computeGroupStrength,
+  type EndpointFact,
+} from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 const pops = [pop("fra", 50, 8), pop("lhr", 51, 0), pop("iad", 39, -77)];
@@ -34,9 +37,9 @@ function plansOf(
 ) {
   const index = indexEndpoints({ pools, pops });
   const table = createGroups(index);
-  const structure = structuresOf(policies.map(policy), () => of, table).at(-1)!;
+  const structure = buildPolicyStructures(policies.map(policy), () => of, table).at(-1)!;
   const known = index.endpoints.map(({ id }) => ({ ...UP, ...facts[id] }));
-  const strengths = table.groups.map((group) => strengthOf(group, index, known, 0));
+  const strengths = table.groups.map((group) => computeGroupStrength(group, index, known, 0));
   const plans = of.map((_, one) => planRegion(structure, one, strengths, 0));
   const served = plans.map(({ entries }) => {
     const [first] = entries.map(({ group }) => table.groups[group]!.endpoints);

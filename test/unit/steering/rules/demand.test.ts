@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createDemand, expectedLoad, observeLoad } from "../../../../src/steering/rules/demand.ts";
+import {
+  computeExpectedLoad,
+  createDemand,
+  observeLoad,
+} from "../../../../src/steering/rules/demand.ts";
 import type { Share } from "../../../../src/steering/rules/spill.ts";
 
 const all = (group: number): readonly Share[] => [{ group, part: 1 }];
@@ -32,9 +36,9 @@ test("clients that are still at their old site are not mistaken for new demand",
   observeLoad(demand, { ...times, shares: after, load: Float64Array.of(100, 100) });
   assert.ok(Math.abs(demand.asked[0]! - 100) < 3, `${demand.asked[0]}`);
   for (let i = 0; i < 100; i += 1) {
-    observeLoad(demand, { ...times, shares: after, load: expectedLoad(demand) });
+    observeLoad(demand, { ...times, shares: after, load: computeExpectedLoad(demand) });
   }
-  assert.ok(Math.abs(expectedLoad(demand)[1]! - 200) < 6, `${expectedLoad(demand)}`);
+  assert.ok(Math.abs(computeExpectedLoad(demand)[1]! - 200) < 6, `${computeExpectedLoad(demand)}`);
   assert.equal(demand.present[0], after[0]);
 });
 
@@ -51,7 +55,7 @@ test("more demand is seen within a few reports, and a trim stays within its boun
   for (let i = 0; i < 5; i += 1) {
     observeLoad(demand, { ...times, shares, load: Float64Array.of(300, 100) });
   }
-  assert.ok(Math.abs(expectedLoad(demand)[0]! - 300) < 5);
+  assert.ok(Math.abs(computeExpectedLoad(demand)[0]! - 300) < 5);
   // What no demand explains: half of a region costs ten times as much as the other half.
   for (let i = 0; i < 1000; i += 1) {
     observeLoad(demand, {
@@ -100,7 +104,7 @@ test("the first report is attributed to where clients are, not to where an earli
   const demand = createDemand([1], [all(1)], 2);
   const step = { ...times, ttlMs: [1000], shares: [all(0)] };
   observeLoad(demand, { ...step, load: Float64Array.of(100, 0) });
-  assert.deepEqual([...expectedLoad(demand)], [100, 0]);
+  assert.deepEqual([...computeExpectedLoad(demand)], [100, 0]);
 });
 
 test("each region moves at the pace of its own TTL", () => {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { adviceOn } from "../../../../src/reconciler/jobs/advice.ts";
+import { listAdvice } from "../../../../src/reconciler/jobs/advice.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -25,7 +25,7 @@ function listFindings(t, policy, types = ["A", "AAAA"]) {
     zones: { "a.test": { file: "zone", steer: { www: { policy: "www", types } } } },
   };
   const { core } = compileAll(write("azimuth.yaml", JSON.stringify(config))).compiled;
-  return adviceOn(core.desired, core.maps, () => ({ file: "", line: 0, column: 0 }))
+  return listAdvice(core.desired, core.maps, () => ({ file: "", line: 0, column: 0 }))
     .map(({ key }) => key)
     .filter((key) => key.endsWith("DENIAL"));
 }

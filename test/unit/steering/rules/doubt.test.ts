@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createDemand } from "../../../../src/steering/rules/demand.ts";
-import { judgeReports, withDoubts } from "../../../../src/steering/rules/doubt.ts";
+import { judgeReports, raiseDoubtedLoads } from "../../../../src/steering/rules/doubt.ts";
 import type { SiteLoads } from "../../../../src/steering/rules/sites.ts";
 import { pop } from "./world.ts";
 
@@ -30,7 +30,7 @@ function createWorld(count = 3) {
     const loads: SiteLoads = { load, latest: load, held: load, still, capacity, limitedBy: [] };
     demand.clients.set(answers);
     for (let i = 0; i < steps; i += 1) judgeReports(demand, { sites, loads, answers, stepMs });
-    return [demand.trust[0]!.cause, Math.round(withDoubts(loads, demand.trust).load[0]!)];
+    return [demand.trust[0]!.cause, Math.round(raiseDoubtedLoads(loads, demand.trust).load[0]!)];
   };
 }
 

@@ -3,7 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Breach } from "../../../../src/base/common/assert.ts";
 import { endpointFlags } from "../../../../src/base/layout/table.ts";
-import { familiesOf, indexEndpoints, textHash } from "../../../../src/steering/rules/endpoints.ts";
+import {
+  findEndpointFamilies,
+  indexEndpoints,
+  textHash,
+} from "../../../../src/steering/rules/endpoints.ts";
 import { endpoint, pool, pop } from "./world.ts";
 
 test("endpoints are sorted by pool/endpoint, which is not the order of pools", () => {
@@ -47,7 +51,7 @@ test("a pool's endpoints are grouped by service or standby, then by POP", () => 
 
 test("families are those of the table", () => {
   const families = (fields: Parameters<typeof endpoint>[2]) =>
-    familiesOf(endpoint("e", "x", fields));
+    findEndpointFamilies(endpoint("e", "x", fields));
   assert.equal(families({}), endpointFlags.V4);
   assert.equal(families({ v6: "::1" }), endpointFlags.V4 | endpointFlags.V6);
   assert.equal(families({ v4: null, target: "a." }), endpointFlags.OTHER);

@@ -5,8 +5,8 @@ import type { Policy } from "../../../../src/steering/resource/types.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { explainSites } from "../../../../src/steering/rules/explain.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { structureOf } from "../../../../src/steering/rules/lines.ts";
-import { strengthOf } from "../../../../src/steering/rules/strength.ts";
+import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 const pools = [
@@ -28,9 +28,9 @@ function sites(fields: Partial<Policy> = {}, at = region("EU", 50, 8)): string[]
   const pops = [pop("fra", 50, 8), pop("lhr", 50, 0), pop("iad", 39, -77)];
   const index = indexEndpoints({ pools, pops });
   const table = createGroups(index);
-  const structure = structureOf(policy({ match, ...fields }), [at], table);
+  const structure = buildPolicyStructure(policy({ match, ...fields }), [at], table);
   const facts = index.endpoints.map(({ id }) => (id === "eu/f2" ? DOWN : UP));
-  const strengths = table.groups.map((group) => strengthOf(group, index, facts, 0));
+  const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, 0));
   return explainSites(structure, 0, strengths).map((site) =>
     [
       ...[site.rank, site.pool, site.pop, site.distanceKm, `${site.living}/${site.endpoints}`],

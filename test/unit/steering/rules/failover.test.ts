@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { Region } from "../../../../src/steering/geo/types.ts";
 import { type Path, pathText } from "../../../../src/steering/resource/place.ts";
 import type { Policy, Pool } from "../../../../src/steering/resource/types.ts";
-import { failoverFaults } from "../../../../src/steering/rules/failover.ts";
+import { findFailoverFaults } from "../../../../src/steering/rules/failover.ts";
 import { endpoint, policy, pool, pop, region } from "./world.ts";
 
 const pops = [
@@ -38,7 +38,7 @@ function found(
   regions: readonly Region[] = world,
 ): string[] {
   const state = { pops, pools, policies: policies.map(policy), zones: [] };
-  return failoverFaults({ state, regions: new Map([["world", regions]]), placeOf }).map(
+  return findFailoverFaults({ state, regions: new Map([["world", regions]]), placeOf }).map(
     ({ key, place, detail }) => `${key} ${place.file}: ${detail}`,
   );
 }
@@ -110,7 +110,7 @@ test("a POP is passed over if its own country goes elsewhere, even if it has oth
     zones: [],
   };
   const names = (...regions: readonly Region[]) =>
-    failoverFaults({ state, regions: new Map([["world", regions]]), placeOf }).map(
+    findFailoverFaults({ state, regions: new Map([["world", regions]]), placeOf }).map(
       ({ detail }) => /around (.*) go/.exec(detail)![1],
     );
   const abroad = [region("EU/DE", 50.8, 9.7), region("AS/JP", 35.7, 139.7)];
@@ -146,7 +146,7 @@ test("many POPs are named in part; policies that choose alike have a finding eac
     zones: [],
   };
   const regions = new Map([["world", [region("EU/DE", 0, 0)]]]);
-  const details = failoverFaults({ state, regions, placeOf }).map(({ detail }) => detail);
+  const details = findFailoverFaults({ state, regions, placeOf }).map(({ detail }) => detail);
   assert.equal(details.length, 2);
   assert.match(details[0]!, /around p11, p12, .*p20 and 2 more go/);
   assert.equal(details[1], details[0]!.replace("policy policy", "policy twin"));
@@ -170,7 +170,7 @@ test("a POP is not reported if it is avoided on purpose, or gets clients by anot
     const pops = [pop("near", 0, 0), { ...pop("far", 0, 50), ...far }];
     const state = { pops, pools: [at("p", "near", "far")], policies: [policy(options)], zones: [] };
     const regions = new Map([["world", [region("AF", 0, 1)]]]);
-    return failoverFaults({ state, regions, placeOf })
+    return findFailoverFaults({ state, regions, placeOf })
       .map(({ detail }) => detail)
       .join();
   };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { familyFaults } from "../../../../src/steering/rules/families.ts";
+import { findFamilyFaults } from "../../../../src/steering/rules/families.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 
 test("a share or an order that one family overturns is a finding with its remedy", (t) => {
@@ -17,7 +17,7 @@ maps: { world: { default: EU } }
 policies: { www: { ${www} }, inner: { pool: own } }
 zones: { plain.example: { file: plain.example.zone, steer: { cdn: ${steer} } } }
 `;
-    return familyFaults(desiredState(folder, text), () => ({ file: "", line: 0, column: 0 }))
+    return findFamilyFaults(desiredState(folder, text), () => ({ file: "", line: 0, column: 0 }))
       .map(({ key, detail }) => `${key} ${detail}`)
       .join();
   };

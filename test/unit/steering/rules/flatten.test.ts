@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { parse, stringify } from "yaml";
 import { indexById } from "../../../../src/base/common/remembered.ts";
 import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
-import { choiceOf } from "../../../../src/steering/rules/flatten.ts";
+import { createFlattenedChoice } from "../../../../src/steering/rules/flatten.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 import "../../../support/seeded.ts";
 
@@ -35,7 +35,7 @@ function flatten(t, policies: object) {
   const { pools, policies: decoded } = desiredState(createFolder(t).folder, text);
 
   return (type: "A" | "AAAA" | "CNAME", orders = {}): string => {
-    const choice = choiceOf(
+    const choice = createFlattenedChoice(
       { pools, orders: new Map(Object.entries(orders)) },
       indexById(decoded),
       "www",
@@ -125,7 +125,7 @@ test("each address that secondaries get is one that some public client gets", (t
     });
     const { trial } = tryConfig(write("azimuth.yaml", text));
     const { pools, policies } = desiredState(folder, text);
-    const choice = choiceOf({ pools }, indexById(policies), "www");
+    const choice = createFlattenedChoice({ pools }, indexById(policies), "www");
 
     for (const type of ["A", "AAAA"]) {
       const answered = clients.flatMap((one) => trial.select(trial.names[0], one, type).endpoints);

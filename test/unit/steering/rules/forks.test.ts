@@ -5,7 +5,7 @@ import { planStates } from "../../../../src/base/layout/plan.ts";
 import { createSelector } from "../../../../src/serving/answer/select.ts";
 import { decodeSteps } from "../../../../src/steering/resource/schema/schema-shares.ts";
 import type { Policy } from "../../../../src/steering/resource/types.ts";
-import { partsOfBranches } from "../../../../src/steering/rules/forks.ts";
+import { computeBranchParts } from "../../../../src/steering/rules/forks.ts";
 import type { RegionPlan } from "../../../../src/steering/rules/region-plan.ts";
 import {
   clientOf,
@@ -52,7 +52,7 @@ function planOf({ planner }: World, facts: Facts = {}, policy = "www"): RegionPl
 /** Percent by entry, of those that get clients. */
 function parts(world: World, facts: Facts = {}, flag = 1): Record<string, number> {
   const { branches = [] } = planOf(world, facts);
-  const percents = partsOfBranches(branches, flag).map((part) => Math.round(1000 * part) / 10);
+  const percents = computeBranchParts(branches, flag).map((part) => Math.round(1000 * part) / 10);
   return Object.fromEntries(
     branches.flatMap(({ id }, i) => (percents[i] ? [[id.slice(4), percents[i]]] : [])),
   );

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { endpointFlags } from "../../../../src/base/layout/table.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
-import { createGroups, sectionOf } from "../../../../src/steering/rules/groups.ts";
+import { createGroups, getOrCreateSection } from "../../../../src/steering/rules/groups.ts";
 import { endpoint, pool, pop } from "./world.ts";
 
 const pops = [pop("fra"), pop("iad"), pop("syd")];
@@ -17,8 +17,8 @@ const tableOf = (...pools: (typeof edge)[]) => createGroups(indexEndpoints({ poo
 
 test("a pool has one group per POP and one for all POPs, and standbys are separate", () => {
   const table = tableOf(edge);
-  const service = sectionOf(table, "edge", false, 0)!;
-  const standby = sectionOf(table, "edge", true, 0)!;
+  const service = getOrCreateSection(table, "edge", false, 0)!;
+  const standby = getOrCreateSection(table, "edge", true, 0)!;
   const named = table.groups.map(({ pop: at, endpoints }) => [at?.id ?? "all", ...endpoints]);
   assert.deepEqual(named, [
     ["fra", 1],
@@ -36,13 +36,13 @@ test("a pool has one group per POP and one for all POPs, and standbys are separa
 
 test("groups are made once for each slow start; an empty pool has none", () => {
   const table = tableOf(edge, pool("empty", []));
-  const first = sectionOf(table, "edge", false, 1000);
-  assert.equal(sectionOf(table, "edge", false, 1000), first);
-  assert.notEqual(sectionOf(table, "edge", false, 2000), first);
+  const first = getOrCreateSection(table, "edge", false, 1000);
+  assert.equal(getOrCreateSection(table, "edge", false, 1000), first);
+  assert.notEqual(getOrCreateSection(table, "edge", false, 2000), first);
   assert.deepEqual(
     table.groups.map(({ slowStartMs }) => slowStartMs),
     [1000, 1000, 1000, 2000, 2000, 2000],
   );
-  assert.equal(sectionOf(table, "empty", false, 0), null);
-  assert.equal(sectionOf(table, "unheard of", false, 0), null);
+  assert.equal(getOrCreateSection(table, "empty", false, 0), null);
+  assert.equal(getOrCreateSection(table, "unheard of", false, 0), null);
 });

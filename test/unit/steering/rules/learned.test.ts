@@ -4,10 +4,10 @@ import { test } from "node:test";
 import { balanceClients } from "../../../../src/steering/rules/balance.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { learnedOf } from "../../../../src/steering/rules/learned.ts";
-import { structureOf } from "../../../../src/steering/rules/lines.ts";
+import { exportLearnedBalance } from "../../../../src/steering/rules/learned.ts";
+import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
-import { strengthOf } from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
 import { endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 /** POPs from west to east, and regions that are nearest to `b`, which is full. */
@@ -17,10 +17,10 @@ function inputOf(popIds: readonly string[], regionNames: readonly string[]) {
   const index = indexEndpoints({ pops, pools: [pool("p", endpoints)] });
   const table = createGroups(index);
   const regions = regionNames.map((name) => region(name, 50, 1));
-  const structure = structureOf(policy(), regions, table);
+  const structure = buildPolicyStructure(policy(), regions, table);
   const { groups } = table;
   const facts = endpoints.map(() => UP);
-  const strengths = groups.map((group) => strengthOf(group, index, facts, 0));
+  const strengths = groups.map((group) => computeGroupStrength(group, index, facts, 0));
   const plans = regions.map((_, i) => planRegion(structure, i, strengths, 0));
   const loads = new Map([["p/b", { load: 100, capacity: 0 }]]);
   return { policies: [{ structure, plans }], index, groups, strengths, loads };
@@ -32,7 +32,7 @@ test("demand and shares are restored to the regions and sites with the same name
     inputOf(["a", "b", "c"], ["new", "old"]),
     null,
     0,
-    learnedOf(before),
+    exportLearnedBalance(before),
   )!;
   assert.deepEqual([...next.demand.asked], [0, 100]);
   assert.deepEqual(next.shares[1], [

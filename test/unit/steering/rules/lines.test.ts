@@ -6,7 +6,7 @@ import type { Region } from "../../../../src/steering/geo/types.ts";
 import type { Policy, Pool, Pop } from "../../../../src/steering/resource/types.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { ranksOf, structureOf } from "../../../../src/steering/rules/lines.ts";
+import { buildPolicyStructure, iterateRanks } from "../../../../src/steering/rules/lines.ts";
 import { endpoint, policy, pool, pop, region } from "./world.ts";
 
 // One degree of longitude on the equator is 111 km.
@@ -20,7 +20,7 @@ interface Input {
 }
 
 function structure(fields: Partial<Policy>, { pools, pops = line }: Input, of: readonly Region[]) {
-  return structureOf(policy(fields), of, createGroups(indexEndpoints({ pools, pops })));
+  return buildPolicyStructure(policy(fields), of, createGroups(indexEndpoints({ pools, pops })));
 }
 
 /** Pools and POPs in the order of trial: "p:here", equal ones together; other rows' behind "|". */
@@ -29,7 +29,7 @@ function trials(fields: Partial<Policy>, input: Input, of: Region = atEquator): 
   const { own, others } = made.lines[made.lineOf[0]!]!;
   const textOf = (sections: typeof own): string[] =>
     sections.flatMap((section) =>
-      [...ranksOf(made, 0, section)].map((rank) =>
+      [...iterateRanks(made, 0, section)].map((rank) =>
         rank
           .map((group) => `${section.pool}:${made.groups[group]!.pop?.id ?? "*"}`)
           .join(" ")
@@ -120,12 +120,12 @@ test("regions and policies share groups, those with another slow start have thei
   const pools = [pool("p", [endpoint("a", popId(1)), endpoint("b", popId(9))])];
   const groups = createGroups(indexEndpoints({ pools, pops: line }));
   const regions = [atEquator, region("AS", 0, 19)];
-  structureOf(policy({ id: "one" }), regions, groups);
+  buildPolicyStructure(policy({ id: "one" }), regions, groups);
   const count = groups.groups.length;
   assert.equal(count, 3);
-  structureOf(policy({ id: "two", order: "weight" }), regions, groups);
+  buildPolicyStructure(policy({ id: "two", order: "weight" }), regions, groups);
   assert.equal(groups.groups.length, count);
-  structureOf(policy({ id: "three", slowStartSecs: 1 }), regions, groups);
+  buildPolicyStructure(policy({ id: "three", slowStartSecs: 1 }), regions, groups);
   assert.equal(groups.groups.length, 2 * count);
 });
 

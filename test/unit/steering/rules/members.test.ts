@@ -6,13 +6,16 @@ import { endpointFlags } from "../../../../src/base/layout/table.ts";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { expandHosts } from "../../../../src/steering/discovery/hosts.ts";
 import { expandPools } from "../../../../src/steering/discovery/pools.ts";
-import { resumeEndpoints, waitingOf } from "../../../../src/steering/planning/delays.ts";
-import { forcedFor, forcedTable } from "../../../../src/steering/planning/forced.ts";
+import { listWaitingEndpoints, resumeEndpoints } from "../../../../src/steering/planning/delays.ts";
+import { buildForcedTable, findForcedState } from "../../../../src/steering/planning/forced.ts";
 import { decideForced } from "../../../../src/steering/planning/forced-order.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
-import { createGroups, sectionOf } from "../../../../src/steering/rules/groups.ts";
-import { loadsOf, sitesOf } from "../../../../src/steering/rules/sites.ts";
-import { type EndpointFact, strengthOf } from "../../../../src/steering/rules/strength.ts";
+import { createGroups, getOrCreateSection } from "../../../../src/steering/rules/groups.ts";
+import { computeSiteLoads, indexSites } from "../../../../src/steering/rules/sites.ts";
+import {
+  computeGroupStrength,
+  type EndpointFact,
+} from "../../../../src/steering/rules/strength.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { foundOf } from "../../../support/steering/hosts.ts";
 import { DOWN, endpoint, pool, pop, UP } from "./world.ts";
@@ -29,9 +32,9 @@ function site(all: readonly string[], facts: Record<string, EndpointFact> = {}, 
     pops: [pop("x")],
   });
   const table = createGroups(index);
-  const group = table.groups[sectionOf(table, "p", false, 16_000)!.whole]!;
+  const group = table.groups[getOrCreateSection(table, "p", false, 16_000)!.whole]!;
   const known = index.endpoints.map(({ id }) => facts[id.split(/[@/]/).at(-1)!] ?? UP);
-  const strength = strengthOf(group, index, known, 0);
+  const strength = computeGroupStrength(group, index, known, 0);
   const parts = (flag: number) =>
     strength.shares.flatMap(({ answers, part }) => (answers & flag && part ? [part] : []));
   return { index, groups: table.groups, strength, parts };
@@ -68,7 +71,13 @@ test("a host counts once for minUpRatio, load and capacity; an unprobed family i
     ["p/cloud", { load: 30, capacity: 0 }],
     ["p/own", { load: 5, capacity: 0 }],
   ]);
-  const { load, capacity } = loadsOf(sitesOf(groups, index), groups, index, [strength], loads);
+  const { load, capacity } = computeSiteLoads(
+    indexSites(groups, index),
+    groups,
+    index,
+    [strength],
+    loads,
+  );
   assert.deepEqual([load[0], capacity[0]], [35, 150]);
 });
 
@@ -98,7 +107,7 @@ test("commands and delays of the written endpoint cover addresses that come late
   );
   core.delays = resumeEndpoints(
     core.delays,
-    waitingOf(core, { scope: "endpoint", id: "web/fra1" }),
+    listWaitingEndpoints(core, { scope: "endpoint", id: "web/fra1" }),
     3,
   );
   assert.equal(resolve(4, V6[0]!, true), "up");
@@ -107,7 +116,8 @@ test("commands and delays of the written endpoint cover addresses that come late
     const decision = decideForced(core.desired, [], order, 0);
     assert.ok("states" in decision);
     assert.equal(
-      forcedFor(forcedTable(core.desired, decision.states), core.endpoints.endpoints[1]!)?.id,
+      findForcedState(buildForcedTable(core.desired, decision.states), core.endpoints.endpoints[1]!)
+        ?.id,
       subject,
     );
   }

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import type { Policy } from "../../../../src/steering/resource/types.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { structureOf } from "../../../../src/steering/rules/lines.ts";
-import { createMissed } from "../../../../src/steering/rules/missed.ts";
+import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
+import { createMissedSitesFinder } from "../../../../src/steering/rules/missed.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
-import { rowsOf } from "../../../../src/steering/rules/rows.ts";
-import { strengthOf } from "../../../../src/steering/rules/strength.ts";
+import { buildBalanceRows } from "../../../../src/steering/rules/rows.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 /** Ten POPs, a to j, ever farther from the region. */
@@ -19,17 +19,17 @@ function missed(fields: Partial<Policy>, dead: string, served: string, drained =
   const own = pops.map(({ id }) => endpoint(id, id, { weight: 100 }));
   const index = indexEndpoints({ pops, pools: [pool("p", own)] });
   const table = createGroups(index);
-  const structure = structureOf(policy(fields), [region("here", 0, 0)], table);
+  const structure = buildPolicyStructure(policy(fields), [region("here", 0, 0)], table);
   const facts = pops.map(({ id }) =>
     dead.includes(id) ? DOWN : drained.includes(id) ? { ...UP, status: "draining" as const } : UP,
   );
-  const strengths = table.groups.map((group) => strengthOf(group, index, facts, 0));
+  const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, 0));
   const policies = [{ structure, plans: [createPlanner(structure, strengths, 0)(0)] }];
   const input = { policies, index, groups: table.groups, strengths, loads: new Map() };
-  const rows = rowsOf(input);
+  const rows = buildBalanceRows(input);
   const siteOf = (id: string): number => rows.sites.sites.findIndex((one) => one.pop.id === id);
   const shares = [...served].map((id) => ({ group: siteOf(id), part: 1 / served.length }));
-  return createMissed(input, rows)(0, shares)
+  return createMissedSitesFinder(input, rows)(0, shares)
     .map((site) => rows.sites.sites[site]!.pop.id)
     .join("");
 }

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nearestPops, popAt } from "../../../../src/steering/rules/nearest.ts";
+import { createNearestPops, findNearestPop } from "../../../../src/steering/rules/nearest.ts";
 import { reachKm } from "../../../../src/steering/rules/reach.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 import { pop, region } from "./world.ts";
 
-const order = (nearest: ReturnType<typeof nearestPops>, at: number): string[] =>
-  nearest.pops.map((_, rank) => nearest.pops[popAt(nearest, at, rank)]!.id);
+const order = (nearest: ReturnType<typeof createNearestPops>, at: number): string[] =>
+  nearest.pops.map((_, rank) => nearest.pops[findNearestPop(nearest, at, rank)]!.id);
 
 test("each region has its own order; equal distances are in the order of the POPs", () => {
   const regions = [region("EU/DE", 51, 10), region("default", null, null), region("US", 40, -98)];
   const pops = [pop("fra", 50, 8), pop("fra2", 50, 8), pop("iad", 39, -77)];
-  const nearest = nearestPops(regions, pops);
+  const nearest = createNearestPops(regions, pops);
   assert.deepEqual(order(nearest, 0), ["fra", "fra2", "iad"]);
   assert.deepEqual(order(nearest, 2), ["iad", "fra", "fra2"]);
 });
@@ -29,7 +29,7 @@ test("the order matches a full sort by distance, for any places and biases", () 
     ...region(`r${i}`, within(90), within(180)),
     ...(i % 2 === 0 && { isRouted: true }),
   }));
-  const nearest = nearestPops(regions, pops);
+  const nearest = createNearestPops(regions, pops);
   regions.forEach((from, at) => {
     const wanted = pops
       .map((one) => ({ id: one.id, km: reachKm(from, one) }))
@@ -42,22 +42,22 @@ test("the order matches a full sort by distance, for any places and biases", () 
 test("the order is kept while regions and places are the same, and no longer", () => {
   const regions = [region("EU/DE", 51, 10)];
   const fra = pop("fra", 50, 8);
-  const first = nearestPops(regions, [fra, pop("iad", 39, -77)]);
-  assert.equal(nearestPops(regions, [{ ...fra }, pop("iad", 39, -77)]).order, first.order);
-  const moved = nearestPops(regions, [pop("fra", -50, 8), pop("iad", 39, -77)]);
+  const first = createNearestPops(regions, [fra, pop("iad", 39, -77)]);
+  assert.equal(createNearestPops(regions, [{ ...fra }, pop("iad", 39, -77)]).order, first.order);
+  const moved = createNearestPops(regions, [pop("fra", -50, 8), pop("iad", 39, -77)]);
   assert.deepEqual(order(moved, 0), ["iad", "fra"]);
-  assert.notEqual(nearestPops([...regions], moved.pops).order, moved.order);
+  assert.notEqual(createNearestPops([...regions], moved.pops).order, moved.order);
 });
 
 test("only the requested number of POPs is sorted", () => {
   const pops = Array.from({ length: 400 }, (_, i) => pop(`p${100 + i}`, 0, i / 10));
-  const nearest = nearestPops([region("here", 0, 0), region("there", 0, 40)], pops);
+  const nearest = createNearestPops([region("here", 0, 0), region("there", 0, 40)], pops);
   const known = (): number[] => [...nearest.sorted];
   assert.deepEqual(known(), [0, 0]);
-  assert.equal(popAt(nearest, 1, 0), 399);
+  assert.equal(findNearestPop(nearest, 1, 0), 399);
   assert.deepEqual(known(), [0, 5]);
-  assert.equal(popAt(nearest, 1, 33), 366);
+  assert.equal(findNearestPop(nearest, 1, 33), 366);
   assert.deepEqual(known(), [0, 40]);
-  assert.equal(popAt(nearest, 1, 399), 0);
+  assert.equal(findNearestPop(nearest, 1, 399), 0);
   assert.deepEqual(known(), [0, 400]);
 });

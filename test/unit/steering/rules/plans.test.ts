@@ -9,13 +9,16 @@ import { healthStatuses } from "../../../../src/steering/health/types.ts";
 import type { Endpoint, Policy, Pool } from "../../../../src/steering/resource/types.ts";
 import { type EndpointIndex, indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { type PolicyStructure, structureOf } from "../../../../src/steering/rules/lines.ts";
+import {
+  buildPolicyStructure,
+  type PolicyStructure,
+} from "../../../../src/steering/rules/lines.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
 import type { RegionPlan } from "../../../../src/steering/rules/region-plan.ts";
 import {
+  computeGroupStrength,
   type EndpointFact,
   type Strength,
-  strengthOf,
 } from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
@@ -43,9 +46,13 @@ function planOf(
   const index = indexEndpoints({ pools, pops });
   const table = createGroups(index);
   const match = [{ location: "default", pools: pools.map(({ id }) => id) }];
-  const structure = structureOf(policy({ toleranceRatio: 0, match, ...fields }), [of], table);
+  const structure = buildPolicyStructure(
+    policy({ toleranceRatio: 0, match, ...fields }),
+    [of],
+    table,
+  );
   const known = index.endpoints.map(({ id }) => ({ ...UP, ...facts[id] }));
-  const strengths = table.groups.map((group) => strengthOf(group, index, known, now));
+  const strengths = table.groups.map((group) => computeGroupStrength(group, index, known, now));
   return { plan: planRegion(structure, 0, strengths, now), strengths, structure, index };
 }
 

@@ -5,9 +5,12 @@ import type { Policy } from "../../../../src/steering/resource/types.ts";
 import { balanceClients } from "../../../../src/steering/rules/balance.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { structureOf } from "../../../../src/steering/rules/lines.ts";
+import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
-import { type EndpointFact, strengthOf } from "../../../../src/steering/rules/strength.ts";
+import {
+  computeGroupStrength,
+  type EndpointFact,
+} from "../../../../src/steering/rules/strength.ts";
 import { endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 /** Shares by POP of one region beside `a`, with these measured latencies; at 100 s. */
@@ -21,9 +24,9 @@ function sharesOf(
   const index = indexEndpoints({ pops, pools: [pool("p", own)] });
   const table = createGroups(index);
   const regions = [region("here", 0, 1)];
-  const structure = structureOf(policy(fields), regions, table);
+  const structure = buildPolicyStructure(policy(fields), regions, table);
   const facts = index.endpoints.map(({ pop: at }) => ({ ...UP, ...known[at.id] }));
-  const strengths = table.groups.map((group) => strengthOf(group, index, facts, 100_000));
+  const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, 100_000));
   const plans = [createPlanner(structure, strengths, 100_000)(0)];
   const latency = (_map: string, _region: string, id: string): number | null =>
     latencies[id] ?? null;

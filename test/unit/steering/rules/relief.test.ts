@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
-import { createGroups, sectionOf } from "../../../../src/steering/rules/groups.ts";
-import { fillMembers, relieve } from "../../../../src/steering/rules/relief.ts";
+import { createGroups, getOrCreateSection } from "../../../../src/steering/rules/groups.ts";
+import { computeReliefSteps, fillMembers } from "../../../../src/steering/rules/relief.ts";
 import { endpoint, pool, pop } from "./world.ts";
 
 const near = (a: readonly number[], b: readonly number[]): void =>
@@ -25,23 +25,23 @@ test("a machine of half the capacity gets half as much when the site fills up", 
   ];
   const index = indexEndpoints({ pops: [pop("a")], pools: [pool("p", own)] });
   const table = createGroups(index);
-  sectionOf(table, "p", false, 0);
+  getOrCreateSection(table, "p", false, 0);
   const loads = (big: number, small: number) =>
     new Map([
       ["p/big", { load: big, capacity: 0 }],
       ["p/small", { load: small, capacity: 0 }],
     ]);
-  assert.deepEqual([...relieve(table.groups, index, loads(200, 200), null)], [16, 16]);
-  assert.deepEqual([...relieve(table.groups, index, loads(650, 650), null)], [16, 8]);
+  assert.deepEqual([...computeReliefSteps(table.groups, index, loads(200, 200), null)], [16, 16]);
+  assert.deepEqual([...computeReliefSteps(table.groups, index, loads(650, 650), null)], [16, 8]);
   // Noise changes nothing.
   assert.deepEqual(
-    [...relieve(table.groups, index, loads(640, 650), Uint8Array.of(16, 8))],
+    [...computeReliefSteps(table.groups, index, loads(640, 650), Uint8Array.of(16, 8))],
     [16, 8],
   );
   // One that does not report is not known to be idle.
   const silent = new Map([["p/big", { load: 900, capacity: 0 }]]);
-  assert.deepEqual([...relieve(table.groups, index, silent, null)], [16, 16]);
+  assert.deepEqual([...computeReliefSteps(table.groups, index, silent, null)], [16, 16]);
   // If it has reported before, it is as full as the others.
   const last = new Map([["p/small", { load: 1, capacity: 0 }]]);
-  assert.deepEqual([...relieve(table.groups, index, silent, null, last)], [16, 8]);
+  assert.deepEqual([...computeReliefSteps(table.groups, index, silent, null, last)], [16, 8]);
 });

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
-import { structureOf } from "../../../../src/steering/rules/lines.ts";
+import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
-import { rowAt, rowsOf, siteRanks } from "../../../../src/steering/rules/rows.ts";
+import { buildBalanceRows, resolveRow, siteRanks } from "../../../../src/steering/rules/rows.ts";
 import { measureWay } from "../../../../src/steering/rules/sites.ts";
-import { strengthOf } from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 test("rows of all policies follow each other, and each knows the sites that can serve it", () => {
@@ -26,10 +26,10 @@ test("rows of all policies follow each other, and each knows the sites that can 
   const regions = [region("west", 0, 1), region("east", 0, 19)];
   const two = [{ location: "default", pools: ["p", "q"] }];
   const structures = [policy(), policy({ id: "other", match: two, slowStartSecs: 5 })].map((one) =>
-    structureOf(one, regions, table),
+    buildPolicyStructure(one, regions, table),
   );
   const strengths = table.groups.map((group) =>
-    strengthOf(
+    computeGroupStrength(
       group,
       index,
       index.endpoints.map(() => UP),
@@ -41,10 +41,10 @@ test("rows of all policies follow each other, and each knows the sites that can 
     plans: regions.map((_, i) => createPlanner(structure, strengths, 0)(i)),
   }));
   const input = { policies, index, groups: table.groups, strengths, loads: new Map() };
-  const rows = rowsOf(input);
+  const rows = buildBalanceRows(input);
   assert.deepEqual([...rows.first], [0, 2, 4]);
   const namesOf = (row: number): string[] =>
-    [...siteRanks(input, rows, rowAt(input, rows, row))].map((rank) =>
+    [...siteRanks(input, rows, resolveRow(input, rows, row))].map((rank) =>
       rank
         .map((site) => `${rows.sites.sites[site]!.pool}@${rows.sites.sites[site]!.pop.id}`)
         .join(),
@@ -52,7 +52,7 @@ test("rows of all policies follow each other, and each knows the sites that can 
   // The plan of the west begins with IPv4, which c of the first pool does not have.
   assert.deepEqual(namesOf(0), ["p@a", "p@b"]);
   assert.deepEqual(namesOf(2), ["p@a", "p@b", "q@c"]);
-  assert.equal(rowAt(input, rows, 3).region, 1);
+  assert.equal(resolveRow(input, rows, 3).region, 1);
   assert.equal(
     Math.round(measureWay(input.policies[0].structure.regions[0], rows.sites.sites[0].pop).km),
     111,
@@ -69,14 +69,14 @@ test("a pool with too few endpoints up is skipped, as in the plan", () => {
   });
   const table = createGroups(index);
   const match = [{ location: "default", pools: ["p", "q"] }];
-  const structure = structureOf(policy({ match }), [region("west", 0, 1)], table);
+  const structure = buildPolicyStructure(policy({ match }), [region("west", 0, 1)], table);
   const sitesFor = (...dead: string[]): string[] => {
     const facts = index.endpoints.map(({ id }) => (dead.includes(id) ? DOWN : UP));
-    const strengths = table.groups.map((group) => strengthOf(group, index, facts, 0));
+    const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, 0));
     const policies = [{ structure, plans: [createPlanner(structure, strengths, 0)(0)] }];
     const input = { policies, index, groups: table.groups, strengths, loads: new Map() };
-    const rows = rowsOf(input);
-    const ranks = [...siteRanks(input, rows, rowAt(input, rows, 0))];
+    const rows = buildBalanceRows(input);
+    const ranks = [...siteRanks(input, rows, resolveRow(input, rows, 0))];
     return ranks.flat().map((site) => rows.sites.sites[site]!.pop.id);
   };
   assert.deepEqual(sitesFor(), ["a", "b", "c"]);

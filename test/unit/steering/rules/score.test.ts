@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Candidate, latenciesOf, scorers } from "../../../../src/steering/rules/score.ts";
+import {
+  type Candidate,
+  estimateLatencies,
+  scorers,
+} from "../../../../src/steering/rules/score.ts";
 
 const at = (km: number, fields: Partial<Candidate> = {}): Candidate => ({
   ...{ site: 0, km, rttMs: null, health: 1, utilisation: null, weight: 100 },
@@ -10,20 +14,23 @@ const at = (km: number, fields: Partial<Candidate> = {}): Candidate => ({
 const weights = { distance: 0.4, latency: 0.6 };
 
 test("latency is estimated from the distance where it was not measured", () => {
-  assert.deepEqual(latenciesOf([at(1000), at(0)]), [20, 5]);
-  assert.deepEqual(latenciesOf([at(1000, { rttMs: 15 }), at(0)]), [15, 5]);
+  assert.deepEqual(estimateLatencies([at(1000), at(0)]), [20, 5]);
+  assert.deepEqual(estimateLatencies([at(1000, { rttMs: 15 }), at(0)]), [15, 5]);
 });
 
 test("a latency measured by a name server in the region overrides the estimate from distance", () => {
-  assert.deepEqual(latenciesOf([at(1000, { probedMs: 40 }), at(1000)]), [45, 20]);
-  assert.deepEqual(latenciesOf([at(1000, { probedMs: 40, rttMs: 60 }), at(1000)]), [60, 35]);
+  assert.deepEqual(estimateLatencies([at(1000, { probedMs: 40 }), at(1000)]), [45, 20]);
+  assert.deepEqual(estimateLatencies([at(1000, { probedMs: 40, rttMs: 60 }), at(1000)]), [60, 35]);
   // What answers faster than light is not at the POP.
-  assert.deepEqual(latenciesOf([at(9000, { probedMs: 1 }), at(0, { probedMs: 7 })]), [85, 12]);
+  assert.deepEqual(
+    estimateLatencies([at(9000, { probedMs: 1 }), at(0, { probedMs: 7 })]),
+    [85, 12],
+  );
 });
 
 test("the latency that a region's networks add to a measured POP is added to the other POPs too", () => {
   const all = [at(0, { rttMs: 25 }), at(400), at(8000, { rttMs: 200 })];
-  assert.deepEqual(latenciesOf(all), [25, 31, 200]);
+  assert.deepEqual(estimateLatencies(all), [25, 31, 200]);
 });
 
 test("health-latency is 0.7 of health and 0.3 of latency, with a floor", () => {

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
-import { createGroups, sectionOf } from "../../../../src/steering/rules/groups.ts";
-import { loadsOf, sitesOf } from "../../../../src/steering/rules/sites.ts";
-import { strengthOf } from "../../../../src/steering/rules/strength.ts";
+import { createGroups, getOrCreateSection } from "../../../../src/steering/rules/groups.ts";
+import { computeSiteLoads, indexSites } from "../../../../src/steering/rules/sites.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, pool, pop, UP } from "./world.ts";
 
 /**
@@ -31,14 +31,14 @@ function world(popCapacity = 0, capacity = 500) {
     ["p", 60_000],
     ["q", 0],
   ] as const) {
-    for (const standby of [false, true]) sectionOf(table, id, standby, slowStartMs);
+    for (const standby of [false, true]) getOrCreateSection(table, id, standby, slowStartMs);
   }
-  const sites = sitesOf(table.groups, index);
+  const sites = indexSites(table.groups, index);
   const look = (loads: Record<string, number>, dead: string[] = []) => {
     const facts = index.endpoints.map(({ id }) => (dead.includes(id) ? DOWN : UP));
-    const strengths = table.groups.map((group) => strengthOf(group, index, facts, 0));
+    const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, 0));
     const reports = Object.entries(loads).map(([id, load]) => [id, { load, capacity: 0 }] as const);
-    const { load, capacity: room } = loadsOf(
+    const { load, capacity: room } = computeSiteLoads(
       sites,
       table.groups,
       index,
@@ -81,11 +81,11 @@ test("a machine with a silent agent keeps its last capacity, or gets that of its
   const roomOf = (popCapacity: number, now: Record<string, number>, last = now) => {
     const { sites, table, index } = world(popCapacity, 0);
     const facts = index.endpoints.map(() => UP);
-    const strengths = table.groups.map((group) => strengthOf(group, index, facts, 0));
+    const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, 0));
     const [loads, lastLoads] = [now, last].map(
       (all) => new Map(Object.entries(all).map(([id, capacity]) => [id, { load: 9, capacity }])),
     );
-    return loadsOf(sites, table.groups, index, strengths, loads!, lastLoads).capacity[0];
+    return computeSiteLoads(sites, table.groups, index, strengths, loads!, lastLoads).capacity[0];
   };
   const both = { "p/a1": 500, "p/a2": 200 };
   assert.equal(roomOf(0, { "p/a1": 500 }, both), 700);

@@ -5,11 +5,15 @@ import fc from "fast-check";
 import { createRowSharer } from "../../../../src/steering/planning/balanced-rows.ts";
 import type { Policy } from "../../../../src/steering/resource/types.ts";
 import { type Balance, balanceClients } from "../../../../src/steering/rules/balance.ts";
-import { structuresOf } from "../../../../src/steering/rules/compose.ts";
+import { buildPolicyStructures } from "../../../../src/steering/rules/compose.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
-import { type EndpointFact, strengthOf, ways } from "../../../../src/steering/rules/strength.ts";
+import {
+  computeGroupStrength,
+  type EndpointFact,
+  ways,
+} from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 /** In the order of their distance from the only region. */
@@ -34,11 +38,11 @@ interface Moment {
 /** The POPs that answer at each moment, five seconds after the one before it. */
 function answers(policies: readonly Partial<Policy>[], moments: readonly Moment[]) {
   const table = createGroups(index);
-  const structures = structuresOf(policies.map(policy), () => [here], table);
+  const structures = buildPolicyStructures(policies.map(policy), () => [here], table);
   let balance: Balance | null = null;
   return moments.map(({ facts, loads }, i) => {
     const now = 1_000_000 + i * 5000;
-    const strengths = table.groups.map((group) => strengthOf(group, index, facts, now));
+    const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, now));
     const records = structures.map((structure) => {
       const plans = [planRegion(structure, 0, strengths, now)];
       return { structure, plans, rows: plans, moved: null, nextChangeAt: 0 };
@@ -149,12 +153,14 @@ test("K3: where weights decide, none is left out", () => {
   const match = [{ location: "default", pools: ["p"] }];
   const all = { facts: ids.map(() => UP), loads: [] };
   const index = createGroups(indexEndpoints({ pops, pools }));
-  const [structure] = structuresOf(
+  const [structure] = buildPolicyStructures(
     [policy({ skip: 1, order: "weight", match })],
     () => [here],
     index,
   );
-  const strengths = index.groups.map((group) => strengthOf(group, index.index, all.facts, 0));
+  const strengths = index.groups.map((group) =>
+    computeGroupStrength(group, index.index, all.facts, 0),
+  );
   const { entries, left } = planRegion(structure!, 0, strengths, 0);
   assert.deepEqual([entries.length, left], [1, undefined]);
 });
@@ -182,9 +188,9 @@ function scoredAnswers(
   );
   const index = indexEndpoints({ pops, pools: [pool("p", own)] });
   const table = createGroups(index);
-  const [structure] = structuresOf([policy(fields)], () => [here], table);
+  const [structure] = buildPolicyStructures([policy(fields)], () => [here], table);
   const facts = pops.map((_, i): EndpointFact => (up[i] === false ? DOWN : UP));
-  const strengths = table.groups.map((group) => strengthOf(group, index, facts, 0));
+  const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, 0));
   const plans = [planRegion(structure!, 0, strengths, 0)];
   const record = { structure: structure!, plans, rows: plans, moved: null, nextChangeAt: 0 };
   const input = { policies: [record], index, groups: table.groups, strengths, loads: new Map() };

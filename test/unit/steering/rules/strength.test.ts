@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { RAMP_STEPS } from "../../../../src/base/layout/limits.ts";
 import { endpointFlags } from "../../../../src/base/layout/table.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
-import { createGroups, sectionOf } from "../../../../src/steering/rules/groups.ts";
+import { createGroups, getOrCreateSection } from "../../../../src/steering/rules/groups.ts";
 import {
+  computeGroupStrength,
   type EndpointFact,
   type Strength,
-  strengthOf,
   ways,
 } from "../../../../src/steering/rules/strength.ts";
 import { DOWN, endpoint, pool, pop, UP } from "./world.ts";
@@ -22,8 +22,8 @@ function strength(facts: readonly EndpointFact[], now = 0, fields: object = dual
   const own = facts.map((_, i) => endpoint(`e${i}`, "x", { ...fields, weight: i + 1 }));
   const index = indexEndpoints({ pools: [pool("p", own)], pops: [pop("x")] });
   const table = createGroups(index);
-  const { whole } = sectionOf(table, "p", false, SLOW_START_MS)!;
-  return strengthOf(table.groups[whole]!, index, facts, now);
+  const { whole } = getOrCreateSection(table, "p", false, SLOW_START_MS)!;
+  return computeGroupStrength(table.groups[whole]!, index, facts, now);
 }
 const answers = ({ shares }: Strength) => shares.map((share) => share.answers);
 const status = (text: EndpointFact["status"]): EndpointFact => ({ ...UP, status: text });

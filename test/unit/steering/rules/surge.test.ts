@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createDemand } from "../../../../src/steering/rules/demand.ts";
-import { anticipate, leadLoads, withAnticipated } from "../../../../src/steering/rules/surge.ts";
+import {
+  addSurgeLoads,
+  anticipateDemand,
+  raiseToAnticipated,
+} from "../../../../src/steering/rules/surge.ts";
 
 const [HOME, AWAY] = [[{ group: 0, part: 1 }], [{ group: 1, part: 1 }]];
 
@@ -12,9 +16,9 @@ function createWorld() {
   const look = (load: number[], held: number[], shares = [HOME, AWAY]): number[] => {
     const [own, latest] = [Float64Array.from(load), Float64Array.from(held)];
     const rest = { capacity: own.map(() => 1000), still: new Uint8Array(2), limitedBy: [] };
-    return [...leadLoads(demand, { load: own, held: latest, latest, ...rest }, shares, 5000)].map(
-      Math.round,
-    );
+    return [
+      ...addSurgeLoads(demand, { load: own, held: latest, latest, ...rest }, shares, 5000),
+    ].map(Math.round);
   };
   return { demand, look };
 }
@@ -32,12 +36,12 @@ test("clients that were steered to a site do not count as a surge there", () => 
 
 test("more queries count while they are new, and leave the estimate as it is", () => {
   const { demand } = createWorld();
-  anticipate(demand, [2, 1]);
-  assert.deepEqual([...withAnticipated(demand).asked], [1200, 500]);
+  anticipateDemand(demand, [2, 1]);
+  assert.deepEqual([...raiseToAnticipated(demand).asked], [1200, 500]);
   // The reports have confirmed it.
   demand.asked[0] = 1250;
-  anticipate(demand, [2, 1]);
-  assert.deepEqual([...withAnticipated(demand).asked], [1250, 500]);
-  anticipate(demand, [1, 1]);
-  assert.equal(withAnticipated(demand), demand);
+  anticipateDemand(demand, [2, 1]);
+  assert.deepEqual([...raiseToAnticipated(demand).asked], [1250, 500]);
+  anticipateDemand(demand, [1, 1]);
+  assert.equal(raiseToAnticipated(demand), demand);
 });

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { TRANSPORT_TCP } from "../../../../src/base/layout/gen/enums.ts";
 import {
   createAdmission,
-  createAdmitted,
+  createAdmissionTables,
 } from "../../../../src/runtime/dataplane/stream/admission.ts";
 import { createSendQueues } from "../../../../src/runtime/dataplane/stream/send-queue.ts";
 import { createConnections } from "../../../../workers/stream/connections.ts";
@@ -29,7 +29,7 @@ test("while another process takes over, a connection ends a second after its las
     limits,
     count: () => {},
     now: () => now,
-    admission: createAdmission(limits, { ...createAdmitted(10, 1), thread: 0 }),
+    admission: createAdmission(limits, { ...createAdmissionTables(10, 1), thread: 0 }),
     sendQueues: createSendQueues(),
     pump: null,
     onTransferReset: () => {},

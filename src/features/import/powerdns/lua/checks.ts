@@ -19,14 +19,14 @@ function readTiming({ timeout, interval, minimumFailures }: Options) {
   return { intervalMs: Math.max(intervalMs, timeoutMs), timeoutMs, retries: 0, rise: 1, fall };
 }
 
-export function portCheck(port: number, options: Options): Checked {
+export function convertPortCheck(port: number, options: Options): Checked {
   return {
     checks: [{ name: `port-${port}`, probe: { kind: "tcp", port, ...readTiming(options) } }],
   };
 }
 
 /** `isExternal`: the request goes to the host of the URL, not to the address in the answer. */
-export function urlCheck(text: string, options: Options, isExternal = false): Checked {
+export function convertUrlCheck(text: string, options: Options, isExternal = false): Checked {
   const url = URL.parse(text.includes("://") ? text : `http://${text}`);
   if (url === null || !/^https?:$/.test(url.protocol) || url.username !== "") {
     // The URL may have a password, so it is not quoted.

@@ -15,7 +15,7 @@
  */
 import { type Client, type Question, Unconvertible } from "../clients.ts";
 import type { Checked } from "./checks.ts";
-import { type DrawKind, FUNCTIONS, plainAddress, type World } from "./functions.ts";
+import { type DrawKind, FUNCTIONS, normalizeAddressText, type World } from "./functions.ts";
 import { openSandbox, type RunLua } from "./sandbox.ts";
 
 export interface Item extends Checked {
@@ -150,7 +150,7 @@ function createTrial({ lua, script, intervalSecs, memory }: Evaluation, ask: Wor
     if (!values.every((value) => typeof value === "string")) {
       throw new Unconvertible("it returns neither a string nor a list of strings");
     }
-    return { values: [...new Set(values.map(plainAddress))], draw: world.draw };
+    return { values: [...new Set(values.map(normalizeAddressText))], draw: world.draw };
   };
 
   const select = (isUp: World["isUp"]): Selection => {
@@ -163,7 +163,7 @@ function createTrial({ lua, script, intervalSecs, memory }: Evaluation, ask: Wor
     }
 
     const items = [...weights].map(([value, weight]) => ({ value, weight }));
-    if (items.length === values.length) return allOf(values);
+    if (items.length === values.length) return selectAllValues(values);
     // Several values can only be converted if they are an even sample, in which each value occurs
     // in as many outcomes as an answer has values.
     const isSample = items.every(({ weight }) => weight === values.length);
@@ -175,7 +175,7 @@ function createTrial({ lua, script, intervalSecs, memory }: Evaluation, ask: Wor
 
 const PICKS_AMONG_SETS = "it picks among whole sets of records";
 
-export function allOf(values: readonly string[]): Selection {
+export function selectAllValues(values: readonly string[]): Selection {
   return { kind: "all", count: 1, items: values.map((value) => ({ value, weight: 1 })) };
 }
 
@@ -248,7 +248,8 @@ function verifyTiers(
     const works = (item: Item): boolean => !needs.has(item) || isUp(needs.get(item)!);
     const tier = tiers.find(({ items }) => items.some(works)) ?? tiers.at(-1)!;
     return (
-      outlineOf({ ...tier, items: tier.items.filter(works) }) === outlineOf(trial.select(isUp))
+      summarizeSelection({ ...tier, items: tier.items.filter(works) }) ===
+      summarizeSelection(trial.select(isUp))
     );
   };
 
@@ -267,7 +268,7 @@ function verifyTiers(
 /**
  * Returns a text that is equal for selections that give the same answers, whatever their checks.
  */
-export function outlineOf({ kind, count, items }: Selection): string {
+export function summarizeSelection({ kind, count, items }: Selection): string {
   const isAll = kind === "all" || items.length <= count;
   const total = items.reduce((sum, { weight }) => sum + weight, 0);
   const parts = items.map(({ value, weight }) => (isAll ? value : `${value} ${weight / total}`));

@@ -7,8 +7,8 @@
 import * as z from "zod";
 import { addressText } from "../../../../base/common/address.ts";
 import { parseAddress } from "../../../../steering/geo/prefix.ts";
-import { netmaskOf, type Question, Unconvertible } from "../clients.ts";
-import { type Checked, type Options, portCheck, urlCheck } from "./checks.ts";
+import { parsePdnsNetmask, type Question, Unconvertible } from "../clients.ts";
+import { type Checked, convertPortCheck, convertUrlCheck, type Options } from "./checks.ts";
 
 export type DrawKind = "random" | "sticky" | "name" | "nearest";
 
@@ -39,7 +39,7 @@ const tableOf = <T>(value: z.ZodType<T>) =>
   z.preprocess((table) => (String(table) === "" ? {} : table), z.record(z.string(), value));
 const texts = z.array(z.string());
 const oneOrMore = z.union([z.string().transform((text) => [text]), texts]);
-const address = z.string().transform(plainAddress);
+const address = z.string().transform(normalizeAddressText);
 const addresses = z.array(address);
 const sets = z.union([z.array(addresses), addresses.transform((list) => [list])]);
 const wholeNumber = z.coerce.number<string>().transform(Math.trunc).pipe(z.int().nonnegative());
@@ -53,7 +53,7 @@ const options = tableOf(z.unknown())
  * Normalizes an address, since addresses are compared as text. Any other text is returned
  * unchanged.
  */
-export function plainAddress(text: string): string {
+export function normalizeAddressText(text: string): string {
   const parsed = parseAddress(text);
   return parsed === null ? text : addressText(parsed.octets);
 }
@@ -97,7 +97,7 @@ export const FUNCTIONS: Readonly<
     ask({ asns: numbers.map(Number).filter((number) => number > 0) }),
   ),
   netmask: defineFunction(z.tuple([texts]), ({ ask }, [list]) =>
-    ask({ networks: list.map(netmaskOf) }),
+    ask({ networks: list.map(parsePdnsNetmask) }),
   ),
   view: defineFunction(z.tuple([z.array(z.tuple([texts, texts]))]), (world, [rules]) =>
     chooseView(world, rules),
@@ -121,14 +121,14 @@ export const FUNCTIONS: Readonly<
   ifportup: defineFunction(
     z.tuple([wholeNumber, sets, options]),
     (world, [port, lists, callOptions]) => {
-      const check = portCheck(port, { interval: world.intervalSecs, ...callOptions });
+      const check = convertPortCheck(port, { interval: world.intervalSecs, ...callOptions });
       return selectHealthy(world, lists, () => check, callOptions);
     },
   ),
   ifurlup: defineFunction(
     z.tuple([z.string(), sets, options]),
     (world, [url, lists, callOptions]) => {
-      const check = urlCheck(url, { interval: world.intervalSecs, ...callOptions });
+      const check = convertUrlCheck(url, { interval: world.intervalSecs, ...callOptions });
       return selectHealthy(world, lists, () => check, callOptions);
     },
   ),
@@ -136,14 +136,14 @@ export const FUNCTIONS: Readonly<
     z.tuple([z.array(tableOf(z.string())), options]),
     (world, [tables, callOptions]) => {
       const urls = new Map(
-        tables.flatMap(Object.entries).map(([target, url]) => [plainAddress(target), url]),
+        tables.flatMap(Object.entries).map(([target, url]) => [normalizeAddressText(target), url]),
       );
-      const lists = tables.map((table) => Object.keys(table).map(plainAddress));
+      const lists = tables.map((table) => Object.keys(table).map(normalizeAddressText));
       const checkOptions = { interval: world.intervalSecs, ...callOptions };
       return selectHealthy(
         world,
         lists,
-        (target) => urlCheck(urls.get(target)!, checkOptions, true),
+        (target) => convertUrlCheck(urls.get(target)!, checkOptions, true),
         callOptions,
       );
     },
@@ -170,12 +170,14 @@ function pick<T>(
 }
 
 function chooseView(world: World, rules: readonly (readonly [string[], string[]])[]): Result {
-  const matching = rules.find(([list]) => world.ask({ networks: list.map(netmaskOf) }));
+  const matching = rules.find(([list]) => world.ask({ networks: list.map(parsePdnsNetmask) }));
   if (matching !== undefined) return pick(world, "random", matching[1]);
 
   // A resolver retries after SERVFAIL, perhaps over IPv4, but would cache an empty answer. So the
   // view for a whole address family is used, if there is one.
-  const fallback = rules.find(([list]) => list.some((netmask) => netmaskOf(netmask).length === 0));
+  const fallback = rules.find(([list]) =>
+    list.some((netmask) => parsePdnsNetmask(netmask).length === 0),
+  );
   const newAnswer = fallback === undefined ? "no data" : `the answer for ${fallback[0].join(", ")}`;
   world.differences.add(`clients that match no view got SERVFAIL, and now get ${newAnswer}`);
   return fallback === undefined ? [] : pick(world, "random", fallback[1]);

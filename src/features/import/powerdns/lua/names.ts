@@ -3,8 +3,8 @@
 import type { Place } from "../../draft.ts";
 import { writeSteering } from "../../steering/write.ts";
 import { runsLua, type ZoneSource } from "../access.ts";
-import { type Converter, convertName, negativeTtlOf } from "../names.ts";
-import { luaRecord, type SourceRecord } from "../record.ts";
+import { type Converter, convertName, readPdnsNegativeTtl } from "../names.ts";
+import { parseLuaRecord, type SourceRecord } from "../record.ts";
 
 export interface ZoneRecord {
   readonly at: Place;
@@ -17,7 +17,7 @@ export interface ZoneRecord {
 
 /**
  * Returns zone file `lines` and `steer`, which replace the records for which `replaces` is true:
- * the LUA records, and the records of the same name and answer type. `contentOf` must return a
+ * the LUA records, and the records of the same name and answer type. `collectContent` must return a
  * record's content with absolute names.
  */
 export async function convertLuaNames<T extends ZoneRecord>(
@@ -28,14 +28,16 @@ export async function convertLuaNames<T extends ZoneRecord>(
 ) {
   const scripts = records.filter(({ type }) => type === "LUA");
   const luaSets = new Set(
-    scripts.map(({ owner, content }) => `${owner} ${luaRecord(content, 0).type}`),
+    scripts.map(({ owner, content }) => `${owner} ${parseLuaRecord(content, 0).type}`),
   );
   const replaces = ({ owner, type }: Pick<T, "owner" | "type">): boolean =>
     type === "LUA" || luaSets.has(`${owner} ${type}`);
 
   const toSourceRecord = (record: T): SourceRecord => {
     const { type, ttl, content } = record;
-    return type === "LUA" ? luaRecord(content, ttl) : { type, ttl, content: contentOf(record) };
+    return type === "LUA"
+      ? parseLuaRecord(content, ttl)
+      : { type, ttl, content: contentOf(record) };
   };
 
   const byOwner = Map.groupBy(records.filter(replaces), ({ owner }) => owner);
@@ -43,7 +45,7 @@ export async function convertLuaNames<T extends ZoneRecord>(
   const zone = {
     name: source.name,
     hasLua: runsLua(source),
-    negativeTtlSecs: negativeTtlOf(soa && toSourceRecord(soa)),
+    negativeTtlSecs: readPdnsNegativeTtl(soa && toSourceRecord(soa)),
     luaRecordsOf: (owner: string) =>
       (byOwner.get(owner) ?? []).map(toSourceRecord).filter(({ kind }) => kind === "lua"),
   };

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { protoFile } from "../../../../../src/app/api/grpc/proto.ts";
-import { protoText } from "../../../../../src/app/api/grpc/proto-text.ts";
+import { buildProtoFile } from "../../../../../src/app/api/grpc/proto.ts";
+import { formatProtoFile } from "../../../../../src/app/api/grpc/proto-text.ts";
 import { routes } from "../../../../../src/app/api/routes.ts";
 
 test("each route without a file is a method, and no two fields of a message have the same number", () => {
-  const { messages, methods } = protoFile();
+  const { messages, methods } = buildProtoFile();
   assert.deepEqual(
     methods.map(({ row }) => row.id),
     routes.filter(({ upload }) => upload === undefined).map(({ id }) => id),
@@ -20,7 +20,7 @@ test("each route without a file is a method, and no two fields of a message have
 });
 
 test("a field keeps its number when others come before it", () => {
-  const moved = protoFile((_, names) => ["gone", ...names.toReversed()]);
+  const moved = buildProtoFile((_, names) => ["gone", ...names.toReversed()]);
   const zone = moved.messages.find(({ name }) => name === "GetZoneRequest")!;
   assert.deepEqual(
     zone.fields.map(({ name, number }) => [name, number]),
@@ -32,7 +32,7 @@ test("a field keeps its number when others come before it", () => {
 });
 
 test("a message named like a method is fully qualified, so that compilers do not confuse them", () => {
-  const text = protoText(protoFile());
+  const text = formatProtoFile(buildProtoFile());
   const methods = new Set([...text.matchAll(/rpc (\w+)/g)].map(([, name]) => name));
   const types = [...text.matchAll(/(?:\(|stream )([\w.]+)\)/g)].map(([, name]) => name!);
   assert.ok(types.includes(".azimuth.v1.Upgrade"));

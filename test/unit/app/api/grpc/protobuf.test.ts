@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { protoFile } from "../../../../../src/app/api/grpc/proto.ts";
+import { buildProtoFile } from "../../../../../src/app/api/grpc/proto.ts";
 import { protoMessage } from "../../../../../src/app/api/grpc/proto-descriptor.ts";
 import { decodeMessage, encodeMessage } from "../../../../../src/app/api/grpc/protobuf.ts";
 
@@ -51,7 +51,8 @@ test("E2: unknown fields from a newer client are skipped", () => {
   assert.deepEqual(decodeMessage(message, octets), { flag: true });
 });
 
-const inputOf = (method: string) => protoFile().methods.find(({ name }) => name === method)!.input;
+const inputOf = (method: string) =>
+  buildProtoFile().methods.find(({ name }) => name === method)!.input;
 
 test("E3: required fields get the zero that proto3 leaves out, and optional ones stay unset", () => {
   const sent = (method: string, document: Record<string, unknown>) =>

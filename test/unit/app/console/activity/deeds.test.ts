@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { deedText, repeatsOf, valueLines } from "../../../../../src/app/console/activity/deeds.ts";
+import {
+  describeAuditEntry,
+  groupRepeatedEntries,
+  valueLines,
+} from "../../../../../src/app/console/activity/deeds.ts";
 
 const entry = (operation: string, parameters = {}) => {
   return {
@@ -17,11 +21,11 @@ const entry = (operation: string, parameters = {}) => {
 
 test("operations are described in words, also unknown ones", () => {
   assert.equal(
-    deedText(entry("putResource", { kind: "pools", id: "{zone}" })),
+    describeAuditEntry(entry("putResource", { kind: "pools", id: "{zone}" })),
     "Set the pool {zone}",
   );
   assert.equal(
-    deedText(entry("powerdns.changeZone", { id: "a." })),
+    describeAuditEntry(entry("powerdns.changeZone", { id: "a." })),
     "Change zone a. (PowerDNS API)",
   );
   assert.deepEqual(valueLines('[{"name":"a","data":["x","y"]}]'), ["name: a, data: x, y"]);
@@ -31,7 +35,9 @@ test("operations are described in words, also unknown ones", () => {
 test("repeated entries are grouped, but the order of changes is kept", () => {
   const names = ["drain", "undrain", "drain", "drain", "sendVerdicts", "reload", "sendVerdicts"];
   assert.deepEqual(
-    repeatsOf(names.map((one) => entry(one))).map((all) => `${all[0].operation} ${all.length}`),
+    groupRepeatedEntries(names.map((one) => entry(one))).map(
+      (all) => `${all[0].operation} ${all.length}`,
+    ),
     ["sendVerdicts 2", "reload 1", "drain 2", "undrain 1", "drain 1"],
   );
 });

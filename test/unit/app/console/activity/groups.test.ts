@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { groupsOf, headlineOf, isProblem } from "../../../../../src/app/console/activity/groups.ts";
+import {
+  buildGroupHeadline,
+  groupChangesByCause,
+  isProblem,
+} from "../../../../../src/app/console/activity/groups.ts";
 
 /** Each line is `seconds kind subject from to`. */
 function rowsOf(...lines: string[]): string[] {
@@ -19,8 +23,8 @@ function rowsOf(...lines: string[]): string[] {
       reason: "",
     };
   });
-  return groupsOf(changes).map((group) => {
-    const { title, state } = headlineOf(group);
+  return groupChangesByCause(changes).map((group) => {
+    const { title, state } = buildGroupHeadline(group);
     return `${title} ${state} ${group.length}${isProblem(group) ? "!" : ""}`;
   });
 }

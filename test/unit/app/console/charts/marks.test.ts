@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventOf, eventsNear, marksOf } from "../../../../../src/app/console/charts/marks.ts";
+import {
+  eventsNear,
+  groupEventsIntoMarks,
+  transitionToChartEvent,
+} from "../../../../../src/app/console/charts/marks.ts";
 
 const event = (secs: number, kind: string, subject: string, from: string, to: string) =>
-  eventOf({
+  transitionToChartEvent({
     at: new Date(1000 * secs).toISOString(),
     kind,
     subject,
@@ -38,7 +42,7 @@ test("close events share a mark, with the severity of the worst", () => {
     [205, "down"],
     [400, "up"],
   ].map(([secs, to]) => event(secs, "pop", "gru", "x", to));
-  const marks = marksOf(events, range);
+  const marks = groupEventsIntoMarks(events, range);
   assert.deepEqual(
     marks.map(({ atSecs, tone }) => `${atSecs} ${tone}`),
     ["200 bad", "400 good"],

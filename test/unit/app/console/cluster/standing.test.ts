@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  assessServers,
+  countSpareServers,
   DIFFERENCE_MS,
-  guardsOf,
-  judge,
+  describeOwnFollower,
   LAG_MS,
-  membersOf,
-  selfOf,
-  sentence,
-  spareServers,
-  stagesOf,
-  withSharedPaths,
+  listGuardRows,
+  listMemberServers,
+  listRolloutStages,
+  messageToSentence,
+  shortenSharedPaths,
 } from "../../../../../src/app/console/cluster/standing.ts";
 
 const NOW = Date.parse("2026-12-20T10:00:00Z");
@@ -24,7 +24,7 @@ function clusterOf(...servers: object[]) {
 }
 
 function statesAt(cluster, ms: number, seen = new Map()) {
-  const { rows, sightings } = judge(membersOf(cluster), cluster, seen, NOW + ms);
+  const { rows, sightings } = assessServers(listMemberServers(cluster), cluster, seen, NOW + ms);
   return { states: rows.map(({ name, state }) => `${name} ${state.text}`), sightings, rows };
 }
 
@@ -53,7 +53,8 @@ test("local drains and serials are named, and sort below faults", () => {
 });
 
 test("a joining server does not count towards the majority", () => {
-  const spare = (...roles: string[]) => spareServers(clusterOf(...roles.map((role) => ({ role }))));
+  const spare = (...roles: string[]) =>
+    countSpareServers(clusterOf(...roles.map((role) => ({ role }))));
   assert.equal(spare("leader", "follower", "follower", "follower"), 1);
   assert.equal(spare("leader", "follower", "unreachable", "learner"), 0);
   assert.equal(spare("follower", "unreachable", "unreachable"), -1);
@@ -62,7 +63,7 @@ test("a joining server does not count towards the majority", () => {
 test("the list of stages includes a current share between two stages, and the final 100 %", () => {
   const rollout = { stages: [5, 30], percent: 10, next: { inSecs: 25 }, stageSecs: 100 };
   assert.deepEqual(
-    stagesOf(rollout).map(({ percent, state, passed }) => `${percent} ${state} ${passed}`),
+    listRolloutStages(rollout).map(({ percent, state, passed }) => `${percent} ${state} ${passed}`),
     ["5 done 1", "10 now 0.75", "30 next 0", "100 next 0"],
   );
 });
@@ -73,20 +74,23 @@ test("guards that fail come first, and a server without any has a row", () => {
     { name: "a", guards: [] },
     { name: "b", guards },
   ];
-  const rows = guardsOf({ servers }).map(({ server, guard }) => `${server} ${guard?.holds}`);
+  const rows = listGuardRows({ servers }).map(({ server, guard }) => `${server} ${guard?.holds}`);
   assert.deepEqual(rows, ["b false", "a undefined", "b true"]);
 });
 
 test("messages become sentences, and name files as the revision does", () => {
-  assert.equal(sentence("no change is possible"), "No change is possible.");
-  assert.equal(sentence("ns1 takes no changes."), "ns1 takes no changes.");
-  assert.equal(withSharedPaths("ns1: /var/x/cluster/config/z/a.zone:5 bad"), "ns1: z/a.zone:5 bad");
+  assert.equal(messageToSentence("no change is possible"), "No change is possible.");
+  assert.equal(messageToSentence("ns1 takes no changes."), "ns1 takes no changes.");
+  assert.equal(
+    shortenSharedPaths("ns1: /var/x/cluster/config/z/a.zone:5 bad"),
+    "ns1: z/a.zone:5 bad",
+  );
 });
 
 test("a follower that receives no updates is not up to date", () => {
   const stateWith = (trouble: string) => {
     const cluster = { name: "e1", revision: 4, members: [], following: { server: "ns1" }, trouble };
-    return judge([selfOf(cluster)], cluster, new Map(), 0).rows[0].state.text;
+    return assessServers([describeOwnFollower(cluster)], cluster, new Map(), 0).rows[0].state.text;
   };
   assert.deepEqual([stateWith(""), stateWith("silence")], ["up to date", "receives no updates"]);
 });

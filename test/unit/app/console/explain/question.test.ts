@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fieldOf, parametersOf, typedOf } from "../../../../../src/app/console/explain/question.ts";
+import {
+  findFieldOfParameter,
+  queryToQuestionForm,
+  questionFormToParameters,
+} from "../../../../../src/app/console/explain/question.ts";
 
 const typed = (client: string, resolver = "") => ({
-  ...typedOf(new URLSearchParams("name=a")),
+  ...queryToQuestionForm(new URLSearchParams("name=a")),
   client,
   resolver,
 });
@@ -20,15 +24,21 @@ test("the client is an address, a subnet or a region", () => {
     ["SA/BR", "", "||SA/BR"],
     ["DE", "::1", "||DE"],
   ] as const) {
-    const parameters = parametersOf(typed(client, resolver));
+    const parameters = questionFormToParameters(typed(client, resolver));
     assert.equal([parameters.client, parameters.subnet, parameters.region].join("|"), wanted);
-    assert.deepEqual(parametersOf(typedOf(new URLSearchParams(parameters))), parameters, client);
+    assert.deepEqual(
+      questionFormToParameters(queryToQuestionForm(new URLSearchParams(parameters))),
+      parameters,
+      client,
+    );
   }
 });
 
 test("an error about a parameter is shown at its input field", () => {
   const fields = (one: ReturnType<typeof typed>) =>
-    ["client", "subnet"].map((name) => fieldOf(name, parametersOf(one), one));
+    ["client", "subnet"].map((name) =>
+      findFieldOfParameter(name, questionFormToParameters(one), one),
+    );
   assert.deepEqual(fields(typed("1.2")), ["client", "client"]);
   assert.deepEqual(fields(typed("1.2/8", "x")), ["resolver", "client"]);
   assert.deepEqual(fields(typed("", "x")), ["resolver", "client"]);

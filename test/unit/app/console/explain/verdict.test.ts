@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { verdictOf } from "../../../../../src/app/console/explain/verdict.ts";
+import { buildExplainVerdict } from "../../../../../src/app/console/explain/verdict.ts";
 import { sample } from "../../../../console/explain-sample.ts";
 
 const base = { ...sample.steering!, branch: undefined, shares: [] };
-const told = (more: object) => verdictOf({ ...sample, steering: { ...base, ...more } });
+const told = (more: object) => buildExplainVerdict({ ...sample, steering: { ...base, ...more } });
 const GRU_DOWN = { kind: "pop", id: "gru", state: "passed-over" };
 const IAD_FULL = { kind: "pop", id: "iad", state: "full" };
 const because = (why: string, detail: string, causes: object[] = []) => ({
@@ -36,13 +36,24 @@ test("an empty answer is an error if all endpoints are down, and a warning if th
 });
 
 test("an error is named by the response code", () => {
-  const { text } = verdictOf({ ...sample, steering: null, hints: [], replyBase64: "AACEAgABAAA=" });
+  const { text } = buildExplainVerdict({
+    ...sample,
+    steering: null,
+    hints: [],
+    replyBase64: "AACEAgABAAA=",
+  });
   assert.equal(text, "All clients get SERVFAIL for www.example.org.");
 });
 
 test("a forwarded query has no reply to explain", () => {
   const replyText = ";; The query is forwarded to 127.0.0.1.\n";
-  const { text } = verdictOf({ ...sample, steering: null, hints: [], replyBase64: "", replyText });
+  const { text } = buildExplainVerdict({
+    ...sample,
+    steering: null,
+    hints: [],
+    replyBase64: "",
+    replyText,
+  });
   assert.equal(text, "The query is forwarded to 127.0.0.1.");
 });
 

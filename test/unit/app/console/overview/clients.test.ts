@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  clientsOf,
   findClients,
-  fullPops,
-  shadesOf,
+  findFullPops,
+  listClientRegions,
+  shadeCountries,
 } from "../../../../../src/app/console/overview/clients.ts";
 import type { Destination } from "../../../../../src/steering/planning/report-shapes.ts";
 
@@ -32,7 +32,7 @@ const DESTINATIONS = [
     causes: ["sjc", "gru"].map((id) => ({ kind: "pop", id, state: "full" }) as const),
   },
 ];
-const all = clientsOf(DESTINATIONS);
+const all = listClientRegions(DESTINATIONS);
 
 test("moved regions come first, then the busiest, and are found by name, code or POP", () => {
   const found = (text: string) =>
@@ -44,13 +44,17 @@ test("moved regions come first, then the busiest, and are found by name, code or
 });
 
 test("a country is shaded if much of its traffic has moved, or goes to the chosen POP", () => {
-  assert.deepEqual([...shadesOf(all, "")], [["BR", "warn"]]);
-  assert.deepEqual(Object.fromEntries(shadesOf(all, "fra")), { BR: "warn", AT: "own" });
-  assert.deepEqual([...shadesOf(all, "gru")], [["BR", "warn"]], "also those that it has lost");
+  assert.deepEqual([...shadeCountries(all, "")], [["BR", "warn"]]);
+  assert.deepEqual(Object.fromEntries(shadeCountries(all, "fra")), { BR: "warn", AT: "own" });
+  assert.deepEqual(
+    [...shadeCountries(all, "gru")],
+    [["BR", "warn"]],
+    "also those that it has lost",
+  );
 });
 
 test("a POP is full if a trouble or a reason says so", () => {
   const one = { kind: "pop-full", subject: { id: "gru" }, count: 1, examples: [] };
-  assert.deepEqual([...fullPops([one])], ["gru"]);
-  assert.deepEqual([...fullPops([], DESTINATIONS)], ["sjc", "gru"]);
+  assert.deepEqual([...findFullPops([one])], ["gru"]);
+  assert.deepEqual([...findFullPops([], DESTINATIONS)], ["sjc", "gru"]);
 });

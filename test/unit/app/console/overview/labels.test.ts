@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fit, type Size, toPixels } from "../../../../../src/app/console/overview/camera.ts";
+import { fitCamera, type Size, toPixels } from "../../../../../src/app/console/overview/camera.ts";
 import { overlap, placeMarks, type Spot } from "../../../../../src/app/console/overview/labels.ts";
 import { project } from "../../../../../src/app/console/overview/projection.ts";
 import { countries } from "../../../../../src/base/common/countries.ts";
@@ -15,7 +15,7 @@ function placed(codes: readonly string[], size: Size, nth: number) {
   const points = codes.map((code) =>
     project(countries.get(code)!.latitude, countries.get(code)!.longitude),
   );
-  const camera = fit(points, size);
+  const camera = fitCamera(points, size);
   const spots = points
     .map((point, i): Spot => {
       const isUrgent = i % nth === 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stateOf } from "../../../../../src/app/console/overview/pop-state.ts";
+import { derivePopState } from "../../../../../src/app/console/overview/pop-state.ts";
 
 const NONE = { total: 3, up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 };
 
@@ -17,7 +17,7 @@ test("a POP shows the worst state that applies to it", () => {
     [{ unknown: 3 }, null, "unknown"],
     [{ down: 3 }, 1.2, "down"],
   ] as const) {
-    assert.equal(stateOf({ endpoints: { ...NONE, ...counts }, fullRatio }), wanted);
+    assert.equal(derivePopState({ endpoints: { ...NONE, ...counts }, fullRatio }), wanted);
   }
-  assert.equal(stateOf({ endpoints: { ...NONE, up: 3 }, fullRatio: 0.8 }, true), "full");
+  assert.equal(derivePopState({ endpoints: { ...NONE, up: 3 }, fullRatio: 0.8 }, true), "full");
 });

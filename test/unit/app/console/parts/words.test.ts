@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  healthOf,
   microsText,
   rateText,
   regionText,
   shorten,
   siteHealthText,
   siteNoteText,
+  summariseEndpointHealth,
   whyText,
 } from "../../../../../src/app/console/parts/words.ts";
 
@@ -26,14 +26,14 @@ test("regions are shown with their common names", () => {
 });
 
 test("the health of a POP has a symbol as well as a colour", () => {
-  const signOf = (total: number, some: object) => healthOf(counts(total, some)).mark;
+  const signOf = (total: number, some: object) => summariseEndpointHealth(counts(total, some)).mark;
   assert.equal(signOf(2, { up: 2 }), "");
   assert.equal(signOf(2, { up: 1, down: 1 }), "!");
   assert.equal(signOf(2, { draining: 1, down: 1 }), "–");
   assert.equal(signOf(2, { unknown: 2 }), "?");
   assert.equal(signOf(2, { down: 2 }), "×");
-  assert.equal(healthOf(counts(3, { up: 2, down: 1 })).text, "2 of 3 up, 1 down");
-  assert.equal(healthOf(counts(0, {})).text, "no endpoints");
+  assert.equal(summariseEndpointHealth(counts(3, { up: 2, down: 1 })).text, "2 of 3 up, 1 down");
+  assert.equal(summariseEndpointHealth(counts(0, {})).text, "no endpoints");
 });
 
 test("rates, reasons and long names are formatted for display", () => {

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changesText, doneText, restoring } from "../../../../../src/app/console/preview/order.ts";
+import {
+  buildRestoringOrder,
+  changesText,
+  doneText,
+} from "../../../../../src/app/console/preview/order.ts";
 
 const at = (minutes: number): string => new Date(minutes * 60_000).toISOString();
 const drained = {
@@ -11,8 +15,8 @@ const drained = {
 
 test("an undo restores a forced state only if it has not expired", () => {
   const terms = { replace: "true", until: at(60), rate: "5%/min", emptyAt: at(20) };
-  assert.deepEqual(restoring(drained, 0), { action: "drain", terms, reason: "disks" });
-  assert.equal(restoring(drained, Date.parse(at(61))).action, "auto");
+  assert.deepEqual(buildRestoringOrder(drained, 0), { action: "drain", terms, reason: "disks" });
+  assert.equal(buildRestoringOrder(drained, Date.parse(at(61))).action, "auto");
 });
 
 test("the message after a force request gives the resulting state, and where it does not apply", () => {

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { combined, draftOf, readDraft } from "../../../../../src/app/console/records/draft.ts";
 import {
-  ownerName,
-  secondsOf,
+  mergeRrsetChanges,
+  readDraft,
+  rrsetToDraft,
+} from "../../../../../src/app/console/records/draft.ts";
+import {
+  parseTypedOwner,
+  parseTypedSeconds,
+  parseTypedTarget,
   secondsText,
   shortName,
-  targetName,
 } from "../../../../../src/app/console/records/names.ts";
 import { plainText, quotedText } from "../../../../../src/app/console/records/strings.ts";
 
@@ -26,16 +30,17 @@ test("names are read as people write them", () => {
     "a\\.": `a\\..${ZONE}`,
     "*.Bücher": `*.xn--bcher-kva.${ZONE}`,
   };
-  for (const [typed, name] of Object.entries(owners)) assert.equal(ownerName(typed, ZONE), name);
+  for (const [typed, name] of Object.entries(owners))
+    assert.equal(parseTypedOwner(typed, ZONE), name);
   assert.deepEqual(
-    [ownerName("org", "org."), ownerName("org", "."), ownerName("@", ".")],
+    [parseTypedOwner("org", "org."), parseTypedOwner("org", "."), parseTypedOwner("@", ".")],
     ["org.org.", "org.", "."],
   );
   for (const typed of ["a b", "a..b", ".a", "x".repeat(64), "https://a.example/", "a;b"])
-    assert.equal(typeof ownerName(typed, ZONE), "object", typed);
-  const targets = ["mail", "mx.example.net", "@", "."].map((one) => targetName(one, ZONE));
+    assert.equal(typeof parseTypedOwner(typed, ZONE), "object", typed);
+  const targets = ["mail", "mx.example.net", "@", "."].map((one) => parseTypedTarget(one, ZONE));
   assert.deepEqual(targets, [`mail.${ZONE}`, "mx.example.net.", ZONE, "."]);
-  assert.equal(typeof targetName("192.0.2.1", ZONE), "object");
+  assert.equal(typeof parseTypedTarget("192.0.2.1", ZONE), "object");
 });
 
 test("a short name is never read as another one", () => {
@@ -46,11 +51,11 @@ test("a short name is never read as another one", () => {
 
 test("durations are written with units", () => {
   assert.deepEqual(
-    ["0", " 300 ", "5m", "1H30M", "2 days", "1w"].map(secondsOf),
+    ["0", " 300 ", "5m", "1H30M", "2 days", "1w"].map(parseTypedSeconds),
     [0, 300, 300, 5400, 172_800, 604_800],
   );
   for (const typed of ["", "-1", "1.5h", "1 2", "5 months", "h", "9999w"])
-    assert.equal(typeof secondsOf(typed), "object", typed);
+    assert.equal(typeof parseTypedSeconds(typed), "object", typed);
   assert.deepEqual([0, 90, 3600, 90_000].map(secondsText), ["0s", "1m 30s", "1h", "1d 1h"]);
 });
 
@@ -85,7 +90,7 @@ test("the form fields of a record convert back to the same data", () => {
   };
   for (const [type, data] of Object.entries(records)) {
     const set = { name: ZONE, type, ttl: 5400, data: [data] };
-    const draft = draftOf(set, ZONE);
+    const draft = rrsetToDraft(set, ZONE);
     const values = draft.values.map(({ kept: _, ...typed }) => typed);
     assert.deepEqual(readDraft({ ...draft, values }, ZONE).wanted, set);
   }
@@ -93,6 +98,6 @@ test("the form fields of a record convert back to the same data", () => {
 
 test("two changes of a set are combined", () => {
   const set = (ttl: number, data: string) => ({ name: ZONE, type: "TXT", ttl, data: [...data] });
-  assert.deepEqual(combined(set(1, "abc"), set(1, "bcm"), set(2, "abt")), set(2, "btm"));
-  assert.equal(combined(set(1, "a"), set(3, "a"), set(2, "a")).ttl, 3);
+  assert.deepEqual(mergeRrsetChanges(set(1, "abc"), set(1, "bcm"), set(2, "abt")), set(2, "btm"));
+  assert.equal(mergeRrsetChanges(set(1, "a"), set(3, "a"), set(2, "a")).ttl, 3);
 });

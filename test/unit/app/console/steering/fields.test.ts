@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   ALL_DOWN,
+  applyTypedFields,
   FIELDS,
   fieldText,
   PICKERS,
-  withTyped,
 } from "../../../../../src/app/console/steering/fields.ts";
 import {
   endpointFields,
@@ -36,17 +36,20 @@ test("each field is a key of the configuration, with its default", () => {
 test("a form changes only what was typed", () => {
   const rows = FIELDS.policies!;
   const policy = { pool: "a", ttlSecs: 60, sticky: { v4: 16 } };
-  assert.deepEqual(withTyped("policies", policy, { pools: "a ", ttlSecs: "60" }), policy);
-  assert.deepEqual(withTyped("policies", policy, { pools: "a, b", ttlSecs: "", answers: "2x" }), {
-    sticky: { v4: 16 },
-    pools: ["a", "b"],
-    answers: "2x",
-  });
-  assert.deepEqual(withTyped("policies", {}, { shares: "a 90, policy:b: 10 %," }), {
+  assert.deepEqual(applyTypedFields("policies", policy, { pools: "a ", ttlSecs: "60" }), policy);
+  assert.deepEqual(
+    applyTypedFields("policies", policy, { pools: "a, b", ttlSecs: "", answers: "2x" }),
+    {
+      sticky: { v4: 16 },
+      pools: ["a", "b"],
+      answers: "2x",
+    },
+  );
+  assert.deepEqual(applyTypedFields("policies", {}, { shares: "a 90, policy:b: 10 %," }), {
     shares: { a: 90, "policy:b": "10%" },
   });
   assert.equal(fieldText(rows[0]!, { pools: [{ a: 1, b: 2 }, "c"] }), null);
-  assert.deepEqual(withTyped("pools", {}, { firstPop: "fra", firstAddress: "::1" }), {
+  assert.deepEqual(applyTypedFields("pools", {}, { firstPop: "fra", firstAddress: "::1" }), {
     endpoints: { main: { pop: "fra", v6: "::1" } },
   });
 });

@@ -1,15 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { countsOf, findingsOf, rowTone } from "../../../../../src/app/console/steering/words.ts";
+import {
+  describeEndpointCounts,
+  listEndpointFindings,
+  rowTone,
+} from "../../../../../src/app/console/steering/words.ts";
 
 const none = { total: 3, up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 };
 
 test("the health of several endpoints is summarised as a text and a severity", () => {
-  assert.deepEqual(countsOf({ ...none, down: 3 }), { tone: "bad", text: "all down" });
-  assert.deepEqual(countsOf({ ...none, draining: 3 }), { tone: "warn", text: "all draining" });
+  assert.deepEqual(describeEndpointCounts({ ...none, down: 3 }), { tone: "bad", text: "all down" });
+  assert.deepEqual(describeEndpointCounts({ ...none, draining: 3 }), {
+    tone: "warn",
+    text: "all draining",
+  });
   assert.equal(
-    countsOf({ ...none, up: 1, down: 1, degraded: 1 }).text,
+    describeEndpointCounts({ ...none, up: 1, down: 1, degraded: 1 }).text,
     "1 of 3 up, 1 down, 1 degraded",
   );
   assert.deepEqual(
@@ -19,7 +26,7 @@ test("the health of several endpoints is summarised as a text and a severity", (
 });
 
 test("every unusual condition of an endpoint is listed", () => {
-  const findings = findingsOf({
+  const findings = listEndpointFindings({
     endpoint: "www/fra1",
     forced: { subject: "pop:fra", state: "draining", author: "ann", reason: "disks", until: null },
     addresses: [

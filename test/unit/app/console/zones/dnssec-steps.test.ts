@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { courseOf, keysForParent } from "../../../../../src/app/console/zones/dnssec-steps.ts";
+import {
+  findSigningProcedure,
+  keysForParent,
+} from "../../../../../src/app/console/zones/dnssec-steps.ts";
 import { ZONE_PHASES } from "../../../../../src/features/dnssec/standing.ts";
 
 test("each phase of the server is a step", () => {
-  for (const phase of ZONE_PHASES) assert.ok(courseOf(phase).at >= 0, phase);
-  assert.equal(courseOf("secure").at, courseOf("secure").steps.length);
+  for (const phase of ZONE_PHASES) assert.ok(findSigningProcedure(phase).at >= 0, phase);
+  assert.equal(findSigningProcedure("secure").at, findSigningProcedure("secure").steps.length);
 });
 
 test("no DS is offered while it would break the zone", () => {

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { createControlThread } from "../../../../../src/app/server/threads/control.ts";
 import { createMemory } from "../../../../../src/runtime/dataplane/memory.ts";
 import { createLog } from "../../../../../src/runtime/telemetry/log.ts";
-import { spareThread } from "../../../../../src/runtime/threads/entries.ts";
+import { startSpareThread } from "../../../../../src/runtime/threads/entries.ts";
 import { createSupervisedThreads } from "../../../../../src/runtime/threads/supervised-threads.ts";
 import { loadConfig } from "../../../../../src/state/config/load.ts";
 import type { NodeConfig } from "../../../../../src/state/config/node.ts";
@@ -188,7 +188,7 @@ test("a pre-started thread gets its data by message", async (t) => {
     () => {},
   );
   t.after(() => supervised.terminate());
-  const spare = spareThread(SPARE, "control");
+  const spare = startSpareThread(SPARE, "control");
   const log = createLog({ thread: "test", level: "silent" });
   const handlers = { onServing: () => {} };
   const control = createControlThread(

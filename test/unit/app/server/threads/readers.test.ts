@@ -13,7 +13,7 @@ import {
 } from "../../../../../src/base/layout/gen/enums.ts";
 import { createMemory } from "../../../../../src/runtime/dataplane/memory.ts";
 import { createLog } from "../../../../../src/runtime/telemetry/log.ts";
-import { spareThread, threadEntries } from "../../../../../src/runtime/threads/entries.ts";
+import { startSpareThread, threadEntries } from "../../../../../src/runtime/threads/entries.ts";
 import { createSupervisedThreads } from "../../../../../src/runtime/threads/supervised-threads.ts";
 import { loadConfig } from "../../../../../src/state/config/load.ts";
 import { createFolder } from "../../../../support/control.ts";
@@ -32,11 +32,11 @@ test("readers start with a spare thread or without, and one that is gone is repl
   const { udp, stream } = threadEntries();
   const listen = () => [{ host: "127.0.0.1", port: 0, family: 4 as const }];
 
-  const spare = spareThread(udp, "udp-0");
+  const spare = startSpareThread(udp, "udp-0");
   const { addresses } = await readers.start("udp-0", udp, listen, { spare });
   assert.equal(supervised.threads.get("udp-0"), spare);
   assert.ok(addresses[0]!.port > 0);
-  const dead = spareThread(udp, "udp-1");
+  const dead = startSpareThread(udp, "udp-1");
   await dead.terminate();
   await readers.start("udp-1", udp, listen, { spare: dead });
   assert.notEqual(supervised.threads.get("udp-1"), dead);

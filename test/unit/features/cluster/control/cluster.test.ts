@@ -7,11 +7,11 @@ import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { createMemory } from "../../../../../src/runtime/dataplane/memory.ts";
 import {
   createHealthReporter,
-  eventOf,
+  eventFromClusterHealth,
 } from "../../../../../src/runtime/failover/cluster-health.ts";
 import type { ClusterReport } from "../../../../../src/runtime/threads/messages.ts";
 import type { FollowCluster } from "../../../../../src/state/config/node/follow.ts";
-import { targetList } from "../../../../../src/steering/health/agree.ts";
+import { findTargetList } from "../../../../../src/steering/health/agree.ts";
 import { createFolder, desiredState, drive } from "../../../../support/control.ts";
 
 const FILES = { certificate: "", key: "", ca: "" };
@@ -37,11 +37,11 @@ function start(t: TestContext, verdicts: FollowCluster["verdicts"]) {
   const state = desiredState(folder);
   const effects = drive(core, { kind: "configured", now: 0, state, tableInForce: false });
   const probes = effects.find((one) => one.kind === "probe")!.targets.length;
-  const { digest } = targetList(core.probed);
+  const { digest } = findTargetList(core.probed);
   const hear = (statuses: string): void => {
     const beliefs = { digest, statuses, loads: null };
     const news = { kind: "followed", revision: 3, beliefs, unixMs: Date.now(), own: null } as const;
-    const event = eventOf(node, news, 1000);
+    const event = eventFromClusterHealth(node, news, 1000);
     if (event !== null) drive(core, event);
     report();
   };

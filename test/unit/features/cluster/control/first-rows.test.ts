@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { createFirstRows } from "../../../../../src/features/cluster/control/first-rows.ts";
+import { createFirstStoreWait } from "../../../../../src/features/cluster/control/first-rows.ts";
 
 function createWorld(isFollower = true) {
   const world = { ms: 0, onDisk: 0, seen: 0, lags: [], hasLeader: 1, storeShared: 0 };
@@ -13,7 +13,7 @@ function createWorld(isFollower = true) {
   return {
     world,
     asked,
-    waits: createFirstRows(host, { figure: (name) => world[name] }, isFollower),
+    waits: createFirstStoreWait(host, { figure: (name) => world[name] }, isFollower),
   };
 }
 

@@ -5,7 +5,7 @@ import { createServedDigester } from "../../../../../src/features/cluster/contro
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { createArena } from "../../../../../src/serving/table/arena.ts";
 import { createImage } from "../../../../../src/serving/table/table-image.ts";
-import { packedNames } from "../../../../../src/steering/resource/steered-names.ts";
+import { toPackedNames } from "../../../../../src/steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../../../src/steering/resource/types.ts";
 import { createFolder, desiredState } from "../../../../support/control.ts";
 
@@ -62,7 +62,7 @@ test("the digest covers everything that affects answers, and nothing machine-spe
 
 test("packed names have the same digest as their rows in earlier versions", (t) => {
   const state = desiredState(createFolder(t).folder);
-  const packed = state.zones.map((zone) => ({ ...zone, steered: packedNames(zone.steered) }));
+  const packed = state.zones.map((zone) => ({ ...zone, steered: toPackedNames(zone.steered) }));
   assert.notDeepEqual(packed, state.zones);
   assert.equal(digestOf({ ...state, zones: packed }).zones, digestOf(state).zones);
 });

@@ -10,7 +10,7 @@ import type { ForcedReply, ForcedRequest } from "../../../../../src/state/docume
 import { readForced } from "../../../../../src/state/files/forced-file.ts";
 import { applyCommand, createClusterState } from "../../../../../src/state/revision/changes.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../../../src/state/revision/documents.ts";
-import { localForcedOf } from "../../../../../src/steering/planning/forced.ts";
+import { listLocalForced } from "../../../../../src/steering/planning/forced.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../../support/control.ts";
 
 const wish = (action: ForcedRequest["action"], subject: string, fields = {}): ForcedRequest => ({
@@ -59,7 +59,7 @@ function createServers(t: TestContext, ...names: readonly string[]) {
       forced.tick();
       return core.forced.map((one) => `${one.id} ${one.state}${one.shared ? "" : " here"}`).join();
     };
-    return { ...shared, name, list, folder, own: () => localForcedOf(core.forced) };
+    return { ...shared, name, list, folder, own: () => listLocalForced(core.forced) };
   });
   const tellAll = (): void => {
     for (const one of servers) if (!cluster.lagging.has(one.name)) one.agreed(agreed());

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stagedLosses } from "../../../../../src/features/cluster/control/staged-losses.ts";
+import { findStagedLosses } from "../../../../../src/features/cluster/control/staged-losses.ts";
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { CONFIG, createFolder, desiredState } from "../../../../support/control.ts";
 
 test("only empty answers for names that stay steered count as losses of a rollout", (t) => {
   const { folder } = createFolder(t);
   const losses = (from: string, to: string) =>
-    stagedLosses(
+    findStagedLosses(
       createCore(),
       desiredState(folder),
       desiredState(folder, CONFIG.replaceAll(from, to)),

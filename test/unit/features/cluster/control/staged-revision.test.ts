@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { addressFromText } from "../../../../../src/base/common/address.ts";
-import { kernelOver } from "../../../../../src/reconciler/service-host/explainer.ts";
+import { createIsolatedKernel } from "../../../../../src/reconciler/service-host/explainer.ts";
 import { createMemory } from "../../../../../src/runtime/dataplane/memory.ts";
 import type {
   ControlData,
@@ -78,7 +78,7 @@ async function serveRevision(t: TestContext) {
     };
     /** How many of the clients get the later address. */
     const later = (): number => {
-      const kernel = kernelOver(memory, 1232);
+      const kernel = createIsolatedKernel(memory, 1232);
       kernel.root = currentRoot(memory.control);
       const select = createSelector(kernel);
       const chosen = CLIENTS.map((client) => select("www.example.org.", "A", client)!.endpoints[0]);

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  fleetSymptoms,
-  rolloutSymptoms,
+  findFleetSymptoms,
+  findRolloutSymptoms,
 } from "../../../../../src/features/cluster/control/symptoms.ts";
 
 const member = (name: string, more = {}) => ({
@@ -39,7 +39,7 @@ test("troubles of other servers are listed, and this server's own are not repeat
   const own = { startedAtMs: 0, warnings: () => ["own", "common"], hasRefusal: () => true };
   assert.deepEqual(
     Array.from(
-      fleetSymptoms(cluster, own),
+      findFleetSymptoms(cluster, own),
       ({ kind, subject, details }) => `${kind} ${subject}: ${details}`,
     ),
     [
@@ -55,7 +55,7 @@ test("troubles of other servers are listed, and this server's own are not repeat
   );
   const kinds = (more: object) =>
     Array.from(
-      fleetSymptoms({ name: "ns1", revision: 4, trouble: "", members: [], ...more }, own),
+      findFleetSymptoms({ name: "ns1", revision: 4, trouble: "", members: [], ...more }, own),
       ({ kind }) => kind,
     );
   assert.deepEqual(kinds({ members: [member("ns1", refusal), member("ns2")] }), []);
@@ -70,8 +70,8 @@ test("a rollout is a notice until a guard fails, and its withdrawal is shown for
     ...{ revision: 5, percent: 10, reason: "", at: null, obstacles: [] },
     servers: [{ name: "ns2", guards: [{ guard: "servfail", holds, text: "3 %" }] }],
   });
-  const kinds = (...given: Parameters<typeof rolloutSymptoms>) =>
-    rolloutSymptoms(...given).map(({ kind, details }) => `${kind} ${details}`);
+  const kinds = (...given: Parameters<typeof findRolloutSymptoms>) =>
+    findRolloutSymptoms(...given).map(({ kind, details }) => `${kind} ${details}`);
   assert.deepEqual(kinds(running, staged(true), 0), ["rollout "]);
   assert.deepEqual(kinds(running, staged(false), 0), ["rollout-held guard servfail on ns2: 3 %"]);
   const gone = {

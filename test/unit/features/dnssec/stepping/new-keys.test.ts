@@ -2,7 +2,7 @@
 /** Which keys are made for a zone. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startingState } from "../../../../../src/features/dnssec/stepping/new-keys.ts";
+import { createFirstKeys } from "../../../../../src/features/dnssec/stepping/new-keys.ts";
 import type { Tools } from "../../../../../src/features/dnssec/stepping/tools.ts";
 import { KeyError, keyFault } from "../../../../../src/runtime/keys/key-folder.ts";
 import type { KeyPair } from "../../../../../src/runtime/keys/key-pair.ts";
@@ -27,7 +27,7 @@ test("a new key has a tag that no published key has", async () => {
   const taken = Array.from({ length: 0xe000 }, (_, tag) => Uint8Array.of(tag >> 8, tag));
   for (let round = 0; round < 2; round += 1) {
     const tools = toolsWith(() => {}, taken);
-    const state = await startingState(tools, APEX, PAIR, null);
+    const state = await createFirstKeys(tools, APEX, PAIR, null);
     assert.ok(isKeyState(state) && state.keys.every(({ tag }) => tag >= taken.length));
   }
 });
@@ -38,7 +38,7 @@ test("keys that cannot be saved are not used, and are the same at the next attem
   const tools = toolsWith((_, pairs) => {
     if (attempts.push(pairs) === 1) throw new KeyError(full);
   }, []);
-  assert.equal(await startingState(tools, APEX, PAIR, null), full);
-  assert.ok(isKeyState(await startingState(tools, APEX, PAIR, null)));
+  assert.equal(await createFirstKeys(tools, APEX, PAIR, null), full);
+  assert.ok(isKeyState(await createFirstKeys(tools, APEX, PAIR, null)));
   assert.deepEqual(attempts[1], attempts[0]);
 });

@@ -9,12 +9,12 @@ import { Rcode, Type, typeText } from "../../../../../src/dns/protocol/iana.ts";
 import { type Message, readMessage } from "../../../../../src/dns/protocol/message.ts";
 import { nameFromText, nameToText } from "../../../../../src/dns/protocol/names.ts";
 import { createAsker } from "../../../../../src/features/dnssec/stepping/ask.ts";
-import { foreignDs } from "../../../../../src/features/dnssec/stepping/new-keys.ts";
+import { findForeignDsFault } from "../../../../../src/features/dnssec/stepping/new-keys.ts";
 import {
   createParents,
-  foreignDsText,
+  describeForeignDs,
+  matchDsToKeys,
   type OwnZones,
-  viewOf,
 } from "../../../../../src/features/dnssec/stepping/parent.ts";
 import { createParentServers } from "../../../../../src/features/dnssec/stepping/parent-servers.ts";
 import type { Tools } from "../../../../../src/features/dnssec/stepping/tools.ts";
@@ -77,7 +77,7 @@ test("the parent's servers are looked up once, and never for reserved names", as
   }
   assert.deepEqual(resolver.asked, []);
   const [answers] = await Promise.all([ask(APEX), ask("other.zone.")]);
-  assert.deepEqual(viewOf(answers, APEX, [key]).atAll, [key.id]);
+  assert.deepEqual(matchDsToKeys(answers, APEX, [key]).atAll, [key.id]);
   const lookups = [...new Set(resolver.asked)].sort();
   assert.deepEqual(lookups, ["a.zone. NS", "ns.zone. A", "ns.zone. AAAA", "zone. NS"]);
   const count = resolver.asked.length;
@@ -90,17 +90,17 @@ test("a DS counts if every parent server has it, matched by digest, with the lar
   const sameTag = await serve(t, () => withDs(DS.with(10, DS[10]! ^ 1)));
   const lacks = await serve(t, () => ({ rcode: Rcode.NXDOMAIN }));
   const { ask } = await open(t, has.port);
-  assert.deepEqual(viewOf(await ask(APEX, has, lacks, sameTag), APEX, [key]), {
+  assert.deepEqual(matchDsToKeys(await ask(APEX, has, lacks, sameTag), APEX, [key]), {
     isComplete: true,
     atAll: [],
     atAny: [key.id],
     algorithms: [13],
     ttlSecs: 900,
   });
-  assert.equal(foreignDsText(await ask(APEX, has, sameTag), APEX, [key]), "");
-  assert.equal(foreignDsText(await ask(APEX, lacks), APEX, [key]), "");
+  assert.equal(describeForeignDs(await ask(APEX, has, sameTag), APEX, [key]), "");
+  assert.equal(describeForeignDs(await ask(APEX, lacks), APEX, [key]), "");
   assert.match(
-    foreignDsText(await ask(APEX, sameTag), APEX, [key]),
+    describeForeignDs(await ask(APEX, sameTag), APEX, [key]),
     RegExp(`key ${key.tag} with a wrong digest`),
   );
 });
@@ -115,7 +115,7 @@ test("only the parent's own denial means that the DS is gone", async (t) => {
   for (const reply of replies) {
     const server = await serve(t, () => reply);
     const answers = await (await open(t, server.port)).ask(APEX, server);
-    assert.equal(viewOf(answers, APEX, [key]).isComplete, false, JSON.stringify(reply));
+    assert.equal(matchDsToKeys(answers, APEX, [key]).isComplete, false, JSON.stringify(reply));
   }
 });
 
@@ -127,9 +127,12 @@ test("a zone of this server is the parent, unless it delegates a name in between
     rrset: (_, __, type) => ({ rdatas: type === Type.DS || isCut ? [DS] : [], ttlSecs: 5 }),
     behind: async () => [],
   });
-  assert.deepEqual([viewOf(await ask(APEX), APEX, [key]).atAll, resolver.asked], [[key.id], []]);
+  assert.deepEqual(
+    [matchDsToKeys(await ask(APEX), APEX, [key]).atAll, resolver.asked],
+    [[key.id], []],
+  );
   isCut = true;
-  assert.deepEqual(viewOf(await ask(APEX), APEX, [key]).atAny, []);
+  assert.deepEqual(matchDsToKeys(await ask(APEX), APEX, [key]).atAny, []);
 });
 
 test("the DS of another provider's key is not foreign", async (t) => {
@@ -139,7 +142,7 @@ test("the DS of another provider's key is not foreign", async (t) => {
   const tools = { parents, s: { host: { data: { configFile: "" } } } } as Tools;
   const faultWith = async (...providers: string[]) => {
     const zone = { policy: { ...DEFAULT_SIGNING, providers }, keys: [] };
-    return (await foreignDs(tools, APEX, zone, await ask(APEX, parent)))?.key;
+    return (await findForeignDsFault(tools, APEX, zone, await ask(APEX, parent)))?.key;
   };
   assert.equal(await faultWith(), "DNSSEC_FOREIGN_DS");
   assert.equal(await faultWith(provider.address), undefined);

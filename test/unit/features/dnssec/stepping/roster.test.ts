@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  absentIn,
+  chooseStepper,
+  classifyAbsentServers,
+  createRosterWrite,
+  planRosterWrites,
   type RosterEntry,
-  rosterChanges,
-  rosterWrite,
-  stepperOf,
 } from "../../../../../src/features/dnssec/stepping/roster.ts";
 import type { ClusterDocument } from "../../../../../src/state/revision/documents.ts";
 
@@ -23,7 +23,9 @@ const entry = (absentSince: number | null, isDismissed = false): RosterEntry => 
 
 test("the leader advances rollovers if it can, else the first signer that can", () => {
   const among = (c: object, trouble = "") =>
-    stepperOf(fleetOf({ trouble, members: [member("a"), member("c", c), member("b", SIGNER)] }));
+    chooseStepper(
+      fleetOf({ trouble, members: [member("a"), member("c", c), member("b", SIGNER)] }),
+    );
   assert.equal(among(SIGNER), "c");
   assert.equal(among({ signing: "receiver" }), "b");
   assert.equal(among({ ...SIGNER, cannotAddKeys: true }), "b");
@@ -37,8 +39,8 @@ test("an absent follower is awaited until its signatures expire, a server until 
     ["forgotten", entry(100)],
     ["dismissed", entry(100, true)],
   ]);
-  assert.deepEqual(absentIn(roster, fleet, 150, 50).awaited, ["a", "forgotten"]);
-  assert.deepEqual(absentIn(roster, fleet, 151, 50).awaited, ["a"]);
+  assert.deepEqual(classifyAbsentServers(roster, fleet, 150, 50).awaited, ["a", "forgotten"]);
+  assert.deepEqual(classifyAbsentServers(roster, fleet, 151, 50).awaited, ["a"]);
 });
 
 test("followers are recorded when they join and leave, and a return cancels a dismissal", () => {
@@ -51,11 +53,11 @@ test("followers are recorded when they join and leave, and a return cancels a di
     ["left", entry(null)],
     ["old", entry(1)],
   ]);
-  assert.deepEqual(rosterChanges(roster, fleet, 100, 50), [
-    rosterWrite("c", null),
-    rosterWrite("back", entry(null)),
-    rosterWrite("left", entry(100)),
-    rosterWrite("old", null),
-    rosterWrite("new", entry(null)),
+  assert.deepEqual(planRosterWrites(roster, fleet, 100, 50), [
+    createRosterWrite("c", null),
+    createRosterWrite("back", entry(null)),
+    createRosterWrite("left", entry(100)),
+    createRosterWrite("old", null),
+    createRosterWrite("new", entry(null)),
   ]);
 });

@@ -3,16 +3,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  accessOf,
-  accessRows,
+  convertAccessEntries,
+  convertAccessStatement,
   isOpen,
   type ListContext,
 } from "../../../../../src/features/import/bind/lists.ts";
-import { bindStatements, type Statement } from "../../../../../src/features/import/bind/text.ts";
+import { parseBindFile, type Statement } from "../../../../../src/features/import/bind/text.ts";
 import { addKey, createDraft } from "../../../../../src/features/import/draft.ts";
 
 const at = { file: "/x", line: 1 };
-const parse = (text: string): readonly Statement[] => bindStatements("/x", () => ({ text }));
+const parse = (text: string): readonly Statement[] => parseBindFile("/x", () => ({ text }));
 
 function contextOf(text: string): ListContext {
   const all = parse(text);
@@ -41,16 +41,16 @@ test("access lists are flattened, and exceptions at any depth empty them", () =>
   ];
   for (const [text, rows, notes] of cases) {
     const context = contextOf(acls);
-    assert.deepEqual(accessRows(context, parse(text), false), rows, text);
+    assert.deepEqual(convertAccessEntries(context, parse(text), false), rows, text);
     assert.equal(context.draft.notes.length, notes, text);
   }
 });
 
 test("names are case-insensitive, and no entry after none matches", () => {
   const context = contextOf("acl inner { 10/8; };");
-  const rows = accessRows(context, parse("INNER; Key K; NONE; 192.0.2.1;"), false);
+  const rows = convertAccessEntries(context, parse("INNER; Key K; NONE; 192.0.2.1;"), false);
   assert.deepEqual(rows, ["10.0.0.0/8", { key: "k" }]);
-  assert.deepEqual(accessRows(context, parse("Any;"), false), ["any"]);
+  assert.deepEqual(convertAccessEntries(context, parse("Any;"), false), ["any"]);
   assert.deepEqual(context.draft.notes, []);
 });
 
@@ -66,7 +66,7 @@ test("a transport is kept where it can be expressed, and otherwise the list allo
   ];
   for (const [text, rows, notes] of cases) {
     const context = contextOf("");
-    assert.deepEqual(accessOf(context, parse(text)[0]!), rows, text);
+    assert.deepEqual(convertAccessStatement(context, parse(text)[0]!), rows, text);
     assert.equal(context.draft.notes.length, notes, text);
   }
 });
@@ -87,5 +87,5 @@ test("a list is open if it matches every client", () => {
 
 test("a self-referencing acl does not loop", () => {
   const context = contextOf("acl a { a; };");
-  assert.deepEqual(accessRows(context, parse("a;"), false), []);
+  assert.deepEqual(convertAccessEntries(context, parse("a;"), false), []);
 });

@@ -2,7 +2,7 @@
 /** Statements of a named.conf: words, quotes, blocks, comments, includes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bindStatements, type Statement } from "../../../../../src/features/import/bind/text.ts";
+import { parseBindFile, type Statement } from "../../../../../src/features/import/bind/text.ts";
 import { ImportError } from "../../../../../src/features/import/draft.ts";
 
 type Plain = readonly (string | readonly Plain[])[];
@@ -14,7 +14,7 @@ function statements(files: Readonly<Record<string, string>>): readonly Statement
     const text = files[file];
     return text === undefined ? { error: "no such file" } : { text };
   };
-  return bindStatements("/c/main", read);
+  return parseBindFile("/c/main", read);
 }
 
 test("comments are dropped, but comment markers inside quotes are kept", () => {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
 import { compileAll } from "../../../../../src/reconciler/offline/compiled.ts";
-import { kernelOver } from "../../../../../src/reconciler/service-host/explainer.ts";
+import { createIsolatedKernel } from "../../../../../src/reconciler/service-host/explainer.ts";
 import { createSelector } from "../../../../../src/serving/answer/select.ts";
 import { currentRoot } from "../../../../../src/serving/table/publish.ts";
 import { createFolder } from "../../../../support/control.ts";
@@ -28,7 +28,7 @@ function served(t: TestContext, x: string, down: readonly string[] = []) {
     feed({ kind: "probe-reported", now, outcomes });
   }
   feed({ kind: "tick", now: 1000 });
-  const kernel = kernelOver(memory, 1232);
+  const kernel = createIsolatedKernel(memory, 1232);
   kernel.root = currentRoot(memory.control);
   const select = createSelector(kernel);
   const places = ["A", "AAAA"].map((type) => {

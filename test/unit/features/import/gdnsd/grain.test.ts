@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createDraft } from "../../../../../src/features/import/draft.ts";
-import { CITIES_MAX, granularityOf } from "../../../../../src/features/import/gdnsd/grain.ts";
+import {
+  CITIES_MAX,
+  chooseMapGranularity,
+} from "../../../../../src/features/import/gdnsd/grain.ts";
 import type { WalkedDatabase } from "../../../../../src/steering/geo/types.ts";
 import { database } from "../../../../support/steering/geo.ts";
 
@@ -15,7 +18,7 @@ function grain(known: WalkedDatabase | null, rows: readonly string[], byDistance
   };
   const at = { file: "/c", line: 1 };
   const request = { draft, at, map: "m", database: known, byDistance, rows: all, networks };
-  const granularity = granularityOf(request);
+  const granularity = chooseMapGranularity(request);
   return {
     granularity,
     rows: [...all.keys()],

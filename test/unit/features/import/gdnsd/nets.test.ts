@@ -3,15 +3,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createDraft } from "../../../../../src/features/import/draft.ts";
-import { cutTo, networksOf } from "../../../../../src/features/import/gdnsd/nets.ts";
-import { textsOf, vscfText } from "../../../../../src/features/import/gdnsd/text.ts";
+import {
+  convertGdnsdNets,
+  maskAddressBits,
+} from "../../../../../src/features/import/gdnsd/nets.ts";
+import { expectTexts, parseGdnsdConfig } from "../../../../../src/features/import/gdnsd/text.ts";
 
 function nets(text: string) {
   const draft = createDraft();
   const rows = new Map<string, readonly string[]>();
-  const listOf = (value: Parameters<typeof textsOf>[0]) => textsOf(value, "row");
-  const hash = vscfText("/nets", text, () => ({ error: "" }));
-  const networks = networksOf({ draft, map: "m", rows, listOf }, hash);
+  const listOf = (value: Parameters<typeof expectTexts>[0]) => expectTexts(value, "row");
+  const hash = parseGdnsdConfig("/nets", text, () => ({ error: "" }));
+  const networks = convertGdnsdNets({ draft, map: "m", rows, listOf }, hash);
   return { networks, rows: Object.fromEntries(rows), notes: draft.notes.map((one) => one.text) };
 }
 
@@ -45,7 +48,7 @@ test("an invalid or too long network is reported", () => {
 
 test("an address is truncated to its prefix length", () => {
   const all = Uint8Array.of(255, 255, 255, 255);
-  assert.deepEqual([...cutTo(all, 0)], [0, 0, 0, 0]);
-  assert.deepEqual([...cutTo(all, 11)], [255, 224, 0, 0]);
-  assert.deepEqual([...cutTo(all, 32)], [255, 255, 255, 255]);
+  assert.deepEqual([...maskAddressBits(all, 0)], [0, 0, 0, 0]);
+  assert.deepEqual([...maskAddressBits(all, 11)], [255, 224, 0, 0]);
+  assert.deepEqual([...maskAddressBits(all, 32)], [255, 255, 255, 255]);
 });

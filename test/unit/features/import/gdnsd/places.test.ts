@@ -4,16 +4,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { continentOf } from "../../../../../src/base/common/countries.ts";
 import { createDraft } from "../../../../../src/features/import/draft.ts";
-import { rowsOf } from "../../../../../src/features/import/gdnsd/places.ts";
-import { textsOf, vscfText } from "../../../../../src/features/import/gdnsd/text.ts";
+import { convertGdnsdPlaces } from "../../../../../src/features/import/gdnsd/places.ts";
+import { expectTexts, parseGdnsdConfig } from "../../../../../src/features/import/gdnsd/text.ts";
 import type { WalkedDatabase } from "../../../../../src/steering/geo/types.ts";
 import { database } from "../../../../support/steering/geo.ts";
 
 function places(text: string, known: WalkedDatabase | null = null) {
   const draft = createDraft();
-  const map = vscfText("/map", text, () => ({ error: "" }));
-  const listOf = (value: Parameters<typeof textsOf>[0]) => textsOf(value, "row");
-  const rows = rowsOf({ draft, database: known, listOf }, map, ["a", "b"]);
+  const map = parseGdnsdConfig("/map", text, () => ({ error: "" }));
+  const listOf = (value: Parameters<typeof expectTexts>[0]) => expectTexts(value, "row");
+  const rows = convertGdnsdPlaces({ draft, database: known, listOf }, map, ["a", "b"]);
   const kinds = draft.notes.map(({ effect }) => effect?.kind);
   return { rows: Object.fromEntries(rows), notes: draft.notes.map((one) => one.text), kinds };
 }

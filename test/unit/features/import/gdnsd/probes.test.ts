@@ -2,7 +2,7 @@
 /** Service types of gdnsd as probes; those without a twin count as up, with a note. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { freeId } from "../../../../../src/steering/translate/ids.ts";
+import { chooseFreeId } from "../../../../../src/steering/translate/ids.ts";
 import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 /** A resource for each list of service types, and what becomes of it. */
@@ -94,9 +94,9 @@ test("a service type that gdnsd would refuse is refused with its line", (t) => {
 });
 
 test("a name becomes an unused id", () => {
-  assert.equal(freeId("prod_www", new Map()), "prod_www");
-  assert.equal(freeId("prod www/é", new Map()), "prod-www");
-  assert.equal(freeId("a", new Map([["a", 1]])), "a-2");
-  assert.equal(freeId("é", new Map()), "unnamed");
-  assert.ok(freeId("x".repeat(100), new Map()).length <= 63);
+  assert.equal(chooseFreeId("prod_www", new Map()), "prod_www");
+  assert.equal(chooseFreeId("prod www/é", new Map()), "prod-www");
+  assert.equal(chooseFreeId("a", new Map([["a", 1]])), "a-2");
+  assert.equal(chooseFreeId("é", new Map()), "unnamed");
+  assert.ok(chooseFreeId("x".repeat(100), new Map()).length <= 63);
 });

@@ -6,11 +6,11 @@ import { createDraft } from "../../../../../src/features/import/draft.ts";
 import type { GdnsdMap } from "../../../../../src/features/import/gdnsd/maps.ts";
 import type { Lines, Stage } from "../../../../../src/features/import/gdnsd/sets.ts";
 import {
-  choiceOf,
+  chainLines,
   hasChoice,
-  joined,
-  nearStages,
-  rowAt,
+  listStagesAtRow,
+  mergeStagesByDistance,
+  pickNarrowestChoice,
 } from "../../../../../src/features/import/gdnsd/stages.ts";
 
 const at = { file: "/c", line: 1 };
@@ -48,7 +48,7 @@ const names = (stages: readonly Stage[]) => stages.map(({ name }) => name);
 test("a chain has the rows of the map that is in it", () => {
   const draft = createDraft();
   const geo = lines(map("m"), { default: [stage("a")], EU: [stage("b")] });
-  const chain = joined({ draft, name: "r", at }, [geo, lines(null, { default: [stage("c")] })]);
+  const chain = chainLines({ draft, name: "r", at }, [geo, lines(null, { default: [stage("c")] })]);
   assert.equal(chain.map?.id, "m");
   assert.deepEqual(
     [...chain.rows].map(([row, list]) => [row, names(list)]),
@@ -58,7 +58,10 @@ test("a chain has the rows of the map that is in it", () => {
     ],
   );
   const other = lines(map("n"), { default: [stage("d")], EU: [stage("e")] });
-  assert.deepEqual(names(rowAt({ draft, name: "r", at }, [geo, other], geo.map, "EU")), ["b", "d"]);
+  assert.deepEqual(names(listStagesAtRow({ draft, name: "r", at }, [geo, other], geo.map, "EU")), [
+    "b",
+    "d",
+  ]);
   assert.deepEqual(
     draft.notes.map(({ text }) => text),
     ["resource r uses two maps, but a policy has one: all clients get the default of map n"],
@@ -71,7 +74,12 @@ test("near datacenters share a stage, and the probes that all of them have", () 
     ["x", lines(null, { default: [stage("a", "all", 1, "web", "tcp"), stage("b")] })],
     ["y", lines(null, { default: [stage("c", "all", 1, "web")] })],
   ] as const;
-  const [first, second] = nearStages({ draft, name: "r", at }, near, map("m"), "default");
+  const [first, second] = mergeStagesByDistance(
+    { draft, name: "r", at },
+    near,
+    map("m"),
+    "default",
+  );
   assert.deepEqual(
     first!.members.map(({ id, place }) => [id, place]),
     [
@@ -88,7 +96,7 @@ test("near datacenters share a stage, and the probes that all of them have", () 
 });
 
 test("merged stages pick one address by weight if any stage does, as that is the most restrictive", () => {
-  const of = (...stages: Stage[]) => choiceOf(stages);
+  const of = (...stages: Stage[]) => pickNarrowestChoice(stages);
   assert.equal(of(stage("a", "all", 2), stage("b", "each", 2), stage("c", "one", 2)), "one");
   assert.equal(of(stage("a", "all", 2), stage("b", "each", 2)), "each");
   assert.equal(of(stage("a", "all", 2), stage("b", "one", 1)), "all");

@@ -3,7 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ImportError, type ReadText } from "../../../../../src/features/import/draft.ts";
-import { type Value, vscfHash, vscfText } from "../../../../../src/features/import/gdnsd/text.ts";
+import {
+  parseGdnsdConfig,
+  readGdnsdConfig,
+  type Value,
+} from "../../../../../src/features/import/gdnsd/text.ts";
 import { createFolder } from "../../../../support/control.ts";
 
 const none: ReadText = () => ({ error: "no such file or folder" });
@@ -14,7 +18,7 @@ function plain(value: Value): unknown {
   return Object.fromEntries([...value.entries].map(([key, one]) => [key, plain(one)]));
 }
 
-const read = (text: string, files = none) => plain(vscfText("/c/config", text, files));
+const read = (text: string, files = none) => plain(parseGdnsdConfig("/c/config", text, files));
 
 test("hashes, arrays, both arrows, optional commas and comments are parsed", () => {
   const text = `; one comment
@@ -50,7 +54,7 @@ test("includes stand for a value, or for keys of one or many files", (t) => {
     [`${folder}/d/three`]: "z => 3",
   };
   const files: ReadText = (file) => ({ text: texts[file]! });
-  const made = plain(vscfHash(`${folder}/config`, files));
+  const made = plain(readGdnsdConfig(`${folder}/config`, files));
   const inner = { y: { z: "3" }, z: "3" };
   assert.deepEqual(made, { a: ["127.0.0.1"], x: "1", ...inner, b: inner });
   assert.throws(() => read(`a => $include{${folder}/d}`, files), /must name one file here/);

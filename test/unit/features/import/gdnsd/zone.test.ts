@@ -6,7 +6,7 @@ import { typeText } from "../../../../../src/dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../../../../src/dns/protocol/names.ts";
 import { recordOwner, recordTtl, recordType } from "../../../../../src/dns/zone/records.ts";
 import { scanZone } from "../../../../../src/dns/zone/scan.ts";
-import { gdnsdZone } from "../../../../../src/features/import/gdnsd/zone.ts";
+import { readGdnsdZone } from "../../../../../src/features/import/gdnsd/zone.ts";
 
 const HEAD = "@ SOA ns1 mail 1 2 3 4 5\n@ NS ns1\n";
 
@@ -14,7 +14,7 @@ function zone(text: string, files: Readonly<Record<string, string>> = {}) {
   const all: Record<string, string> = { "/z/a.example": text, ...files };
   const read = (file: string) =>
     file in all ? { text: all[file]! } : { error: "no such file or folder" };
-  return gdnsdZone("/z/a.example", { apex: "a.example.", ttlDefault: 86_400, read });
+  return readGdnsdZone("/z/a.example", { apex: "a.example.", ttlDefault: 86_400, read });
 }
 
 /** `owner ttl type` of all records that our own reader finds in a text. */

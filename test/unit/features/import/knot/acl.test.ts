@@ -3,12 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { addKey, createDraft } from "../../../../../src/features/import/draft.ts";
 import {
-  accessOf,
+  convertKnotAccess,
+  convertKnotServers,
   type KnotAction,
   type KnotNames,
-  serversOf,
 } from "../../../../../src/features/import/knot/acl.ts";
-import { type Item, knotSections, lastOf } from "../../../../../src/features/import/knot/text.ts";
+import {
+  type Item,
+  parseKnotFile,
+  readLastValue,
+} from "../../../../../src/features/import/knot/text.ts";
 
 const REMOTES = `remote:
   - id: one
@@ -30,12 +34,12 @@ function namesOf(acls: string): KnotNames {
   for (const name of ["k1", "k2"]) {
     addKey(draft, at, { name, algorithm: "hmac-sha256", secret: "MTIzNA==" });
   }
-  const sections = knotSections("/k.conf", () => ({ text: `${REMOTES}acl:\n${acls}` }));
+  const sections = parseKnotFile("/k.conf", () => ({ text: `${REMOTES}acl:\n${acls}` }));
   const byId = (name: string) =>
     new Map(
       sections
         .filter((one) => one.name === name)
-        .flatMap(({ blocks }) => blocks.map((one) => [lastOf(one, "id"), one] as const)),
+        .flatMap(({ blocks }) => blocks.map((one) => [readLastValue(one, "id"), one] as const)),
     );
   return {
     draft,
@@ -55,7 +59,7 @@ const rule = (...lines: readonly string[]) =>
 
 function access(action: Exclude<KnotAction, "update">, acls: string, ...ids: readonly string[]) {
   const names = namesOf(acls);
-  const rows = accessOf(names, "z", item(...(ids.length === 0 ? ["r"] : ids)), action);
+  const rows = convertKnotAccess(names, "z", item(...(ids.length === 0 ? ["r"] : ids)), action);
   return { rows, notes: names.draft.notes.map(({ text }) => text) };
 }
 
@@ -93,7 +97,7 @@ test("never wider: a setting that cannot be expressed gives nothing, and a note"
 
 test("servers are resolved by name and by group, with all their addresses", () => {
   const names = namesOf(rule("remote: all", "action: transfer"));
-  assert.deepEqual(serversOf(names, item("all", "one")), ["one", "two"]);
+  assert.deepEqual(convertKnotServers(names, item("all", "one")), ["one", "two"]);
   assert.deepEqual(
     [...names.draft.remotes.values()].map(({ fields }) => fields),
     [
@@ -101,12 +105,12 @@ test("servers are resolved by name and by group, with all their addresses", () =
       { addresses: ["192.0.2.2:53"] },
     ],
   );
-  assert.deepEqual(accessOf(names, "z", item("r"), "transfer"), [
+  assert.deepEqual(convertKnotAccess(names, "z", item("r"), "transfer"), [
     { prefix: "192.0.2.1/32", key: "k1" },
     { prefix: "2001:db8::1/128", key: "k1" },
     "192.0.2.2",
   ]);
-  assert.deepEqual(serversOf(names, item("safe")), []);
+  assert.deepEqual(convertKnotServers(names, item("safe")), []);
   const told = names.draft.notes.map(({ text }) => text);
   assert.deepEqual(told, [
     "server none is left out: this remote does not exist",
@@ -140,9 +144,9 @@ test("a rule with an unsupported or unknown condition is left out", () => {
 test("a remote that needs a certificate gets no access, and one with tls gets access only over TLS", () => {
   const names = namesOf(rule("remote: [ safe, pinned ]", "action: transfer"));
   const pinned = "remote:\n  - id: pinned\n    address: 192.0.2.4\n    cert-key: c2VjcmV0\n";
-  const [section] = knotSections("/k.conf", () => ({ text: pinned }));
+  const [section] = parseKnotFile("/k.conf", () => ({ text: pinned }));
   const remotes = new Map([...names.remotes, ["pinned", section!.blocks[0]!] as const]);
-  const rows = accessOf({ ...names, remotes }, "z", item("r"), "transfer");
+  const rows = convertKnotAccess({ ...names, remotes }, "z", item("r"), "transfer");
   assert.deepEqual(rows, [{ prefix: "192.0.2.3/32", tls: true }]);
   assert.match(
     names.draft.notes[0]!.text,

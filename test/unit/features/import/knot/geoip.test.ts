@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { withErrors } from "../../../../../src/features/import/check.ts";
+import { checkImportReport } from "../../../../../src/features/import/check.ts";
 import { importConfig } from "../../../../../src/features/import/offline.ts";
 import { createFolder } from "../../../../support/control.ts";
 
@@ -21,7 +21,7 @@ zone:\n  - domain: example.org\n    storage: ${folder}\n    module: mod-geoip/m\
     yaml,
     notes,
     errors = [],
-  } = await withErrors(importConfig("knot", write("knot.conf", conf), `${folder}/new`));
+  } = await checkImportReport(importConfig("knot", write("knot.conf", conf), `${folder}/new`));
   assert.deepEqual(errors, []);
   const made = yaml === null ? null : parse(yaml);
   return { made, notes: notes.map(({ line, text, effect }) => `${line} ${effect?.kind} ${text}`) };

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { knotSections, lastOf } from "../../../../../src/features/import/knot/text.ts";
+import { parseKnotFile, readLastValue } from "../../../../../src/features/import/knot/text.ts";
 
 const read = (files: Readonly<Record<string, string>>) => (file: string) =>
   file in files ? { text: files[file]! } : { error: "no such file or folder" };
 
 function sections(text: string, more: Readonly<Record<string, string>> = {}) {
-  return knotSections("/k.conf", read({ "/k.conf": text, ...more })).map(
+  return parseKnotFile("/k.conf", read({ "/k.conf": text, ...more })).map(
     ({ name, at, blocks }) => ({
       name,
       line: at.line,
@@ -60,12 +60,12 @@ acl:
 });
 
 test("the last value of a repeated key wins", () => {
-  const [section] = knotSections(
+  const [section] = parseKnotFile(
     "/k.conf",
     read({ "/k.conf": "zone:\n - file: a\n   file: %s\n" }),
   );
-  assert.equal(lastOf(section!.blocks[0]!, "file"), "%s");
-  assert.equal(lastOf(section!.blocks[0]!, "storage"), "");
+  assert.equal(readLastValue(section!.blocks[0]!, "file"), "%s");
+  assert.equal(readLastValue(section!.blocks[0]!, "storage"), "");
 });
 
 test("an include is expanded in place", () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Rcode } from "../../../../../src/dns/protocol/iana.ts";
-import { linesOf } from "../../../../../src/dns/zone/master.ts";
+import { rrsetToLines } from "../../../../../src/dns/zone/master.ts";
 import { writesOfNewZone } from "../../../../../src/state/store/zone-rows.ts";
 import { until } from "../../../../support/daemon.ts";
 import {
@@ -107,7 +107,9 @@ test("a commit handles dry runs, extra rows and SOA changes, and refuses duplica
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: ["x TXT old"] });
   const { diff } = await server.commit({ sets: setsOf("x TXT new"), dryRun: true });
-  const texts = [diff!.removed, diff!.added].map((sets) => sets.map(linesOf).join().slice(-6, -1));
+  const texts = [diff!.removed, diff!.added].map((sets) =>
+    sets.map(rrsetToLines).join().slice(-6, -1),
+  );
   assert.deepEqual([texts, shared.results], [['"old"', '"new"'], []]);
 
   const also = { base: 0, reads: [], writes: [put("note", "one")] };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newFindings } from "../../../../../src/features/zones/changes/findings.ts";
+import { listNewCheckWarnings } from "../../../../../src/features/zones/changes/findings.ts";
 import { recordOf, soaLine, viewOf, zoneOfLines } from "../../../../support/zones/transfers.ts";
 
 const HEAD = [soaLine(1), "@ 300 NS ns.example.", "sub 300 NS ns.example."];
@@ -9,7 +9,7 @@ const HEAD = [soaLine(1), "@ 300 NS ns.example.", "sub 300 NS ns.example."];
 function findingsAfter(added: readonly string[], ignored?: string): readonly string[] {
   const views = [viewOf(zoneOfLines(HEAD)), viewOf(zoneOfLines([...HEAD, ...added]))] as const;
   const owners = added.map((line) => recordOf(line).owner);
-  return newFindings(
+  return listNewCheckWarnings(
     views,
     owners,
     () => [],

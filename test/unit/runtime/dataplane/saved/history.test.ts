@@ -4,9 +4,9 @@ import { statfsSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import {
-  earlierTables,
+  findTableAtTime,
   keepTable,
-  tableAt,
+  listEarlierTables,
 } from "../../../../../src/runtime/dataplane/saved/history.ts";
 import { createFolder } from "../../../../support/control.ts";
 
@@ -16,19 +16,19 @@ test("the table for a given time is found, and the oldest are deleted when there
     const file = write(`${secs}.new`, new Uint8Array(300));
     keepTable(folder, file, secs, octetsMax);
   };
-  assert.equal(tableAt(folder, 1_800_000_000), null);
+  assert.equal(findTableAtTime(folder, 1_800_000_000), null);
   for (const secs of [1_800_000_000, 1_800_000_100, 1_800_000_200]) save(secs);
-  assert.equal(tableAt(folder, 1_799_999_999), null);
-  assert.equal(tableAt(folder, 1_800_000_150)!.savedAtSecs, 1_800_000_100);
-  assert.equal(tableAt(folder, 1_900_000_000)!.savedAtSecs, 1_800_000_200);
+  assert.equal(findTableAtTime(folder, 1_799_999_999), null);
+  assert.equal(findTableAtTime(folder, 1_800_000_150)!.savedAtSecs, 1_800_000_100);
+  assert.equal(findTableAtTime(folder, 1_900_000_000)!.savedAtSecs, 1_800_000_200);
   save(1_800_000_300);
   assert.deepEqual(
-    earlierTables(folder).map(({ savedAtSecs }) => savedAtSecs),
+    listEarlierTables(folder).map(({ savedAtSecs }) => savedAtSecs),
     [1_800_000_300, 1_800_000_200, 1_800_000_100],
   );
   writeFileSync(join(folder, "history", "notes.txt"), "no table");
   save(1_800_000_400, 0);
-  assert.equal(earlierTables(folder).length, 3);
+  assert.equal(listEarlierTables(folder).length, 3);
 });
 
 test("earlier tables are deleted before they fill the disk", (t) => {
@@ -41,7 +41,7 @@ test("earlier tables are deleted before they fill the disk", (t) => {
     keepTable(folder, file, secs, Number.MAX_SAFE_INTEGER);
   }
   assert.deepEqual(
-    earlierTables(folder).map(({ savedAtSecs }) => savedAtSecs),
+    listEarlierTables(folder).map(({ savedAtSecs }) => savedAtSecs),
     [1_800_000_200, 1_800_000_100],
   );
 });

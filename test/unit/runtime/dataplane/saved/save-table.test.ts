@@ -16,7 +16,7 @@ import {
 import { saveTable } from "../../../../../src/runtime/dataplane/saved/save-table.ts";
 import { SAVED_TABLE_NAME } from "../../../../../src/runtime/dataplane/saved/saved-name.ts";
 import { digestText } from "../../../../../src/serving/table/digest.ts";
-import { openTable } from "../../../../../src/serving/table/open/open.ts";
+import { verifyTable } from "../../../../../src/serving/table/open/open.ts";
 import { currentRoot } from "../../../../../src/serving/table/publish.ts";
 import { createFolder } from "../../../../support/control.ts";
 import { zoneText } from "../../../../support/daemon.ts";
@@ -87,7 +87,7 @@ test("publications continue during a save, which writes the table as it was at t
 
   const { memory } = loaded(folder, TABLE_MIB);
   const root = currentRoot(memory.control);
-  assert.deepEqual(openTable(memory.table, root, { digest: sha256 }), []);
+  assert.deepEqual(verifyTable(memory.table, root, { digest: sha256 }), []);
   assert.equal(digestText(createPublisher(memory).image.directory!.digest), digest);
 });
 

@@ -11,13 +11,13 @@ import { createMemory, type Memory } from "../../../../../src/runtime/dataplane/
 import { writePlans } from "../../../../../src/runtime/dataplane/plan-writer.ts";
 import {
   createPublisher,
+  listRunsInUse,
   type Publication,
-  planRuns,
   publish,
   reclaimAll,
 } from "../../../../../src/runtime/dataplane/publisher.ts";
 import { readTable, readTableFile } from "../../../../../src/runtime/dataplane/saved/read-table.ts";
-import { memoriesOf } from "../../../../../src/runtime/dataplane/saved/saved.ts";
+import { viewTableMemories } from "../../../../../src/runtime/dataplane/saved/saved.ts";
 import { SAVED_TABLE_NAME } from "../../../../../src/runtime/dataplane/saved/saved-name.ts";
 import { createTableFile } from "../../../../../src/runtime/dataplane/saved/table-file.ts";
 import { buildSteering } from "../../../../../src/serving/table/build/build-steering.ts";
@@ -65,11 +65,11 @@ function setUp(t: TestContext) {
   };
   /** The octets of `memory` where the table in force has its segments and rows. */
   const live = (memory: Memory) => {
-    const [table, plans] = memoriesOf(memory);
+    const [table, plans] = viewTableMemories(memory);
     return Buffer.concat([
       Buffer.from(`${currentRoot(memory.control)}`),
       ...[...liveExtents(publisher.image)].map(({ ref, size }) => table.subarray(ref, ref + size)),
-      ...planRuns(publisher).map(({ row, count }) =>
+      ...listRunsInUse(publisher).map(({ row, count }) =>
         plans.subarray(row * PLAN_ROW_SIZE, (row + count) * PLAN_ROW_SIZE),
       ),
     ]);

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   createUnsaved,
+  describeUnsavedChange,
   noteRows,
   noteSegments,
-  unsavedChange,
 } from "../../../../../src/runtime/dataplane/saved/unsaved.ts";
 import { INCREMENT_SIZE_MAX } from "../../../../../src/serving/table/increment.ts";
 import { PLAN_ROW_SIZE } from "../../../../../src/serving/table/plans.ts";
@@ -19,7 +19,7 @@ test("only ranges still in use are saved, and neighbouring rows as one range", (
   noteRows(unsaved, 9, 3);
   noteRows(unsaved, 3, 1);
   noteRows(unsaved, 1, 2);
-  assert.deepEqual(unsavedChange(unsaved, OUTLINE), {
+  assert.deepEqual(describeUnsavedChange(unsaved, OUTLINE), {
     used: 296,
     planRows: 12,
     ranges: [
@@ -33,9 +33,9 @@ test("only ranges still in use are saved, and neighbouring rows as one range", (
 test("a large change is not listed", () => {
   const large = createUnsaved(false);
   noteSegments(large, [{ ref: 64, size: INCREMENT_SIZE_MAX }], []);
-  assert.equal(unsavedChange(large, OUTLINE), null);
+  assert.equal(describeUnsavedChange(large, OUTLINE), null);
   const many = createUnsaved(false);
   noteRows(many, 0, 1_000_000);
   assert.equal(many.rows.size, 0);
-  assert.equal(unsavedChange(many, OUTLINE), null);
+  assert.equal(describeUnsavedChange(many, OUTLINE), null);
 });

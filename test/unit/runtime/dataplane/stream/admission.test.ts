@@ -6,7 +6,7 @@ import { writeAddress } from "../../../../../src/base/system/address.ts";
 import {
   clearAdmitted,
   createAdmission,
-  createAdmitted,
+  createAdmissionTables,
 } from "../../../../../src/runtime/dataplane/stream/admission.ts";
 
 const limits = { connectionsPerClientMax: 2, connectionsPerPrefixMax: 3 };
@@ -14,7 +14,7 @@ const limits = { connectionsPerClientMax: 2, connectionsPerPrefixMax: 3 };
 function admission(prefixV4: number, prefixV6: number) {
   const { enter, leave } = createAdmission(
     { ...limits, prefixV4, prefixV6 },
-    { ...createAdmitted(20, 1), thread: 0 },
+    { ...createAdmissionTables(20, 1), thread: 0 },
   );
   const client = new Uint8Array(16);
   const as = (text: string, act: (client: Uint8Array, family: number) => unknown) => {
@@ -48,7 +48,7 @@ test("a network prefix need not end on an octet boundary, and families are kept 
 test("threads count together, and one that is restarted has no connections", () => {
   const step = fc.record({ thread: fc.nat(2), host: fc.nat(40), act: fc.nat(20) });
   const property = fc.property(fc.array(step, { minLength: 200, maxLength: 400 }), (steps) => {
-    const shared = createAdmitted(24, 3);
+    const shared = createAdmissionTables(24, 3);
     const start = (thread: number) => {
       clearAdmitted({ ...shared, thread });
       return createAdmission({ ...limits, prefixV4: 30, prefixV6: 48 }, { ...shared, thread });

@@ -4,12 +4,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   originForm,
-  readBody,
-  readHead,
+  readHttpsQueryBody,
+  readHttpsQueryHead,
 } from "../../../../../src/runtime/dataplane/stream/https-query.ts";
 
 const head = (method: string, target: string, contentType = "") =>
-  readHead({ method, target, contentType }, "/q");
+  readHttpsQueryHead({ method, target, contentType }, "/q");
 
 test("any message is decoded from its URI, also among other parameters", () => {
   fc.assert(
@@ -47,7 +47,7 @@ test("RFC 9112 §3.2.2: a target may be the whole URI", () => {
 });
 
 test("a body is accepted if its size is valid for a DNS message", () => {
-  const kinds = [11, 12, 65_535, 65_536].map((size) => readBody(new Uint8Array(size)));
+  const kinds = [11, 12, 65_535, 65_536].map((size) => readHttpsQueryBody(new Uint8Array(size)));
   assert.deepEqual(
     kinds.map((one) => (one.kind === "refused" ? one.status : one.kind)),
     [400, "message", "message", 413],

@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OVERLOAD_HEAD_XDP_INTERVAL_NS } from "../../../../../src/base/layout/gen/overload.ts";
 import { writePriority } from "../../../../../src/runtime/dataplane/overload.ts";
-import { createBudgetKeeper, lostFrames } from "../../../../../src/runtime/dataplane/xdp/budget.ts";
+import {
+  countLostFrames,
+  createBudgetKeeper,
+} from "../../../../../src/runtime/dataplane/xdp/budget.ts";
 import { createFolder } from "../../../../support/control.ts";
 
 const CAPACITY = 600_000;
@@ -78,5 +81,5 @@ test("frames that a driver counts twice are counted as lost once", (t) => {
   write("eth0/statistics/rx_fifo_errors", "7\n");
   write("eth0/statistics/rx_dropped", "900\n");
   write("eth1/statistics/rx_over_errors", "2\n");
-  assert.equal(lostFrames(["eth0", "eth1", "gone"], folder), 9);
+  assert.equal(countLostFrames(["eth0", "eth1", "gone"], folder), 9);
 });

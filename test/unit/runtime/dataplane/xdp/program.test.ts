@@ -11,7 +11,10 @@ import { OVERLOAD_HEAD_XDP_INTERVAL_NS } from "../../../../../src/base/layout/ge
 import { settingsFlags } from "../../../../../src/base/layout/settings.ts";
 import { composeQuery } from "../../../../../src/dns/protocol/compose.ts";
 import { nameToText } from "../../../../../src/dns/protocol/names.ts";
-import { networksOf, networkText } from "../../../../../src/features/overload/networks.ts";
+import {
+  listCoveredNetworks,
+  resolverNetworkToText,
+} from "../../../../../src/features/overload/networks.ts";
 import { followSamples, writeRegulars } from "../../../../../src/runtime/dataplane/overload.ts";
 import {
   settingsOff,
@@ -271,7 +274,7 @@ test("over budget, the program drops unknown clients, then those with cookies, a
     memory.overload[intervalWord] = 0;
   });
   const regulars = ["203.0.113.9", "2001:db8:f1:7::9"];
-  const networks = regulars.flatMap((text) => networksOf(text, 1));
+  const networks = regulars.flatMap((text) => listCoveredNetworks(text, 1));
   writeRegulars(memory.overload, networks, 0xf00dcafe);
   const withCookie = (of: Uint8Array): Uint8Array => {
     const options = [{ code: 10, data: serverCookie(secret, new Uint8Array(8), of, NOW) }];
@@ -322,7 +325,7 @@ test("the program takes one sample per clock step", { skip }, () => {
   }
   assert.deepEqual(
     read(9).map((one) => [
-      networkText(one.network),
+      resolverNetworkToText(one.network),
       one.isNoerror,
       nameToText(one.name),
       one.queries,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { createPlugin } from "../../../../../src/runtime/sources/kubernetes/exec.ts";
+import { createCredentialPlugin } from "../../../../../src/runtime/sources/kubernetes/exec.ts";
 import { newFolder } from "../../../../support/steering/sources.ts";
 
 const { signal } = new AbortController();
@@ -16,7 +16,7 @@ const script = (text: string, env: { name: string; value: string }[] = []) => ({
 
 test("a plugin runs again only when its credential has expired or was refused", async (t) => {
   const file = newFolder(t);
-  const plugin = createPlugin(file(""), signal);
+  const plugin = createCredentialPlugin(file(""), signal);
   const get = (year: number) => {
     const status = { token: "t", expirationTimestamp: `${year}-01-01T00:00:00Z` };
     const env = [{ name: "OUT", value: JSON.stringify({ status }) }];
@@ -39,7 +39,7 @@ test("a plugin runs again only when its credential has expired or was refused", 
 });
 
 test("a plugin that fails is reported without its output", async (t) => {
-  const plugin = createPlugin(newFolder(t)(""), signal);
+  const plugin = createCredentialPlugin(newFolder(t)(""), signal);
   const get = (text: string, more = {}) => plugin.get({ ...script(text), ...more }, "", "");
   await assert.rejects(
     get("echo secret >&2; exit 3"),

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createMerger } from "../../../../../src/runtime/sources/kubernetes/merge.ts";
-import { slicesOf } from "../../../../../src/runtime/sources/kubernetes/objects.ts";
+import { buildSliceCollection } from "../../../../../src/runtime/sources/kubernetes/objects.ts";
 import { kubernetesLookup, slice } from "../../../../support/steering/sources.ts";
 
 function world(labels: readonly string[] = []) {
   const merger = createMerger(labels);
-  const { fields, keep } = slicesOf(kubernetesLookup({ labels }));
+  const { fields, keep } = buildSliceCollection(kubernetesLookup({ labels }));
   const set = (name: string, pods: Parameters<typeof slice>[1]) => {
     merger.mentions.set(name, keep(fields.parse(slice(name, pods))));
     return Object.fromEntries(merger.takeTouched());

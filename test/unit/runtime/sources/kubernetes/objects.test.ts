@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { balancersOf } from "../../../../../src/runtime/sources/kubernetes/balancers.ts";
-import { ownersOf, slicesOf } from "../../../../../src/runtime/sources/kubernetes/objects.ts";
+import { buildBalancerCollection } from "../../../../../src/runtime/sources/kubernetes/balancers.ts";
+import {
+  buildOwnerCollection,
+  buildSliceCollection,
+} from "../../../../../src/runtime/sources/kubernetes/objects.ts";
 import { kubernetesLookup, slice } from "../../../../support/steering/sources.ts";
 
 function ofSlice(value: object, more = {}) {
-  const { fields, keep } = slicesOf(kubernetesLookup(more));
+  const { fields, keep } = buildSliceCollection(kubernetesLookup(more));
   return keep(fields.parse(value))!;
 }
 
 function ofService(ingress: readonly object[], type = "LoadBalancer") {
-  const { fields, keep } = balancersOf(kubernetesLookup({ role: "loadBalancers" }));
+  const { fields, keep } = buildBalancerCollection(kubernetesLookup({ role: "loadBalancers" }));
   const metadata = {
     name: "lb",
     namespace: "edge",
@@ -77,5 +80,8 @@ test("a balancer has a target for each address or name, and one for two families
 
 test("Pods and Nodes are watched only if one of their labels is needed", () => {
   const lookup = kubernetesLookup({ labels: ["node:size", "pod"] });
-  assert.deepEqual([ownersOf("pod", lookup), ownersOf("node", lookup)?.resource], [null, "nodes"]);
+  assert.deepEqual(
+    [buildOwnerCollection("pod", lookup), buildOwnerCollection("node", lookup)?.resource],
+    [null, "nodes"],
+  );
 });

@@ -5,7 +5,11 @@ import { TRANSPORT_TCP, TRANSPORT_TLS } from "../../../../../src/base/layout/gen
 import { writeAddress } from "../../../../../src/base/system/address.ts";
 import { nameFromText } from "../../../../../src/dns/protocol/names.ts";
 import type { TsigKey } from "../../../../../src/dns/protocol/tsig.ts";
-import { addressOf, askerOf, mayAsk } from "../../../../../src/runtime/threads/transfer/asker.ts";
+import {
+  formatSenderAddress,
+  identifyRequestSender,
+  mayAsk,
+} from "../../../../../src/runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../../../../src/runtime/threads/transfer/context.ts";
 import type { Asked } from "../../../../../src/runtime/threads/transfer/requests.ts";
 
@@ -28,17 +32,20 @@ function asked(host: string, signedWith: TsigKey | null, transport = TRANSPORT_T
 
 test("an address has the length of its family, and a key has its configured id", () => {
   const four = asked("192.0.2.1", key("on-the.wire."));
-  assert.deepEqual(askerOf(context, four), {
+  assert.deepEqual(identifyRequestSender(context, four), {
     address: Uint8Array.of(192, 0, 2, 1),
     key: "mine",
     tls: false,
   });
-  assert.equal(addressOf(four), "192.0.2.1");
+  assert.equal(formatSenderAddress(four), "192.0.2.1");
   const six = asked("2001:db8::1", null, TRANSPORT_TLS);
-  assert.equal(askerOf(context, six).address.length, 16);
-  assert.deepEqual([askerOf(context, six).key, askerOf(context, six).tls], [null, true]);
-  assert.equal(addressOf(six), "2001:db8::1");
-  assert.equal(askerOf(context, asked("192.0.2.1", key("another."))).key, null);
+  assert.equal(identifyRequestSender(context, six).address.length, 16);
+  assert.deepEqual(
+    [identifyRequestSender(context, six).key, identifyRequestSender(context, six).tls],
+    [null, true],
+  );
+  assert.equal(formatSenderAddress(six), "2001:db8::1");
+  assert.equal(identifyRequestSender(context, asked("192.0.2.1", key("another."))).key, null);
 });
 
 test("an access rule matches only if all its conditions hold", () => {

@@ -7,10 +7,10 @@ import { composeQuery } from "../../../../../src/dns/protocol/compose.ts";
 import { EdnsOption, Opcode, Rcode } from "../../../../../src/dns/protocol/iana.ts";
 import type { SlowRequest } from "../../../../../src/runtime/dataplane/slow.ts";
 import {
+  buildBareReply,
+  composeRefusal,
   createRequestHandler,
   type Handler,
-  refusal,
-  replyTo,
 } from "../../../../../src/runtime/threads/transfer/requests.ts";
 import { parse } from "../../../../support/daemon-client.ts";
 
@@ -67,26 +67,26 @@ test("each kind of request goes to its handler, with its size limit", async () =
 
 test("a refusal repeats the question, and gives a reason only to EDNS clients", () => {
   const query = { name: "eXample.org.", type: "AXFR", id: 99, rd: true };
-  const plain = parse(refusal(parse(composeQuery(query)), null, Rcode.REFUSED, 18));
+  const plain = parse(composeRefusal(parse(composeQuery(query)), null, Rcode.REFUSED, 18));
   assert.equal(plain.id, 99);
   assert.ok(plain.qr && plain.rd && !plain.aa);
   assert.equal(plain.rcode, Rcode.REFUSED);
   assert.equal(plain.edns, null);
   assert.deepEqual(plain.questions, parse(composeQuery(query)).questions);
   const spoken = parse(composeQuery({ ...query, edns: { dnssecOk: true } }));
-  const edns = parse(refusal(spoken, spoken.edns, Rcode.REFUSED, 18)).edns!;
+  const edns = parse(composeRefusal(spoken, spoken.edns, Rcode.REFUSED, 18)).edns!;
   assert.deepEqual(edns.options, [{ code: EdnsOption.EDE, data: new Uint8Array([0, 18]) }]);
   assert.ok(edns.dnssecOk);
 });
 
 test("a malformed request gets its header back, and its question if that is readable", () => {
   const query = composeQuery({ name: "example.org.", type: "AXFR", id: 99, opcode: 4 });
-  const whole = parse(replyTo(query, Rcode.NOTAUTH));
+  const whole = parse(buildBareReply(query, Rcode.NOTAUTH));
   assert.equal(whole.opcode, 4);
   assert.equal(whole.rcode, Rcode.NOTAUTH);
   assert.equal(whole.questions.length, 1);
   for (let size = 12; size < query.length; size += 1) {
-    const cut = parse(replyTo(query.slice(0, size), Rcode.FORMERR));
+    const cut = parse(buildBareReply(query.slice(0, size), Rcode.FORMERR));
     assert.equal(cut.questions.length, 0);
     assert.equal(cut.id, 99);
   }

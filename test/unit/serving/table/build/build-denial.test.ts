@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 } from "../../../../../src/base/layout/gen/enums.ts";
 import { DENIAL_ENTRY_COUNT, SEGMENT_SIZE } from "../../../../../src/base/layout/gen/table.ts";
 import { digestText } from "../../../../../src/serving/table/digest.ts";
-import { openTable } from "../../../../../src/serving/table/open/open.ts";
+import { verifyTable } from "../../../../../src/serving/table/open/open.ts";
 import {
   findZone,
   readZoneHeader,
@@ -74,7 +74,7 @@ for (const chain of chains) {
       const retired = patch.retired.some((one) => one.ref === ref);
       assert.equal(retired, !kept.includes(ref), "either kept or retired");
     }
-    assert.deepEqual(openTable(image.views, image.directory!.ref, { digest }), []);
+    assert.deepEqual(verifyTable(image.views, image.directory!.ref, { digest }), []);
     // P1: a picture that was read from the memory knows all of it.
     const restored = restoreImage(image.views.u8.slice(), image.directory!.ref);
     assert.deepEqual(

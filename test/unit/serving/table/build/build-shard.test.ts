@@ -5,7 +5,7 @@ import { indexZone } from "../../../../../src/dns/zone/owner-index.ts";
 import {
   buildRange,
   buildShard,
-  roomFor,
+  estimateShardOctets,
 } from "../../../../../src/serving/table/build/build-shard.ts";
 import {
   buildZone,
@@ -29,7 +29,7 @@ test("a supplied buffer is used if it is large enough, and the result is the sam
   const draft = prepareZone(input) as ZoneDraft;
   const pieces = [dealNodes(input.zone, input.index, draft, 0, draft.nodes.count)];
   const whole = buildZone(input).value!;
-  const large = new Uint8Array(roomFor(700, 700) + 300_000);
+  const large = new Uint8Array(estimateShardOctets(700, 700) + 300_000);
   for (const memory of [large, new Uint8Array(64), null]) {
     const range = buildRange(input, draft, pieces, 0, memory);
     assert.ok(!("key" in range));

@@ -13,8 +13,8 @@ import {
   shardOctets,
 } from "../../../../../src/serving/table/build/build-zone.ts";
 import {
+  createZoneDraft,
   dealNodes,
-  draftOf,
   gatherRange,
 } from "../../../../../src/serving/table/build/zone-draft.ts";
 import { gatherNodes } from "../../../../../src/serving/table/build/zone-nodes.ts";
@@ -41,7 +41,7 @@ test("D2: pieces and ranges of any size give the same zone as a build in one pas
         const input = { zone, index, steered, digest };
         const whole = buildZone(input).value!;
 
-        const draft = draftOf(gatherNodes(zone, index, steered), rangeNodes);
+        const draft = createZoneDraft(gatherNodes(zone, index, steered), rangeNodes);
         const { count } = draft.nodes;
         const cut = (i: number): number => Math.floor((count * i) / pieceCount);
         const pieces = Array.from({ length: pieceCount }, (_, i) =>
@@ -68,7 +68,7 @@ test("D1: a range is a zone value of its own, in the order of the table", () => 
   const text = octetsOf(zoneLines(() => 23, 600));
   const { value: zone } = scanZone(text, { apex: name("example.org."), file: "z" });
   const index = indexZone(zone);
-  const draft = draftOf(gatherNodes(zone, index, []), 200);
+  const draft = createZoneDraft(gatherNodes(zone, index, []), 200);
   const before = zone.records.slice();
   const piece = dealNodes(zone, index, draft, 0, draft.nodes.count);
   let nodes = 0;

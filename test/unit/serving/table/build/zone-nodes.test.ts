@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { nameHash } from "../../../../../src/base/common/hash.ts";
 import { nameToText } from "../../../../../src/dns/protocol/names.ts";
 import { indexZone } from "../../../../../src/dns/zone/owner-index.ts";
-import { gatherNodes, poolOf } from "../../../../../src/serving/table/build/zone-nodes.ts";
+import { gatherNodes, namePoolOf } from "../../../../../src/serving/table/build/zone-nodes.ts";
 import {
   apexText,
   type SteeredText,
@@ -21,7 +21,7 @@ function nodesOf(text: string, steered: readonly SteeredText[] = []): Record<str
   const nodes = gatherNodes(zone, indexZone(zone), steeredOwners(steered));
   const out: Record<string, string> = {};
   for (let node = 0; node < nodes.count; node += 1) {
-    const pool = poolOf(nodes, node);
+    const pool = namePoolOf(nodes, node);
     const owner = nameToText(pool, nodes.at[node]!);
     assert.equal(nodes.hash[node], nameHash(pool, nodes.at[node]!, nodes.size[node]!));
     assert.ok(!(owner in out), `${owner} is there twice`);

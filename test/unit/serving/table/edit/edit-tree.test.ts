@@ -2,7 +2,10 @@
 /** The property of all edits stands in edit-zone.test.ts; here is what the tree knows of children. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { countChildren, moveChildren } from "../../../../../src/serving/table/edit/edit-tree.ts";
+import {
+  countChildren,
+  updateChildCounts,
+} from "../../../../../src/serving/table/edit/edit-tree.ts";
 import { apexKey, findZone, readZoneHeader } from "../../../../../src/serving/table/table-image.ts";
 import { apexText, applied, builtZone, name, newImage } from "../../../../support/table/tables.ts";
 
@@ -15,7 +18,7 @@ test("children are counted by their parents, empty non-terminals among them", ()
   const of = (owner: string): number | undefined => counts.get(apexKey(name(owner)));
   assert.deepEqual([of("b.example.org."), of("d.b.example.org.")], [3, 1]);
   assert.equal(of("a.b.example.org."), undefined);
-  moveChildren({ counts }, new Map([[apexKey(name("d.b.example.org.")), -1]]));
+  updateChildCounts({ counts }, new Map([[apexKey(name("d.b.example.org.")), -1]]));
   assert.equal(of("d.b.example.org."), undefined);
-  moveChildren({ counts: null }, new Map());
+  updateChildCounts({ counts: null }, new Map());
 });

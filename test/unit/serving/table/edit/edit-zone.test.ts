@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { severityOf } from "../../../../../src/base/common/faults.ts";
 import { checkZone } from "../../../../../src/dns/zone/check.ts";
 import { diffZones } from "../../../../../src/dns/zone/diff.ts";
-import { addressedServers, readEdit } from "../../../../../src/dns/zone/edit.ts";
+import { listAddressedServers, readEdit } from "../../../../../src/dns/zone/edit.ts";
 import { indexZone } from "../../../../../src/dns/zone/owner-index.ts";
 import { createScanner, scanZone } from "../../../../../src/dns/zone/scan.ts";
 import { type Children, countChildren } from "../../../../../src/serving/table/edit/edit-tree.ts";
@@ -48,7 +48,7 @@ function compiled(lines: readonly string[], steered: readonly SteeredText[]) {
   const { value, faults } = scanZone(octets, { apex, file: "example.org.zone" });
   const index = indexZone(value);
   if (faults.length + checkZone(value, index, steeredOwners(steered)).length > 0) return null;
-  const servers = addressedServers(value, index);
+  const servers = listAddressedServers(value, index);
   return servers === null ? null : { octets, servers, built: null };
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openSegment, openTable } from "../../../../../src/serving/table/open/open.ts";
+import { verifySegment, verifyTable } from "../../../../../src/serving/table/open/open.ts";
 import { brokenTable, sitesOf, soundTable } from "../../../../support/table/broken.ts";
 import { brokenRows } from "../../../../support/table/broken-rows.ts";
 import { digest } from "../../../../support/table/tables.ts";
@@ -9,17 +9,17 @@ import { digest } from "../../../../support/table/tables.ts";
 for (const base of ["nsec", "nsec3"] as const) {
   test(`a sound table has no faults, as a whole and segment by segment: ${base}`, () => {
     const { views, directory } = soundTable(base);
-    assert.deepEqual(openTable(views, directory!.ref, { digest, planRowCount: 4 }), []);
+    assert.deepEqual(verifyTable(views, directory!.ref, { digest, planRowCount: 4 }), []);
     const { denials } = sitesOf(views, directory!.ref);
     assert.ok(denials.length > 1);
-    for (const ref of denials) assert.equal(openSegment(views, ref), null);
+    for (const ref of denials) assert.equal(verifySegment(views, ref), null);
   });
 }
 
 for (const row of brokenRows.filter((one) => one.opener === "open-denial")) {
   test(`${row.name} is ${row.key}`, () => {
     const { views, root } = brokenTable(row);
-    const [first] = openTable(views, root, { planRowCount: 4 });
+    const [first] = verifyTable(views, root, { planRowCount: 4 });
     assert.equal(first?.key, row.key, first?.detail);
   });
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openTable } from "../../../../../src/serving/table/open/open.ts";
+import { verifyTable } from "../../../../../src/serving/table/open/open.ts";
 import { brokenTable } from "../../../../support/table/broken.ts";
 import { brokenRows } from "../../../../support/table/broken-rows.ts";
 
@@ -10,7 +10,7 @@ const rows = brokenRows.filter((one) => one.opener === "open-hints");
 for (const row of rows) {
   test(`${row.name} is ${row.key}`, () => {
     const { views, root } = brokenTable(row);
-    const [first] = openTable(views, root, { planRowCount: 4 });
+    const [first] = verifyTable(views, root, { planRowCount: 4 });
     assert.equal(first?.key, row.key, first?.detail);
   });
 }
@@ -18,7 +18,7 @@ for (const row of rows) {
 test("each row is refused for a reason of its own", () => {
   const told = rows.map((row) => {
     const { views, root } = brokenTable(row);
-    return openTable(views, root, { planRowCount: 4 })[0]!.detail.replace(/ \(.*/, "");
+    return verifyTable(views, root, { planRowCount: 4 })[0]!.detail.replace(/ \(.*/, "");
   });
   assert.deepEqual(told, [
     "hints are of SVCB and HTTPS",

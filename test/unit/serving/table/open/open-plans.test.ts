@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openPlans } from "../../../../../src/serving/table/open/open-plans.ts";
+import { verifyPlanRows } from "../../../../../src/serving/table/open/open-plans.ts";
 import {
   createPlans,
   PLAN_ROW_SIZE,
@@ -38,9 +38,9 @@ function soundRows(): Int32Array {
 }
 
 test("valid plan rows are accepted, and so is a table without policies", () => {
-  assert.equal(openPlans(image.views, root, soundRows()), null);
+  assert.equal(verifyPlanRows(image.views, root, soundRows()), null);
   const plain = soundTable("plain");
-  assert.equal(openPlans(plain.views, plain.directory!.ref, new Int32Array(0)), null);
+  assert.equal(verifyPlanRows(plain.views, plain.directory!.ref, new Int32Array(0)), null);
 });
 
 const rows: readonly (readonly [string, (words: Int32Array) => Int32Array])[] = [
@@ -74,7 +74,7 @@ function put(words: Int32Array, word: number, value: number): Int32Array {
 
 for (const [what, breaker] of rows) {
   test(what, () => {
-    const wrong = openPlans(image.views, root, breaker(soundRows()));
+    const wrong = verifyPlanRows(image.views, root, breaker(soundRows()));
     assert.equal(wrong?.key, "TABLE_STEERING");
     assert.match(wrong.detail, new RegExp(what));
   });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openTable } from "../../../../../src/serving/table/open/open.ts";
+import { verifyTable } from "../../../../../src/serving/table/open/open.ts";
 import { viewsOf } from "../../../../../src/serving/table/reader.ts";
 import { sitesOf, soundTable } from "../../../../support/table/broken.ts";
 import { variantRows } from "../../../../support/table/broken-variants.ts";
@@ -10,14 +10,14 @@ const image = soundTable("variants");
 const root = image.directory!.ref;
 
 test("the sound table opens", () => {
-  assert.deepEqual(openTable(image.views, root, { planRowCount: 4 }), []);
+  assert.deepEqual(verifyTable(image.views, root, { planRowCount: 4 }), []);
 });
 
 for (const row of variantRows) {
   test(`${row.name} is ${row.key}: ${row.reason}`, () => {
     const views = viewsOf(image.views.u8.slice());
     row.break(sitesOf(views, root));
-    const [first] = openTable(views, root, { planRowCount: 4 });
+    const [first] = verifyTable(views, root, { planRowCount: 4 });
     assert.deepEqual([first?.key, first?.detail.replace(/ \(.*/, "")], [row.key, row.reason]);
   });
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as at from "../../../../../src/base/layout/gen/table.ts";
-import { openSegment, openTable } from "../../../../../src/serving/table/open/open.ts";
+import { verifySegment, verifyTable } from "../../../../../src/serving/table/open/open.ts";
 import { liveExtents } from "../../../../../src/serving/table/table-image.ts";
 import { brokenTable, soundTable } from "../../../../support/table/broken.ts";
 import { brokenRows } from "../../../../support/table/broken-rows.ts";
@@ -11,14 +11,14 @@ import { applied, builtMap, digest, newImage } from "../../../../support/table/t
 for (const base of ["plain", "steered"] as const) {
   test(`a sound table has no faults: ${base}`, () => {
     const { views, directory } = soundTable(base);
-    assert.deepEqual(openTable(views, directory!.ref, { digest, planRowCount: 4 }), []);
+    assert.deepEqual(verifyTable(views, directory!.ref, { digest, planRowCount: 4 }), []);
   });
 }
 
 for (const row of brokenRows.filter((one) => one.opener === "open")) {
   test(`${row.name} is ${row.key}`, () => {
     const { views, root } = brokenTable(row);
-    const [first] = openTable(views, root, { planRowCount: 4 });
+    const [first] = verifyTable(views, root, { planRowCount: 4 });
     assert.equal(first?.key, row.key, first?.detail);
   });
 }
@@ -30,7 +30,7 @@ test("a flipped bit anywhere in a segment is detected by the digests", () => {
     for (let bit = 0; bit < size * 8; bit += 97) {
       const octet = ref + (bit >> 3);
       image.views.u8[octet]! ^= 1 << (bit & 7);
-      assert.notEqual(openTable(image.views, root, { digest }).length, 0, `octet ${octet}`);
+      assert.notEqual(verifyTable(image.views, root, { digest }).length, 0, `octet ${octet}`);
       image.views.u8[octet]! ^= 1 << (bit & 7);
     }
   }
@@ -41,9 +41,9 @@ test("well-formed octets that do not match the digest give TABLE_DIGEST", () => 
   const root = image.directory!.ref;
   // Its own octets are free to be anything, so only the comparison can tell.
   image.views.u8[root + at.SEGMENT_DIGEST]! ^= 1;
-  assert.deepEqual(openTable(image.views, root), []);
+  assert.deepEqual(verifyTable(image.views, root), []);
   assert.deepEqual(
-    openTable(image.views, root, { digest }).map((one) => one.key),
+    verifyTable(image.views, root, { digest }).map((one) => one.key),
     ["TABLE_DIGEST"],
   );
 });
@@ -56,11 +56,11 @@ test("a segment that is reached twice is refused, and so is one that overlaps an
   const list = (root + u32[(root + at.SEGMENT_SIZE + at.DIRECTORY_MAPS) >> 2]!) >> 2;
   const [first, second] = u32.subarray(list, list + 2);
   u32[list + 1] = first!;
-  assert.equal(openTable(image.views, root)[0]?.key, "TABLE_DIRECTORY");
+  assert.equal(verifyTable(image.views, root)[0]?.key, "TABLE_DIRECTORY");
   u32[list + 1] = second!;
   // The first map claims the room of the second too.
   u32[(first! + at.SEGMENT_LENGTH) >> 2] = second! + 16 - first!;
-  assert.match(openTable(image.views, root)[0]!.detail, /overlap/);
+  assert.match(verifyTable(image.views, root)[0]!.detail, /overlap/);
 });
 
 test("maps in another order than that of their ids are refused", () => {
@@ -70,14 +70,14 @@ test("maps in another order than that of their ids are refused", () => {
   const root = image.directory!.ref;
   const list = (root + u32[(root + at.SEGMENT_SIZE + at.DIRECTORY_MAPS) >> 2]!) >> 2;
   u32.subarray(list, list + 2).reverse();
-  assert.match(openTable(image.views, root)[0]!.detail, /sorted/);
+  assert.match(verifyTable(image.views, root)[0]!.detail, /sorted/);
 });
 
 test("each segment can be opened alone, and garbage cannot", () => {
   const image = soundTable("steered");
-  for (const { ref } of liveExtents(image)) assert.equal(openSegment(image.views, ref), null);
+  for (const { ref } of liveExtents(image)) assert.equal(verifySegment(image.views, ref), null);
   const inside = image.directory!.ref + 16;
   for (const ref of [0, 8, inside, image.views.u8.length, 0x7ffffff0]) {
-    assert.equal(openSegment(image.views, ref)?.key, "TABLE_SEGMENT");
+    assert.equal(verifySegment(image.views, ref)?.key, "TABLE_SEGMENT");
   }
 });

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { loadConfig } from "../../../../../src/state/config/load.ts";
-import { stateFolderOf } from "../../../../../src/state/config/node/written.ts";
+import { readStateFolder } from "../../../../../src/state/config/node/written.ts";
 import { salvageNode } from "../../../../../src/state/config/salvage.ts";
-import { nodeText, withoutNode } from "../../../../../src/state/config/shared.ts";
+import { extractNodeText, withoutNode } from "../../../../../src/state/config/shared.ts";
 import { parseYaml } from "../../../../../src/state/config/yaml.ts";
 import { createFolder } from "../../../../support/control.ts";
 
@@ -35,7 +35,7 @@ test("the state folder found matches the loader's, in every form of the file", (
     const file = write("azimuth.yaml", text);
     const { value, faults } = loadConfig(file, { defaultCountryFile: "" });
     assert.equal(value?.node.stateFolder, `${folder}/my state`, `${form}: ${faults[0]?.detail}`);
-    assert.equal(stateFolderOf(file), `${folder}/my state`, form);
+    assert.equal(readStateFolder(file), `${folder}/my state`, form);
   }
 });
 
@@ -45,7 +45,7 @@ test("an error in another section hides neither state folder nor addresses", (t)
     const typos = [text.replace("zones", "zonse"), text.replace(/(zones"?: ?)\{\}/, "$1[")];
     for (const typo of typos) {
       const file = write("azimuth.yaml", typo);
-      assert.equal(stateFolderOf(file), `${folder}/my state`, `${form}: ${typo}`);
+      assert.equal(readStateFolder(file), `${folder}/my state`, `${form}: ${typo}`);
       assert.equal(salvageNode(file)?.listen[0]?.port, 5353, `${form}: ${typo}`);
     }
   }
@@ -56,24 +56,24 @@ test("a typo in the keys that name the state folder does not hide it", (t) => {
   for (const [form, text] of Object.entries(FORMS)) {
     for (const typo of [text.replace("node", "nod"), text.replace(/(?<!# )state("?:)/, "stat$1")]) {
       assert.notEqual(typo, text);
-      assert.equal(stateFolderOf(write("azimuth.yaml", typo)), `${folder}/my state`, form);
+      assert.equal(readStateFolder(write("azimuth.yaml", typo)), `${folder}/my state`, form);
     }
   }
 });
 
 test("the state folder is found beside an error in the section itself", (t) => {
   const { folder, write } = createFolder(t);
-  const found = (text: string) => stateFolderOf(write("azimuth.yaml", text));
+  const found = (text: string) => readStateFolder(write("azimuth.yaml", text));
   assert.equal(found("node:\n  state: /var/lib/x # here\n  listen: [\nzones: {}\n"), "/var/lib/x");
   assert.equal(found('node: { state: "my state", listen: [ }\n'), `${folder}/my state`);
   assert.equal(found('{ "node": { "workers": 1 "name": "a",\n "state": "/x" } }'), "/x");
   assert.equal(found('{ "node": { "state": "/x", "listen": ['), "/x");
   assert.equal(found("zonse: [\n"), `${folder}/state`);
-  assert.equal(stateFolderOf(`${folder}/none`), null);
+  assert.equal(readStateFolder(`${folder}/none`), null);
 
   const text = "\ufeffnode:\r\n  state: /var/lib/x\r\n  listen: [\r\n";
   writeFileSync(`${folder}/wide`, Buffer.from(text, "utf16le"));
-  assert.equal(stateFolderOf(`${folder}/wide`), "/var/lib/x");
+  assert.equal(readStateFolder(`${folder}/wide`), "/var/lib/x");
 });
 
 test("every form is split into the node section and the part that a cluster shares", () => {
@@ -82,6 +82,6 @@ test("every form is split into the node section and the part that a cluster shar
   for (const text of [...Object.values(FORMS), usedLater]) {
     const { node, ...others } = read(text);
     assert.deepEqual(read(withoutNode(text)), others, text);
-    assert.deepEqual(read(nodeText(text)), { node }, text);
+    assert.deepEqual(read(extractNodeText(text)), { node }, text);
   }
 });

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { indexZone, rrsetsOf } from "../../../../../src/dns/zone/owner-index.ts";
-import { judgeRows, overrideText, serialOf } from "../../../../../src/state/merge/records/judge.ts";
+import { indexZone, iterateRRsets } from "../../../../../src/dns/zone/owner-index.ts";
+import {
+  computeServedSerial,
+  describeOverride,
+  judgeRows,
+} from "../../../../../src/state/merge/records/judge.ts";
 import { isOverride } from "../../../../../src/state/merge/records/judge-rrset.ts";
 import { baseOf, type RRsetRow } from "../../../../../src/state/store/zone-rows.ts";
 import { zoneValue } from "../../../../support/table/tables.ts";
@@ -14,7 +18,7 @@ function fileOf(text: string) {
 
 function setOf(line: string) {
   const { value, index } = fileOf(line);
-  return [...rrsetsOf(value, index)][0] ?? null;
+  return [...iterateRRsets(value, index)][0] ?? null;
 }
 
 /** Written when the file had `before`; without `now` it deletes that. */
@@ -51,7 +55,7 @@ for (const [what, file, rows, fates] of CASES) {
 }
 
 const overriddenBy = (...given: Parameters<typeof judgeRows>) =>
-  [...judgeRows(...given)].filter(isOverride).map(overrideText);
+  [...judgeRows(...given)].filter(isOverride).map(describeOverride);
 
 test("TTL and data are merged separately, also for rows of version 0.3.0", () => {
   const a = (ttl: number, last: number): string => `a ${ttl} A 192.0.2.${last}`;
@@ -81,7 +85,7 @@ test("a row that was set back to the file's value is not named as overridden", (
 test("a changed file gets its own serial or the next one, and a flushed file keeps it", () => {
   const file = { digest: "a", serial: 1, flushed: "f" };
   const serial = (digest: string, inFile: number, counter = 10) =>
-    serialOf({ file, serial: counter }, { digest, serial: inFile });
+    computeServedSerial({ file, serial: counter }, { digest, serial: inFile });
   assert.deepEqual(
     [serial("a", 1), serial("b", 1), serial("b", 10), serial("b", 50)],
     [10, 11, 11, 50],
@@ -89,7 +93,7 @@ test("a changed file gets its own serial or the next one, and a flushed file kee
   assert.deepEqual([serial("f", 10), serial("f", 10, 12)], [10, 13]);
   assert.equal(serial("b", 2 ** 32 - 9, 2 ** 32 - 1), 1);
   assert.equal(
-    serialOf({ file: null, serial: 0 }, { digest: "b", serial: 2 ** 31 + 5 }),
+    computeServedSerial({ file: null, serial: 0 }, { digest: "b", serial: 2 ** 31 + 5 }),
     2 ** 31 + 5,
   );
 });

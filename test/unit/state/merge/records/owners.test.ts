@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { nameToText } from "../../../../../src/dns/protocol/names.ts";
-import { rowsByOwner } from "../../../../../src/state/merge/records/owners.ts";
+import { groupRowsByOwner } from "../../../../../src/state/merge/records/owners.ts";
 import { nameOfKey, rowKey } from "../../../../../src/state/store/zone-rows.ts";
 
 const octet = fc.constantFrom(...Buffer.from("a-*. \\!"), 0, 200);
@@ -18,7 +18,7 @@ const asStored = (list) => list.toSorted((a, b) => Buffer.compare(Buffer.from(a)
 test("each owner comes once, with all its rows of each kind", () => {
   const property = fc.property(keys, keys, keys, (rows, taken, others) => {
     const texts = asStored(taken).map((key) => ({ key, text: key }));
-    const found = [...rowsByOwner(asStored(rows).map(nameOfKey), texts, others)];
+    const found = [...groupRowsByOwner(asStored(rows).map(nameOfKey), texts, others)];
     assert.equal(new Set(found.map(({ owner }) => nameToText(owner))).size, found.length);
     const listed = found.flatMap(({ owner, rrsets }) =>
       rrsets.map(({ type, stored, takenText }) => [

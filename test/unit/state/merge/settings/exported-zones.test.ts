@@ -3,18 +3,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { propertiesShape } from "../../../../../src/features/zones/schemas.ts";
 import {
-  overriddenIn,
+  listOverriddenSettings,
   settleHome,
-  withLater,
+  withChangesAfterExport,
 } from "../../../../../src/state/merge/settings/exported-zones.ts";
-import { shownSettings, withEdit } from "../../../../../src/state/merge/settings/field-changes.ts";
 import {
-  afterDeletion,
+  buildShownSettings,
+  recordSettingsEdit,
+} from "../../../../../src/state/merge/settings/field-changes.ts";
+import {
   changedFields,
+  recordZoneDeletion,
   type ZoneHome,
   zoneOfFiles,
 } from "../../../../../src/state/merge/settings/home.ts";
-import { decodeSettings } from "../../../../../src/steering/resource/zone-settings.ts";
+import { decodeApiZoneSettings } from "../../../../../src/steering/resource/zone-settings.ts";
 import { loadFiles } from "../../../steering/resource/overlay/support.ts";
 
 const APEX = "a.example.";
@@ -54,12 +57,15 @@ test("a zone removed only by a rollback belongs to the API again with a copy of 
 test("the settings of an exported zone are merged by field", () => {
   const ours = { catalogGroups: ["ours"] };
   const edit = [{ strict: true }, { strict: true, ...ours }] as const;
-  const row = { ...taken, exported: withEdit(first, first.zones[0]!, taken.exported!, edit) };
+  const row = {
+    ...taken,
+    exported: recordSettingsEdit(first, first.zones[0]!, taken.exported!, edit),
+  };
   const lenient = files(1, {});
   assert.equal(settleHome(lenient, APEX, row), row);
-  assert.deepEqual(shownSettings(lenient, lenient.zones[0]!, taken.exported!), {});
+  assert.deepEqual(buildShownSettings(lenient, lenient.zones[0]!, taken.exported!), {});
   assert.match(
-    overriddenIn(files(1, { catalogGroups: ["theirs"] }), APEX, row).join(),
+    listOverriddenSettings(files(1, { catalogGroups: ["theirs"] }), APEX, row).join(),
     /^catalogGroups of the zone a/,
   );
   const again = settleHome(files(2, ours), APEX, row);
@@ -85,22 +91,28 @@ test("a deleted zone stays deleted through a rollback and a roll forward", () =>
 
 test("settings changed by API since the export survive a rollback and a roll forward", () => {
   const edit = [{ strict: true }, { strict: true, catalogGroups: ["ours"] }] as const;
-  const row = { ...taken, exported: withEdit(first, first.zones[0]!, taken.exported!, edit) };
+  const row = {
+    ...taken,
+    exported: recordSettingsEdit(first, first.zones[0]!, taken.exported!, edit),
+  };
   const back = settleHome<ZoneHome>(files(0, null), APEX, row);
   assert.deepEqual(settleHome(first, APEX, back), row);
   const changed = { ...back, settings: { catalogGroups: ["later"] } };
   const forward = settleHome(first, APEX, changed);
   assert.deepEqual(changedFields(forward.exported), ["catalogGroups", "strict"]);
-  assert.deepEqual(overriddenIn(first, APEX, changed), []);
+  assert.deepEqual(listOverriddenSettings(first, APEX, changed), []);
   const edited = files(1, { strict: true, catalogGroups: ["theirs"] });
-  assert.match(overriddenIn(edited, APEX, changed).join(), /^catalogGroups of the zone a/);
+  assert.match(
+    listOverriddenSettings(edited, APEX, changed).join(),
+    /^catalogGroups of the zone a/,
+  );
 });
 
 test("a setting of the API stays between two exports that differ in it", () => {
   const set = (row: ZoneHome, at: typeof first, group: string): ZoneHome => {
     const { settings } = row.exported!;
     const edit = [settings, { ...settings, catalogGroups: [group] }] as const;
-    return { ...row, exported: withEdit(at, at.zones[0]!, row.exported!, edit) };
+    return { ...row, exported: recordSettingsEdit(at, at.zones[0]!, row.exported!, edit) };
   };
   const second = files(2, { strict: true, catalogGroups: ["a"] });
   const back = settleHome(
@@ -119,7 +131,7 @@ test("a deletion covers all exports that have had the zone", () => {
   const all = [files(0, null), first, files(2, { strict: true })];
   for (const at of all) {
     const before = settleHome(at, APEX, settleHome(all[2]!, APEX, taken));
-    const deleted = settleHome(at, APEX, { settings: null, ...afterDeletion(at, before) });
+    const deleted = settleHome(at, APEX, { settings: null, ...recordZoneDeletion(at, before) });
     for (const between of all) {
       const row = settleHome(between, APEX, deleted);
       for (const next of all) assert.equal(zoneOfFiles(next, APEX, row), undefined);
@@ -136,11 +148,11 @@ test("settings from the files are shown, and do not become those of the API by a
     dnssec: "on",
   };
   const edited = files(1, { ...edits, notifyNs: true });
-  const shown = shownSettings(edited, edited.zones[0]!, taken.exported!);
+  const shown = buildShownSettings(edited, edited.zones[0]!, taken.exported!);
   assert.partialDeepStrictEqual(shown, edits);
   const { settings } = propertiesShape.parse({ settings: shown, attributes: {} });
-  assert.deepEqual(decodeSettings(settings, edited).transfer, edited.zones[0]!.transfer);
-  const next = withEdit(edited, edited.zones[0]!, taken.exported!, [
+  assert.deepEqual(decodeApiZoneSettings(settings, edited).transfer, edited.zones[0]!.transfer);
+  const next = recordSettingsEdit(edited, edited.zones[0]!, taken.exported!, [
     shown,
     { ...settings, catalogGroups: ["b"] },
   ]);
@@ -157,7 +169,10 @@ test("the export of a deleted zone does not replace a new one that was exported 
 test("a setting that was changed after the second export outlasts the return of the first", () => {
   const second = files(2, { strict: true });
   const changed = { ...settleHome(files(0, null), APEX, taken), settings: { strict: false } };
-  const row = withLater(second, changed, { settings: { strict: true }, wasDeleted: false });
+  const row = withChangesAfterExport(second, changed, {
+    settings: { strict: true },
+    wasDeleted: false,
+  });
   const back = settleHome(files(0, null), APEX, settleHome(second, APEX, row));
   assert.deepEqual(changedFields(settleHome(first, APEX, back).exported), ["strict"]);
 });
@@ -167,7 +182,7 @@ test("an exported setting is named when the edit of an earlier export overrides 
   const changed = { ...settleHome(files(0, null), APEX, taken), settings };
   const row = settleHome(files(2, settings), APEX, changed);
   assert.match(
-    overriddenIn(files(1, { catalogGroups: ["theirs"] }), APEX, row).join(),
+    listOverriddenSettings(files(1, { catalogGroups: ["theirs"] }), APEX, row).join(),
     /^catalogGroups/,
   );
 });
@@ -175,8 +190,8 @@ test("an exported setting is named when the edit of an earlier export overrides 
 test("a change and its undo do not protect an edit from a rollback", () => {
   const [edit, ours] = [{ allowTransfer: ["any"] }, { allowTransfer: ["192.0.2.4"] }];
   const edited = files(1, edit);
-  const changed = withEdit(edited, edited.zones[0]!, taken.exported!, [edit, ours]);
-  const undone = withEdit(edited, edited.zones[0]!, changed, [ours, edit]);
+  const changed = recordSettingsEdit(edited, edited.zones[0]!, taken.exported!, [edit, ours]);
+  const undone = recordSettingsEdit(edited, edited.zones[0]!, changed, [ours, edit]);
   assert.deepEqual(
     [changed, undone].map(
       (exported) => settleHome(files(0, null), APEX, { ...taken, exported }).settings,
@@ -188,7 +203,7 @@ test("a change and its undo do not protect an edit from a rollback", () => {
 test("a rule of the files that names a remote is shown by that name", () => {
   const zones = { [APEX]: { file: "a", allowTransfer: ["second"] } };
   const { state } = loadFiles({ remotes: { second: { addresses: ["192.0.2.9"] } }, zones });
-  assert.deepEqual(shownSettings(state, state.zones[0]!, taken.exported!).allowTransfer, [
+  assert.deepEqual(buildShownSettings(state, state.zones[0]!, taken.exported!).allowTransfer, [
     "second",
   ]);
 });
@@ -198,7 +213,7 @@ test("a setting survives a rollback to files that happen to have it, and the rol
   const edited = files(1, theirs);
   let row = {
     ...taken,
-    exported: withEdit(edited, edited.zones[0], taken.exported, [theirs, ours]),
+    exported: recordSettingsEdit(edited, edited.zones[0], taken.exported, [theirs, ours]),
   };
   for (const fields of [ours, theirs])
     row = settleHome({ ...files(1, fields), restores: 1 }, APEX, row);
@@ -211,5 +226,7 @@ test("primaries set by the files are reverted by a rollback, even after another 
   const { state } = loadFiles({ remotes, zones: { [APEX]: shown } });
   const exported = { exportNumber: 1, settings: { primaries: ["old"] }, changes: [] };
   const edit = [shown, { ...shown, allowTransfer: ["any"] }];
-  assert.deepEqual(withEdit(state, state.zones[0], exported, edit).settings.primaries, ["old"]);
+  assert.deepEqual(recordSettingsEdit(state, state.zones[0], exported, edit).settings.primaries, [
+    "old",
+  ]);
 });

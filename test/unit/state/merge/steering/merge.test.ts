@@ -2,7 +2,7 @@
 /** Files that do not fit the changes by API. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conflictLines } from "../../../../../src/state/merge/steering/merge.ts";
+import { describeSteeringConflicts } from "../../../../../src/state/merge/steering/merge.ts";
 import { withCombined } from "../../../../../src/steering/resource/overlay/combine.ts";
 import { changeOf, createWorld, loadFiles } from "../../../steering/resource/overlay/support.ts";
 
@@ -35,13 +35,16 @@ test("a removed pool is held in its last version, until nothing needs it", () =>
   const world = withVideo({ pool: "spare" });
   world.edit({ pools: { spare: { endpoints: { c: { weight: 3 } } } } });
   const merged = world.edit({ pools: { spare: null, edge: { minUpRatio: 0.5 } } });
-  assert.deepEqual(conflictLines(merged), [
+  assert.deepEqual(describeSteeringConflicts(merged), [
     "pool spare stays as it was: the files remove it, but a change by API needs it",
   ]);
   const [edge, spare] = world.merged().parts.pools;
   assert.deepEqual([edge!.minUpRatio, spare!.endpoints[0]!.weight], [0.5, 3]);
   world.change(changeOf("policies  video", { set: { pool: "edge" } }));
-  assert.deepEqual([world.value("pools  spare"), conflictLines(world.merged())], [null, []]);
+  assert.deepEqual(
+    [world.value("pools  spare"), describeSteeringConflicts(world.merged())],
+    [null, []],
+  );
 });
 
 test("all that a name needs is held when the files lose their steering", () => {
@@ -61,7 +64,10 @@ test("the implied map stays without a warning when the files get their first map
   world.change(changeOf(VIDEO, { value: "video" }), changeOf("policies  video", { value: policy }));
 
   const merged = world.edit({ maps: { world: null, own: { database: "builtin" } } });
-  assert.deepEqual([[...merged.held.keys()], conflictLines(merged)], [["maps  world"], []]);
+  assert.deepEqual(
+    [[...merged.held.keys()], describeSteeringConflicts(merged)],
+    [["maps  world"], []],
+  );
 });
 
 test("of two changed resources only the one that breaks an override is held", () => {
@@ -88,7 +94,7 @@ test("a name whose zone is gone is suspended", () => {
   const world = withVideo({ pool: "spare" });
   const merged = world.edit({ zones: { "example.org": null, "example.net": { file: "net" } } });
   assert.match(
-    conflictLines(merged).join(),
+    describeSteeringConflicts(merged).join(),
     /^the change of steered name video.*this zone does not exist/,
   );
 });

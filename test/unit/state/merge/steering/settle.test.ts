@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settle } from "../../../../../src/state/merge/steering/settle.ts";
+import { settleOverrides } from "../../../../../src/state/merge/steering/settle.ts";
 import { viewOfFiles } from "../../../../../src/steering/resource/overlay/view.ts";
 import { changeOf, createWorld, loadFiles } from "../../../steering/resource/overlay/support.ts";
 
@@ -49,7 +49,7 @@ test("an overridden row counts for a server with the older revision, and not aft
   world.change(changeOf(A, { set: { weight: 5 } }));
   const old = world.files;
   world.edit(weighs("a", 7));
-  assert.deepEqual([...settle(old, world.overrides.rows, 1).rows.keys()], [A]);
+  assert.deepEqual([...settleOverrides(old, world.overrides.rows, 1).rows.keys()], [A]);
   world.edit({});
   assert.deepEqual([world.value(A), world.overrides.rows.size], [a(), 0]);
 });
@@ -57,7 +57,11 @@ test("an overridden row counts for a server with the older revision, and not aft
 test("a row of a later revision is neither served nor removed", () => {
   const world = createWorld(weighs("a", 7), 2);
   world.change(changeOf(A, { set: { weight: 5 } }));
-  const { rows, updates, early } = settle(viewOfFiles(loadFiles().state), world.overrides.rows, 1);
+  const { rows, updates, early } = settleOverrides(
+    viewOfFiles(loadFiles().state),
+    world.overrides.rows,
+    1,
+  );
   assert.deepEqual([rows.size, updates.size, early], [0, 0, [A]]);
 });
 
@@ -81,7 +85,7 @@ test("weight and address are merged separately, and a server with the older revi
   world.change(changeOf(A, { set: { weight: 5 } }));
   assert.deepEqual(world.edit(endpoints({ a: MOVED })).overridden, []);
   assert.deepEqual(world.value(A), { ...a(5), ...MOVED });
-  assert.deepEqual(settle(old, world.overrides.rows, 1).rows.get(A)!.value, a(5));
+  assert.deepEqual(settleOverrides(old, world.overrides.rows, 1).rows.get(A)!.value, a(5));
   world.edit({});
   assert.deepEqual(world.value(A), a(5));
 });

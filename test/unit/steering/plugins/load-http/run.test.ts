@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { RequestListener } from "node:http";
 import { type TestContext, test } from "node:test";
-import { createAuthorities } from "../../../../../src/runtime/net/authorities.ts";
+import { createTlsContextCache } from "../../../../../src/runtime/net/authorities.ts";
 import type { LoadQuery } from "../../../../../src/steering/health/types.ts";
 import {
   PAGE_SIZE_MAX,
@@ -15,7 +15,7 @@ const query: LoadQuery = {
 };
 
 function start(t: TestContext, tokenOf: (file: string) => string | Error = () => "") {
-  const runner = startLoadRequests({ secureContext: createAuthorities(), tokenOf });
+  const runner = startLoadRequests({ secureContext: createTlsContextCache(), tokenOf });
   t.after(() => runner.retain(new Set()));
   return async (port: number, own: Partial<LoadQuery> = {}, probe = {}) => {
     const settings = { method: "GET", path: "/load", requestsPerConnection: SELDOM } as const;

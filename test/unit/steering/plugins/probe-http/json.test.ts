@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { jsonFailure } from "../../../../../src/steering/plugins/probe-http/json.ts";
+import { findJsonCheckFailure } from "../../../../../src/steering/plugins/probe-http/json.ts";
 
 const BODY = JSON.stringify({
   state: "warm",
@@ -25,7 +25,7 @@ test("a field must exist, and have an accepted value of the same type", () => {
     [{ path: "key", oneOf: [1] }, "key is a text of 40 characters, not 1"],
     [{ path: "checks.1.ok" }, "the body has no field checks.1.ok"],
   ] as const;
-  for (const [check, failure] of cases) assert.equal(jsonFailure(check, BODY), failure);
-  assert.equal(jsonFailure({ path: "state" }, `\uFEFF${BODY}`), null);
-  assert.equal(jsonFailure({ path: "state" }, "<html>"), "the body is not JSON");
+  for (const [check, failure] of cases) assert.equal(findJsonCheckFailure(check, BODY), failure);
+  assert.equal(findJsonCheckFailure({ path: "state" }, `\uFEFF${BODY}`), null);
+  assert.equal(findJsonCheckFailure({ path: "state" }, "<html>"), "the body is not JSON");
 });

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import {
-  add,
-  addAtKey,
-  createContext,
-  refer,
+  addFinding,
+  addFindingAtKey,
+  checkReference,
+  createCheckContext,
 } from "../../../../../src/steering/resource/check/check-context.ts";
 import { decodeState } from "../../../../../src/steering/resource/decode/decode.ts";
 import { type Path, pathText } from "../../../../../src/steering/resource/place.ts";
@@ -24,13 +24,13 @@ function context() {
     foundZones: [],
     zonesFolder: "/zones",
   });
-  return createContext(decoded, raw, placeOf);
+  return createCheckContext(decoded, raw, placeOf);
 }
 
 test("findings point to the value or the key of a path", () => {
   const checks = context();
-  add(checks, "CONFIG_VALUE", ["a", 0], "one");
-  addAtKey(checks, "CONFIG_VALUE", ["a"], "two");
+  addFinding(checks, "CONFIG_VALUE", ["a", 0], "one");
+  addFindingAtKey(checks, "CONFIG_VALUE", ["a"], "two");
   assert.deepEqual(
     checks.faults.map((f) => f.place.file),
     ["value a[0]", "key a"],
@@ -39,14 +39,14 @@ test("findings point to the value or the key of a path", () => {
 
 test("an existing resource can be referred to, even if it is broken", () => {
   const checks = context();
-  assert.ok(refer(checks, "pops", "fra", ["p"]));
-  assert.ok(refer(checks, "pops", "iad", ["p"]));
+  assert.ok(checkReference(checks, "pops", "fra", ["p"]));
+  assert.ok(checkReference(checks, "pops", "iad", ["p"]));
   assert.deepEqual(checks.faults, []);
 });
 
 test("an unknown reference is a finding with a suggestion", () => {
   const checks = context();
-  assert.ok(!refer(checks, "pops", "fre", ["pools", "p", "pop"]));
+  assert.ok(!checkReference(checks, "pops", "fre", ["pools", "p", "pop"]));
   assert.deepEqual(
     checks.faults.map((f) => [f.key, f.place.file, f.detail]),
     [

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fromRuns, toRuns } from "../../../../../src/reconciler/reload/zone-runs.ts";
+import { zonesFromRuns, zonesToRuns } from "../../../../../src/reconciler/reload/zone-runs.ts";
 import { loadEdit } from "../../../../../src/state/config/edit.ts";
 import { loadConfig, loadConfigText } from "../../../../../src/state/config/load.ts";
 import { DEFAULT_SIGNING } from "../../../../../src/steering/resource/signing.ts";
-import { decodeSettings } from "../../../../../src/steering/resource/zone-settings.ts";
+import { decodeApiZoneSettings } from "../../../../../src/steering/resource/zone-settings.ts";
 import { createFolder } from "../../../../support/control.ts";
 import { expectMarked, FILE, loadText, OPTIONS } from "../../../../support/marked-config.ts";
 
@@ -35,9 +35,9 @@ zones:
   assert.deepEqual(templates.map(idOf), ["careful", "off", "careful"]);
   assert.deepEqual(state.signing, [{ ...DEFAULT_SIGNING, id: "careful" }]);
 
-  const ofApi = [undefined, "on", false].map((dnssec) => decodeSettings({ dnssec }, state));
+  const ofApi = [undefined, "on", false].map((dnssec) => decodeApiZoneSettings({ dnssec }, state));
   assert.deepEqual(ofApi.map(idOf), ["careful", "on", "off"]);
-  const [wrong] = decodeSettings({ dnssec: "carful" }, state).errors;
+  const [wrong] = decodeApiZoneSettings({ dnssec: "carful" }, state).errors;
   assert.match(`${wrong?.field}: ${wrong?.detail}`, /^dnssec: .*did you mean careful/);
 });
 
@@ -76,8 +76,8 @@ test("zones of folders are signed by the default, also when they are kept in run
   write("azimuth.yaml", "zoneFolders: [z]\nzoneDefaults: { dnssec: on }\n");
   const { zones } = loadConfig(join(folder, "azimuth.yaml"), OPTIONS).value!.state;
   assert.deepEqual(zones.map(idOf), ["on", "on"]);
-  assert.equal(toRuns(zones).length, 1);
-  assert.deepEqual(fromRuns(toRuns(zones)), zones);
+  assert.equal(zonesToRuns(zones).length, 1);
+  assert.deepEqual(zonesFromRuns(zonesToRuns(zones)), zones);
 });
 
 test("an edit of one row finds the policies", () => {

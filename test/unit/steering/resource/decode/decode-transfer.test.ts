@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faults as catalogue } from "../../../../../src/base/common/faults.ts";
 import { loadConfigText } from "../../../../../src/state/config/load.ts";
-import { decodeSettings } from "../../../../../src/steering/resource/zone-settings.ts";
+import { decodeApiZoneSettings } from "../../../../../src/steering/resource/zone-settings.ts";
 import { NO_TRANSFER } from "../../../../support/zones/no-transfer.ts";
 
 const SECRET = "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0LXNlY3JldA==";
@@ -186,5 +186,5 @@ test("a remote with tls in allowTransfer is a warning, which refuses no zone of 
     ["CONFIG_TRANSFER_CLEAR"],
   );
   assert.deepEqual(loadZone("notify: [edge], allowTransfer: [{ tls: true }]").faults, []);
-  assert.deepEqual(decodeSettings({ allowTransfer: ["edge"] }, value!.state).errors, []);
+  assert.deepEqual(decodeApiZoneSettings({ allowTransfer: ["edge"] }, value!.state).errors, []);
 });

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
-import { combineContext } from "../../../../../src/reconciler/desired/stored-steering.ts";
+import { createCombineContext } from "../../../../../src/reconciler/desired/stored-steering.ts";
 import { type Present, prepareChange } from "../../../../../src/reconciler/resources/prepare.ts";
 import type {
   ChangeOptions,
@@ -13,14 +13,17 @@ import type { Memory } from "../../../../../src/runtime/dataplane/memory.ts";
 import { createArena } from "../../../../../src/serving/table/arena.ts";
 import { createImage } from "../../../../../src/serving/table/table-image.ts";
 import { loadConfigText } from "../../../../../src/state/config/load.ts";
-import { merge, wantedCopies } from "../../../../../src/state/merge/steering/merge.ts";
+import { listWantedCopies, mergeSteering } from "../../../../../src/state/merge/steering/merge.ts";
 import {
+  applySteeringRows,
   type Put,
-  steeringWrites,
-  withRows,
+  planSteeringWrites,
 } from "../../../../../src/state/store/steering-rows.ts";
-import { keyOf, NO_OVERRIDES } from "../../../../../src/steering/resource/overlay/keys.ts";
-import { valueIn, viewOfFiles } from "../../../../../src/steering/resource/overlay/view.ts";
+import {
+  NO_OVERRIDES,
+  resourceKeyFromText,
+} from "../../../../../src/steering/resource/overlay/keys.ts";
+import { findValueInView, viewOfFiles } from "../../../../../src/steering/resource/overlay/view.ts";
 import { mergePatch } from "../../../../../src/steering/resource/written.ts";
 
 const FILE = "/etc/azimuth/azimuth.yaml";
@@ -48,7 +51,7 @@ export function loadFiles(patch: object = {}) {
 
 /** `key` as `keyText` gives it. */
 export const changeOf = (key: string, change: Partial<ResourceChange>): ResourceChange => ({
-  ...keyOf(key),
+  ...resourceKeyFromText(key),
   ...change,
 });
 
@@ -59,7 +62,7 @@ const image = createImage(createArena(new Uint8Array(2 ** 28)));
 /** `revision`: the first one of a cluster. */
 export function createWorld(patch: object = {}, revision?: number) {
   const { node, state } = loadFiles(patch);
-  const context = combineContext(FILE, () => node);
+  const context = createCombineContext(FILE, () => node);
   const world = {
     files: viewOfFiles(state),
     overrides: NO_OVERRIDES,
@@ -67,8 +70,8 @@ export function createWorld(patch: object = {}, revision?: number) {
     staged: null as Omit<NonNullable<Present["staged"]>, "overrides"> | null,
     context,
     variantsMax: 1000,
-    merged: () => merge(world.files, world.overrides, world.revision, context),
-    value: (key: string) => valueIn(world.merged().view, keyOf(key)),
+    merged: () => mergeSteering(world.files, world.overrides, world.revision, context),
+    value: (key: string) => findValueInView(world.merged().view, resourceKeyFromText(key)),
     prepare: (changes: readonly ResourceChange[], options: ChangeOptions = {}) =>
       prepareChange(
         {
@@ -85,7 +88,7 @@ export function createWorld(patch: object = {}, revision?: number) {
     change(...changes: ResourceChange[]) {
       const prepared = world.prepare(changes);
       assert.ok(!("refusal" in prepared), JSON.stringify(prepared));
-      world.overrides = withRows(world.overrides, prepared.writes as Put[]);
+      world.overrides = applySteeringRows(world.overrides, prepared.writes as Put[]);
       return prepared;
     },
     /** Brings other files into force, and writes what a server writes then. */
@@ -103,8 +106,8 @@ export function createWorld(patch: object = {}, revision?: number) {
         restores: isRollback ? restores : undefined,
       });
       const merged = world.merged();
-      const writes = steeringWrites(world.overrides, merged.updates, wantedCopies(merged));
-      world.overrides = withRows(world.overrides, writes);
+      const writes = planSteeringWrites(world.overrides, merged.updates, listWantedCopies(merged));
+      world.overrides = applySteeringRows(world.overrides, writes);
       return merged;
     },
   };

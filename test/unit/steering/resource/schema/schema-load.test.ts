@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
-import { loadFields, loadPathOf } from "../../../../../src/steering/resource/schema/schema-load.ts";
+import {
+  getDefaultLoadPath,
+  loadFields,
+} from "../../../../../src/steering/resource/schema/schema-load.ts";
 
 test("a load needs only the name of its value", () => {
   assert.deepEqual(loadFields.parse({ load: "requests" }), {
@@ -13,7 +16,7 @@ test("a load needs only the name of its value", () => {
 });
 
 test("the default path is that of exporters for metrics, and that of the agent for other reports", () => {
-  assert.deepEqual((["agent", "json", "prometheus"] as const).map(loadPathOf), [
+  assert.deepEqual((["agent", "json", "prometheus"] as const).map(getDefaultLoadPath), [
     "/load",
     "/load",
     "/metrics",

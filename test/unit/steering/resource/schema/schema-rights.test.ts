@@ -2,11 +2,12 @@
 /** Rules that would mean something else than they say are refused, with their field. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { check } from "../../../../../src/steering/resource/issues.ts";
+import { checkWithSchema } from "../../../../../src/steering/resource/issues.ts";
 import { placeNowhere } from "../../../../../src/steering/resource/place.ts";
 import { keyFields } from "../../../../../src/steering/resource/schema/schema-transfer.ts";
 
-const read = (rule: object) => check(keyFields, { rights: [rule] }, ["k"], placeNowhere(""));
+const read = (rule: object) =>
+  checkWithSchema(keyFields, { rights: [rule] }, ["k"], placeNowhere(""));
 
 test("a single name or type stands for a list", () => {
   const { value } = read({ zones: "**", names: "_acme-challenge.**", types: "TXT" });

@@ -5,12 +5,12 @@ import { isLimitedEndpoint } from "../../../../../src/base/common/limited-endpoi
 import { idField } from "../../../../../src/steering/resource/fields.ts";
 import {
   type DynamicRecord,
-  readDynamic,
+  parseDynamicRecord,
 } from "../../../../../src/steering/translate/octodns/dynamic.ts";
 import {
-  dynamicRows,
+  buildDynamicPolicyId,
+  buildDynamicRows,
   nameMap,
-  policyIdOf,
   type Surroundings,
 } from "../../../../../src/steering/translate/octodns/dynamic-rows.ts";
 import { dynamicContent, poolOf } from "../../../../support/migration/powerdns-client.ts";
@@ -19,8 +19,10 @@ const PLAIN: Surroundings = { database: { country: "default" }, hasProbe: false 
 
 function rowsOf(rule: object, surroundings = PLAIN) {
   const pools = { a: poolOf("192.0.2.1"), b: poolOf("192.0.2.2") };
-  const record = readDynamic(dynamicContent("A", pools, [{ pool: "a", ...rule }, { pool: "b" }]));
-  const rows = dynamicRows("p", record as DynamicRecord, 30, surroundings);
+  const record = parseDynamicRecord(
+    dynamicContent("A", pools, [{ pool: "a", ...rule }, { pool: "b" }]),
+  );
+  const rows = buildDynamicRows("p", record as DynamicRecord, 30, surroundings);
   if (typeof rows === "string") throw new Error(rows);
   return rows;
 }
@@ -64,9 +66,14 @@ test("R1: long and odd names give valid and different ids", () => {
     [`${long}2`]: { ...poolOf("a.test."), fallback: "_ ü" },
     "_ ü": poolOf("b.test."),
   };
-  const record = readDynamic(dynamicContent("CNAME", pools, [{ pool: `${long}1` }]));
+  const record = parseDynamicRecord(dynamicContent("CNAME", pools, [{ pool: `${long}1` }]));
   const ids = owners.flatMap((owner) => {
-    const rows = dynamicRows(policyIdOf("example.org.", owner), record as DynamicRecord, 1, PLAIN);
+    const rows = buildDynamicRows(
+      buildDynamicPolicyId("example.org.", owner),
+      record as DynamicRecord,
+      1,
+      PLAIN,
+    );
     assert.ok(typeof rows !== "string");
     const endpoints = Object.keys(rows.pools[0]![1]["endpoints"] as object);
     assert.equal(endpoints.filter((id) => idField.safeParse(id).success).length, 2);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readDynamic } from "../../../../../src/steering/translate/octodns/dynamic.ts";
+import { parseDynamicRecord } from "../../../../../src/steering/translate/octodns/dynamic.ts";
 import { dynamicContent, poolOf } from "../../../../support/migration/powerdns-client.ts";
 
 const pools = {
@@ -10,7 +10,7 @@ const pools = {
   c: poolOf("192.0.2.3"),
   unused: poolOf("192.0.2.4"),
 };
-const read = (...rules: readonly object[]) => readDynamic(dynamicContent("A", pools, rules));
+const read = (...rules: readonly object[]) => parseDynamicRecord(dynamicContent("A", pools, rules));
 const LAST = { pool: "c" };
 
 test("a rule gets its fallbacks, and finally the default pool", () => {
@@ -40,10 +40,10 @@ test("an order in which the first rule is not the most specific one is refused",
 
 test("other Lua and invalid records are refused with a reason", () => {
   const one = (type: string, ...values: string[]) =>
-    readDynamic(dynamicContent(type, { c: poolOf(...values) }, [LAST]));
+    parseDynamicRecord(dynamicContent(type, { c: poolOf(...values) }, [LAST]));
   for (const [result, reason] of [
-    [readDynamic("A \"ifportup(443, {'192.0.2.1'})\""), /runs no Lua/],
-    [readDynamic('A ";-- octodns-dynamic:v1:AAAA\nreturn 1"'), /no valid JSON/],
+    [parseDynamicRecord("A \"ifportup(443, {'192.0.2.1'})\""), /runs no Lua/],
+    [parseDynamicRecord('A ";-- octodns-dynamic:v1:AAAA\nreturn 1"'), /no valid JSON/],
     [read({ pool: "toString" }), /no pool toString/],
     [read({ pool: "a", geos: ["EU-QQ"] }, LAST), /EU-QQ is not known/],
     [read({ pool: "a", subnets: ["10.0.0.0/40"] }, LAST), /not valid/],
