@@ -23,7 +23,7 @@ export interface Cluster {
    * Like `role`, but also `alone` if the store lacks changes and has not advanced since the last
    * call.
    */
-  standing(): ClusterRole;
+  effectiveRole(): ClusterRole;
   /**
    * The role, whether or not the store lags. It keeps no state, so it may be called at any rate.
    */

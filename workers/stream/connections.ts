@@ -244,7 +244,7 @@ function adopt(state: State, socket: Socket, asker: Asker, history: PumpHistory)
   connection.delivered = Number.NEGATIVE_INFINITY;
   connection.bornAt -= history.ageMs;
   connection.usedAt -= history.idleMs;
-  state.byUse.toTurn(connection.byUse, ({ usedAt }) => usedAt > connection.usedAt);
+  state.byUse.insertInOrder(connection.byUse, ({ usedAt }) => usedAt > connection.usedAt);
   return connection;
 }
 

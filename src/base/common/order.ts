@@ -26,7 +26,7 @@ export interface Order<T> {
    * Like `toEnd`, but keeps the node in front of the last entries for which `isLater` is true. It
    * visits each of these.
    */
-  toTurn(place: Place<T>, isLater: (other: T) => boolean): void;
+  insertInOrder(place: Place<T>, isLater: (other: T) => boolean): void;
   /** Removes a node. Does nothing if it is not in the queue. */
   remove(place: Place<T>): void;
 }
@@ -69,7 +69,7 @@ export function createOrder<T>(): Order<T> {
       remove(place);
       insertAfter(last, place);
     },
-    toTurn(place, isLater) {
+    insertInOrder(place, isLater) {
       remove(place);
       let before = last;
       while (before !== null && isLater(before.value)) before = before.before;

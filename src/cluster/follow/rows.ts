@@ -26,7 +26,7 @@ import {
 export interface Rows extends StoreFollower {
   /** The options with which a relay's board forwards pages and progress. */
   readonly relaying: BoardOptions;
-  standing(): StoreSyncStatus;
+  describeStatus(): StoreSyncStatus;
   figures(): Partial<Figures>;
   /** Records how much of the store this server serves. */
   progressed(progress: Progress): void;
@@ -75,7 +75,7 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
   return {
     ...follower,
     report,
-    standing: () => describeStoreStatus({ head: options.file.head, isShared: () => true }),
+    describeStatus: () => describeStoreStatus({ head: options.file.head, isShared: () => true }),
     figures() {
       const { version } = options.file.head();
       const storeLag = Math.max(version, follower.latest()) - servedUpTo(progress);

@@ -401,7 +401,7 @@ function buildStatus(
     sinceMs,
     generation,
     reasons,
-    store: rows.standing(),
+    store: rows.describeStatus(),
   };
   return { ...servedStatus, ...followerFields, name: "", follows: "", answersSurveys: true };
 }

@@ -30,7 +30,7 @@ export interface StatePublisher {
 
 export interface StatePublisherOptions {
   /** Returns the revision and term for the next table; null while this server is not the leader. */
-  readonly lead: () => Omit<Generation, "tick"> | null;
+  readonly readLeadership: () => Omit<Generation, "tick"> | null;
   /** Numbers the tables. By default they are counted. */
   readonly tick?: () => number;
   /** The version of the store. With it, a follower notices that it is not getting the rows. */
@@ -54,7 +54,7 @@ export function createStatePublisher(options: StatePublisherOptions): StatePubli
   };
 
   const send = (): void => {
-    const leadership = options.lead();
+    const leadership = options.readLeadership();
     if (earlyTimer !== null) clearTimeout(earlyTimer);
     earlyTimer = null;
     if (leadership === null || beliefs === null) return;

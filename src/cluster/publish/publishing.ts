@@ -64,7 +64,7 @@ export interface Publishing extends StatePublisher {
 }
 
 export interface PublishingOptions
-  extends Pick<StatePublisherOptions, "lead" | "tick" | "sendAll">,
+  extends Pick<StatePublisherOptions, "readLeadership" | "tick" | "sendAll">,
     StorePublishingOptions {
   readonly stateFolder: string;
   readonly store: Store;
@@ -72,7 +72,7 @@ export interface PublishingOptions
 }
 
 export function createPublishing(options: PublishingOptions): Publishing {
-  const { name, files, store, log, lead, tick, sendAll } = options;
+  const { name, files, store, log, readLeadership, tick, sendAll } = options;
   const absences = openAbsences(options, () => board.statuses());
   const { board, feed, miss } = createStorePublishing(options, absences);
   const sign = createSigner(name, files);
@@ -95,7 +95,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
   };
 
   const publisher = createStatePublisher({
-    lead,
+    readLeadership,
     sendAll,
     publish,
     storeVersion: feed.version,
@@ -160,14 +160,14 @@ export function publishByRaft({
   raft,
   peers,
   ...options
-}: Omit<PublishingOptions, "lead" | "sendAll" | "others"> & {
+}: Omit<PublishingOptions, "readLeadership" | "sendAll" | "others"> & {
   readonly raft: Raft;
   /** Null while the thread starts. */
   readonly peers: () => Peers | null;
 }): Publishing {
   return createPublishing({
     ...options,
-    lead() {
+    readLeadership() {
       // A new leader waits until `leads` is true. Until then it may not have applied what its
       // predecessor published.
       return leads(raft)
@@ -257,7 +257,7 @@ export function createFollowersForEtcd(publishing: Pick<Publishing, "followers" 
  * apart.
  */
 export async function publishByEtcd(
-  options: Omit<PublishingOptions, "lead" | "sendAll" | "files">,
+  options: Omit<PublishingOptions, "readLeadership" | "sendAll" | "files">,
   { listen, files }: NonNullable<EtcdCluster["publish"]>,
   isConnected: () => boolean,
   servers?: OtherServers,
@@ -266,7 +266,8 @@ export async function publishByEtcd(
   const publishing = createPublishing({
     ...options,
     files,
-    lead: () => (isConnected() ? { revision: currentRevisionNumber(store.state), term: 0 } : null),
+    readLeadership: () =>
+      isConnected() ? { revision: currentRevisionNumber(store.state), term: 0 } : null,
     tick: Date.now,
     sendAll: () => {},
   });

@@ -33,7 +33,7 @@ export function openSignedZones(host: Host, settled: () => number): SignedZones 
   let intake: Intake | null = null;
   const trouble = (): string => (received.any() && intake?.trouble()) || "";
 
-  const readStanding = () => {
+  const readStatus = () => {
     const { revision, version } = readOwnStamp();
     // Lags of failed zones and of keys do not hold back the stamp, because an offer carries the
     // zone's failure and the step of its keys.
@@ -47,7 +47,7 @@ export function openSignedZones(host: Host, settled: () => number): SignedZones 
   let offers: Offers | null = null;
   const line = openLine<OwnQuestion, ZonesQuestion>(host.stateFolder, async (question) => {
     const { createOffers } = await import("./offers.ts");
-    offers ??= createOffers({ loop, now, standing: readStanding });
+    offers ??= createOffers({ loop, now, readStatus });
     return offers.answer(question);
   });
 

@@ -41,7 +41,7 @@ export interface OffersOptions {
   };
   readonly now: () => number;
   /** Returns the progress of this server, which each page reports. */
-  readonly standing: () => SourceStatus;
+  readonly readStatus: () => SourceStatus;
 }
 
 type SourceStatus = Pick<OfferPage, "revision" | "trouble"> & { readonly settled: Stamp };
@@ -85,7 +85,7 @@ export function createOffers(options: OffersOptions): Offers {
     latest: new Map(),
     changes: [],
     troubles: new Map(),
-    last: options.standing(),
+    last: options.readStatus(),
     waiting: new Set(),
     kept: createKeptPieces(loop.publisher, now),
     answerSoon: paceWork(() => answerNext(state)),
@@ -119,7 +119,7 @@ export function createOffers(options: OffersOptions): Offers {
       // Faults and the stamp are read in the same tick, because the stamp vouches for the status of
       // each zone.
       recordTroubles(state);
-      const status = options.standing();
+      const status = options.readStatus();
       if (now() >= nextHeartbeatAt || !sameValue(status, state.last)) {
         state.sequence += 1;
         nextHeartbeatAt = now() + OFFERS_WAIT_MS;
@@ -205,7 +205,7 @@ function buildPage(state: OffersState, after: Cursor): OfferPage {
 
   const isLast = i === state.changes.length;
   const next = { life: state.life, sequence: isLast ? state.sequence : offers.at(-1)!.sequence };
-  const { revision, trouble } = state.standing();
+  const { revision, trouble } = state.readStatus();
   const settled = isLast ? state.last.settled : null;
   return { format: PIECES_FORMAT, after, next, offers, revision, trouble, settled };
 }

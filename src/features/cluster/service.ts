@@ -96,7 +96,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
 
   return {
     // The interface for other features.
-    standing: cluster.standing,
+    effectiveRole: cluster.effectiveRole,
     role: cluster.role,
     ask: cluster.ask,
     survey: (question) => surveys?.ask(question) ?? null,

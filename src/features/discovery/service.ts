@@ -103,5 +103,5 @@ export const service = defineService("discovery", (host): Discovery => {
 
 function determineDuty({ services, store, joining }: Host, answers: Answers): Duty {
   const isReadable = store.trouble() === "" && answers.trouble() === null && !joining.isHolding();
-  return isReadable ? getCluster(services).standing() : "alone";
+  return isReadable ? getCluster(services).effectiveRole() : "alone";
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds the warnings, symptoms and metrics of DNSSEC signing from the standing of each zone
- * (standing.ts). The number of warnings and metrics does not grow with the number of zones.
+ * Builds the warnings, symptoms and metrics of DNSSEC signing from the summary of each zone
+ * (summary.ts). The number of warnings and metrics does not grow with the number of zones.
  */
 
 import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
@@ -9,7 +9,7 @@ import { dateText } from "../../serving/sign/key-status.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 import type { ServerReport } from "../../state/revision/served.ts";
 import type { Doubt } from "./clock.ts";
-import { CONDITIONS, NO_OPTION, type SigningSummary, ZONE_PHASES } from "./standing.ts";
+import { CONDITIONS, NO_OPTION, type SigningSummary, ZONE_PHASES } from "./summary.ts";
 import type { Watch } from "./watch.ts";
 
 const HEADINGS = {
@@ -31,7 +31,7 @@ export function listSigningWarnings(troubled: Watch["troubled"]): string[] {
     matches: (one: SigningSummary) => boolean,
     advice?: string,
   ) => {
-    const matching = all.filter(([, standing]) => matches(standing));
+    const matching = all.filter(([, summary]) => matches(summary));
     if (matching.length === 0) return [];
     const [apex, { problem }] = matching.reduce((a, b) =>
       b[1].expiresAt < a[1].expiresAt ? b : a,
@@ -41,11 +41,11 @@ export function listSigningWarnings(troubled: Watch["troubled"]): string[] {
 
   return [
     ...Object.entries(HEADINGS).flatMap(([condition, heading]) =>
-      summarize(heading, (standing) => standing.condition === condition),
+      summarize(heading, (summary) => summary.condition === condition),
     ),
     ...summarize(
       "signed zones without the option dnssec",
-      (standing) => standing.lacksOption,
+      (summary) => summary.lacksOption,
       NO_OPTION,
     ),
   ];
@@ -102,11 +102,11 @@ export function collectDnssecMetrics({
   const conditions = new Map(CONDITIONS.map((condition) => [condition, 0]));
   let [expiresAt, actions] = [Infinity, 0];
 
-  for (const standing of watch.zones.values()) {
-    phases.set(standing.phase, phases.get(standing.phase)! + 1);
-    conditions.set(standing.condition, conditions.get(standing.condition)! + 1);
-    expiresAt = Math.min(expiresAt, standing.expiresAt);
-    if (standing.hasAction) actions += 1;
+  for (const summary of watch.zones.values()) {
+    phases.set(summary.phase, phases.get(summary.phase)! + 1);
+    conditions.set(summary.condition, conditions.get(summary.condition)! + 1);
+    expiresAt = Math.min(expiresAt, summary.expiresAt);
+    if (summary.hasAction) actions += 1;
   }
 
   const steps = named.flatMap((zone) => {
@@ -148,7 +148,7 @@ export function createExpiryReport(
     if (now() >= nextAt) {
       earliest = zones
         .values()
-        .reduce((least, standing) => Math.min(least, standing.expiresAt), Infinity);
+        .reduce((least, summary) => Math.min(least, summary.expiresAt), Infinity);
       nextAt = now() + EXPIRY_REPORT_MS;
     }
     return earliest === Infinity ? {} : { signedUntil: dateText(earliest) };

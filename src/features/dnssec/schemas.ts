@@ -6,7 +6,7 @@
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import { ROLES } from "../../serving/sign/key-state.ts";
-import { CONDITIONS, ZONE_PHASES } from "./standing.ts";
+import { CONDITIONS, ZONE_PHASES } from "./summary.ts";
 
 const texts = z.array(z.string());
 const count = z.int().nonnegative();

@@ -20,7 +20,7 @@ import { dateText, describeKeyState, type KeyStatus } from "../../serving/sign/k
 import { computeNextRenewal } from "../../serving/sign/windows.ts";
 import { describeClockDoubt } from "./reports.ts";
 import type { DnssecDocument } from "./schemas.ts";
-import { assessZoneSigning, NO_OPTION } from "./standing.ts";
+import { assessZoneSigning, NO_OPTION } from "./summary.ts";
 import type { Parts } from "./wiring.ts";
 
 const formatOptionalTime = (secs: number | null | undefined): string | null =>

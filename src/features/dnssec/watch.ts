@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the standing (phase and condition, see standing.ts) of all signed zones up to date, for
+ * Keeps the summary (phase and condition, see summary.ts) of all signed zones up to date, for
  * warnings and metrics, and records each change in the list of transitions. A zone is assessed
  * again when it has changed, or when its signatures pass an expiry limit.
  */
@@ -8,7 +8,7 @@
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import { isKeyState } from "../../serving/sign/key-state.ts";
 import { describeKeyState } from "../../serving/sign/key-status.ts";
-import { assessZoneSigning, type SigningSummary, type ZoneFacts } from "./standing.ts";
+import { assessZoneSigning, type SigningSummary, type ZoneFacts } from "./summary.ts";
 
 export interface Watch {
   /** The zones that are signed, or are meant to be. */
@@ -43,7 +43,7 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
   const startedAt = Math.floor(nowSecs());
 
   /**
-   * Whether the first standing of a zone is worth a transition. Keys are made before it is first
+   * Whether the first summary of a zone is worth a transition. Keys are made before it is first
    * assessed, and may need the operator by then.
    */
   const isNoteworthy = ({ state }: ZoneFacts, { condition, hasAction }: SigningSummary): boolean =>
@@ -54,20 +54,20 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
     troubled.delete(apex);
     if (facts === null) return void zones.delete(apex);
 
-    const standing = assessZoneSigning(facts, now);
-    zones.set(apex, standing);
-    if (standing.condition !== "ok" || standing.lacksOption) troubled.set(apex, standing);
+    const summary = assessZoneSigning(facts, now);
+    zones.set(apex, summary);
+    if (summary.condition !== "ok" || summary.lacksOption) troubled.set(apex, summary);
 
     const isFailing = facts.fault !== null || facts.obstacle?.kind === "failed";
-    if (isFailing && standing.cause !== before?.cause) failures += 1;
-    worseAt = Math.min(worseAt, standing.worseAt);
+    if (isFailing && summary.cause !== before?.cause) failures += 1;
+    worseAt = Math.min(worseAt, summary.worseAt);
 
     const [from, to] = [
-      before === undefined ? "unknown" : standingToWord(before),
-      standingToWord(standing),
+      before === undefined ? "unknown" : summaryToWord(before),
+      summaryToWord(summary),
     ];
-    if (from === to || (before === undefined && !isNoteworthy(facts, standing))) return;
-    const reason = standing.problem || describeNextStep(facts, now);
+    if (from === to || (before === undefined && !isNoteworthy(facts, summary))) return;
+    const reason = summary.problem || describeNextStep(facts, now);
     transitions.record({ atMs: Date.now(), kind: "dnssec", subject: apex, from, to, reason });
   };
 
@@ -83,9 +83,9 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
       const now = nowSecs();
       if (now > worseAt) {
         worseAt = Infinity;
-        for (const [apex, standing] of zones) {
-          if (now > standing.worseAt) dirty.add(apex);
-          else worseAt = Math.min(worseAt, standing.worseAt);
+        for (const [apex, summary] of zones) {
+          if (now > summary.worseAt) dirty.add(apex);
+          else worseAt = Math.min(worseAt, summary.worseAt);
         }
       }
 
@@ -97,7 +97,7 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
   };
 }
 
-const standingToWord = ({ phase, condition }: SigningSummary): string =>
+const summaryToWord = ({ phase, condition }: SigningSummary): string =>
   condition === "ok" ? phase : condition;
 
 function describeNextStep({ state }: ZoneFacts, nowSecs: number): string {

@@ -33,13 +33,13 @@ import {
   listSigningSymptoms,
   listSigningWarnings,
 } from "./reports.ts";
+import { createStepper, type Stepper } from "./stepper.ts";
 import {
   assessZoneSigning,
   type KeysObstacle,
-  standingToTrouble,
+  summaryToTrouble,
   type ZoneFacts,
-} from "./standing.ts";
-import { createStepper, type Stepper } from "./stepper.ts";
+} from "./summary.ts";
 import { createWatch, type Watch } from "./watch.ts";
 
 type Hooks = Pick<
@@ -145,7 +145,7 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
       const until = expiresAt === Infinity ? null : dateText(expiresAt);
       return { dnssec: { phase, condition, expiresAt: until } };
     },
-    zoneTrouble: (apex) => standingToTrouble(watch.troubled.get(apex)),
+    zoneTrouble: (apex) => summaryToTrouble(watch.troubled.get(apex)),
     async confirmClock() {
       clock.confirm();
       trackClock();

@@ -61,7 +61,7 @@ export function createEstimator(
     // and are matched by the checksum, which tells networks apart.
     const network = isOfAgent ? user.checksum : user.tag;
     const at = now();
-    if (isOfAgent) comparisons.hearAgent(atKnownPops[0]!.pop, at);
+    if (isOfAgent) comparisons.noteAgentReport(atKnownPops[0]!.pop, at);
     for (const { map, region } of user.regions) {
       for (const { pop, ms } of atKnownPops) {
         measureLatency(table, { map, region, pop, source }, user.network || 1, ms, at);

@@ -44,7 +44,7 @@ export class ArrivalWatch {
     this.#now = now;
   }
 
-  hearAgent(pop: string): void {
+  noteAgentReport(pop: string): void {
     this.#byAgents.set(pop, this.#now());
   }
 

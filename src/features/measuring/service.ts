@@ -119,7 +119,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
       if (report.kind !== "loads" || loop.publisher.image.maps.length === 0) return;
       for (const reading of report.readings) {
         const pop = agents.noteReading(reading);
-        if (pop !== null) arrivals.hearAgent(pop);
+        if (pop !== null) arrivals.noteAgentReport(pop);
       }
     },
     onCommand(command) {
@@ -127,7 +127,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
       for (const { isOfAgent, latencies } of command.reports ?? []) {
         const pops = latencies.map(({ pop }) => pop).filter(isPop);
         if (!isOfAgent) arrivals.hearBrowser(pops);
-        else for (const pop of pops) arrivals.hearAgent(pop);
+        else for (const pop of pops) arrivals.noteAgentReport(pop);
       }
     },
     configured() {

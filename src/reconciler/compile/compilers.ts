@@ -115,7 +115,7 @@ interface Run {
   readonly left: Build[];
   readonly deadlineMs: number;
   /** By apex: earlier deadlines, for zones that have changed again. */
-  readonly patience: Map<string, number>;
+  readonly interruptAfterMs: Map<string, number>;
   readonly abort: AbortController;
   /** When the first of `left` was begun; null while it waits for a thread. */
   begunAt: number | null;
@@ -141,7 +141,7 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
       buildPacks(state, builds, options, (others) => buildBatches(state, others, options)),
     interrupt(apex, afterMs) {
       const run = state.runs.get(apex);
-      if (run?.patience.set(apex, afterMs)) setDeadlineTimer(run);
+      if (run?.interruptAfterMs.set(apex, afterMs)) setDeadlineTimer(run);
     },
     map: (job) => runMap(state, job),
     retainMaps(wanted) {
@@ -220,7 +220,13 @@ async function buildInPool(
   const { builds, size, isLarge } = batch;
   const deadlineMs = state.jobMs + Math.ceil(size / OCTETS_PER_MS);
   const abort = new AbortController();
-  const run: Run = { left: [...builds], deadlineMs, patience: new Map(), abort, begunAt: null };
+  const run: Run = {
+    left: [...builds],
+    deadlineMs,
+    interruptAfterMs: new Map(),
+    abort,
+    begunAt: null,
+  };
   for (const { zone } of builds) state.runs.set(zone.apex, run);
 
   let failure = new Error("the compiler thread returned no result");
@@ -247,7 +253,8 @@ async function buildInPool(
   if (run.ended === undefined || run.ended === run.left[0]) {
     const { zone, done } = run.left.shift()!;
     if (run.ended !== undefined) failure = new Error(`it took longer than ${deadlineMs} ms`);
-    const isInterrupted = run.ended && (run.patience.get(zone.apex) ?? deadlineMs) < deadlineMs;
+    const isInterrupted =
+      run.ended && (run.interruptAfterMs.get(zone.apex) ?? deadlineMs) < deadlineMs;
     done(isInterrupted ? null : createFailedResult(zone, failure));
   }
 
@@ -319,10 +326,10 @@ async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchA
 /** Sets the timer for the deadline of the zone that is being compiled. */
 function setDeadlineTimer(run: Run): void {
   clearTimeout(run.timer);
-  const { left, begunAt, deadlineMs, patience } = run;
+  const { left, begunAt, deadlineMs, interruptAfterMs } = run;
   if (left[0] === undefined || begunAt === null || run.ended !== undefined) return;
 
-  const limitMs = Math.min(deadlineMs, patience.get(left[0].zone.apex) ?? deadlineMs);
+  const limitMs = Math.min(deadlineMs, interruptAfterMs.get(left[0].zone.apex) ?? deadlineMs);
   const end = (): void => {
     run.ended = left[0]!;
     run.abort.abort();

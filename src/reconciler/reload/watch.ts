@@ -120,7 +120,7 @@ interface WatchState {
    * The files that a requested check has skipped. Each is checked as soon as its job has reported
    * its stamp (W7).
    */
-  readonly unsaid: Set<string>;
+  readonly awaitingStamp: Set<string>;
   /** Paths that were written to in place, and when last. */
   readonly written: Map<string, number>;
   /** Those among `files` that are folders. */
@@ -128,7 +128,7 @@ interface WatchState {
   /** The files for the next check, in addition to the pending ones. Null means all files (W6). */
   touched: Set<string> | null;
   /** Unwatched files that were written since the last full check (W6). */
-  readonly strangers: Set<string>;
+  readonly unwatchedWrites: Set<string>;
   /** Unwatched files whose writes have changed no watched file. Their events are ignored (W6). */
   readonly unrelated: Set<string>;
   /** Files that were given without a stamp, and that no job has read since. */
@@ -166,12 +166,12 @@ export function createWatcher(
     timers,
     files: new Map(),
     pending: new Map(),
-    unsaid: new Set(),
+    awaitingStamp: new Set(),
     written: new Map(),
     folderNames: new Set(),
     touched: new Set(),
     unread: new Set(),
-    strangers: new Set(),
+    unwatchedWrites: new Set(),
     unrelated: new Set(),
     aloneAt: Number.NEGATIVE_INFINITY,
     sweeping: Promise.resolve(),
@@ -241,8 +241,11 @@ function recheck(state: WatchState, files: readonly string[], readAt: number): v
 }
 
 /** Forgets all files but these. */
-function retain({ files, pending, unsaid, unread }: WatchState, wanted: ReadonlySet<string>): void {
-  for (const names of [files, pending, unsaid, unread]) {
+function retain(
+  { files, pending, awaitingStamp, unread }: WatchState,
+  wanted: ReadonlySet<string>,
+): void {
+  for (const names of [files, pending, awaitingStamp, unread]) {
     for (const file of names.keys()) if (!wanted.has(file)) names.delete(file);
   }
 }
@@ -359,7 +362,7 @@ function checkFile(state: WatchState, check: FileCheck, file: string): void {
   if (known === undefined) return;
   if (known.stamp === AWAITED && !named?.has(file) && !written.has(file)) {
     // Only a requested check needs a follow-up, because the slow poll repeats by itself.
-    if (!careful) state.unsaid.add(file);
+    if (!careful) state.awaitingStamp.add(file);
     check.skippedCount += 1;
     return;
   }
@@ -387,8 +390,8 @@ function checkFile(state: WatchState, check: FileCheck, file: string): void {
 /** If a full check finds nothing, the unwatched files that were written are unrelated (W6). */
 function classifyStrangers(state: WatchState, { changed, skippedCount, waitMs }: FileCheck): void {
   const isFound = changed.length + state.pending.size + skippedCount > 0 || Number.isFinite(waitMs);
-  if (!isFound) for (const path of state.strangers) state.unrelated.add(path);
-  state.strangers.clear();
+  if (!isFound) for (const path of state.unwatchedWrites) state.unrelated.add(path);
+  state.unwatchedWrites.clear();
 }
 
 /**
@@ -472,7 +475,8 @@ function onEvent(
 
   if (event === "change" && path !== null) {
     if (state.unrelated.has(path)) return;
-    if (state.strangers.size < WRITTEN_MAX && !state.files.has(path)) state.strangers.add(path);
+    if (state.unwatchedWrites.size < WRITTEN_MAX && !state.files.has(path))
+      state.unwatchedWrites.add(path);
   } else if (path === null || !state.isOwn(path)) state.unrelated.clear();
 
   if (path === null || (state.touched?.size ?? 0) > state.files.size + WRITTEN_MAX)
@@ -516,10 +520,10 @@ function addFile(state: WatchState, reported: FileStamp): void {
   // The new file may be one of the unwatched files, or a link to one.
   if (
     before === undefined &&
-    state.unrelated.size + state.strangers.size > 0 &&
+    state.unrelated.size + state.unwatchedWrites.size > 0 &&
     !state.isOwn(file)
   ) {
-    for (const names of [state.unrelated, state.strangers]) names.clear();
+    for (const names of [state.unrelated, state.unwatchedWrites]) names.clear();
   }
 
   if (stamp === AWAITED) {
@@ -551,8 +555,10 @@ function addFile(state: WatchState, reported: FileStamp): void {
  * no second request (W7).
  */
 function checkLateStamps(state: WatchState, list: readonly FileStamp[]): void {
-  if (state.unsaid.size === 0) return;
-  const late = list.filter(({ file, stamp }) => stamp !== AWAITED && state.unsaid.delete(file));
+  if (state.awaitingStamp.size === 0) return;
+  const late = list.filter(
+    ({ file, stamp }) => stamp !== AWAITED && state.awaitingStamp.delete(file),
+  );
   const files = late.map(({ file }) => file);
   if (files.length > 0) checkFiles(state, false, files);
 }

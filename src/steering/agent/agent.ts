@@ -36,7 +36,7 @@ interface State {
   options: AgentOptions;
   sampler: Sampler;
   /** The listening HTTP server. */
-  door: AgentServer;
+  server: AgentServer;
   /** The token that requests must carry. "" if none is required; null refuses every request. */
   token: string | null;
   closed: boolean;
@@ -69,7 +69,7 @@ export async function startAgent(configFile: string, text: string, log: AgentLog
     closed: false,
     timers: {},
     sampler: createSampler({ options, trouble }),
-    door: await openAgentServer(options, pages),
+    server: await openAgentServer(options, pages),
     token: options.tokenFile === "" ? "" : null,
   };
 
@@ -77,7 +77,7 @@ export async function startAgent(configFile: string, text: string, log: AgentLog
   startFetching(state);
 
   return {
-    port: () => state.door.port,
+    port: () => state.server.port,
     async reload() {
       await applyOptions(state, readOptions(configFile, readFileSync(configFile, "utf8")));
       startFetching(state);
@@ -86,14 +86,14 @@ export async function startAgent(configFile: string, text: string, log: AgentLog
       state.closed = true;
       clearTimeout(state.timers.sample);
       clearTimeout(state.timers.fetch);
-      await state.door.close();
+      await state.server.close();
     },
   };
 }
 
 /** Switches to new options. The server moves first, so that its failure changes nothing (A1). */
 async function applyOptions(state: State, next: AgentOptions): Promise<void> {
-  state.door = await reopenServer(state, next);
+  state.server = await reopenServer(state, next);
   state.options = next;
   state.sampler = createSampler({ options: next, trouble: state.trouble });
   state.token = next.tokenFile === "" ? "" : null;
@@ -102,13 +102,13 @@ async function applyOptions(state: State, next: AgentOptions): Promise<void> {
 
 /** Reloads the token and certificate, measures once, and schedules the next measurement. */
 async function measure(state: State): Promise<void> {
-  const { sampler, door, options, timers, trouble } = state;
+  const { sampler, server, options, timers, trouble } = state;
   clearTimeout(timers.sample);
   const cpuBefore = process.cpuUsage();
 
   state.token = readToken(options, state.token, trouble);
   try {
-    door.renew();
+    server.renew();
     trouble("certificate", null);
   } catch (error) {
     trouble(
@@ -185,26 +185,26 @@ function buildReport({ sampler, options }: State): Report | null {
  * If the new one cannot listen, the old one keeps serving (A1).
  */
 async function reopenServer(
-  { options: old, door, pages }: State,
+  { options: old, server, pages }: State,
   next: AgentOptions,
 ): Promise<AgentServer> {
   const serializeServerOptions = (options: AgentOptions) =>
     JSON.stringify([options.listen, options.certificate, options.key, options.clientCa]);
-  if (serializeServerOptions(old) === serializeServerOptions(next)) return door;
+  if (serializeServerOptions(old) === serializeServerOptions(next)) return server;
 
   if (JSON.stringify(old.listen) !== JSON.stringify(next.listen)) {
     const opened = await openAgentServer(next, pages);
-    await door.close();
+    await server.close();
     return opened;
   }
 
   // Two servers cannot listen on one address. Close the old one, and reopen it if the new one
   // fails.
-  await door.close();
+  await server.close();
   try {
     return await openAgentServer(next, pages);
   } catch (error) {
-    await openAgentServer(old, pages).then((reopened) => Object.assign(door, reopened));
+    await openAgentServer(old, pages).then((reopened) => Object.assign(server, reopened));
     throw error;
   }
 }

@@ -78,8 +78,8 @@ export function countNeededNetworks(compared: number): number {
 
 interface Entry {
   readonly place: MeasuredRegion;
-  readonly known: RegionFigures;
-  hasNews: boolean;
+  readonly regionFigures: RegionFigures;
+  hasNewSamples: boolean;
   isBusy: boolean;
 }
 
@@ -95,10 +95,10 @@ export class Comparisons {
   constructor(kept: readonly ComparedLatency[], now: number) {
     this.#settledAt = now;
     for (const { pop, ms, at, win, ...place } of kept)
-      this.#touchRegion(place, at)?.known.figures.set(pop, createFigure(ms, at, win));
+      this.#touchRegion(place, at)?.regionFigures.figures.set(pop, createFigure(ms, at, win));
   }
 
-  hearAgent(pop: string, at: number): void {
+  noteAgentReport(pop: string, at: number): void {
     this.#measuringPops.set(pop, at);
   }
 
@@ -108,7 +108,7 @@ export class Comparisons {
 
     const share = NETWORKS.all / (this.#regions.size + 1);
     const networksMax = Math.min(Math.max(share, NETWORKS.regionMin), NETWORKS.regionMax);
-    this.#touchRegion(place, at)?.known.samples.add(network, sample, networksMax);
+    this.#touchRegion(place, at)?.regionFigures.samples.add(network, sample, networksMax);
   }
 
   /**
@@ -126,50 +126,56 @@ export class Comparisons {
     }
 
     for (const [key, entry] of this.#regions) {
-      const { place, known } = entry;
-      if (known.heardAt <= now - DAY_MS) this.#regions.delete(key);
+      const { place, regionFigures } = entry;
+      if (regionFigures.heardAt <= now - DAY_MS) this.#regions.delete(key);
 
       const needsTrials = place.source === "agents";
       const hasWitnesses = (pop: string) => needsTrials && (this.#agents.get(pop)?.size ?? 0) > 1;
       const evidence = { networksMin: NETWORKS_MIN[place.source], needsTrials, hasWitnesses };
-      if (entry.hasNews) known.compare((pop) => levels.find(place, pop), evidence, now);
-      entry.hasNews = false;
-      known.follow(levels.findSmoothing(place.map) ** minutes);
+      if (entry.hasNewSamples)
+        regionFigures.compare((pop) => levels.find(place, pop), evidence, now);
+      entry.hasNewSamples = false;
+      regionFigures.follow(levels.findSmoothing(place.map) ** minutes);
 
-      const perHour = known.samples.countPerHour(known.samples.usualPop, now);
+      const perHour = regionFigures.samples.countPerHour(regionFigures.samples.usualPop, now);
       entry.isBusy = perHour >= (entry.isBusy ? BUSY_PER_HOUR.stop : BUSY_PER_HOUR.start);
     }
   }
 
   /** Lists the figures of all regions for steering. */
   list(): readonly ComparedLatency[] {
-    return [...this.#regions.values()].flatMap(({ place, known: { figures, successor } }) => {
-      const listed = Array.from(figures, ([pop, figure]) => {
-        const { ms, comparedAt: at, win } = figure;
-        return { ...place, pop, ms: ms - findGuessedMs(figure), at, ...(win && { win }) };
-      });
+    return [...this.#regions.values()].flatMap(
+      ({ place, regionFigures: { figures, successor } }) => {
+        const listed = Array.from(figures, ([pop, figure]) => {
+          const { ms, comparedAt: at, win } = figure;
+          return { ...place, pop, ms: ms - findGuessedMs(figure), at, ...(win && { win }) };
+        });
 
-      // The level lags behind a sudden change, so a figure may be too low. Only differences matter,
-      // so all are raised equally.
-      const findLeastMs = (pop: string): number => (pop === successor?.pop ? successor.ms : 0.1);
-      const raiseMs = Math.max(0, ...listed.map(({ pop, ms }) => findLeastMs(pop) - ms));
-      for (const row of listed) row.ms = Math.round(10 * (row.ms + raiseMs)) / 10;
-      return listed;
-    });
+        // The level lags behind a sudden change, so a figure may be too low. Only differences matter,
+        // so all are raised equally.
+        const findLeastMs = (pop: string): number => (pop === successor?.pop ? successor.ms : 0.1);
+        const raiseMs = Math.max(0, ...listed.map(({ pop, ms }) => findLeastMs(pop) - ms));
+        for (const row of listed) row.ms = Math.round(10 * (row.ms + raiseMs)) / 10;
+        return listed;
+      },
+    );
   }
 
   /** Forgets the selected results, and the samples that they were made of. */
   forget(selection: Selection): void {
-    for (const { place, known } of this.#regions.values()) {
-      for (const pop of new Set([...known.figures.keys(), ...known.samples.pops.keys()]))
-        if (isSelected(selection, { ...place, pop })) known.forget(pop);
+    for (const { place, regionFigures } of this.#regions.values()) {
+      for (const pop of new Set([
+        ...regionFigures.figures.keys(),
+        ...regionFigures.samples.pops.keys(),
+      ]))
+        if (isSelected(selection, { ...place, pop })) regionFigures.forget(pop);
     }
   }
 
   listProgress(): TrialProgress {
     const progress: Record<string, number> = {};
-    for (const { place, known, isBusy } of this.#regions.values()) {
-      for (const [pop, networks] of isBusy ? known.progress : [])
+    for (const { place, regionFigures, isBusy } of this.#regions.values()) {
+      for (const [pop, networks] of isBusy ? regionFigures.progress : [])
         if (networks > 0) progress[`${place.map} ${place.region} ${pop}`] = networks;
     }
     return progress;
@@ -180,12 +186,12 @@ export class Comparisons {
 
     const settled: Record<string, readonly string[]> = {};
     const urgent: Record<string, readonly string[]> = {};
-    for (const { place, known, isBusy } of this.#regions.values()) {
+    for (const { place, regionFigures, isBusy } of this.#regions.values()) {
       if (place.source !== "agents" || !isBusy || !isOpen(place)) continue;
-      if (!pops.includes(known.samples.usualPop)) continue;
+      if (!pops.includes(regionFigures.samples.usualPop)) continue;
 
       const key = `${place.map} ${place.region}`;
-      settled[key] = known.settledPops;
+      settled[key] = regionFigures.settledPops;
       if (known.urgentPops.length > 0) urgent[key] = known.urgentPops;
     }
     return { pops: pops.sort(), settled, urgent };
@@ -201,12 +207,12 @@ export class Comparisons {
 
     const entry = getOrCompute(this.#regions, key, () => ({
       place: { map, region, source },
-      known: new RegionFigures(at, this.#settledAt),
-      hasNews: true,
+      regionFigures: new RegionFigures(at, this.#settledAt),
+      hasNewSamples: true,
       isBusy: false,
     }));
-    entry.hasNews = true;
-    entry.known.heardAt = Math.max(entry.known.heardAt, at);
+    entry.hasNewSamples = true;
+    entry.regionFigures.heardAt = Math.max(entry.regionFigures.heardAt, at);
     return entry;
   }
 }

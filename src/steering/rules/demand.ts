@@ -42,7 +42,7 @@ export interface Demand {
   /**
    * By group: how far its smoothed load still lags behind the real one after a surge (surge.ts).
    */
-  readonly lead: Float64Array;
+  readonly surgeLoad: Float64Array;
   /**
    * By region: the demand that a rise of its queries predicts, and (`onset`) its demand before the
    * rise. 0 without a rise.
@@ -97,7 +97,7 @@ export function createDemand(
     settling: [...present],
     present: [...present],
     trim: new Float64Array(groups),
-    lead: new Float64Array(groups),
+    surgeLoad: new Float64Array(groups),
     ahead: new Float64Array(guess.length),
     onset: new Float64Array(guess.length),
     clients: new Float64Array(guess.length),
@@ -276,7 +276,7 @@ export function computeExpectedLoad({ asked, present, trim }: Demand): Float64Ar
 /** Reported ÷ expected by group, bounded; NaN where one of them is not known. */
 function computeLoadRatios(demand: Demand, load: Float64Array): Float64Array {
   return computeExpectedLoad(demand).map((expected, group) => {
-    const maxGrowth = demand.lead[group]! > 0 ? SURGE_GROWTH_MAX : GROWTH_MAX;
+    const maxGrowth = demand.surgeLoad[group]! > 0 ? SURGE_GROWTH_MAX : GROWTH_MAX;
     return expected > 0
       ? Math.max(1 / GROWTH_MAX, Math.min(maxGrowth, load[group]! / expected))
       : Number.NaN;

@@ -161,7 +161,7 @@ function judgeTrustedSite(
 
 /** Ends the doubt if the report fits again (D3) or the site should be idle. Otherwise renews the estimate. */
 function reviewDoubtedSite(
-  { trust, lead }: Demand,
+  { trust, surgeLoad }: Demand,
   { site, loads }: SiteEvidence,
   { estimate, expected, isBusy }: Expectation,
 ): void {
@@ -171,7 +171,7 @@ function reviewDoubtedSite(
   trust[site] = fits || !isBusy ? { ...TRUSTED, cost: before.cost } : { ...before, estimate };
 
   // The smoothed load still contains the wrong reports, so it is raised for a while.
-  if (fits) lead[site] = Math.max(0, Math.min(estimate, latest[site]!) - load[site]!);
+  if (fits) surgeLoad[site] = Math.max(0, Math.min(estimate, latest[site]!) - load[site]!);
 }
 
 function findContradiction(

@@ -25,6 +25,7 @@ interface LearnedSite {
   readonly pool: string;
   readonly pop: string;
   readonly trim: number;
+  /** `Demand.surgeLoad`, under the name that releases have stored. */
   readonly lead?: number | undefined;
   readonly trust?: Trust | undefined;
   /** Absent if the site has no limit. */
@@ -81,7 +82,7 @@ export function exportLearnedBalance(
       pool,
       pop: pop.id,
       trim: demand.trim[i]!,
-      lead: demand.lead[i]!,
+      lead: demand.surgeLoad[i]!,
       trust: demand.trust[i]!,
       capacity: Number.isFinite(balance.capacity?.[i]) ? balance.capacity![i] : undefined,
     })),
@@ -182,7 +183,7 @@ function takeLearnedSites(
     if (site === undefined) return;
     const { trim, lead = 0, trust = TRUSTED } = learned.sites[old]!;
     demand.trim[site] = trim;
-    demand.lead[site] = lead;
+    demand.surgeLoad[site] = lead;
     demand.trust[site] = trust;
   });
   return siteOf;

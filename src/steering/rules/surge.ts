@@ -4,14 +4,14 @@
  *
  * **By reports.** Smoothing keeps noise from moving clients, but hides a real overload for most of
  * a minute. If the latest reports all show a site as full, and the clients that were sent there do
- * not explain it, an amount is added to its smoothed load. This "lead" fades at the pace of the
+ * not explain it, an amount is added to its smoothed load. This "surge load" fades at the pace of the
  * smoothing, so the surge is counted once. For example, if 100 is expected and smoothed, and the
- * latest reports are 140, the load is assumed to be 150 (by MARGIN), and the lead is 50.
+ * latest reports are 140, the load is assumed to be 150 (by MARGIN), and the surge load is 50.
  *
  * **A lasting overload.** The surge may be blamed on the wrong regions, so that too few clients
  * leave. The smoothed reports are then still those of the peak, and hide that for minutes. So a
  * site that stays above its capacity, and above what the recent answers explain, gets a further
- * lead.
+ * surge load.
  *
  * **By queries.** A region that suddenly sends many more queries is expected to bring
  * proportionally more load. Anybody can send queries, so this lasts only while the rise is new, and
@@ -62,40 +62,40 @@ export function raiseToAnticipated(demand: Demand): Demand {
   };
 }
 
-/** Updates `demand.lead`, and returns the loads with the leads added. `shares` are those in force. */
+/** Updates `demand.surgeLoad`, and returns the loads with the surge loads added. `shares` are those in force. */
 export function addSurgeLoads(
   demand: Demand,
   loads: SiteLoads,
   shares: readonly (readonly Share[])[],
   stepMs: number,
 ): Float64Array {
-  const { lead } = demand;
+  const { surgeLoad } = demand;
   const { load, held } = loads;
 
-  // A lead fades as the smoothed load catches up, and is dropped when it is negligible.
+  // A surge load fades as the smoothed load catches up, and is dropped when it is negligible.
   const kept = Math.exp(-stepMs / SMOOTHING_MS);
-  lead.forEach((amount, site) => {
-    lead[site] = amount * kept > load[site]! / 1000 ? amount * kept : 0;
+  surgeLoad.forEach((amount, site) => {
+    surgeLoad[site] = amount * kept > load[site]! / 1000 ? amount * kept : 0;
   });
 
   if (held.some((_, site) => isUrgent(loads, site))) {
-    const isSurging = raiseLeads(demand, loads, shares);
+    const isSurging = raiseSurgeLoads(demand, loads, shares);
     confirmPredictions(demand, isSurging);
   }
-  return load.map((smoothed, site) => smoothed + lead[site]!);
+  return load.map((smoothed, site) => smoothed + surgeLoad[site]!);
 }
 
 function isUrgent({ held, capacity }: SiteLoads, site: number): boolean {
   return held[site]! > URGENT_RATIO * capacity[site]!;
 }
 
-/** Raises the lead of each site with a surge or a lasting overload. Returns, by site, whether it has a surge. */
-function raiseLeads(
+/** Raises the surge load of each site with a surge or a lasting overload. Returns, by site, whether it has a surge. */
+function raiseSurgeLoads(
   demand: Demand,
   loads: SiteLoads,
   shares: readonly (readonly Share[])[],
 ): readonly boolean[] {
-  const { lead } = demand;
+  const { surgeLoad } = demand;
   const { load, held, capacity } = loads;
 
   // Clients that are being moved may be at either site, and some keep an answer beyond its TTL.
@@ -119,7 +119,7 @@ function raiseLeads(
     const assumed = isSurge
       ? expected * (1 + (ratio - 1) * MARGIN)
       : Math.min(expected * (1 + rest), ASSUMED_MAX * load[site]!);
-    lead[site] = Math.max(lead[site]!, assumed - load[site]!);
+    surgeLoad[site] = Math.max(surgeLoad[site]!, assumed - load[site]!);
     return isSurge;
   });
 }

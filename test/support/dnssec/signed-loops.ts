@@ -120,11 +120,11 @@ export function createLoops(t: TestContext, tableMiB = 32, compilerEntry = COMPI
 
   function signer(order: SigningOrder) {
     const server = createServer(order);
-    const standing = () => {
+    const readStatus = () => {
       const settled = { revision: server.settled, version: 0 };
       return { revision: server.revision, settled, trouble: "" };
     };
-    const offers = createOffers({ loop: server.loop, now, standing });
+    const offers = createOffers({ loop: server.loop, now, readStatus });
     ticks.push(offers.tick);
     const answer = async (question: ZonesQuestion) => copy(await offers.answer(copy(question)));
     return Object.assign(server, { answer });

@@ -9,7 +9,7 @@ import { Notice } from "../parts/layout.tsx";
 import { SignIn } from "../parts/sign-in.tsx";
 import { Marked } from "../parts/values.tsx";
 import type { Tone } from "../parts/words.ts";
-import { shortenSharedPaths } from "./standing.ts";
+import { shortenSharedPaths } from "./server-states.ts";
 
 interface TileProps {
   readonly name: string;

@@ -17,7 +17,7 @@ import { shorten, timeText } from "../parts/words.ts";
 import { NeedsAdmin, WhereToChange } from "./common.tsx";
 import { Diff } from "./diff.tsx";
 import { RollbackButton } from "./rollback.tsx";
-import { findRevisionInForce, isRunning, refusalText, revisionState } from "./standing.ts";
+import { findRevisionInForce, isRunning, refusalText, revisionState } from "./server-states.ts";
 
 export const useRevisions = () => useDocument<readonly RevisionDocument[]>(apiPath(["revisions"]));
 

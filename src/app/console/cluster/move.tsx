@@ -12,7 +12,7 @@ import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Findings } from "./common.tsx";
 import { usePreview } from "./preview.ts";
-import { isRunning } from "./standing.ts";
+import { isRunning } from "./server-states.ts";
 
 /** `fails` is true while a guard of the rollout fails. Then the button Abort is emphasised. */
 export function MoveButtons({ rollout, fails }: { rollout: RolloutDocument; fails: boolean }) {

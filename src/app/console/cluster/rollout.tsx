@@ -27,7 +27,7 @@ import {
   listGuardRows,
   listRolloutStages,
   type Stage,
-} from "./standing.ts";
+} from "./server-states.ts";
 
 const POLL_INTERVAL_MS = 2000;
 const POLICIES_SHOWN = 10;

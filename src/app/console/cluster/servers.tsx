@@ -29,7 +29,7 @@ import {
   type Server,
   type Sightings,
   shortenSharedPaths,
-} from "./standing.ts";
+} from "./server-states.ts";
 
 export const FOLLOWERS_PER_PAGE = 25;
 

@@ -5,7 +5,7 @@
  */
 import type { ComponentChildren } from "preact";
 import type { Clients, Subject } from "../../../features/troubles/schemas.ts";
-import { shortenSharedPaths } from "../cluster/standing.ts";
+import { shortenSharedPaths } from "../cluster/server-states.ts";
 import { href } from "../data/address.ts";
 import { Marked, useNow } from "../parts/values.tsx";
 import {

@@ -6,7 +6,7 @@
 
 import type { ResourceDocument, TransfersDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
-import { shortenSharedPaths } from "../cluster/standing.ts";
+import { shortenSharedPaths } from "../cluster/server-states.ts";
 import { useMay } from "../data/caller.ts";
 import { useDocument } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";

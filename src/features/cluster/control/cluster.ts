@@ -49,7 +49,7 @@ import { createSharedForced } from "./shared-forced.ts";
 /** How often the figures of a rollout are sent. Milliseconds. */
 const MEASURE_MS = 5000;
 
-export interface ClusterService extends Pick<Cluster, "standing" | "role"> {
+export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> {
   ask(question: ClusterQuestion | VaultQuestion | EarlierQuestion): Promise<ClusterReply>;
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** Handles a command of the cluster thread. Returns false for any other command. */
@@ -109,7 +109,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
 
   return {
     ask,
-    standing: createStandingCheck(cluster, () => figures),
+    effectiveRole: createRoleCheck(cluster, () => figures),
     role: () => readRole(cluster, figures),
     latestRevision: () => figure("revision"),
     figure,
@@ -152,7 +152,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
  * As `readRole`, but a server whose store is stuck counts as "alone". The store is stuck if it lacks changes,
  * and has the same version as at the previous call.
  */
-function createStandingCheck(
+function createRoleCheck(
   cluster: NodeConfig["cluster"],
   figures: () => SharedArrayBuffer | null,
 ): () => ClusterRole {

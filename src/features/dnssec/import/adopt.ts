@@ -21,7 +21,7 @@ export interface KeyImport extends ImportRequest {
 /** Returns a change for the stepper, which calls it with the zone's present key state. */
 export function createImportChange(tools: Tools, apex: string, request: KeyImport): Change {
   return async (state) => {
-    const { s: shared, parents } = tools;
+    const { shared, parents } = tools;
     const destination = {
       apex,
       zone: shared.zoneOf(apex),
@@ -46,7 +46,7 @@ export function createImportChange(tools: Tools, apex: string, request: KeyImpor
  * The serial of the unsigned zone that is served. Null if there is none, or if the zone is signed
  * elsewhere, because it will then get another source.
  */
-function findUnsignedSerial({ s: shared }: Tools, apex: string): number | null {
+function findUnsignedSerial({ shared }: Tools, apex: string): number | null {
   const { table, control } = shared.host.memory;
   const header = servedZone(table, currentRoot(control), nameFromText(apex)!);
   const source = header?.signing?.source ?? header;

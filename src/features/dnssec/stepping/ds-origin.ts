@@ -32,7 +32,7 @@ export async function wasAddedByAzimuth(
   { apex, parent, ds }: Delegation,
   dnskeyTtlSecs: number,
 ): Promise<boolean> {
-  const { store, data, stateFolder } = tools.s.host;
+  const { store, data, stateFolder } = tools.shared.host;
   const { reader } = store;
   const [scope, key] = [zoneScope(parent), rowKey(ds)];
   const { value, version = 0 } = reader.get({ scope, key }) ?? {};
@@ -49,7 +49,8 @@ export async function wasAddedByAzimuth(
   if (entry !== undefined && !hasGapAfter(reader, version)) return true;
 
   // Otherwise only the audit log can decide, and only if it covers all ways to change the parent.
-  if (data.node.cluster || tools.s.zoneOf(parent)!.transfer.allowUpdate.length > 0) return false;
+  if (data.node.cluster || tools.shared.zoneOf(parent)!.transfer.allowUpdate.length > 0)
+    return false;
   tools.auditedDs ??= readAuditedDs(stateFolder).catch(() => null);
   const requests = await tools.auditedDs;
   // The entry of an import names only the zone that it changes.

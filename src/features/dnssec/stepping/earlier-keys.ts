@@ -16,7 +16,7 @@ import type { Tools } from "./tools.ts";
 export function checkEarlierKeys(tools: Tools, apex: string): Fault | null {
   if (tools.fleet === null) return null;
 
-  const { book, obstacles, clock } = tools.s;
+  const { book, obstacles, clock } = tools.shared;
   const hasOwnKeys = book.states.size > 0;
   // After the operator has released one zone, the others still wait for a follower of the earlier cluster.
   const isHeld = obstacles.get(apex)?.key === "DNSSEC_EARLIER_KEYS";

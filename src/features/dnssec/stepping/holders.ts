@@ -30,7 +30,7 @@ const describeDismissal = (name: string): string =>
 
 /** `state` must be the one in the store. */
 export async function findHolders(tools: Tools, apex: string, state: KeyState): Promise<Holders> {
-  const { loop, data } = tools.s.host;
+  const { loop, data } = tools.shared.host;
   const serial = tools.secondaries.serialOf(apex);
   if (serial === null || (loop.signing.factsOf(apex)?.step ?? 0) < state.step) {
     const reason =
@@ -63,7 +63,7 @@ export async function findHolders(tools: Tools, apex: string, state: KeyState): 
  * `awaited.names`.
  */
 async function listServersBehind(tools: Tools, apex: string, state: KeyState, awaited: Awaited) {
-  const { host, book, clock } = tools.s;
+  const { host, book, clock } = tools.shared;
   const { fleet, roster } = tools;
   if (fleet === null) return [];
 
@@ -95,7 +95,7 @@ async function listServersBehind(tools: Tools, apex: string, state: KeyState, aw
 }
 
 async function listSecondariesBehind(tools: Tools, apex: string, state: KeyState, serial: number) {
-  const now = tools.s.clock.nowSecs();
+  const now = tools.shared.clock.nowSecs();
   // Once the signatures from before the step have expired, no secondary is awaited.
   if (findPhaseRow(state) !== null && now > state.staleUntil) return [];
 

@@ -75,10 +75,10 @@ const REPAIR_SECS = 15;
 
 /** Returns the seconds until the next check. A change of the row triggers a check anyway. */
 export async function advanceKeyState(tools: Tools, apex: string): Promise<number> {
-  const { host, book, clock } = tools.s;
+  const { host, book, clock } = tools.shared;
   const [base, zone, state] = [
     readChangeBase(host),
-    tools.s.zoneOf(apex),
+    tools.shared.zoneOf(apex),
     book.states.get(apex) ?? null,
   ];
 
@@ -104,7 +104,7 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
     return Math.min(secs, findNextCheckTime(tools, zone, next) - clock.nowSecs());
   }
 
-  if (!clock.isTrusted() || tools.s.isClosed) return 1;
+  if (!clock.isTrusted() || tools.shared.isClosed) return 1;
   const askedAt = tools.askedAt.get(apex);
   // If the transaction fails, the parent's answer is lost with it. So the parent counts as not
   // asked until the commit.
@@ -124,10 +124,10 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
 /**
  * The fault when the files of the first keys were written, but the disk had no room for their row.
  */
-const createDiskFullFault = ({ s: { host } }: Tools, apex: string): Fault =>
+const createDiskFullFault = ({ shared: { host } }: Tools, apex: string): Fault =>
   createUnsavedKeyError(apex, join(host.stateFolder, STORE_FILE), { code: "ENOSPC" }).fault;
 
-function setObstacle({ s: shared }: Tools, apex: string, obstacle: Fault | null): void {
+function setObstacle({ shared }: Tools, apex: string, obstacle: Fault | null): void {
   if (shared.obstacles.get(apex)?.detail === obstacle?.detail) return;
   if (obstacle === null) shared.obstacles.delete(apex);
   else shared.obstacles.set(apex, obstacle);
@@ -142,7 +142,7 @@ async function findFirstState(
   tools: Tools,
   { apex, dnssec }: Zone,
 ): Promise<KeyState | Fault | null> {
-  const { s: shared } = tools;
+  const { shared } = tools;
   const isOrphan = shared.isOrphan(apex);
   const recovered =
     typeof dnssec === "object" || isOrphan ? await recoverKeyState(tools, apex) : null;
@@ -172,7 +172,7 @@ async function computeNextState(
   { apex, dnssec }: Zone,
   stored: KeyState,
 ): Promise<KeyState> {
-  const { host, largestTtls } = tools.s;
+  const { host, largestTtls } = tools.shared;
   const getMoment = () => getZoneMoment(tools, apex);
   if (stored.keys.some(({ side }) => side === "new")) retireSpareKeys(tools, apex, stored);
 
@@ -218,7 +218,7 @@ async function computeNextState(
 
 /** Starts the phase's wait if all servers serve the step. Otherwise records the holders. */
 async function observeServers(tools: Tools, apex: string, state: KeyState): Promise<KeyState> {
-  const { host, clock } = tools.s;
+  const { host, clock } = tools.shared;
   const phase = host.loop.core.zones.get(apex)?.phase;
   // A zone without data can never serve the CDS that asks for the removal. The parent is still awaited.
   if (state.isLeaving && (phase === "failed" || phase === "expired")) {
@@ -282,7 +282,7 @@ function chooseParentInterval(tools: Tools, apex: string, state: KeyState): numb
  * spread over the interval.
  */
 function chooseFirstDelay(
-  { s: shared, startedAt }: Tools,
+  { shared, startedAt }: Tools,
   apex: string,
   state: KeyState,
   interval: number,
@@ -299,7 +299,7 @@ function chooseFirstDelay(
  * When to query the parent next: after the interval, or earlier if a wait that depends on it ends.
  */
 function findParentDueTime(tools: Tools, apex: string, state: KeyState): number {
-  const { askedAt, s: shared } = tools;
+  const { askedAt, shared } = tools;
   const [isAwaited, interval] = [awaitsParent(state), chooseParentInterval(tools, apex, state)];
   const last =
     askedAt.get(apex) ??
@@ -310,13 +310,13 @@ function findParentDueTime(tools: Tools, apex: string, state: KeyState): number 
 }
 
 function findNextCheckTime(tools: Tools, { apex, dnssec }: Zone, state: KeyState): number {
-  const now = tools.s.clock.nowSecs();
+  const now = tools.shared.clock.nowSecs();
   const longest = Math.min(state.policy.parentCheckSecs, RETRY_SECS_MAX);
   // The longer a phase has lasted, the less often it is checked.
   const retryAt = now + Math.max(1, Math.min((now - state.since) / 4, longest));
 
   if (state.phase === "off") return typeof dnssec === "object" ? retryAt : NEVER;
-  const largestTtl = tools.s.host.loop.signing.factsOf(apex)?.largestTtl ?? NEVER;
+  const largestTtl = tools.shared.host.loop.signing.factsOf(apex)?.largestTtl ?? NEVER;
   const [end, planned] = [computePhaseEnd(state) ?? NEVER, planNextRollover(state)?.at ?? NEVER];
   return Math.min(
     awaitsServers(state, largestTtl) ? retryAt : NEVER,

@@ -55,7 +55,7 @@ const SERVERS_MAX = 3;
 /** After a key could not be saved, other signers are preferred for this long. Milliseconds. */
 const UNABLE_MS = 300_000;
 
-export const getZoneMoment = ({ s: shared }: Tools, apex: string): Moment => ({
+export const getZoneMoment = ({ shared }: Tools, apex: string): Moment => ({
   apex,
   now: shared.clock.nowSecs(),
 });
@@ -78,7 +78,7 @@ export async function findForeignDsFault(
   );
   const text = describeForeignDs(answers, apex, [...keys, ...providerKeys]);
 
-  const place = { file: tools.s.host.data.configFile, line: 0, column: 0 };
+  const place = { file: tools.shared.host.data.configFile, line: 0, column: 0 };
   // The DS may belong to a provider that did not answer, so the mismatch is not certain.
   const isUnsure = providers.some((provider) => typeof provider === "string");
   const detail = isUnsure ? `a provider does not answer, and ${text}` : text;
@@ -97,7 +97,7 @@ export async function describeUnusableDs(
   answers: ParentAnswers,
 ) {
   const keys = state.keys.filter(({ signsKeys }) => signsKeys);
-  const dnssec = tools.s.zoneOf(apex)?.dnssec;
+  const dnssec = tools.shared.zoneOf(apex)?.dnssec;
   if (typeof dnssec === "object" && dnssec.replacesSignatures)
     return describeForeignDs(answers, apex, keys, "the DS of `azimuth dnssec ds` added");
   return (await findForeignDsFault(tools, apex, { policy: state.policy, keys }, answers))?.detail;
@@ -106,11 +106,11 @@ export async function describeUnusableDs(
 /** Saves and shares the keys. Returns the fault if that fails, or else null. */
 export async function saveNewKeys(tools: Tools, apex: string, pairs: readonly KeyPair[]) {
   try {
-    await tools.s.keyring.add(apex, pairs);
+    await tools.shared.keyring.add(apex, pairs);
     return null;
   } catch (error) {
     if (!(error instanceof KeyError)) throw error;
-    tools.s.cannotAddUntil = tools.s.host.now() + UNABLE_MS;
+    tools.shared.cannotAddUntil = tools.shared.host.now() + UNABLE_MS;
     return error.fault;
   }
 }
@@ -150,7 +150,7 @@ export function retireSpareKeys(tools: Tools, apex: string, state: KeyState): vo
   tools.spare.delete(apex);
   const unused = spare.filter(({ key }) => state.keys.every(({ id }) => id !== key.id));
   if (unused.length === 0) return;
-  void tools.s.keyring.retire(
+  void tools.shared.keyring.retire(
     apex,
     unused.map(({ key }) => key.id),
   );
@@ -162,7 +162,7 @@ export async function beginRollover(
   state: KeyState,
   kind: Rollover,
 ): Promise<KeyState | Fault> {
-  const keys = tools.s.keyring.privateKeysOf(apex, signingKeyIds(state));
+  const keys = tools.shared.keyring.privateKeysOf(apex, signingKeyIds(state));
   if ("place" in keys) return keys;
 
   const answers = await tools.parents.ask(apex, state.policy, SERVERS_MAX);
@@ -179,7 +179,7 @@ export async function beginRollover(
 
 /** Gives the state a step and a serial above those of the served version. */
 export function raiseAboveServed(tools: Tools, apex: string, state: KeyState): KeyState {
-  const facts = tools.s.host.loop.signing.factsOf(apex);
+  const facts = tools.shared.host.loop.signing.factsOf(apex);
   return facts === null ? state : raiseStepAbove(facts, state, getZoneMoment(tools, apex));
 }
 
@@ -191,7 +191,7 @@ export async function recoverKeyState(
   tools: Tools,
   apex: string,
 ): Promise<KeyState | Fault | null> {
-  const { keyring, zoneOf } = tools.s;
+  const { keyring, zoneOf } = tools.shared;
   const { keys, faults, state: copy } = keyring.find(apex);
   if (faults[0] !== undefined) return faults[0];
   if (keys.length === 0 && copy === null) return null;
@@ -230,7 +230,11 @@ export async function createFirstKeys(
   before: KeyState | null,
   isDsGone = false,
 ): Promise<KeyState | Fault> {
-  if (!isDsGone && before === null && tools.s.host.loop.signing.factsOf(apex)?.windows.length) {
+  if (
+    !isDsGone &&
+    before === null &&
+    tools.shared.host.loop.signing.factsOf(apex)?.windows.length
+  ) {
     return unreadableKeyState(
       `${apex} is signed, but its keys and their state are gone. Restore them from a backup, or have the DS removed and run \`azimuth dnssec confirm no-ds ${apex}\``,
     );

@@ -59,7 +59,7 @@ export async function maintainOwnDs(
   state: KeyState,
   base: Base,
 ): Promise<number> {
-  const { host, zoneOf } = tools.s;
+  const { host, zoneOf } = tools.shared;
   const parent = tools.parents.ownOf(apex, state.policy);
   if (parent === null || state.policy.providers.length > 0) return NEVER;
   if (!isPrimary(zoneOf(parent)!)) return NEVER;
@@ -93,7 +93,7 @@ async function changeParent(
   { ds, origins }: DsChange,
   base: Base,
 ): Promise<number> {
-  const { transfer, log } = tools.s.host;
+  const { transfer, log } = tools.shared.host;
   const reads = [{ scope: keyScope(apex), prefix: "" }];
   const { outcome, reason } = await transfer.change(parent, {
     serial: null,
@@ -182,7 +182,7 @@ function isOfRemovedKey(ds: Uint8Array, { keys, removed }: KeyState): boolean {
   return removed.some(hasTag) && !keys.some(hasTag);
 }
 
-function isSigned({ s: shared }: Tools, apex: string): boolean {
+function isSigned({ shared }: Tools, apex: string): boolean {
   const { factsOf, faultOf } = shared.host.loop.signing;
   return Boolean(factsOf(apex)?.windows.length) && faultOf(apex) === null;
 }

@@ -51,7 +51,7 @@ const describeNoKeys = (apex: string): string => `${apex} has no keys`;
 
 /** Applies a change to the latest state in the store, and tries again after a conflict. */
 export async function changeKeyState(tools: Tools, apex: string, change: Change): Promise<Outcome> {
-  const { host, book } = tools.s;
+  const { host, book } = tools.shared;
   for await (const _ of attempts({ count: TRIES })) {
     await host.transfer.store({ method: "confirm" });
     host.store.poll();
@@ -73,7 +73,7 @@ export async function changeKeyState(tools: Tools, apex: string, change: Change)
 
 export function createRollChange(tools: Tools, apex: string, kind: Rollover): Change {
   return async (state) => {
-    if (state === null || tools.s.zoneOf(apex) === undefined) return describeNoKeys(apex);
+    if (state === null || tools.shared.zoneOf(apex) === undefined) return describeNoKeys(apex);
     return findRolloverRefusal(state, kind) || beginRollover(tools, apex, state, kind);
   };
 }
@@ -105,8 +105,8 @@ export function createForgetChange(tools: Tools, apex: string, isForced: boolean
     if (state === null) return describeNoKeys(apex);
     if (state.phase === "off") return state;
 
-    const exists = tools.s.zoneOf(apex) !== undefined;
-    const isReplaced = tools.s.host.loop.signing.faultOf(apex)?.key === "DNSSEC_SOURCE_SIGNED";
+    const exists = tools.shared.zoneOf(apex) !== undefined;
+    const isReplaced = tools.shared.host.loop.signing.faultOf(apex)?.key === "DNSSEC_SOURCE_SIGNED";
     if (exists && !isReplaced && !isForced) {
       return `the keys of ${apex} are still in use: first load the zone as signed by the other signer. Or use --force (API: force=true); the last signed version is then served without changes or renewals until you load it`;
     }
@@ -120,7 +120,7 @@ export function createConfirmChange(
   confirmation: DsConfirmation,
 ): Change {
   return async (state) => {
-    const policy = tools.s.zoneOf(apex)?.dnssec;
+    const policy = tools.shared.zoneOf(apex)?.dnssec;
     const isGone = confirmation.kind === "ds-gone";
     if (isGone && typeof policy === "object" && (state === null || state.phase === "off")) {
       const recovered = state === null ? await recoverKeyState(tools, apex) : null;
@@ -133,7 +133,7 @@ export function createConfirmChange(
 
     const { now } = getZoneMoment(tools, apex);
     // Without its keys the zone can never serve the CDS that asks for the removal.
-    const isStuck = "place" in tools.s.keyring.privateKeysOf(apex, signingKeyIds(state));
+    const isStuck = "place" in tools.shared.keyring.privateKeysOf(apex, signingKeyIds(state));
     const isExcused = isStuck && isGone && state.isLeaving && state.servedAt === null;
     const served = isExcused ? recordServedByAll(state, state.zoneTtl.ttlSecs, now) : state;
     return applyDsConfirmation(served, confirmation, now);
@@ -178,7 +178,7 @@ function findImportRefusal(apex: string, state: KeyState, pairs: readonly KeyPai
 
 /** Records that a server or secondary is gone, so that rollovers no longer wait for it. */
 export async function dismissServer(tools: Tools, name: string): Promise<Outcome> {
-  const { host, clock, zones } = tools.s;
+  const { host, clock, zones } = tools.shared;
   const fleet = await askFleet(host);
   if (listPresentServers(fleet).some((server) => server.name === name)) {
     return refused(`${name} can be reached, so it cannot be confirmed as absent`);

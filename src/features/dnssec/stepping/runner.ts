@@ -157,7 +157,7 @@ function queueForZone<T>(runner: RunnerState, apex: string, work: () => Promise<
 }
 
 function scheduleChecks(runner: RunnerState): void {
-  const { s: shared } = runner.tools;
+  const { shared } = runner.tools;
   const isFleetDue =
     shared.host.data.node.cluster && shared.host.now() - runner.fleetAt >= FLEET_MS.idle;
   const hasWork = shared.due.size > 0 || isFleetDue || runner.isRosterDue;
@@ -173,7 +173,7 @@ function scheduleChecks(runner: RunnerState): void {
 
 function logFailure(runner: RunnerState, error: unknown): void {
   const reason = reasonOf(error);
-  const { host, isClosed } = runner.tools.s;
+  const { host, isClosed } = runner.tools.shared;
   if (reason !== runner.trouble && !isClosed)
     host.log.warn({ reason }, "the next step of the DNSSEC keys is postponed");
   runner.trouble = reason;
@@ -181,7 +181,7 @@ function logFailure(runner: RunnerState, error: unknown): void {
 
 /** Starts a batch of checks, and returns their number. */
 async function startChecks(runner: RunnerState): Promise<number> {
-  const { s: shared } = runner.tools;
+  const { shared } = runner.tools;
   const wasRefreshed = await refreshClusterView(runner);
   // A signer that makes no steps still checks its orphans: key files without a row are known only
   // to the signer that has them.
@@ -199,7 +199,7 @@ async function startChecks(runner: RunnerState): Promise<number> {
 }
 
 async function checkAndSetAlarm(runner: RunnerState, apex: string): Promise<void> {
-  const { alarms } = runner.tools.s;
+  const { alarms } = runner.tools.shared;
   const secs = await advanceKeyState(runner.tools, apex).catch(
     (error) => logFailure(runner, error) ?? RETRY_SECS,
   );
@@ -216,11 +216,11 @@ async function checkAndSetAlarm(runner: RunnerState, apex: string): Promise<void
 /** After a new dismissal, all waiting zones are checked again. */
 function reloadRoster(tools: Tools): void {
   const before = tools.roster;
-  tools.roster = readRoster(tools.s.host);
+  tools.roster = readRoster(tools.shared.host);
   const isNewDismissal = ([name, entry]: [string, RosterEntry]): boolean =>
     entry.isDismissed && !sameValue(entry, before.get(name));
   if (tools.roster.entries().some(isNewDismissal))
-    for (const apex of tools.awaited.keys()) tools.s.due.add(apex);
+    for (const apex of tools.awaited.keys()) tools.shared.due.add(apex);
 }
 
 /**
@@ -229,7 +229,7 @@ function reloadRoster(tools: Tools): void {
  */
 async function refreshClusterView(runner: RunnerState): Promise<boolean> {
   const { tools } = runner;
-  const { host, book, clock } = tools.s;
+  const { host, book, clock } = tools.shared;
   if (runner.isRosterDue) reloadRoster(tools);
   runner.isRosterDue = false;
   if (host.now() - runner.fleetAt < FLEET_MS.busy) return false;

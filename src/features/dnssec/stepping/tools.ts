@@ -25,7 +25,7 @@ export interface Awaited {
 /** The remembered values only save work. Another signer can continue without them. */
 export interface Tools {
   /** The state that is shared with the stepper. */
-  readonly s: Shared;
+  readonly shared: Shared;
   readonly parents: Parents;
   readonly secondaries: Secondaries;
   /** Null without a cluster. */
@@ -71,5 +71,5 @@ export function createTools(shared: Shared): Tools {
     servers.close();
     secondaries.close();
   };
-  return { s: shared, parents, secondaries, fleet: null, roster: new Map(), ...memories, close };
+  return { shared, parents, secondaries, fleet: null, roster: new Map(), ...memories, close };
 }

@@ -34,7 +34,8 @@ test("a late entry is inserted at its correct position", () => {
     fc.property(fc.array(fc.nat(9)), (times) => {
       const order = createOrder<number>();
       const places = times.map((_, i) => createOrderPlace(i));
-      for (const [i, time] of times.entries()) order.toTurn(places[i]!, (j) => times[j]! > time);
+      for (const [i, time] of times.entries())
+        order.insertInOrder(places[i]!, (j) => times[j]! > time);
       for (const i of [...times.keys()].sort((a, b) => times[a]! - times[b]!)) {
         assert.equal(order.first, i);
         order.remove(places[i]!);

@@ -19,7 +19,7 @@ test("the leader publishes every second, early after a change, and numbers the t
   let term: number | null = 1;
   const [sent, published]: [StateTable[], StateTable[]] = [[], []];
   const publisher = createStatePublisher({
-    lead: () => (term === null ? null : { revision: 4, term }),
+    readLeadership: () => (term === null ? null : { revision: 4, term }),
     sendAll: (table) => sent.push(table),
     publish: (table) => published.push(table),
   });

@@ -5,7 +5,7 @@ import {
   collectDnssecMetrics,
   listSigningWarnings,
 } from "../../../../src/features/dnssec/reports.ts";
-import type { ZoneFacts } from "../../../../src/features/dnssec/standing.ts";
+import type { ZoneFacts } from "../../../../src/features/dnssec/summary.ts";
 import { createWatch } from "../../../../src/features/dnssec/watch.ts";
 import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";

@@ -95,7 +95,7 @@ test("demand at most doubles at a step, and grows faster in a surge", () => {
   const shares = [all(0), all(1)];
   const demand = createDemand([1, 1], shares, 2);
   observeLoad(demand, { ...times, shares, load: Float64Array.of(100, 100) });
-  demand.lead[1] = 1;
+  demand.surgeLoad[1] = 1;
   observeLoad(demand, { ...times, shares, load: Float64Array.of(900, 900) });
   assert.deepEqual([...demand.asked], [200, 400]);
 });

@@ -5,7 +5,7 @@ import {
   findSigningProcedure,
   keysForParent,
 } from "../../../../../src/app/console/zones/dnssec-steps.ts";
-import { ZONE_PHASES } from "../../../../../src/features/dnssec/standing.ts";
+import { ZONE_PHASES } from "../../../../../src/features/dnssec/summary.ts";
 
 test("each phase of the server is a step", () => {
   for (const phase of ZONE_PHASES) assert.ok(findSigningProcedure(phase).at >= 0, phase);

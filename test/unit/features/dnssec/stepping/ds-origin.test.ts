@@ -39,7 +39,7 @@ function judge(t: TestContext, edits: Partial<typeof TRACES>): Promise<boolean> 
     newest: () => history.map((version) => ({ version })),
   };
   const host = { store: { reader }, data: { node: { cluster: isCluster } }, stateFolder: folder };
-  const tools = { s: { host, zoneOf: () => ({ transfer: { allowUpdate } }) } };
+  const tools = { shared: { host, zoneOf: () => ({ transfer: { allowUpdate } }) } };
   return wasAddedByAzimuth(tools as never, { apex: "sub.test.", parent: "test.", ds }, 3600);
 }
 

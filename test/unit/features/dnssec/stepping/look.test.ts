@@ -14,7 +14,7 @@ async function obstacleAfter(reason: string) {
     transfer: { store: () => Promise.reject(new Error(reason)) },
     loop: { signing: { factsOf: () => null } },
   };
-  const s = {
+  const shared = {
     host,
     book: { states: new Map() },
     keyring: { add() {}, find: () => ({ keys: [], faults: [], state: null }) },
@@ -25,7 +25,7 @@ async function obstacleAfter(reason: string) {
     listeners: [],
   };
   const tools = {
-    s,
+    shared,
     parents: { ask: async () => ({ sets: [], trouble: "" }) },
     secondaries: { rrset: () => null },
     fleet: null,
@@ -33,7 +33,7 @@ async function obstacleAfter(reason: string) {
     askedAt: new Map(),
   };
   await assert.rejects(advanceKeyState(tools, APEX), { message: reason });
-  return s.obstacles.get(APEX)?.detail;
+  return shared.obstacles.get(APEX)?.detail;
 }
 
 test("a full disk is named if it has no room for the row of the first keys", async () => {

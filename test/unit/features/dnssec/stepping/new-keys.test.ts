@@ -14,7 +14,7 @@ const PAIR = { ...POLICY, zskSecs: 1000 };
 function toolsWith(add: (apex: string, pairs: readonly KeyPair[]) => void, rdatas: Uint8Array[]) {
   const host = { now: () => 0, loop: { signing: { factsOf: () => null } } };
   return {
-    s: { host, keyring: { add }, clock: { nowSecs: () => START } },
+    shared: { host, keyring: { add }, clock: { nowSecs: () => START } },
     parents: { ask: async () => ({ sets: [], trouble: "" }) },
     secondaries: { rrset: () => ({ rdatas }) },
     fleet: null,

@@ -139,7 +139,7 @@ test("the DS of another provider's key is not foreign", async (t) => {
   const parent = await serve(t, () => withDs(DS));
   const provider = await serve(t, () => ({ answers: [record(NAME, Type.DNSKEY, dnskeyOf(key))] }));
   const { ask, parents } = await open(t, parent.port);
-  const tools = { parents, s: { host: { data: { configFile: "" } } } } as Tools;
+  const tools = { parents, shared: { host: { data: { configFile: "" } } } } as Tools;
   const faultWith = async (...providers: string[]) => {
     const zone = { policy: { ...DEFAULT_SIGNING, providers }, keys: [] };
     return (await findForeignDsFault(tools, APEX, zone, await ask(APEX, parent)))?.key;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Computes the "standing" of a signed zone on this server: a summary of its rollover phase, its
+ * Summarizes a signed zone on this server: its rollover phase, its
  * condition (from `ok` to `expired`), and a text that explains what is wrong. Warnings, metrics and
  * `azimuth dnssec status` are built from it.
  */
@@ -41,7 +41,7 @@ export interface KeysObstacle {
   readonly text: string;
 }
 
-/** The inputs from which the standing of a zone is computed. */
+/** The inputs from which the summary of a zone is computed. */
 export interface ZoneFacts {
   readonly zone: Zone;
   readonly state: KeyState | Fault | null;
@@ -128,11 +128,11 @@ function findDsMismatch({ state, obstacle, isSignedElsewhere }: ZoneFacts): stri
   return keepIfDsMismatch(state.phase === "off" ? state.obstacles.keys : state.obstacles.parent);
 }
 
-/** Converts the standing of a zone that watch.ts lists as troubled into a warning or an error. */
-export function standingToTrouble(standing: SigningSummary | undefined): ZoneTrouble | null {
-  if (standing === undefined) return null;
-  const isGrave = CONDITIONS.indexOf(standing.condition) >= CONDITIONS.indexOf("critical");
-  return { severity: isGrave ? "error" : "warning", text: standing.problem || NO_OPTION };
+/** Converts the summary of a zone that watch.ts lists as troubled into a warning or an error. */
+export function summaryToTrouble(summary: SigningSummary | undefined): ZoneTrouble | null {
+  if (summary === undefined) return null;
+  const isGrave = CONDITIONS.indexOf(summary.condition) >= CONDITIONS.indexOf("critical");
+  return { severity: isGrave ? "error" : "warning", text: summary.problem || NO_OPTION };
 }
 
 const NOT_RENEWED =

@@ -12,7 +12,7 @@ import {
   listRolloutStages,
   messageToSentence,
   shortenSharedPaths,
-} from "../../../../../src/app/console/cluster/standing.ts";
+} from "../../../../../src/app/console/cluster/server-states.ts";
 
 const NOW = Date.parse("2026-12-20T10:00:00Z");
 
