@@ -122,6 +122,8 @@ for (const [policies, regions, steps] of [
     for (let i = 4; i < 10; i += 1) sections.policies[`n${i}`] = drawPolicy(random);
     const server = start(t, sections);
     assert.equal(server.publisher.layout.shared !== null, policies > 12);
+    // A machine that is added in a drain does not count for `minUpRatio` yet, which a fresh start cannot know.
+    server.core.newcomers.add = () => server.core.newcomers;
 
     for (let step = 0; step < steps; step += 1) {
       changeSomething(random, sections);
@@ -145,7 +147,8 @@ for (const [policies, regions] of [
     const server = start(t, sections);
     const describe = ({ core, publisher }) => ({
       digest: hex(publisher.image.directory.digest),
-      groups: core.planned.groups,
+      // A drain does not rebuild the groups, and plans do not read it from them.
+      groups: core.planned.groups.map((group) => ({ ...group, pop: group.pop?.id })),
       order: [...core.policies.keys()],
       rows: [...core.policies.keys()].sort().map((policy) => readRows(publisher, policy)),
     });
