@@ -17,7 +17,7 @@ test("the service reads a renewed key, and other users do not", {
   const { folder } = createFolder(t);
   chmodSync(folder, 0o755);
   const [tls, lineage] = [join(folder, "tls"), join(folder, "live")];
-  const section = /^### Certificates\n(.*?)^## /ms.exec(read("docs/install.md"))![1]!;
+  const section = /^### Certificates\n(.*?)(?:^## |(?!.))/ms.exec(read("docs/install.md"))![1]!;
   const [setUp, hook] = section
     .match(/^install .*/gm)!
     .map((line) => line.replace("/etc/azimuth/tls", tls).replace("-g azimuth", `-g ${SERVICE}`));
