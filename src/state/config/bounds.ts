@@ -40,6 +40,8 @@ export function findCheckoutBounds(config: string, distrust?: Distrust): FileBou
   const isCheckout = distrust?.isCheckout || isCheckoutFile(config);
   if (!isCheckout && distrust === undefined) return undefined;
 
+  // A configuration that is distrusted, but not known to be a checkout, may read outside its
+  // folder. It still must not read the token file.
   return {
     folder: dirname(resolve(config)),
     kind: "checkout",
@@ -75,6 +77,7 @@ export function findRevisionBounds(
  */
 export function createRevisionBounds(server: ServerFiles): FileBounds {
   const { stateFolder } = server.node;
+  // Everything in these folders counts as secret. systemd puts credentials in /run/credentials.
   const folders = [stateFolder, KEYS_FOLDER, "/run/credentials"].map(findRealPath);
   return {
     folder: join(stateFolder, SHARED_FOLDER),
@@ -89,6 +92,7 @@ export function listKeyFiles(server: {
   readonly node: NodeConfig;
   readonly state: Pick<PlainState, "keys" | "probes" | "loads" | "remotes" | "sources">;
 }): string[] {
+  // `lookup` has the options of a source. Those in SOURCE_KEY_FILES name a file, if they are set.
   const sourceKeyFiles = (server.state.sources ?? []).flatMap(({ lookup }) =>
     Object.entries(lookup).flatMap(([key, file]) => (SOURCE_KEY_FILES.has(key) && file) || []),
   );

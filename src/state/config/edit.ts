@@ -85,11 +85,14 @@ export function loadEdit(
   const sections = oldText && (before.sections ?? findSectionSpans(oldText));
   if (oldText === null || newText === null || sections === null) return null;
 
-  // Undefined: the text is unchanged, but the zone folders may have changed.
+  // `rows` is null if the edit is more than a change of rows in one section. It is undefined if the
+  // text is unchanged; the zone folders may still have changed.
   const rows = oldText.equals(newText) ? undefined : findEditedRows(oldText, newText, sections);
   if (rows === null) return null;
   if (rows !== undefined) {
     if (!isSmallEdit(rows, newText)) return null;
+    // The export mark is the comment line that `azimuth export` writes. Only the full loader takes
+    // over a new one.
     if (!isSameExport(readExportMark(octets), loaded.state)) return null;
   }
 
@@ -104,6 +107,7 @@ export function loadEdit(
   const nodes = loaded.nodes + parser.addedNodes;
   if (nodes > NODES_MAX) return null;
 
+  // The same bytes as before keep their digest and their places.
   if (Buffer.compare(octets, before.octets) === 0) {
     const value = edited.state === loaded.state ? loaded : { ...loaded, ...edited };
     return { octets: before.octets, sections, value, faults };
@@ -199,6 +203,7 @@ function applyEdit(
   };
 
   const zoneFiles = listZoneFiles(file, loaded, parser, options, changedPaths);
+  // The edited rows, before and after the edit. Both are empty if the text is unchanged.
   const rows = edited === undefined ? ([{}, {}] as const) : parser.parseRows(edited);
   if (zoneFiles === null || rows === null) return null;
 
@@ -220,6 +225,8 @@ function applyEdit(
   const haveFilesChanged = files.removed.length + files.put.length > 0;
   if (edited?.section !== "zones" && !haveFilesChanged) return { state, zoneFiles };
 
+  // The zones have changed, in the text or in the folders. `shared` has the sections that they
+  // refer to.
   const shared = parser.parseSections(ZONE_SECTIONS);
   const [before, after] = isPolicyEdit ? [{}, {}] : rows;
   const edit = { before, after, files: { ...files, all: zoneFiles, zoneOf: zoneOfFile } };
@@ -251,6 +258,7 @@ function listZoneFiles(
   const raw = zoneFiles && parser.parseSections(["zoneFolders"]);
   if (!raw) return null;
 
+  // `updated` is null if no paths are given, or if they are not enough to update the list.
   const updated =
     changedPaths && updateZoneFileList(raw["zoneFolders"], resolvePath, zoneFiles, changedPaths);
   if (updated !== null) return updated;

@@ -39,10 +39,13 @@ const NEWLINE = 0x0a;
  */
 export function toPlainUtf8(octets: Uint8Array): Buffer | null {
   const buffer = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
+  // 0xef is the first byte of a byte order mark. `textOf` must convert a text with that mark, or
+  // with carriage returns.
   const isPlain = encodingOf(buffer) === "utf-8" && buffer[0] !== 0xef && !buffer.includes("\r");
   if (isPlain) return isUtf8(buffer) ? buffer : null;
 
   const text = textOf(buffer);
+  // U+FFFD is what a decoder puts in place of invalid bytes.
   return text.includes("\ufffd") ? null : Buffer.from(text);
 }
 
@@ -97,6 +100,7 @@ export function findEditedRows(
     after.length,
     (oldAt, newAt, size) => before.compare(after, newAt, newAt + size, oldAt, oldAt + size) === 0,
   );
+  // The first difference is in the last section that begins before it.
   const [section, sectionSpan] = [...sections].findLast(([, { at }]) => at < prefixSize) ?? [];
   const header =
     sectionSpan &&
@@ -105,13 +109,18 @@ export function findEditedRows(
     );
   if (!header || section === undefined) return null;
 
+  // `header[1]` runs from the line after the section's key to the end of the first row's indent,
+  // and `header[0]` ends one character later. So `firstRowAt` is the start of the line after the
+  // key.
   const firstRowAt = sectionSpan.at + header[0].length - 1 - header[1]!.length;
   const indent = header[1]!.slice(header[1]!.lastIndexOf("\n") + 1);
   const growth = after.length - before.length;
+  // Whether a key follows the indent in the line that starts at `at`.
   const beginsRow = (at: number): boolean =>
     /[\w"']/.test(String.fromCharCode(before[at + indent.length] ?? 0));
 
-  // With a merge key (`<<`), an inherited row could take the place of one that is removed.
+  // Give up if the line with the section's key has changed. Also give up if the section has a merge
+  // key (`<<`), because an inherited row could take the place of one that is removed.
   const oldRows = before.subarray(firstRowAt - 1, sectionSpan.end);
   if (firstRowAt > prefixSize || (oldRows.includes("<") && oldRows.includes(`\n${indent}<<`)))
     return null;
@@ -125,11 +134,13 @@ export function findEditedRows(
   // Go forward from the last difference to the start of the next row, or to the end of the section.
   const lastChanged = before.length - suffixSize;
   if (lastChanged > sectionSpan.end) return null;
+  // A row begins at `end` in the old text, and the same position starts a line in the new text.
   const isRowBoundary = (end: number): boolean =>
     beginsRow(end) && after[end + growth - 1] === NEWLINE;
   let end = lastChanged - 1;
   do end = before.indexOf(`\n${indent}`, end) + 1;
   while (end > 0 && end < sectionSpan.end && !isRowBoundary(end));
+  // 0 means that `indexOf` found no further line with this indent.
   end = end === 0 ? sectionSpan.end : Math.min(end, sectionSpan.end);
 
   const rows = after.subarray(at, end + growth);
@@ -141,6 +152,7 @@ export function findEditedRows(
 
 /** Whether the first line with content begins a row, and no line is indented less. */
 function areRows(text: string, indent: string): boolean {
+  // Empty lines and comments do not count.
   const lines = text.split("\n").filter((line) => !/^ *(?:#|\r?$)/.test(line));
   const isIndented = lines.every((line) => line.startsWith(indent));
   return isIndented && /^[\w"']/.test(lines[0]?.slice(indent.length) ?? "");

@@ -28,6 +28,7 @@ export interface FileBounds {
 
 const HIDDEN_TEXT_DETAILS = {
   revision: "the text is not shown, because the file is outside the revision",
+  // A command with AZIMUTH_SERVER distrusts even a file that may be a single server's own (bounds.ts).
   checkout:
     "the text is not shown, because the file is outside the folder and AZIMUTH_SERVER is set",
 };
@@ -48,6 +49,7 @@ export function refuseFile(bounds: FileBounds | undefined, file: string): string
 /** Whether the text of a file must not be quoted, because the author of the configuration may not know it. */
 export function isOutside(bounds: FileBounds | undefined, file: string): boolean {
   if (bounds === undefined) return false;
+  // A revision's files may be quoted, except its own configuration, which may have secrets.
   if (isRevisionFile(bounds, file)) return isRevisionConfig(bounds, file);
   return !isWorkingFile(bounds, findRealPath(file));
 }
@@ -78,6 +80,7 @@ export function hideOutsideText(
  */
 export function findRealPath(file: string): string {
   const missingParts: string[] = [];
+  // `locateCredential` changes only the path of a systemd credential whose copy is missing.
   // The path is not normalised first: after a link, `..` leads to the parent of its target.
   for (let path = locateCredential(file); ; path = dirname(path)) {
     try {

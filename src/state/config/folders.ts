@@ -145,11 +145,13 @@ export function updateZoneFileList(
   changedPaths: ReadonlySet<string>,
 ): readonly string[] | null {
   const matchers = [raw].flat().flatMap((row) => createPathMatcher(row, resolvePath) ?? []);
+  // An entry without a matcher needs the full listing.
   if (matchers.length !== [raw].flat().length) return null;
 
   const paths = [...changedPaths].filter(
     (path) => !IGNORED_FILE.test(basename(path)) && matchers.some((matches) => matches(path)),
   );
+  // The changed paths that exist now, and are not folders.
   let put: readonly string[];
   try {
     put = paths.filter(
@@ -162,6 +164,7 @@ export function updateZoneFileList(
 
   // A path that is in both `removed` and `put` ends up in the list.
   const next = arrayWithChanges(files, { removed: paths, put }, (file) => file);
+  // An entry that has no file left would cause a warning.
   return matchers.every((matches) => next.some(matches)) ? next : null;
 }
 
@@ -180,6 +183,7 @@ function createPathMatcher(
   if (folder !== undefined) return (path) => dirname(path) === absolutePath;
 
   const globFolder = dirname(absolutePath);
+  // A glob can be matched here only if all its wildcards are in the file name.
   if (
     glob === undefined ||
     findFixedFolder(absolutePath) !== globFolder ||
@@ -215,6 +219,7 @@ function listGlobWithin(bounds: FileBounds | undefined, pattern: string): Listin
     return refusal ? { files: [], folders: [], error: `${pattern}: ${refusal}` } : undefined;
   };
 
+  // The glob is not even expanded if its fixed part is out of bounds.
   const listing = refuseAny([findFixedFolder(pattern)]) ?? listGlob(pattern);
   return refuseAny(listing.folders) ?? listing;
 }
@@ -232,11 +237,13 @@ function listFolder(folder: string, mayBeMissing: boolean): Listing {
   const pathPrefix = join(folder, sep);
   try {
     const { dev, ino, ctimeMs } = statSync(folder);
+    // The stamp changes when an entry is added or removed, or the folder is replaced.
     const stamp = `${dev} ${ino} ${ctimeMs}`;
     const cachedFiles =
       listings.get(folder)?.stamp === stamp && listings.get(folder)!.files.deref();
     if (cachedFiles) return { files: cachedFiles, folders: [folder], error: null };
 
+    // A folder that has just changed is not cached: it could change again and keep its stamp.
     const isSettled = Date.now() - ctimeMs > CLOCK_STEP_MS;
     const files = readdirSync(folder, { withFileTypes: true })
       // A link is kept, since it may lead to a file. If it leads to a folder, the reader of the

@@ -46,6 +46,7 @@ function listIds(sections: unknown, section: string): string[] {
   return isMapping(rows) ? Object.keys(rows) : [];
 }
 
+/** The id of a source's secret has a space, as in `eu consul`. That of a key has none. */
 const isSourceId = (id: string): boolean => id.includes(" ");
 
 /** Returns the path of YAML keys at which the secret with this id is written. */
@@ -73,6 +74,7 @@ export function findKeptSecrets(text: string, known: InlineSecrets) {
   for (const [id, written] of readInlineSecrets(text)) {
     if (!written.includes(KEPT_SECRET)) continue;
 
+    // `value` is usable if it is a real secret, and hiding it gives exactly what the text has.
     const value = known.get(id) ?? KEPT_SECRET;
     if (!value.includes(KEPT_SECRET) && withPlaceholder(id, value) === written)
       secrets.set(id, value);
@@ -84,7 +86,7 @@ export function findKeptSecrets(text: string, known: InlineSecrets) {
 
 /**
  * Writes new values for the secrets. It changes no other byte if it can, so that export and apply
- * give the same revision again.
+ * give the same revision again. The edit in place is checked by parsing its result.
  */
 export function replaceInlineSecrets(text: string, next: InlineSecrets): string {
   if (next.size === 0) return text;
@@ -108,6 +110,7 @@ function withValue(mapping: unknown, [key, ...rest]: readonly string[], value: s
   return { ...(mapping as Written), [key]: withValue(valueAt(mapping, [key]), rest, value) };
 }
 
+/** Replaces each secret in place, and keeps the quotes around it. */
 function replaceScalars(text: string, next: InlineSecrets): string {
   const document = parseDocument(text, { merge: true });
   const places = [...next].flatMap(([id, secret]) => {
@@ -117,6 +120,7 @@ function replaceScalars(text: string, next: InlineSecrets): string {
   });
 
   let edited = text;
+  // From the end of the text backwards, so that the earlier positions stay valid.
   for (const { from, to, old, secret } of places.sort((a, b) => b.from - a.from)) {
     const scalar = text.slice(from, to).replace(old, () => secret);
     edited = edited.slice(0, from) + scalar + edited.slice(to);
@@ -125,7 +129,12 @@ function replaceScalars(text: string, next: InlineSecrets): string {
 }
 
 export const NOT_SHOWN = "(not shown)";
+/**
+ * Matches `secret: VALUE` or `secrets: VALUE`. The groups are the text before the value, and the
+ * value.
+ */
 const SECRET_FIELD = /(\bsecrets?["']?\s*:\s*)([^\s,}]+)/g;
+/** Matches `://user:PASSWORD` before an `@`, with the same two groups. */
 const URL_PASSWORD = /(:\/\/[^\s/:@]*:)([^\s/@]+)(?=@)/g;
 /**
  * A secret is searched for in other text only if it has this many characters. A shorter one may be
@@ -180,6 +189,8 @@ export function createSecretMask(texts: readonly string[]): (line: string) => st
   const isSecret = (word: string): boolean =>
     secrets.has(word) || (word.length >= PIECE_MIN && joined.includes(word));
 
+  // First mask what is in the position of a secret. Then mask the known secrets anywhere in the
+  // line, words that look generated, and pieces of known secrets.
   return (line) => {
     const masked = [SECRET_FIELD, SECRET_PARAMETER, URL_PASSWORD].reduce(
       (text, pattern) => text.replace(pattern, `$1${NOT_SHOWN}`),

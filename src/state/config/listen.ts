@@ -30,6 +30,7 @@ export interface ListenAddress {
  * family. `usualPort` is suggested in the message if the text has no port.
  */
 export function parseListen(text: string, usualPort = "PORT"): readonly ListenAddress[] | string {
+  // The host is in brackets, or has no colon, or is empty. The port follows it.
   const match = /^(\[[^\]]*\]|[^:[\]]*):(\d{1,5})$/.exec(text);
   if (match === null) {
     if (parseAddress(text) !== null) {
@@ -56,6 +57,7 @@ export function parseListen(text: string, usualPort = "PORT"): readonly ListenAd
   const isBracketed = host.startsWith("[");
   // An IPv4 address that is written as an IPv6 one (::ffff:192.0.2.1) is reached over IPv4.
   const address = parseLoggedAddress(isBracketed ? host.slice(1, -1) : host);
+  // Brackets are required around IPv6, and not allowed around IPv4.
   if (address === null || isBracketed !== host.includes(":")) {
     return `${JSON.stringify(host)} is not an IP address`;
   }
@@ -75,6 +77,7 @@ export function parseDnsListen(text: string): readonly ListenAddress[] | string 
   if (typeof parsed === "string") return parsed;
 
   const listen = parsed[0]!;
+  // Link-local addresses are fe80::/10.
   if (!/^fe[89ab].:/.test(listen.address))
     return `${host} is not link-local, so it takes no interface: remove %${name}`;
   return [{ ...listen, address: `${listen.address}%${name}` }];

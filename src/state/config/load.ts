@@ -68,8 +68,9 @@ export interface Loaded {
    */
   readonly zoneFiles?: readonly string[];
   /**
-   * Set if this server of a cluster has no revision yet, and its own file has only section `node`,
-   * or outdated other sections.
+   * Set if this server of a cluster has no revision yet, and cannot serve from its own file: that
+   * has only section `node`, or the server has joined the cluster, so that the other sections are
+   * outdated.
    */
   readonly awaitsRevision?: true;
   /**
@@ -158,6 +159,8 @@ export function loadConfigText(
   const resolvePath = (path: string) => resolve(folder, path);
 
   const parsed = parseConfig(file, octets);
+  // `blocks` describes long lists of steered names, which steer-cut.ts cut out of the text before
+  // parsing. `withCutNames` puts the names back below.
   const { value, placeOf: ownPlaceOf, faults: textFaults, blocks } = parsed;
   if (value === null && hasError(textFaults)) return bad(textFaults);
 
@@ -167,6 +170,7 @@ export function loadConfigText(
   const ownRaw = (value ?? {}) as Readonly<Record<string, unknown>>;
   append(faults, findUnknownSections(ownRaw, ownPlaceOf));
 
+  // The sections as this file has them. `mark` is the comment line that `azimuth export` writes.
   const own: Sections = {
     raw: ownRaw,
     placeOf: ownPlaceOf,
@@ -175,6 +179,7 @@ export function loadConfigText(
     resolvePath,
     resolveZones: resolvePath,
   };
+  // `node.node` is the decoded section, or null if it has errors. `node.faults` has its findings.
   const { node, lacksNode } = decodeOwnNode(own, options);
   const stateFolder = node.node?.stateFolder ?? folder;
 
@@ -210,7 +215,9 @@ export function loadConfigText(
     files: listWatchedFiles(resolve(file), node.node, state, folders.folders),
     folders: folders.folders,
     zoneFiles: folders.files,
+    /** The stamp identifies the revision, so that a new revision changes the digest too. */
     digest: isShared ? stampedDigest(octets, revision?.stamp ?? "") : octetsDigest(octets),
+    /** The count of nodes is left out if most of the text was cut out before parsing. */
     ...(parsed.isMostlyCut ? {} : { nodes: parsed.nodes ?? 0 }),
     placeOf,
   };
@@ -242,6 +249,7 @@ function decodeOwnNode({ raw, resolvePath, placeOf }: Sections, options: LoadOpt
   return { node, lacksNode };
 }
 
+/** Returns the sections of the cluster's revision, and appends their faults to `faults`. */
 function readSharedSections(
   own: Sections & { readonly file: string; readonly octets: Uint8Array },
   node: NodeConfig,
@@ -290,6 +298,8 @@ function decodeAndCheckSections(
     learnedFolder: stateFolder,
   });
 
+  // Two findings are expected and dropped: a zone without a file if the folders were skipped, and
+  // the placeholder of a secret in a checkout.
   const isReported = (finding: Fault): boolean => {
     if (finding.key === "CONFIG_ZONE_NO_FILE") return !options.skipsFolders;
     return !(options.isCheckout && isPlaceholderFault(finding, decoded.state, placeOf));
@@ -297,6 +307,7 @@ function decodeAndCheckSections(
   append(faults, [...node.faults, ...folders.faults, ...shapeFaults.filter(isReported)]);
   if (!options.isCheckout) append(faults, findKeptTokens(decoded.state, placeOf));
 
+  // The state as it applies at this server's `node.location`.
   const placedState =
     options.anywhere || node.node === null
       ? decoded.state
@@ -312,8 +323,8 @@ function decodeAndCheckSections(
 const NO_FOLDER = "/nonexistent";
 
 /**
- * Removes two folders from the options of a checkout. Its author must not be able to run a program,
- * or to read the state of a server on this machine.
+ * Removes the state folder and the folder of strategies from the options of a checkout. Its author
+ * must not be able to run a program, or to read the state of a server on this machine.
  */
 function confineNodeFolders(
   decoded: ReturnType<typeof decodeNode>,
@@ -382,6 +393,7 @@ export function checkResolverLearning(
       );
 
     const name = canonicalName(agent);
+    // The closest zone that contains the name.
     const [zone] = zones
       .filter(({ apex }) => apex === "." || `.${name}`.endsWith(`.${apex}`))
       .sort((a, b) => b.apex.length - a.apex.length);

@@ -48,13 +48,16 @@ export interface NodeConfig {
   readonly listen: readonly ListenAddress[];
   /** UDP threads, at least one. */
   readonly workers: number;
+  /** The implementation that computes answers. It is not the kernel of the system. */
   readonly kernel: NodeFields["kernel"];
+  /** The implementation that receives and sends datagrams. */
   readonly pump: NodeFields["pump"];
   readonly udp: Readonly<NodeFields["udp"]>;
   /** TCP threads, at least one. */
   readonly streamWorkers: number;
   /** Absent if false, so that it equals a copy saved by an earlier release. */
   readonly keepPriorities?: true;
+  /** Changes that remove or hide something need `--force`. Absent if false. */
   readonly requireForce?: true;
   /** Absolute path. */
   readonly stateFolder: string;
@@ -71,7 +74,9 @@ export interface NodeConfig {
   readonly otlp?: OtlpConfig | null;
   readonly databases?: readonly DatabaseConfig[];
   readonly limits: Readonly<NodeFields["limits"]>;
+  /** Whether changed files are loaded without `azimuth reload`. */
   readonly watch: boolean;
+  /** Disk space for earlier tables; 0 for none. */
   readonly historyMiB: number;
   /** Absolute path of the folder with the operator's own strategies; null if there is none. */
   readonly strategiesFolder: string | null;
@@ -80,6 +85,10 @@ export interface NodeConfig {
   readonly edns: EdnsConfig;
   /** Options for answering inside the Linux kernel. XDP is off if no interface is listed. */
   readonly xdp: Readonly<NodeFields["xdp"]>;
+  /**
+   * Addresses that the server always reaches while its own connection works. If they fail, it
+   * ignores its own probe results.
+   */
   readonly controls?: readonly ControlTarget[];
   /** Addresses with ports. If empty, the resolvers of the system are used. */
   readonly resolvers?: readonly string[];
@@ -157,6 +166,7 @@ export function decodeNode(
   if (fields === null) return { node: null, faults: shape.faults };
 
   const faults: Fault[] = [];
+  // All DNS listeners share this set, so an address cannot be in two of their lists.
   const usedAddresses = new Set<string>();
   const decodeAddresses = (texts: readonly string[], path: readonly (string | number)[]) =>
     decodeListen(texts, ["node", ...path], usedAddresses, placeOf, faults);
@@ -166,6 +176,7 @@ export function decodeNode(
   // as does the XDP program.
   const threadsMax = WORKERS_MAX - 2 - (fields.xdp.interfaces.length === 0 ? 0 : 1);
   const workersMax = threadsMax - fields.streamWorkers;
+  // 0 stands for one thread on each processor.
   const workers = fields.workers === 0 ? Math.min(machine.cpuCount, workersMax) : fields.workers;
   if (workers > workersMax) {
     const detail = `${workers} UDP and ${fields.streamWorkers} TCP threads exceed the maximum of ${threadsMax} in total`;
@@ -298,6 +309,7 @@ function decodeTls(
 
   const hasListeners = listen.length + listenHttps.length > 0;
   if (certificate === undefined || key === undefined) {
+    // That is a fault only if some other option shows that TLS is wanted.
     if (hasListeners || (certificate ?? key ?? clientCa) !== undefined) {
       const missing = certificate === undefined ? "certificate" : "key";
       faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "tls"]), `${missing} is missing`));

@@ -51,6 +51,7 @@ export function listOptionSections(): readonly OptionSection[] {
   return Object.entries(file.properties ?? {}).map(([key, schema]) => {
     const rows: OptionRow[] = [];
     collectRows("", schema, rows);
+    // A section without nested options is one option itself, and is not required.
     if (rows.length === 0) rows.push(createRow(key, schema, false));
     return { key, doc: schema.description ?? "", rows };
   });
@@ -58,6 +59,8 @@ export function listOptionSections(): readonly OptionSection[] {
 
 /** Appends a row for each option below `schema`, recursively. */
 function collectRows(prefix: string, schema: Schema, rows: OptionRow[]): void {
+  // `additionalProperties` describes the values of a mapping whose keys the operator chooses, and
+  // `items` those of a list.
   const valueSchema = schema.additionalProperties;
   if (typeof valueSchema === "object" && hasNestedOptions(pickLongForm(valueSchema))) {
     collectRows(`${prefix}<id>.`, pickLongForm(valueSchema), rows);
@@ -67,6 +70,7 @@ function collectRows(prefix: string, schema: Schema, rows: OptionRow[]): void {
 
   for (const [key, row] of Object.entries(schema.properties ?? {})) {
     const isRequired = schema.required?.includes(key) ?? false;
+    // A mapping with fixed keys gets no row of its own, only rows for its keys.
     if (row.properties === undefined) rows.push(createRow(`${prefix}${key}`, row, isRequired));
     const longForm = pickLongForm(row);
     if (hasNestedOptions(longForm)) collectRows(`${prefix}${key}.`, longForm, rows);

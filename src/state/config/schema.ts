@@ -5,7 +5,8 @@
  *
  * An option is one row: key, type, default, bounds, unit, meaning. The JSON schema of editors, the
  * reference page and the sample are generated from the rows (scripts/gen/config.ts), so a default
- * is written only once.
+ * is written only once. `deferStrictObject` is a strict zod object whose fields are built on first
+ * use. With `prefault({})`, a missing mapping gets the defaults of its fields.
  */
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
@@ -46,6 +47,7 @@ const apiField = z
   .check((context) => {
     if (context.value === "off") return;
     const meansOff = /^(?:off|false|no|none|disabled)$/i.test(context.value);
+    // A string is an error message. It suggests port 8443 if the text has none.
     const listen = meansOff ? "write off for no API" : parseListen(context.value, "8443");
     if (typeof listen === "string") pushFieldIssue(context, "CONFIG_LISTEN", listen);
   })

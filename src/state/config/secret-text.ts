@@ -66,6 +66,7 @@ const KEY_NAME =
  * algorithm, it must equal `algorithm`.
  */
 export function parseTsigSecret(text: string, algorithm: string): string | SecretError {
+  // Rename a key that is called `secret`, so that its name is not taken for a statement.
   const plain = withoutComments(text).replace(KEY_NAMED_SECRET, (name) =>
     name.replace(/secret/i, "name"),
   );
@@ -77,6 +78,8 @@ export function parseTsigSecret(text: string, algorithm: string): string | Secre
     };
   }
 
+  // The secret is the value of the statement: in double quotes, in single quotes or bare. Without a
+  // statement, try the other formats in turn, and last a file that is only the secret.
   const [statement] = statements;
   const nsupdateKey = NSUPDATE_KEY.exec(plain.trim());
   const record = KEY_RECORD.exec(plain.trim());
@@ -93,6 +96,7 @@ export function parseTsigSecret(text: string, algorithm: string): string | Secre
   if (!isBase64(secret))
     return { line, error: "the secret is incomplete: base64 has groups of 4 characters" };
 
+  // The algorithm is in the KEY record, in the argument of nsupdate, or in a statement of its own.
   const statedHash = record === null ? nsupdateKey?.[1] : HASH_BY_NUMBER[record[2]!];
   const hash = (statedHash ?? ALGORITHM.exec(plain)?.[1])?.toLowerCase();
   if (hash === undefined || `hmac-${hash}` === algorithm) return secret;

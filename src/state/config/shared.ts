@@ -7,8 +7,9 @@
  * latest revision. Until there is a revision, the other sections of the own file are used. So a
  * single server keeps serving while it joins a cluster.
  *
- * Zone files are beside the shared configuration. All other paths in it, such as databases and
- * secrets, refer to files of this machine, relative to the folder of its own configuration.
+ * Zone files are beside the shared configuration. Any other relative path in it is looked up there
+ * first. If the revision has no such file, the path refers to a file of this machine, as databases
+ * and secrets usually do, and starts at the folder of its own configuration.
  *
  * The cluster thread may write the next revision at any time. So the stamp, a small file with the
  * revision's number and list of files, is read first and only once. It decides which text and which
@@ -50,6 +51,10 @@ export interface Sections {
   readonly placeOf: PlaceOf;
   /** The long lists of steered names that were cut out of `raw` (steer-cut.ts). */
   readonly blocks: readonly CutBlock[];
+  /**
+   * The numbers of the comment line that `azimuth export` writes. A revision adds those of its
+   * stamp.
+   */
   readonly mark: ExportMark;
   readonly resolvePath: (path: string) => string;
   /** For folders and patterns of zone files. */
@@ -113,6 +118,8 @@ export function extractSharedSections(
   const stamp = stagedFolder === "" ? readStamp(stateFolder, faults) : "";
   if (stagedFolder === "" && stamp === "") return own;
 
+  // The digest of each file of the revision, by relative path. It is empty for a staged revision,
+  // which has no stamp.
   const tree = parseStampTree(stamp);
   const folder = stagedFolder || join(stateFolder, SHARED_FOLDER);
   const file = join(folder, "azimuth.yaml");
@@ -152,6 +159,7 @@ export function extractSharedSections(
   }
 
   const folderPrefix = join(folder, sep);
+  // Without a list of files, every file counts as part of the revision.
   const hasFile = (path: string): boolean => tree.size === 0 || tree.has(relative(folder, path));
   const sections: Sections = {
     raw,
@@ -225,6 +233,7 @@ export function extractNodeText(text: string): string {
   return keepOrRewriteSections(text, block, (key) => key === "node");
 }
 
+/** Matches the line `node:` and the indented or empty lines after it. */
 const NODE_BLOCK = /^node:.*(?:\r?\n(?:[ \t].*)?(?=\r?\n|$))*\r?\n?/m;
 
 /**

@@ -27,6 +27,7 @@ export interface SteerEntry {
   readonly end: number;
   /** Null if its key is not a name in the zone. */
   readonly owner: string | null;
+  /** Whether its key gets a warning, such as one for a missing final dot. */
   readonly hasWarning: boolean;
   /** The text after the colon. */
   readonly value: string;
@@ -56,6 +57,7 @@ interface Source {
   readonly text: string;
   /** The indentation of the keys. */
   readonly indent: string;
+  /** Converts keys to owner names in this zone. */
   readonly keys: KeyReader;
 }
 
@@ -103,6 +105,8 @@ function scanEntries(
   // The further lines of a value are indented more than its key, or are list items at the key's
   // indentation.
   const continuation = `(?:${BLANK_LINES}${indent}(?: +[^ #\\n]|- ).*\\n)*`;
+  // Matches one entry and the blank lines after it. Groups 1 to 3 are the forms of the key, and
+  // group 4 is the text after the colon.
   const pattern = new RegExp(`${indent}(?:${KEY}):((?: .*)?\\n${continuation})${BLANK_LINES}`, "y");
 
   blankLines.lastIndex = from;
@@ -114,6 +118,8 @@ function scanEntries(
     const match = pattern.exec(text);
     if (match === null) return false;
 
+    // An entry with the same text as the previous one reuses its `value`. Comments are removed only
+    // from a value without quotes, since `#` may be inside them.
     if (match[4] !== rawValue) {
       rawValue = match[4]!;
       value = (/["']/.test(rawValue) ? rawValue : rawValue.replace(/ +#.*/g, "")).trimEnd();
@@ -136,6 +142,8 @@ function scanWholeBlock(source: Source): SteerBlock | null {
   const duplicateOwners = new Set<string>();
   let isScannable = true;
 
+  // The first function adds the pairs of owner and value. The second gives the value of an owner
+  // that is added twice. An entry is kept if its value is new, or if its key has a finding.
   const values = packEntries<string>(
     (add) => {
       isScannable = scanEntries(source, 0, text.length, (entry) => {
@@ -153,6 +161,7 @@ function scanWholeBlock(source: Source): SteerBlock | null {
   );
   if (!isScannable) return null;
 
+  // A second pass keeps all entries of the owners that occur more than once.
   if (duplicateOwners.size > 0) {
     scanEntries(source, 0, text.length, (entry) => {
       if (duplicateOwners.has(entry.owner!)) kept.push(entry);
@@ -175,6 +184,7 @@ function completeBlock(
   values: PackedMap<string>,
   entries: SteerEntry[],
 ): SteerBlock {
+  // An entry can stand for its value only if it is the one entry of a valid owner.
   const isExampleOfValue = ({ owner, value }: SteerEntry): boolean =>
     owner !== null && lookUp(values, owner) === value;
 
@@ -193,6 +203,7 @@ function completeBlock(
     });
   }
 
+  // Remove repeated entries, sort the rest, and detach their strings from the text.
   const kept = [...new Map(entries.map((entry) => [entry.at, entry])).values()]
     .sort((a, b) => a.at - b.at)
     .map((entry) => {
@@ -221,6 +232,8 @@ function scanEdit(source: Source, before: SteerBlock): SteerBlock | null {
     scanEntries(source, from, to + growth, (entry) => added.push(entry));
   if (!isScannable) return null;
 
+  // The new value of each edited owner; undefined removes it. An edit that involves an owner with
+  // several entries is left to the full scan.
   const changes = new Map<string, string | undefined>();
   for (const { owner } of removed) {
     if (owner === null) continue;
@@ -272,6 +285,7 @@ function findEditedSpan(old: string, text: string, indent: string): readonly [nu
   do from = from < 2 ? 0 : old.lastIndexOf("\n", from - 2) + 1;
   while (from > 0 && !beginsEntry(from));
 
+  // Go forward from the last difference to the start of the next entry, or to the end.
   let to = old.length - suffixSize;
   do to = old.indexOf("\n", to) + 1 || old.length;
   while (to < old.length && !beginsEntry(to));

@@ -110,6 +110,7 @@ interface FoundBlock {
 const NEWLINE = 0x0a;
 const SPACE = 0x20;
 const HASH = 0x23;
+/** Matches a line that has only an indented key: plain, double-quoted or single-quoted. */
 const ZONE_LINE = /^ +(?:([\w./-]+)|"([^"\\]+)"|'([^']+)'):(?: +#.*| *)$/;
 
 /**
@@ -134,6 +135,7 @@ function* findBlocks(text: Buffer, uncut: UncutBlock[]): Generator<FoundBlock> {
     const blockAt = text.indexOf(NEWLINE, matchAt) + 1;
     const end = findBlockEnd(text, blockAt, indent);
     if (end - blockAt < BLOCK_SIZE_MIN) continue;
+    // Only a comment may follow the key on its line.
     if (!/^ steer:(?: +#.*| *)\n$/.test(text.toString("latin1", matchAt, blockAt))) continue;
 
     // The enclosing key must be the name of a zone.
@@ -147,6 +149,7 @@ function* findBlocks(text: Buffer, uncut: UncutBlock[]): Generator<FoundBlock> {
     const before = lastBlocks.get(apex)?.deref();
     const keys = createKeyReader(origin);
     const block = readSteerBlock(text.toString("latin1", blockAt, end), keys, before);
+    // The search goes on after this block.
     matchAt = end - 1;
     if (block === null) {
       uncut.push({ at: blockAt, end, keys });
@@ -179,6 +182,7 @@ function findParentLine(text: Buffer, at: number, indent: number): string {
   for (let end = at - 1; end > 0; ) {
     const start = text.lastIndexOf(NEWLINE, end - 1) + 1;
     const line = text.toString("utf8", start, end);
+    // A line without content counts as fully indented, so it is skipped.
     if ((/^ *(?=[^ #])/.exec(line)?.[0].length ?? indent) < indent) return line;
     end = start - 1;
   }
@@ -198,16 +202,21 @@ function parseCut(file: string, text: Buffer, blocks: readonly FoundBlock[]): Pa
   // The line of each block's `steer` key in the shortened text.
   const keyLines: number[] = [];
   let line = 1;
+  // Appends a range of `text` to the shortened text. `line` is the line at which the next piece
+  // starts.
   const keep = (from: number, to: number): void => {
     pieces.push(text.subarray(from, to));
     for (let at = from; at < to; at += 1) if (text[at] === NEWLINE) line += 1;
   };
 
+  // The start of the text that is not handled yet. It is an offset in `text`, but inside the inner
+  // loop an offset in the block.
   let from = 0;
   for (const { at, block } of blocks) {
     keep(from, at);
     keyLines.push(line - 1);
     from = 0;
+    // The added empty entry records the gap after the last kept one.
     for (const entry of [...block.kept, { at: block.text.length, end: block.text.length }]) {
       if (entry.at > from) gaps.push({ line, block, from, to: entry.at });
       keep(at + entry.at, at + entry.end);
@@ -219,10 +228,12 @@ function parseCut(file: string, text: Buffer, blocks: readonly FoundBlock[]): Pa
 
   const shortened = Buffer.concat(pieces);
   const { openBrackets, ...parsed } = parseYaml(file, shortened);
+  // A block is real if the parser finds `zones.ZONE.steer` on the line where the scan found it.
   const isZoneSteerBlock = ({ zone }: FoundBlock, i: number): boolean =>
     parsed.placeOf(["zones", zone, "steer"], "key").line === keyLines[i];
   if (parsed.value !== null && !blocks.every(isZoneSteerBlock)) return null;
 
+  // Runs the garbage collector after a large text.
   collectIfLarge(text.length);
   const toOriginalPlace = createPlaceMapper(gaps);
   // The parser reports an unclosed bracket at the next entry. In the original text, that is the
@@ -303,6 +314,7 @@ function expandSteeredNames({ values, kept }: SteerBlock, decoded: SteeredNames)
   const entries = Map.groupBy(kept, ({ owner }) => owner!);
 
   const steeringByValue = new Map<string, Steering>([[SEVERAL, []]]);
+  // Only an owner with one entry shows what the text of a value means.
   for (const [owner, [entry, other]] of entries) {
     if (other !== undefined) continue;
     const rows = byOwner.get(owner)?.map(({ types, policy }) => ({ types, policy }));

@@ -98,6 +98,8 @@ function editMap(editing: Editing, map: YAMLMap, before: Written, after: Written
 
     const pair = pairs.get(key);
     const node = pair?.value;
+    // A mapping that stays a mapping is edited key by key. Any other value is removed, added or
+    // replaced as a whole, after the aliases of its anchors have been expanded.
     if (isMap(node) && isMapping(old) && isMapping(next) && canEdit(node, old, next)) {
       editMap(editing, node, old, next);
       continue;
@@ -112,6 +114,7 @@ function editMap(editing: Editing, map: YAMLMap, before: Written, after: Written
 }
 
 function keyToText(key: unknown): string {
+  // The library makes the merge key `<<` a symbol.
   return isScalar(key) ? String(typeof key.value === "symbol" ? "<<" : key.value) : "";
 }
 

@@ -75,6 +75,8 @@ function parseLeniently(original: string): { text: string; events: Event[] } {
     if (text.length === original.length) throw error;
 
     const events = parseEvents(text, {});
+    // Give up if a scalar has a line that begins with a bracket, since the added space may have
+    // changed it.
     for (const event of events) {
       if (event.type !== EVENT_ID.SCALAR) continue;
       if (/\n *[\]}]/.test(text.slice(event.valueStart - 1, event.valueEnd))) throw error;
@@ -113,6 +115,7 @@ class EventReader {
     if (DISPUTED_SYNTAX.test(this.#text)) throw DECLINED;
 
     this.#readNode(null, NOWHERE);
+    // Only the event that ends the document may be left.
     const isOnlyDocument = this.#next + 1 === this.#events.length;
     if (!isOnlyDocument) throw DECLINED;
     return this.#list;
@@ -131,12 +134,14 @@ class EventReader {
     if (anchor?.endsWith(":")) throw DECLINED;
 
     if (event.type === EVENT_ID.ALIAS) {
+      // The place of an alias is its `*`, one character before the name.
       list.outline.close(list.open(key, keyAt, anchorStart - 1, { kind: "alias", name: anchor! }));
       return;
     }
 
     const entry = list.open(key, keyAt, this.#findPlace(event, keyAt), this.#readContent(event));
     if (anchor !== null) {
+      // Decline a bracket directly after the name of an anchor.
       if (/[[{]/.test(this.#text.charAt(anchorEnd))) throw DECLINED;
       list.anchors.set(entry, anchor);
     }

@@ -103,6 +103,7 @@ export class Outline {
     return (path, part) => this.locate(this.#findOffset(path, part === "key"));
   }
 
+  /** If the path leads nowhere, returns the offset of the last value on it that exists. */
   #findOffset(path: Path, wantsKey: boolean): number {
     let entry = 0;
     let offset = NOWHERE;
@@ -128,6 +129,7 @@ export class Outline {
     const merge = children.get(MERGE_KEY);
     if (children.has(step) || merge === undefined) return children.get(step);
 
+    // The value of `<<` is one mapping, or a list of them. The first that has the key wins.
     const merged = this.#read(merge, CONTENT);
     for (const source of this.#isList(merged) ? this.#listChildren(merged).values() : [merged]) {
       if (this.#isList(source)) continue;
@@ -137,7 +139,10 @@ export class Outline {
     return undefined;
   }
 
-  /** The result for an entry without children is arbitrary. */
+  /**
+   * A collection is a list if its first child, the next entry, has no key. The result for an entry
+   * without children is arbitrary.
+   */
   #isList(entry: number): boolean {
     return this.#keys[this.#read(entry, CONTENT) + 1] === null;
   }

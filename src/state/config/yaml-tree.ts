@@ -132,9 +132,14 @@ function errorToFault({ code, message }: YAMLError, place: Place): Fault {
   return fault("CONFIG_YAML", place, detail);
 }
 
+/**
+ * Adds a node and its descendants to the list. `key` and `keyAt` are its key and that key's offset;
+ * null and NOWHERE if it is not in a mapping.
+ */
 function addNode(list: NodeList, node: unknown, key: string | null, keyAt: number): void {
   const isBlock = (isMap(node) || isSeq(node)) && node.flow !== true;
   const isEmpty = node === null || (isScalar(node) && node.value === null && !node.source);
+  // Findings about a block or an empty value are reported at its key.
   const isAtKey = key !== null && (isBlock || isEmpty);
 
   const entry = list.open(key, keyAt, isAtKey ? keyAt : startOf(node), readContent(node));
@@ -187,6 +192,8 @@ function findKeySlip({ items, flow }: YAMLMap, index: number, key: string): Slip
   const pair = items[index]!;
   if (!isScalar(pair.key) || pair.key.type !== "PLAIN") return null;
 
+  // In `{ latitude: 50,11 }` the comma makes 11 a key without a value. The previous value helps to
+  // recognise such a typo.
   const hasNoValue = flow === true && pair.value === null;
   const previousValue = hasNoValue ? items[index - 1]?.value : null;
   const text = isScalar(previousValue) ? findCommaSlip(previousValue.source ?? "", key) : null;

@@ -57,6 +57,7 @@ export const MAPPING: Content = { kind: "mapping" };
 export class NodeList {
   readonly outline: Outline;
   readonly contents: Content[] = [];
+  /** The name of the anchor of each entry that defines one. */
   readonly anchors = new Map<number, string>();
   /** Offsets of the nodes whose place in the outline is that of their key. */
   readonly starts = new Map<number, number>();
@@ -79,6 +80,7 @@ export class NodeList {
  */
 export function convertNodes(list: NodeList, warnings: readonly Fault[] = []): Parsed {
   const converter = new Converter(list, warnings);
+  // Start with entry 0, the whole document, at depth 0. It is no copy.
   const value = list.contents.length === 0 ? null : converter.convertNode(0, 0, false);
 
   const { faults, nodes, hasSlip, lacksAnchor } = converter;
@@ -113,7 +115,11 @@ class Converter {
     this.#outline = list.outline;
   }
 
-  /** Callers may change a value, so each alias gets a copy. A copy defines no anchors. */
+  /**
+   * Converts an entry and its descendants. `isCopy` is true below an alias: callers may change a
+   * value, so each alias gets a copy. A copy defines no anchors, and does not report duplicate keys
+   * or slips again.
+   */
   convertNode(entry: number, depth: number, isCopy: boolean): unknown {
     const content = this.#list.contents[entry]!;
     const isScalar = typeof content !== "object" || content === null;
@@ -133,6 +139,8 @@ class Converter {
   }
 
   #convertAlias(entry: number, name: string, depth: number): unknown {
+    // An alias that is visited again, inside a copy, keeps its first target, even if the anchor's
+    // name has been reused since.
     const target = this.#outline.findTarget(entry) ?? this.#anchored.get(name);
     if (target === undefined) {
       this.lacksAnchor = true;
@@ -155,6 +163,8 @@ class Converter {
 
   #convertMapping(entry: number, depth: number, isCopy: boolean): Mapping {
     const mapping: Mapping = Object.create(null);
+    // The values of the merge keys. Each may be a mapping or a list of them, which `concat`
+    // flattens.
     let merged: unknown[] | undefined;
 
     const end = this.#outline.skip(entry);
@@ -183,7 +193,7 @@ class Converter {
     return mapping;
   }
 
-  /** False if the entry has no usable key. */
+  /** Returns false if the entry has no usable key, and reports that. */
   #checkKey(entry: number, isCopy: boolean): boolean {
     const content = this.#list.contents[entry]!;
     if (typeof content !== "object" || content === null) return true;

@@ -18,6 +18,7 @@ export interface ApiAccess {
   readonly names?: readonly string[];
   /** Absolute path, or "". */
   readonly clientCa: string;
+  /** Holders of client certificates, and what they may do. */
   readonly clients: readonly (Permission & { readonly name: string })[];
   readonly tokens: readonly ApiToken[];
   readonly requestsPerSecond: number;
@@ -111,6 +112,7 @@ export function decodeApiAccess(
   const tokens = decodeTokens(fields, absolute, placeAt, faults);
 
   const listen = decodeApi(api);
+  // Whether any program on this machine may make changes without a token.
   const isOpenToLocalRequests =
     listen !== null && isLoopback(listen) && fields.loopbackRole === "operate";
   if (listen !== null) checkRights({ tokens, clients }, isOpenToLocalRequests, placeAt, faults);
@@ -197,6 +199,8 @@ function checkRights(
     faults.push(fault("CONFIG_API_RIGHTS_OPEN", placeAt(...restricted.path), detail));
   }
 
+  // As long as nobody has the role `report`, the role `read` may report latencies too. The last
+  // part of `path` is the holder's name.
   const reader = holders.find(({ role, rights }) => role === "read" && rights === undefined);
   if (reader !== undefined && !hasReporter({ tokens, clients })) {
     const detail = `${reader.path[1]} has only the role read, but may report latencies, which change where clients are sent. To prevent that, add a token with the role report`;

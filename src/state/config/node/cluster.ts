@@ -33,7 +33,9 @@ export interface RaftCluster {
   readonly servers: readonly NamedAddress[];
   /** Absolute paths. */
   readonly files: { readonly certificate: string; readonly key: string; readonly ca: string };
+  /** `lan` or `wan`: how soon a leader is replaced. */
   readonly profile: NodeFields["cluster"]["profile"];
+  /** Whether health is decided by a vote of the servers, or by each one's own probes. */
   readonly verdicts: NodeFields["cluster"]["verdicts"];
   /**
    * The regions, as location paths, for which this server's probe results count. All regions if
@@ -84,7 +86,10 @@ export function findOwnAddress({
   return servers.find((server) => server.name === name)?.address;
 }
 
-/** Returns null without a cluster. */
+/**
+ * Returns null without a cluster. The kind of cluster is the first of `follow`, `etcd` and
+ * `servers` that is given.
+ */
 export function decodeCluster(
   { cluster }: NodeFields,
   name: string,
@@ -114,6 +119,7 @@ export function decodeCluster(
   }
 
   const servers = parseServers(cluster.servers);
+  // `prefix` has a default, so it does not show that the operator wants etcd.
   const { endpoints, prefix: _, ...credentials } = cluster.etcd;
   if (endpoints.length === 0 && Object.keys(credentials).length > 0) {
     faults.push(fault("CONFIG_KEY_MISSING", placeAt("etcd"), "endpoints is missing"));
@@ -144,6 +150,7 @@ export function decodeCluster(
 /** Leaves out the servers whose address cannot be parsed. */
 function parseServers(texts: NodeFields["cluster"]["servers"]): NamedAddress[] {
   return Object.entries(texts).flatMap(([id, text]) => {
+    // An address such as `*:5301` is kept, so that `decodeRaft` can report it.
     const address = parsePeerAddress(text) ?? parseSingleAddress(text);
     return address === null ? [] : [{ name: id, address }];
   });
@@ -175,6 +182,8 @@ function decodeRaft(
     parseSingleAddress(cluster.listen ?? cluster.servers[name]!) ??
     parseSingleAddress(`*:${thisServer.address.port}`)!;
 
+  // Each other server must not lead back to this one's listener. No address may be listed twice,
+  // and each must be one that can be connected to.
   for (const { name: id, address } of servers) {
     if (id !== name && reachesOwnListener(listen, address)) {
       faults.push(

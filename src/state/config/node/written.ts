@@ -57,6 +57,8 @@ export function readWrittenNode(file: string, octets: Uint8Array): WrittenNode {
 
   // The file has a syntax error. Try the section alone.
   const text = textOf(octets);
+  // `extractNodeSection` needs a block whose key begins a line. `searchNodeSection` finds the other
+  // forms, such as `node: { … }`.
   const section = /^node:\s*\{/m.test(text)
     ? searchNodeSection(text)
     : extractNodeSection(text) || searchNodeSection(text);
@@ -111,6 +113,8 @@ function searchNodeSection(text: string): string {
     return `{ node: ${`[${rest}`.slice(1, end)} }`;
   }
 
+  // The section is a block. Remove the indent of its key from all lines, so that it looks like a
+  // top-level section.
   const indent = / *$/.exec(text.slice(Math.max(0, key.index - 64), key.index + 1))![0];
   return extractNodeSection(`node:${rest.replaceAll(`\n${indent}`, "\n")}`);
 }
@@ -152,6 +156,8 @@ function splitIntoOptions(section: string): readonly string[] {
 
   const parts: string[] = [];
   for (const line of lines) {
+    // A line starts an option if it has exactly this indent. Any other line continues the option
+    // before it.
     const isKey = line.startsWith(indent) && /^[^\s#-]/.test(line.slice(indent.length));
     if (isKey) parts.push(line);
     else if (parts.length > 0) parts.push(`${parts.pop()}\n${line}`);
