@@ -117,8 +117,10 @@ export type ShareDifference = NonNullable<Status["shares"]>[number];
 
 export interface XdpInterfaceDocument {
   readonly name: string;
+  /** Why XDP answers no queries on this interface; null if it does. */
   readonly refusal: string | null;
   readonly answers: number;
+  /** Queries that were left to the sockets, by reason. */
   readonly passed: Readonly<Record<string, number>>;
 }
 
@@ -205,7 +207,9 @@ export interface ChangeResult {
   readonly unserved?: readonly {
     readonly name: string;
     readonly reason: string;
+    /** It is unreachable or late, and gets the change later. */
     readonly isAbsent: boolean;
+    /** It is connected, and only slow. */
     readonly isLate?: true;
   }[];
   /** With "unavailable": the change is in the store, and will be served. */
@@ -247,6 +251,7 @@ export interface ChallengeRequest {
   /** Owner of the record as the client names it. */
   readonly fqdn: string;
   readonly value: string;
+  /** How long the record stays before it is removed automatically. */
   readonly forMs: number;
   /** The caller, for the log. */
   readonly by: string;
