@@ -48,7 +48,10 @@ export interface JournalBounds {
 
 export interface ZoneJournal {
   readonly entries: readonly JournalEntry[];
-  /** Adds a step; drops the oldest ones if the journal exceeds its bounds. */
+  /**
+   * Adds a step; drops the oldest ones if the journal exceeds its bounds. `mark` is the digest that
+   * marks the version.
+   */
   append(step: TransferStep, mark: Uint8Array): void;
   /** The steps of some entries; null if they cannot be read. */
   read(entries: readonly JournalEntry[]): TransferStep[] | null;
@@ -63,6 +66,7 @@ const checksum: Checksum = sha256;
  * by its hash.
  */
 export function journalPath(folder: string, apex: string): string {
+  // An apex ends with a dot, so this ends in `.jnl`.
   const plain = `${encodeURIComponent(apex)}jnl`;
   if (plain.length <= 200) return join(folder, plain);
   return join(folder, `${Buffer.from(sha256(Buffer.from(apex))).toString("hex")}.jnl`);

@@ -32,7 +32,9 @@ const SLICE_ROWS = 2000;
 /** Identifies the version of a file that was read. */
 interface Stamp {
   readonly file: string;
+  /** A text that changes when the file does. */
   readonly stamp: string;
+  /** Whether its last octet ended a line; missing if that was not checked. */
   readonly endsLine?: boolean | undefined;
 }
 
@@ -46,6 +48,7 @@ export interface KnownZone {
   readonly settings: string;
   /** The zone's own file has the name "". */
   readonly files: readonly Stamp[];
+  /** The number of owner names in the zone. */
   readonly owners: number;
   readonly faults: readonly Fault[];
 }
@@ -76,6 +79,7 @@ export async function appendKnownZones(
   zones: readonly KnownZone[],
 ): Promise<boolean> {
   const text = zones.map((zone) => `${formatRow(zone)}\n`).join("");
+  // Without O_CREAT, so that no file without a header line is made.
   const flag = constants.O_WRONLY | constants.O_APPEND;
   return appendFile(join(stateFolder, KNOWN_ZONES_NAME), text, { flag }).then(
     () => true,
@@ -124,6 +128,7 @@ export function* readKnownZones(
   try {
     let isFirst = true;
     for (const lines of readLines(join(stateFolder, KNOWN_ZONES_NAME))) {
+      // The first line of the file is its header, and is taken out of the batch.
       if (isFirst && lines.shift() !== JSON.stringify({ format: FORMAT, program })) return;
       isFirst = false;
       yield lines.map(parseRow);
@@ -146,6 +151,7 @@ function* readLines(file: string): Generator<string[]> {
       size = readSync(fd, octets)
     ) {
       const lines = decoder.decode(octets.subarray(0, size), { stream: true }).split("\n");
+      // A read may end inside a line. That part waits for the next read.
       lines[0] = partialLine + lines[0];
       partialLine = lines.pop()!;
       if (lines.length > 0) yield lines;

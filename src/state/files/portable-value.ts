@@ -51,6 +51,7 @@ class Encoder {
   #encodeObject(value: object): Node {
     if (Array.isArray(value)) return this.#encodeItems("list", value);
     if (value instanceof Set) return this.#encodeItems("set", value);
+    // A map is a flat list of key, value, key, value.
     if (value instanceof Map) return this.#encodeItems("map", [...value].flat());
     if (Buffer.isBuffer(value)) return ["buffer", value.toString("base64")];
     if (value instanceof Uint8Array) return ["octets", Buffer.from(value).toString("base64")];
@@ -117,6 +118,7 @@ class Decoder {
 
   #decodeCollection(tag: string, items: Node[]): object {
     if (tag === "list") {
+      // The nodes are replaced by their values in place.
       const list = this.#register<unknown[]>(items);
       for (const [i, item] of items.entries()) list[i] = this.decode(item);
       return list;

@@ -175,6 +175,7 @@ function loadAndParse<T>(path: string, { sizeMax, parse }: StateSchema<T>): Pars
     return { value: null, problem: reasonOf(error), isDamaged: !isSystemError };
   }
 
+  // `problem` names the step that is running, in case it throws.
   let problem = "the file is not complete JSON";
   try {
     const document: unknown = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(octets));
@@ -226,6 +227,7 @@ function preserveUnread(path: string): void {
  * file in place, provided that the content fits.
  */
 async function writePadded(path: string, content: Buffer): Promise<number> {
+  // The content, followed by spaces up to `size`.
   const padded = (size: number): Buffer => Buffer.alloc(size, " ").fill(content, 0, content.length);
   try {
     const size = content.length + Math.max(PADDING_SIZE_MIN, content.length >> 2);
