@@ -12,7 +12,10 @@
  * The export was written with all earlier changes, except those that it lists as suspended. Where
  * it differs from one of them, somebody has edited it, which is not a conflict either.
  *
- * This file reads the history, and steering/after-export.ts and settings/exported-zones.ts adjust the rows.
+ * This file reads the history, and steering/after-export.ts and settings/exported-zones.ts adjust
+ * the rows. An export is identified by the mark in its first line: `exportNumber` counts the
+ * exports, and `exportPoint` is the version of the store that it was written from. Each change in
+ * the history records the mark of the files that were in force then.
  */
 
 import { findZoneByApex, isRollback } from "../../steering/resource/changes.ts";
@@ -54,6 +57,10 @@ interface LaterChanges {
   isUnsettled(row: Key): boolean;
 }
 
+/**
+ * Reads the history from the writing of this export up to the first change that was made with it,
+ * or a later one, in force.
+ */
 export function readLaterChanges(
   reader: StoreReader,
   { exportNumber = 0, exportPoint }: ExportMark,
@@ -66,6 +73,7 @@ export function readLaterChanges(
   );
   const changes = firstWithExportInForce < 0 ? numbered : numbered.slice(0, firstWithExportInForce);
 
+  // The id of a change begins with the version of the store that it made.
   const lastVersion = Number.parseInt(changes.at(-1)?.id ?? "0", 10);
   return { changes, isUnsettled: (row) => (reader.get(row)?.version ?? 0) <= lastVersion };
 }
@@ -88,6 +96,7 @@ export function checkStaleExport(
   const { exportNumber = 0, exportPoint } = next;
   const numberInForce = inForce.exportNumber ?? 0;
   if (exportPoint === undefined || isRollback(next)) return [];
+  // An older export, or the one in force, is not new.
   if (exportNumber < numberInForce || isSameExport(inForce, next)) return [];
 
   // If changes were made while this export was in force, the rows already account for it.
@@ -96,6 +105,10 @@ export function checkStaleExport(
   const isHigher = exportNumber > numberInForce;
   if (isHigher && history.some((change) => change.exportPoint === exportPoint)) return [];
 
+  // The merge is not exact in four cases: the export has the same number as the files in force; a
+  // change was made while files with its number or a higher one were in force; the history has a
+  // gap; or a later export with its number has been in force. That matters only if the store has
+  // changed since the export.
   const isOvertaken = history.some((change) => (change.exportNumber ?? -1) >= exportNumber);
   const isStale =
     !isHigher ||
@@ -162,6 +175,7 @@ export function findZonesChangedAfterExport(
   const isOwn = changes.length > 0 && isOwnExport(reader, files);
 
   const zones = new Map<string, LaterZone>();
+  // Changes that are not about the settings of a zone are grouped under undefined.
   for (const [apex, zoneChanges] of Map.groupBy(changes, ({ zone, apex }) => zone && apex)) {
     // The oldest change has replaced the settings that the export has. There are none if it has created the zone.
     const settings = zoneChanges[0]!.zone?.properties?.settings;
@@ -170,6 +184,7 @@ export function findZonesChangedAfterExport(
     // An export of another store may never have had the zone.
     if (!isOwn && findZoneByApex(files, apex) === undefined) continue;
 
+    // The history records a deletion with the tag null.
     zones.set(apex, { settings, wasDeleted: zoneChanges.some(({ zone }) => zone!.tag === null) });
   }
   return zones;
@@ -222,6 +237,7 @@ export function findExportedChanges(
   return exported;
 }
 
+/** The key of a row, its value before the change, and the value that the files had then. */
 type FormerRow = readonly [key: string, value: unknown, inFiles: unknown];
 
 /** The history has a pool as a whole, but the store has one row for its settings and one for each endpoint. */

@@ -36,6 +36,7 @@ export const EXPORTED_FOLDER = "exported-zones";
 const EXPORT_LINE = /^; azimuth export of ([0-9a-z,]+) with the changes up to (\d[\d.a-f]{0,24}):/m;
 /** The line is searched for in this many bytes, because it may be below a title. */
 const HEAD_SIZE = 4096;
+/** An export line names at most this many files that it was made from. */
 const SOURCES_MAX = 4;
 
 /** Shortens the digest of a zone file. A zone without a file has "api". */
@@ -106,6 +107,8 @@ export function compareRowsWithExport(
   mark: ZoneExport | undefined,
   applied: readonly StorePoint[],
 ): BesideExport {
+  // `file` is the zone file that the rows belong to, and `fileVersion` the version of the store
+  // when they were rebased onto it.
   const { file, fileVersion } = readZoneHead(reader, scope);
   if (!mark || !file) return NO_EXPORT;
 
@@ -121,8 +124,11 @@ export function compareRowsWithExport(
     return { ...NO_EXPORT, ...versionField, isStale: isChanged || hasGapAfter(reader, version) };
   }
 
+  // The RRset rows that were written after the export, and after the last rebase.
   const keys = reader.keysBetween(scope, RRSET_KEYS, Math.max(version, fileVersion));
   const later = new Map<string, RRset | undefined>(keys.map((key) => [key, undefined]));
+  // A rebase after the export has rewritten rows, so it is then unknown which ones the export
+  // contains.
   const hasOthers = fileVersion <= version && isOwn;
 
   // The history is newest first, so the oldest change is applied last. It has replaced what the

@@ -5,7 +5,9 @@
  * RRset in the file when the change was made. Once a file contains a change, it has "taken it up",
  * and the change is only remembered, for a rollback. The remembered changes are split into those
  * that the author of the new file has seen, and the others. The others, and the row, are merged
- * with the file.
+ * with the file. A remembered change is "ahead" while the file in force is older than it, and
+ * "undone" once a later file has taken it back. `baseOf` gives the digest of any RRset, or "" if it
+ * has no records.
  *
  * Invariants
  *   unseen-stays  A change that a file has taken up, as an export does, is served again with a file whose
@@ -40,7 +42,13 @@ export interface Verdict {
   readonly isUntouched?: true;
 }
 
-/** The facts about the changed file and about the history of its zone. */
+/**
+ * The facts about the changed file and about the history of its zone. These decide the most:
+ * `serial` is that of the changed file, and `fileSerial` that of the file before it; null means no
+ * file. `known` is set if the changed file has been in force before. `later` has the RRsets that
+ * were changed while this file was being rolled out, and `exported.later` those changed after it
+ * was exported.
+ */
 export interface MergeContext extends ZonePast, FileOrigin {}
 
 /** The changes of one RRset, in their order. */
@@ -94,6 +102,8 @@ export function judgeRRset(
   assertLegalFlags(verdict.taken ?? []);
   if (verdict.fate !== "absorbed") return verdict;
 
+  // The file has absorbed the change. Two things may still apply: a change during the rollout, and
+  // a conflict with changes that have no row.
   const duringRollout = judgeRolloutChange(context, key, stored, inFile);
   if (duringRollout?.fate === "counts") return { ...duringRollout, taken: withoutAhead(verdict) };
 
@@ -114,6 +124,8 @@ function findHiddenLoss(
   unseen: readonly Taken[],
   inFile: RRset,
 ): Pick<Verdict, "lostChange" | "lostTtl"> {
+  // In a cluster, a file that has been in force before counts as a rollback. `result` is null if
+  // the last merge left no row.
   const mayBeEdit = fileSerial !== null && !(isCluster && known !== undefined);
   if (mayBeEdit || unseen.at(-1)?.result !== null) return {};
 
@@ -121,6 +133,7 @@ function findHiddenLoss(
   const sum = squashRows(rows, ttls);
   if (!isChange(sum)) return {};
 
+  // The file wins conflicts (`rowWins` is false).
   const { fate, lostTtl } = mergeWithFile(sum, inFile, ttls, false);
   return fate === "absorbed" ? { lostTtl } : { lostChange: sum };
 }
@@ -165,6 +178,7 @@ function judgeRolloutChange(
   const base = context.later.get(key);
   if (base === undefined) return null;
 
+  // Without a stored row, the API has deleted the RRset.
   const row = { ...(stored ?? { ...inFile, rdatas: [] }), base };
   const hasSameData = baseOf({ ...row, ttl: inFile.ttl }) === baseOf(inFile);
   return hasSameData ? null : mergeWithFile(row, inFile, context.ttls, true);
@@ -185,10 +199,14 @@ function splitChanges(
 
   // A file that has seen a change has seen all before it.
   const fileDigest = baseOf(inFile);
+  // `hasOthers`: the file is a new export that was written with the rows, apart from those that
+  // exports leave out.
   const hasSeenAll = context.exported.hasOthers && !context.isUnexported(last.row);
   const seenCount = hasSeenAll
     ? remembered.length
     : 1 + remembered.findLastIndex((change) => hasSeen(context, change, fileDigest));
+  // A seen change is no longer ahead. If no file has had it yet (its serial is null), this one
+  // takes it up.
   const seen = remembered
     .slice(0, seenCount)
     .map(({ isAhead: _, result: __, ...change }) =>
@@ -202,7 +220,9 @@ function splitChanges(
       ? { ...(stored ?? { ...inFile, rdatas: [] }), base: last.result ?? baseOf(last.row) }
       : stored;
 
-  // If the last file lacked the same changes, the row is their sum already.
+  // If the last file lacked the same changes, the row is their sum already. That is so if exactly
+  // the unseen changes are marked as ahead. The sum is still made anew if this file is the base of
+  // the first unseen change, and not that of the row.
   const lacksSameChanges = remembered.every(({ isAhead }, i) => !isAhead === i < seenCount);
   const hasFirstBase = unseen[0]?.row.base === fileDigest && stored?.base !== fileDigest;
   if (lacksSameChanges && !hasFirstBase) return { seen, unseen, own: own, sum: stored };
@@ -218,8 +238,11 @@ function splitChanges(
 /** Returns the record of a change that the changed file is the first to contain. */
 function takeUpChange(context: MergeContext, row: RRsetRow): Taken {
   const { serial, version, fileSerial: replaced, isCluster, known } = context;
+  // A rollback shows in a serial that falls, or in a cluster in a file that has been in force
+  // before.
   const isRollback =
     serialNewer(replaced ?? serial!, serial!) || (isCluster && known !== undefined);
+  // By chance: the file agrees with the change, but its author has not seen it.
   const isChance = isRollback || (context.later.size > 0 && wasMadeDuringRollout(context, row));
   return { row, serial, version, replaced, ...(isChance && { isChance }) };
 }
@@ -252,6 +275,9 @@ function judgeAfterExport(
     return { row, fate: "absorbed", taken: remember(row) };
   }
 
+  // The API has changed the RRset after the export. There are two changes then: `exportedChange` up
+  // to the export, and `laterChange` since. Only the later one is merged with the file. If the
+  // RRset at the export is unknown, the file stands in for it.
   const atExport = (context.isUnexported(row) ? undefined : changedSince.get(key)) ?? inFile;
   const exportedChange = { ...atExport, base: row.base };
   if (baseOf(atExport) === fileDigest && !isChange(exportedChange)) return null;
@@ -267,6 +293,9 @@ function judgeAfterExport(
 
 /**
  * The usual merge: merges the unseen changes with the file, and decides which changes to remember.
+ * With nothing to merge, the seen changes stay, and may become undone. If the file takes the change
+ * up, it is added to them. Otherwise, if the file is older than the changes and has won no
+ * conflict, they are remembered as ahead. In any other case only the seen ones stay.
  */
 function judgeChanges(
   context: MergeContext,
@@ -283,6 +312,8 @@ function judgeChanges(
     return { row: change, fate: "absorbed", taken };
   }
 
+  // The row wins conflicts if it was written during the rollout of this file, or if the zone loses
+  // its file.
   const isFromRollout = context.later.has(key);
   const verdict = mergeWithFile(change, inFile, ttls, losesFile || isFromRollout);
 
@@ -315,6 +346,7 @@ function rememberTakenUp(
   const { seen, unseen } = changes;
   const { ttls } = context;
   const kept = verdict.lostTtl === undefined ? change : withoutTtlChange(change, ttls);
+  // Whether the file has all of a change that is a sum of remembered ones.
   const isWholeSum = kept === change && verdict.fate === "absorbed" && unseen.length > 0;
   const added = isWholeSum ? takeUpEach(context, changes) : [takeUpChange(context, kept)];
   return squashToLimit(isChange(kept) ? [...seen, ...added] : seen, ttls);
@@ -330,6 +362,8 @@ const areExported = ({ unseen, own }: Changes): boolean =>
  */
 function takeUpEach(context: MergeContext, { unseen, own }: Changes): Taken[] {
   const all = own && isChange(own) ? [...unseen, { row: own, serial: null }] : unseen;
+  // This file becomes the first to contain the last change, and those that no file has had. The
+  // others keep their first file.
   return all.map(({ isAhead: _, result: __, isUndone: ___, ...change }: Taken, i) =>
     change.serial === null || i === all.length - 1 ? takeUpChange(context, change.row) : change,
   );
@@ -345,6 +379,9 @@ function markAhead(context: MergeContext, { unseen, own }: Changes, verdict: Ver
   if (own && isChange(own)) unexported.push({ row: own, serial: null });
 
   const all = [...exported, ...squashToLimit(unexported, context.ttls)];
+  // The digest of the row that is served now, or null if there is none. The last change records it
+  // if it differs from its own, so that `splitChanges` can tell later changes by API from this
+  // merge.
   const result = verdict.fate === "counts" ? baseOf(verdict.row) : null;
   return all.map((change, i) => ({
     ...change,
@@ -361,6 +398,7 @@ function markUndone(
   fileDigest: string,
 ): readonly Taken[] {
   if (seen.length === 0) return seen;
+  // The file has the result of the last change, so none is undone.
   if (fileDigest === baseOf(seen.at(-1)!.row))
     return seen.map(({ isUndone: _, ...change }) => change);
   if (areUndone(seen)) return context.takenSizes().undone > UNDONE_SIZE_MAX ? [] : seen;

@@ -65,11 +65,14 @@ function judgeOwner(context: ZoneContext, { owner, rrsets }: OwnerRows): Verdict
   const inFile = listFileRRsetsAt(context.file, owner);
   const merged: Verdict[] = rrsets.map(({ key, type, stored, takenText }) => {
     const { ttl = 0, rdatas = [] } = inFile.find((rrset) => rrset.type === type) ?? {};
+    // `files[0]` is the file in force. Its `lacks` shows which changes are ahead of it.
     const remembered = decodeTaken(key, takenText, context.files[0]?.lacks ?? []);
     const verdict = judgeRRset(context, key, stored, remembered, { owner, type, ttl, rdatas });
     return Object.assign(verdict, { stored, takenText });
   });
 
+  // `later` has the RRsets that were changed during the rollout of this file. Only they can win
+  // against it.
   const mayBeatFile = context.later.size > 0 && !context.isSigned;
   const verdicts = mayBeatFile ? deleteStagedClashes(context, merged, inFile) : merged;
   return overrideClashes(context, verdicts, inFile);

@@ -113,7 +113,10 @@ export interface ChangedFile {
   readonly isUnexported?: ZonePast["isUnexported"];
 }
 
-/** Reads the history of a zone, as it applies to the file `changed`. Throws if a row is damaged. */
+/**
+ * Reads the history of a zone, as it applies to the file `changed`. Throws if a row is damaged.
+ * `onMany` is called when there is much to read.
+ */
 export function readZonePast(
   reader: StoreReader,
   scope: string,
@@ -136,6 +139,7 @@ export function readZonePast(
 
   return {
     ttls: [...readRows(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
+    /** Each row is `digest before`. Only those of the changed file count. */
     later: new Map(
       readRows(STAGED_KEYS).flatMap(({ key, text }) => {
         const [digest, before] = text.split(" ");
@@ -151,6 +155,10 @@ export function readZonePast(
     losesFile: changed?.digest === NO_FILE,
     isCluster: head.file?.revision !== undefined,
     known: changed && files.find(({ digest }) => digest === shortDigest(changed.digest)),
+    /**
+     * An export has seen the store as it was when it was written. Any other file counts as having
+     * seen the present store.
+     */
     version: exported.hasOthers ? exported.version! : head.version,
   };
 }
@@ -159,6 +167,7 @@ function measureTaken(rows: Iterable<TakenRow>): { all: number; undone: number }
   const sizes = { all: 0, undone: 0 };
   for (const { key, text } of rows) {
     sizes.all += key.length + text.length;
+    // The search in the text saves decoding most rows.
     if (text.includes('"isUndone"') && areUndone(decodeTaken(key, text, [])))
       sizes.undone += key.length + text.length;
   }
@@ -193,6 +202,7 @@ export function putKnownFile(scope: string, past: ZonePast, digest: string, lack
 }
 
 type Lacks = KnownFile["lacks"];
+/** The stored form of a change. `row` is in Base64, and `more` has its flags. */
 type EncodedTaken = [serial: number | null, row: string, more?: Partial<Taken>, version?: number];
 
 /**

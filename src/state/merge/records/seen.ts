@@ -98,7 +98,8 @@ export interface FileOrigin {
 
 /**
  * Whether the author of the file has seen the change. `fileDigest` is `baseOf` the RRset in the
- * file.
+ * file. The clues are tried in turn: versions of the store if the file is known, then the serials,
+ * and for a change that is ahead also the export line and equal content.
  */
 export function hasSeen(file: FileOrigin, change: Taken, fileDigest: string): boolean {
   const { serial, known, exportedAt = 0 } = file;
@@ -165,6 +166,7 @@ export function readKnownFiles(reader: StoreReader, scope: string, head: ZoneHea
   const files = readStoredFiles(reader, scope);
   const digest = shortDigest(head.file.digest);
   if (files[0]?.digest === digest) return files;
+  // The current file is not recorded. It has seen the store as it was just before its rebase.
   return withFile(files, { digest, version: head.fileVersion - 1, lacks: [] });
 }
 

@@ -3,9 +3,12 @@
  * Tracks who owns the settings of a zone that was created by API, as the configuration files
  * change. An export moves the zone into the files, where the API can still change its settings
  * (field-changes.ts) and delete it. After a rollback to files from before the export, it belongs to
- * the API again. Files can also "adopt" the zone, by listing it without an export. home.ts lists
- * the states of the zone's row in the store. To "settle" a row is to update it for the files in
- * force.
+ * the API again. Files can also "adopt" the zone, by listing it without an export. To "settle" the
+ * zone's row in the store is to update it for the files in force. The row (home.ts) has `settings`
+ * while the API owns the zone, and `exported` while the files do. `exported` moves to `wasExported`
+ * when older files return, and to `removed` when later files drop the zone. `deletedUntil` is the
+ * last export number that a deletion by API holds for, and moves to `wasDeleted` while the files
+ * lack the zone.
  */
 
 import { sameValue } from "../../../base/common/same-value.ts";
@@ -57,6 +60,8 @@ function settleByRevision<T extends ZoneHome>(files: DesiredState, row: T, adopt
   const { adopted: _, removed, ...rest } = row;
   const { settings } = removed ?? adopted;
   const { firstNumber = 0, isRolledBack: __, ...earlier } = removed ?? {};
+  // The zone was first exported with a higher number than these files have, so it resumes when that
+  // export returns. Otherwise the rollback is recorded as a crossing (../uptake.ts).
   if (firstNumber > (files.exportNumber ?? 0)) {
     const wasExported = { ...earlier, exportNumber: firstNumber };
     return { ...rest, adopted, settings, wasExported } as T;
@@ -101,6 +106,8 @@ function settleByNumber<T extends ZoneHome>(files: DesiredState, apex: string, r
     const { isRolledBack: wasRolledBack, ...earlier } = removed;
     const isItsExport =
       exportNumber >= removed.exportNumber && exportNumber <= lastNumberIn(removed);
+    // The record of the export returns with a rollback, or if a rollback had removed the zone and
+    // these files have one of its export numbers.
     const restored = isRollback(files) || (wasRolledBack && isItsExport) ? earlier : undefined;
     return settleByNumber(files, apex, { ...row, exported: restored, removed: undefined });
   }
@@ -137,6 +144,8 @@ function settleZoneOfApi<T extends ZoneHome>(
   // The files get the zone for the first time, by an export or by hand.
   const exported = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
   const { adopted = {} } = row;
+  // In a cluster, record the revision that adopts the zone, or that it has come forward again. The
+  // adoption keeps the settings only if no export does.
   const uptake = isAdoptedAgain(files, adopted) ? addCrossing(adopted, files) : { revision };
   const adoption = revision && { adopted: { ...uptake, ...(!exported && { settings }) } };
   return { ...rest, settings: null, exported, ...adoption } as T;
@@ -150,6 +159,8 @@ function settleExportedZone<T extends ZoneHome>(
   exported: Exported,
 ): T {
   const { exportNumber = 0 } = files;
+  // Files without the zone give it back to the API if they are older than its export. Otherwise
+  // they have removed it.
   if (zone === undefined) {
     const isOlder = exportNumber < exported.exportNumber;
     const nextHome = isOlder
@@ -158,6 +169,8 @@ function settleExportedZone<T extends ZoneHome>(
     return { ...row, exported: undefined, ...nextHome };
   }
 
+  // The files still have the zone. Widen the range of export numbers that have had it, and merge
+  // the changed fields.
   const lowestNumber = Math.min(exportNumber, exported.exportNumber);
   const lastNumber = Math.max(exportNumber, lastNumberIn(exported));
   const losesNumber = exportNumber === 0 && exported.exportNumber > 0;
@@ -187,6 +200,9 @@ function resumeExport(
 
   const before = decodeApiZoneSettings(wasExported.settings, files);
   const current = decodeApiZoneSettings(settings, files);
+  // A field that the API has changed since the rollback becomes a change that no export has taken
+  // up. Other fields keep their earlier change, if any. `said` has the field's value in each
+  // export.
   const changes = FIELDS.flatMap((field): FieldChange | [] => {
     const earlier = findChange(wasExported, field);
     if (isAlike(files, before, current, field)) return earlier ?? [];
@@ -210,6 +226,8 @@ export function withChangesAfterExport<T extends ZoneHome>(
   const { exportNumber = 0 } = files;
   const { settings, wasDeleted, isTakenOut, isEdited } = later;
   const asExported = { exportNumber, settings, changes: [] };
+  // An editor has removed the zone from the export (`isTakenOut`) or changed a field that the API
+  // had set (`isEdited`), or the API has deleted the zone since.
   if (isTakenOut) return { ...row, settings: null, removed: asExported };
   if (isEdited) return markAllTaken(files, row);
   if (wasDeleted) return { ...row, deletedUntil: exportNumber, wasDeleted: undefined };
@@ -223,6 +241,8 @@ export function withChangesAfterExport<T extends ZoneHome>(
   }
   if (row.exported === undefined) return row;
 
+  // The zone is in the files already. Record the export's values, so that they do not look like
+  // edits.
   const atExport = decodeApiZoneSettings(settings, files);
   const changes = row.exported.changes.map((change) => ({
     ...change,
@@ -272,6 +292,7 @@ export function listOverriddenSettings(files: DesiredState, apex: string, row: Z
     isAlike(files, zone, decodeApiZoneSettings(before!.settings, files), field);
   const isLost = ({ field }: FieldChange): boolean =>
     settings === null && !(exported && findChange(exported, field)) && !isInFiles(field);
+  // No export up to the number of these files has taken the change up.
   const isUnseen = ({ takenBy, wasTakenBy }: FieldChange): boolean =>
     (takenBy ?? wasTakenBy ?? Number.POSITIVE_INFINITY) > (files.exportNumber ?? 0);
 
@@ -315,6 +336,8 @@ export function listSettingsLostToExport(
   const exportedZone = decodeApiZoneSettings(atExport, files);
   const wasServed = ({ field, base }: FieldChange): boolean =>
     inForce ? isAlike(files, inForce, apiZone, field) : base === fieldText(files, apiZone, field);
+  // The API has changed the field since the export, and the export removes the zone or has a third
+  // value.
   const isConflict = ({ field }: FieldChange): boolean =>
     !isAlike(files, apiZone, exportedZone, field) &&
     (next === undefined ||

@@ -22,6 +22,10 @@ import type { Exported, FieldChange, ValuesByExport } from "./home.ts";
 /** The values of this many exports are remembered for one field. */
 const EXPORT_VALUES_MAX = 8;
 
+/**
+ * Records the value of a field in an export. Numeric keys are in ascending order, so the lowest
+ * numbers are dropped.
+ */
 export const addExportValue = (
   values: ValuesByExport | undefined,
   exportNumber: number,
@@ -61,7 +65,11 @@ export function settleChanges(
   return settled;
 }
 
-/** Updates one change for these files. Returns null if they override it. */
+/**
+ * Updates one change for these files. Returns null if they override it. A result with `takenBy` is
+ * not served, since the export with that number has taken it up. One without is served. `isChance`
+ * means that files have agreed with it without having seen it.
+ */
 function settleChange(
   files: DesiredState,
   zone: Zone,
@@ -73,6 +81,7 @@ function settleChange(
   const takenBy = change.takenBy ?? change.wasTakenBy ?? Number.POSITIVE_INFINITY;
   const wasTaken = Number.isFinite(takenBy);
   const inFiles = fieldText(files, zone, field);
+  // The files have the value that was recorded for their export, so nobody has edited the field.
   const isKnownValue = findExportValue(exportValues, exportNumber) === inFiles;
 
   // The files have the value of the API.
@@ -98,6 +107,8 @@ function settleChange(
   // Both sides have changed the field.
   if (!isKnownValue && inFiles !== base) return null;
 
+  // The files have not touched the field, so the change is served. It is "ahead" if a later export
+  // has taken it up.
   const isAhead = wasTaken && takenBy > exportNumber;
   return { field, base, said: exportValues, ...(isAhead && { wasTakenBy: takenBy }) };
 }
@@ -107,6 +118,8 @@ function settleChange(
  * then `.2` again. A rollback past that edit removes `.2`. Ends one such edit; returns the same object if there is none.
  */
 export function dropRestoredEdit(files: DesiredState, exported: Exported): Exported {
+  // `covered` lists the edits of the files that the API has overwritten, each with the API's value
+  // and change from before.
   const { settings, changes, covered = [] } = exported;
   const wasRestored = (field: Field, text: string): boolean =>
     changes.some(
@@ -159,6 +172,7 @@ export function recordSettingsEdit(
   const { exportNumber = 0 } = files;
   const before = decodeApiZoneSettings(shown, files);
   const after = decodeApiZoneSettings(wanted, files);
+  // A field counts as edited if it is written differently, or has another effect.
   const edited = FIELDS.filter(
     (field) => !sameValue(shown[field], wanted[field]) || !isAlike(files, before, after, field),
   );
@@ -166,6 +180,7 @@ export function recordSettingsEdit(
   const newChanges = edited.map((field): FieldChange => {
     const base = fieldText(files, zone, field);
     const isInFiles = isAlike(files, zone, after, field);
+    // Only the files that are being rolled out have the new value, without having seen the request.
     const isChance = !isInFiles && staged !== undefined && isAlike(files, staged, after, field);
     return {
       field,

@@ -53,6 +53,7 @@ function findEffect(
   if (field === "transferSteered") return transfer.steered;
   if (field !== "primaries" && field !== "notify") return transfer[field];
 
+  // A remote counts by its content, not by its id.
   return transfer[field].map((id) => ({
     ...(findResource(files.remotes, id) ?? remoteFromAddressId(id)),
     id: "",
@@ -160,6 +161,7 @@ export function reconstructApiSettings(files: DesiredState, zone: Zone): ZoneSet
   const toAddresses = (ids: readonly string[]) =>
     ids.flatMap((id) => findAddedRemote(id)?.addresses.map(printServer) ?? id);
   const remotes = [...(primaries ?? []), ...(notify ?? [])].map(findAddedRemote);
+  // The API has one key for all addresses: that of the first added remote with a key.
   const key = remotes.find((remote) => remote?.key)?.key;
   return {
     ...settings,
@@ -169,6 +171,10 @@ export function reconstructApiSettings(files: DesiredState, zone: Zone): ZoneSet
   };
 }
 
+/**
+ * Writes a rule as a bare prefix or `any` if it needs neither a key nor TLS, and otherwise as a
+ * mapping.
+ */
 function formatAccessRule({ prefix, key, ...overTls }: AccessRule): unknown {
   if (key === null && !overTls.tls) return prefix ?? "any";
   return { ...(prefix !== null && { prefix }), ...(key !== null && { key }), ...overTls };

@@ -38,6 +38,7 @@ export interface ZoneHome {
    * earlier files return.
    */
   readonly wasDeleted?: Deletion | undefined;
+  /** Set once files of a cluster have taken the zone over. It records the revision that did. */
   readonly adopted?: Adoption | undefined;
 }
 
@@ -51,6 +52,7 @@ export interface Adoption extends Uptake {
 }
 
 interface Deletion {
+  /** The former `deletedUntil`. */
   readonly until: number;
   /** The number of the files that lack the zone. Other exports, up to `until`, were written before the deletion. */
   readonly after: number;
@@ -67,6 +69,7 @@ export interface Exported {
   readonly settings: ZoneSettings;
   /** The fields that the API has changed since the export. */
   readonly changes: readonly FieldChange[];
+  /** The edits of the files that the API has overwritten. */
   readonly covered?: readonly CoveredEdit[];
   /**
    * Only in `removed`: a rollback has removed the zone, not an edit. So it also returns with a
@@ -128,6 +131,7 @@ export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boole
 
   // An edit of the files that lacked the zone adds a new one, also if it loses their number by accident.
   const { after, until } = row.wasDeleted;
+  // The deletion holds up to `until`, but only for a rollback or for an export with another number.
   const isOtherExport = exportNumber !== after && exportNumber > 0;
   return exportNumber <= until && (isRollback(files) || isOtherExport);
 }
@@ -177,6 +181,8 @@ export function recordZoneDeletion(
 ): DeletionFields {
   if (exported) return { deletedUntil: Math.max(exportNumber, lastNumberIn(exported)) };
 
+  // The files in force lack the zone, but files that were rolled back have it. Without those, the
+  // earlier deletion stays as it is.
   const isInLaterFiles = wasExported || isRolledBack(adopted ?? {});
   if (!isInLaterFiles) return { deletedUntil, wasDeleted };
 

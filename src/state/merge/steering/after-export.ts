@@ -98,6 +98,7 @@ export function adjustWrittenRows(
   const adjustRow = (key: string, row: Override): Override => {
     const before = stored.rows.get(key);
     const { taken = [] } = staged.overrides.rows.get(key) ?? {};
+    // The merge with the staged files has already adjusted the remembered changes, so use those.
     if (!isSame(taken, before?.taken ?? [])) return { ...row, taken };
 
     // So far the row has needed no adjustment, because the export has its value.
@@ -109,6 +110,7 @@ export function adjustWrittenRows(
   return new Map([...written].map(([key, row]) => [key, row && adjustRow(key, row)]));
 }
 
+/** Finds the changes in the export that the API has replaced since, by row key. */
 function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<string, TakenChange> {
   const changes = findExportedChanges(reader, readLaterChanges(reader, state), state);
   if (changes.size === 0 || state.written === undefined || isOwnExport(reader, state))
@@ -123,6 +125,11 @@ function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<stri
   );
 }
 
+/**
+ * Finds the rows that the export was written with, but has another value for. With a rollback, it
+ * finds all rows that the export was written with. Ended rows (base null), and those that the
+ * export lists as omitted, are left out.
+ */
 function findEditedRows(
   reader: StoreReader,
   state: DesiredState,
@@ -180,7 +187,8 @@ function adjustReplacedRows(overrides: Overrides, replaced: Map<string, TakenCha
       value: isPoolDeleted ? null : parseBase(base),
     };
 
-    // The export may have been in force, and rolled back.
+    // The export may have been in force, and rolled back. Then the row remembers this very change
+    // as ahead, or one that this export or a later one has taken up.
     const isRemembered = row.taken?.some((taken) =>
       taken.isAhead
         ? !taken.isOpen && taken.exportNumber === exportNumber && isSame(taken.value, change.value)

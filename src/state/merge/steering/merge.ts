@@ -109,6 +109,7 @@ export function mergeSteering(
     // Hold all needed resources that the files have removed, or else one that they have changed.
     const faulty = errors.flatMap(({ path }) => resourceKeyFromPath(path) ?? []);
     const { missing, changed } = findUsefulCopies(faulty, view, rows, held, copies);
+    // Each call of `helps` uses up one try.
     const helps = (rowKey: string): boolean =>
       triesLeft-- > 0 && tryCombining([rowKey]).errors.length < errors.length;
     const toHold = missing.length > 0 ? missing : [changed.find(helps) ?? []].flat();
@@ -135,6 +136,8 @@ function findUsefulCopies(
   held: Merged["held"],
   copies: Overrides["copies"],
 ) {
+  // Only a resource that comes from the store can be repaired by a copy. The dependencies come in
+  // levels, the nearest first.
   const fromStore = faulty.filter(
     (key) => rows.has(keyText(key)) || held.has(keyText(toWholeResourceKey(key))),
   );
@@ -158,6 +161,8 @@ function findUsefulCopies(
  * to any row, all rows are blamed.
  */
 function blameRows({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMap<string, string> {
+  // `rows.others` has all rows but those of steered names. The rows of endpoints are grouped with
+  // their pool.
   const rowKeysByResource = Map.groupBy(rows.others.keys(), (rowKey) =>
     keyText(toWholeResourceKey(resourceKeyFromText(rowKey))),
   );
@@ -210,6 +215,10 @@ export function listWantedCopies({
   return copies;
 }
 
+/**
+ * Caches the search for each pair of sections and policies. `remembered` caches a function by its
+ * argument.
+ */
 const findReferenceSearch = remembered((sections: Sections) =>
   remembered((policies: readonly Policy[]) => createReferenceSearch(sections, policies, new Map())),
 );
@@ -229,6 +238,8 @@ function createReferenceSearch(
   const listReferences = (key: ResourceKey, { value }: Override): string[] =>
     listResourceReferences({ state: { policies } }, key, value).filter(isFromFiles).map(keyText);
 
+  // Rows are kept in pages: steered names by zone in `names`, and all other kinds in `others`. The
+  // result for each page is cached.
   const searchRow = remembered(([text, row]: Entry<Override>) =>
     listReferences(resourceKeyFromText(text), row),
   );

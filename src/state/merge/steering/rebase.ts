@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Rebases one steering row, a change by API, onto changed configuration files. split.ts finds the
- * change to merge, and three-way.ts merges it. This file decides which changes are remembered
- * afterwards, for the files that may come next. Files have "taken up" a change once they contain
- * it. A change is "open" while no export contains it.
+ * change to merge, and three-way.ts merges it. This file decides which changes the row remembers
+ * afterwards (`taken`), for the files that may come next. A change has a value and a base: the text
+ * of the value before it, or "" if the resource did not exist. Files have "taken up" a change once
+ * they contain it. A change is "seen" if the author of the files knew it, and otherwise "unseen"
+ * and marked as "ahead". It is "open" while no export contains it, and "undone" once later files
+ * have taken it back. A field is "hidden" if the API has set it and the files happen to have the
+ * same value. The row then shows no change of it, so it is remembered as an open change.
  *
  * Invariants
  *   unseen-stays  A change that an export has taken up is served again with files from before that export:
- *       their author has not seen it, and so has not removed it. If later files have undone it, it returns
- *       only with a rollback, since files may also lose their number by accident.
+ *       their author has not seen it, and so has not removed it. An undone change returns only with a real
+ *       rollback. A lower export number is not enough, since an editor may delete the line with that number.
  *   seen-is-no-edit  If that export then comes back, it is the base of the merge: its edits apply again,
  *       and later changes stay.
  */
@@ -56,6 +60,11 @@ export function rebaseSteeringRow(files: View, key: ResourceKey, row: LiveRow): 
 
 /**
  * Chooses the changes that the row remembers after the merge. The first case that applies decides.
+ * The seen changes always stay, so the cases differ in what becomes of the unseen ones. `isBack`
+ * means that these files lack a change that the previous files had seen, and `isForward` the
+ * reverse. Example: the API sets `.2` over `.1`, and export 1 has `.2`. That change is taken up
+ * (case 2). A rollback to `.1` leaves it unseen, so it stays as ahead (case 4), and `.2` is served.
+ * When export 1 returns, the change is seen again (case 3).
  */
 function chooseRemembered(
   files: View,
@@ -64,21 +73,25 @@ function chooseRemembered(
   { seen, unseen, change, isBack, isForward }: SplitChanges,
   merged: MergedValue,
 ): readonly TakenChange[] {
+  // `restores` is the revision that a rollback brings back. Other files stand for their own
+  // revision.
   const { exportNumber = 0, revision, restores = revision } = files.state;
   const isRestored = isRollback(files.state);
   const fileValue = rowValueIn(files, key);
   const hasConflict = merged.conflicts.length > 0;
   const hadOpenChange = row.taken?.at(-1)?.isOpen === true;
-  const lacksNoExport = unseen.every(({ isOpen }) => isOpen);
+  const hasSeenAllExports = unseen.every(({ isOpen }) => isOpen);
 
-  // No export has come or gone, and the files happen to have some fields of the row.
-  const isBetweenExports = !isForward && !isNewExport(row, exportNumber) && lacksNoExport;
+  // Case 1: no export has come or gone, and the files happen to have some fields of the row. These
+  // hidden fields become the open change.
+  const isBetweenExports = !isForward && !isNewExport(row, exportNumber) && hasSeenAllExports;
   if (isBetweenExports && (isRestored || hadOpenChange)) {
     const hidden = rememberHiddenFields(files, key, row, merged.value);
     if (hidden.length > 0) return [...seen, ...hidden];
   }
 
-  // The files have the change, or a part of it.
+  // Case 2: the files differ from the base, and have the change or a part of it. That part is
+  // remembered as taken up, in place of the unseen changes.
   const isEdited = change.base !== computeOverrideBase(files, key, change.value);
   const takenValue = isEdited ? findTakenPart(change, fileValue, merged) : undefined;
   if (takenValue !== undefined) {
@@ -92,15 +105,22 @@ function chooseRemembered(
     }
   }
 
-  // An ordinary edit. If it concerns other fields, an open change stays as it is.
-  if (lacksNoExport) {
+  // Case 3: an ordinary edit, which may undo the seen changes. If it concerns other fields, an open
+  // change stays as it is.
+  if (hasSeenAllExports) {
     const open = hadOpenChange && containsChanges(merged.value, unseen) ? unseen : [];
     return [...markUndone(squashToLimit(seen), fileValue), ...open];
   }
 
-  // The files are older than an export. An edit of them may also replace a hidden field, which shows no conflict.
+  // Case 4: the files are older than an export. The unseen changes are lost if the files win a
+  // conflict, or if an edit has replaced one of their fields. The merge reports no conflict for a
+  // hidden field, so `containsChanges` checks that.
   const isLost = hasConflict || (!isRestored && !containsChanges(merged.value, unseen));
+  // Unseen changes that are not lost stay ahead. The exception is files that contain the change,
+  // have neither number nor revision, and have not just gone back.
   if (!isLost) return takenValue === undefined || isBack ? [...seen, ...unseen] : seen;
+  // Lost changes are forgotten. Only the fields that are still hidden stay, unless the files have
+  // come forward.
   return isForward ? seen : [...seen, ...rememberHiddenFields(files, key, row, merged.value)];
 }
 
@@ -122,6 +142,7 @@ export function rebaseAfterRollout(
   const keepsUnseen =
     hasNewPool ||
     (mergeChange(files, key, change).conflicts.length === 0 && containsChanges(value, unseen));
+  // A row has at most one open change, so `hidden` replaces the earlier one.
   const ahead = keepsUnseen ? unseen.filter(({ isOpen }) => !isOpen || hidden.length === 0) : [];
 
   const taken = [...squashToLimit(seen), ...ahead, ...hidden];
@@ -157,6 +178,8 @@ function rememberHiddenFields(
 ): TakenChange[] {
   const { exportNumber = 0 } = files.state;
   const baseInFiles = computeOverrideBase(files, key, value);
+  // Move the base back to the values from before the API set the hidden fields. If that changes
+  // nothing, none is hidden.
   const { base } = revealFields({ base: baseInFiles, value }, revealHiddenFields(row));
   return base === baseInFiles ? [] : [{ base, value, exportNumber, isOpen: true, isAhead: true }];
 }
@@ -168,16 +191,21 @@ function rememberHiddenFields(
 function findTakenPart(change: Change, fileValue: unknown, merged: MergedValue): unknown {
   const isUnchanged = (value: unknown): boolean => canonicalText(value) === change.base;
   if (isUnchanged(change.value) || isUnchanged(fileValue)) return undefined;
+  // The API has created the resource, and the files have it too. That counts as the whole change,
+  // whatever their value.
   if (change.base === "") return change.value;
   if (merged.conflicts.length > 0) return undefined;
+  // The merge adds nothing to the files, so they have all of the change.
   if (isSame(merged.value, fileValue)) return change.value;
 
+  // The merge adds nothing to the change, so the files have some of its fields and no other edit.
   const hasOnlyPart = isSame(merged.value, change.value) && merged.value !== null;
   return hasOnlyPart ? fileValue : undefined;
 }
 
 /** The files have seen all these changes. They are undone if the files lack the resource, or have one of their bases again. */
 function markUndone(seen: readonly TakenChange[], fileValue: unknown): readonly TakenChange[] {
+  // The files have the result of the last change, so none is undone.
   if (seen.length > 0 && isSame(seen.at(-1)!.value, fileValue))
     return seen.map(({ isUndone: _, ...change }) => change);
 

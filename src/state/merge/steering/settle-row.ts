@@ -63,6 +63,7 @@ const SHOWN_MAX = 200;
 export const poolKeyText = ({ parent }: ResourceKey): string =>
   keyText({ kind: "pools", parent: "", id: parent });
 
+/** Settles one row. An empty outcome means that the row does not apply, and needs no write. */
 export function settleRow(context: RowContext, row: Override): Outcome {
   const { files, key, fits, revision = Number.POSITIVE_INFINITY } = context;
   const { base, other } = row;
@@ -81,6 +82,7 @@ export function settleRow(context: RowContext, row: Override): Outcome {
     return { row: { ...row, base: other.base, value: otherValue } };
 
   const isForLaterRevision = (row.revision ?? 0) > revision;
+  // The files still have the row's base, and its remembered changes are marked correctly for them.
   const isUpToDate =
     base === computeOverrideBase(files, key, row.value) &&
     (isForLaterRevision || hasCurrentFlags(files, row));
@@ -117,6 +119,7 @@ function mergeWithFiles(context: RowContext, row: Override, base: string): Rebas
 
   const fileValue = rowValueIn(files, key);
   if (fits || isSame(rebased.value, fileValue)) return rebased;
+  // An empty path means a conflict about the whole resource.
   return { ...rebased, value: fileValue, conflicts: [[]] };
 }
 
@@ -181,6 +184,8 @@ function staysDeleted({ files, key, rows }: RowContext, row: Override): boolean 
     return versions.some((version) => isSame(version, endpointsInFiles.get(id) ?? null));
   };
 
+  // The settings of the pool, and each endpoint or its absence, must equal some version that the
+  // rows remember.
   return (
     knownPools.some((pool) => isSame(omitPoolEndpoints(pool), omitPoolEndpoints(poolInFiles))) &&
     [endpointsInFiles, ...knownEndpoints].every((byId) => byId.keys().every(isKnownEndpoint))
@@ -204,6 +209,7 @@ function buildOutcome(context: RowContext, before: Override, rebased: Rebased): 
     revision === undefined
       ? rebased.taken.filter(({ isUndone }) => !isUndone)
       : rebased.taken.map((change) => withCrossing(change, files.state));
+  // In a cluster, the row as it was, for servers that still have an earlier revision.
   const former = revision !== undefined && { base: before.base!, from: 0, until: revision };
   const note = value !== null && isSame(value, before.value) ? before.note : undefined;
   const row: Override = {

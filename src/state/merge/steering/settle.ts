@@ -74,6 +74,8 @@ export function settleOverrides(
     early: [],
   };
 
+  // `others` are all rows but those of steered names. An unfit row may look up to date, so none is
+  // skipped then.
   const others =
     unfit.size > 0 ? storedRows.others : findStaleRowSearch(files.sections)(storedRows.others.list);
   const entries = [...others, ...listNamesToSettle(files, storedRows)].sort(endpointsLast);
@@ -81,6 +83,7 @@ export function settleOverrides(
 
   const { activeRows, resting, updates, conflictMessages, mixed, early } = settling;
   const conflicting = new Set(conflictMessages.keys());
+  // An edit of a row that the export was written with is not reported.
   const overridden = [...conflictMessages].flatMap(([rowKey, line]) =>
     inExport.has(rowKey) ? [] : line,
   );
@@ -96,7 +99,7 @@ export function settleOverrides(
   };
 }
 
-/** The inputs of `settle`, and the outcomes of the rows so far. */
+/** The inputs of `settleOverrides`, and the outcomes of the rows so far. */
 interface Settling {
   readonly files: View;
   readonly revision: number | undefined;
@@ -147,8 +150,10 @@ function findPoolDeletion(
 
   const poolKey = poolKeyText(key);
   const pool = storedRows.get(poolKey);
+  // The pool's row must be a deletion (value null) that has not ended (base null).
   if (pool?.value !== null || pool.base === null) return null;
   if (conflictMessages.has(poolKey)) return "overridden";
+  // If settling has given the pool a value again, there is no deletion to share.
   return (activeRows.get(poolKey) ?? resting.get(poolKey))?.value ? null : "holds";
 }
 
@@ -179,6 +184,9 @@ const findStaleRowSearch = remembered((sections: Sections) => {
   return createPageSearch((rows: readonly Entry[]) => rows.filter(mayBeStale));
 });
 
+/**
+ * Whether all rows of a page create a name that the files lacked (base ""), and remember no change.
+ */
 const hasOnlyPlainRows = remembered(({ values }: Page<Override>) =>
   values.every(({ base, taken }) => base === "" && taken === undefined),
 );
@@ -215,11 +223,15 @@ function* listNamesToSettle(files: View, { names }: RowMap<Override>): Generator
     const packed = toPackedNames(steered);
 
     for (const page of pages) {
+      // A page is skipped if its rows only create names and the files steer none, or if it was
+      // found up to date with these very names of the files.
       const hasOnlyNewNames = page.values.every((row) => row.base === "" && needsNoNewFlags(row));
       const wasChecked =
         checkedAgainst.get(page)?.deref() === steered && page.values.every(needsNoNewFlags);
       if ((hasOnlyNewNames && steered.length === 0) || wasChecked) continue;
 
+      // Rows that only create names are up to date if the files have no name in the range of their
+      // page.
       const candidates = hasOnlyNewNames && !overlaps(packed, page) ? [] : entriesOf([page]);
       let isUpToDate = true;
       for (const [id, row] of candidates) {

@@ -56,11 +56,14 @@ export function splitChanges(files: View, key: ResourceKey, row: LiveRow): Split
   const remembered = listRemembered(files, key, row);
   const seen = remembered.filter((taken) => isSeenIn(taken, files.state));
   const others = remembered.filter((taken) => !seen.includes(taken));
+  // `others` are the remembered changes that the files have not seen. The row's own change is added
+  // as the open one.
   const unseen = appendOpenChange(others, findOwnChange(key, row), exportNumber);
   const isForward = seen.some(({ isAhead }) => isAhead);
   const isBack = others.some(({ isAhead }) => !isAhead);
 
   const fileValue = rowValueIn(files, key);
+  // All unseen changes as one. Without any, it is a change that leaves the files as they are.
   const sum = squashChanges(
     unseen.length > 0 ? unseen : [{ base: canonicalText(fileValue), value: fileValue }],
   );
@@ -71,8 +74,10 @@ export function splitChanges(files: View, key: ResourceKey, row: LiveRow): Split
 
   // The row itself is enough as long as the files have seen the same changes as those before them.
   const rowChange = isRestored || isNewExport(row, exportNumber) ? revealHiddenFields(row) : row;
+  // The row shows no change, but unseen ones exist, and a rollback or a new export may reveal them.
   const isWhollyHidden =
     !isChange(rowChange) && others.some((taken) => isRestored || isOpenBefore(taken, exportNumber));
+  // A rollback has led to the very value that the unseen changes began with.
   const restoresBase = isRestored && sumBase === baseInFiles;
   const needsSum = isForward || isBack || isWhollyHidden || restoresBase;
   const change = needsSum ? { base: sumBase, value: sum.value } : rowChange;
@@ -110,6 +115,8 @@ export function revealFields(change: Change, earlier: Change): Change {
   const earlierBase = parseBase(earlier.base);
   if (![value, base, earlierBase, earlier.value].every(isMapping)) return change;
 
+  // The first merge takes the fields of `earlier` back in `value`. The second copies those fields
+  // into the base.
   const withoutEarlier = mergeValues(earlier.value, value, earlierBase).value;
   return { base: canonicalText(mergeValues(value, base, withoutEarlier).value), value };
 }
@@ -175,6 +182,7 @@ function findOwnChange(key: ResourceKey, { base, value, taken = [] }: LiveRow): 
   const ahead = taken.filter(({ isAhead }) => isAhead);
   if (ahead.length === 0) return { base, value };
 
+  // The base is what the row would have with only those changes: its base with them applied.
   const unchanged = { base, value: toRowValue(key, parseBase(base)) };
   return { base: canonicalText(squashChanges([unchanged, squashChanges(ahead)]).value), value };
 }
