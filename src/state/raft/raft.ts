@@ -108,6 +108,8 @@ export function createRaft(options: RaftOptions): Raft {
 export function step(raft: Raft, message: Message, now: number): void {
   const { kind, term, from } = message;
   if (term > raft.term) {
+    // A vote with `asked` is for an election that the leader itself has asked for, so it is no
+    // challenge.
     const challengesLeader = kind === "prevote" || (kind === "vote" && !message.asked);
     if (challengesLeader && hasRecentLeader(raft, now)) return;
 
@@ -227,6 +229,7 @@ export function transfer(raft: Raft, to: NodeId, now: number): void {
 /** Returns the work that has accumulated since the last call, or null if there is none. */
 export function takeReady(raft: Raft): Ready | null {
   const { log, messages, afterWrite, readResults: reads, restored } = raft;
+  // `log.entries[0]` has the index `log.snapshot.index + 1`.
   const entries = log.entries.slice(log.unwritten - log.snapshot.index - 1);
   // Entries are applied only when they are committed and on our own disk (R2).
   const applyUntil = Math.min(raft.commit, log.stable);

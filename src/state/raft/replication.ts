@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Replication of the log from the leader to the others, commits, and reads.
+ * Replication of the log from the leader to the others, commits, and reads. For each other server
+ * (a peer), the leader keeps `match`, the last index that the peer is known to have, and `next`,
+ * the next index to send. While it does not know where their logs agree, it is "probing": it sends
+ * one message with entries, and pauses until a reply or the next heartbeat. After that it sends up
+ * to WINDOW messages ahead, and `inFlight` has the last index of each. `round` counts heartbeats.
+ * Replies echo it, which confirms reads.
  *
  * Invariants
  *   P1  An entry is committed when a majority has it on disk and it, or a later one there, is of
@@ -130,6 +135,7 @@ function sendAppend(raft: Raft, id: NodeId, now: number, isHeartbeat = false): v
   let prevTerm = termAt(log, prevIndex);
   let entries: readonly Entry[] = [];
 
+  // The log no longer has the entry before `next`, or a snapshot is still on its way.
   if (prevTerm === null || peer.snapshotAt !== null) {
     sendSnapshot(raft, id, peer, now);
     // The reply shows whether it has installed the snapshot.
@@ -171,6 +177,7 @@ function wantsReply({ log, reads, transferTo, timing }: Raft, peer: Peer, now: n
   return isBehind || isDue || reads.length > 0 || transferTo !== "";
 }
 
+/** Sends the snapshot, unless the last one was sent less than `snapshotMs` ago. */
 function sendSnapshot(raft: Raft, id: NodeId, peer: Peer, now: number): void {
   const { snapshotAt } = peer;
   if (snapshotAt !== null && now - snapshotAt < raft.timing.snapshotMs) return;
@@ -224,6 +231,9 @@ export function onAppendReply(raft: Raft, message: MessageOf<"appendReply">, now
 
   peer.lastContactAt = now;
   peer.round = Math.max(peer.round, round);
+  // After a success, `index` is the last entry that the peer has in common with the leader. After a
+  // refusal it is a hint, from which probing starts again. A refusal is ignored while a snapshot is
+  // on its way, and if it is late: its `prevIndex` has been acknowledged since.
   if (ok) {
     peer.match = Math.max(peer.match, index);
     peer.next = Math.max(peer.next, index + 1);
@@ -240,6 +250,7 @@ export function onAppendReply(raft: Raft, message: MessageOf<"appendReply">, now
 
   advanceReads(raft);
   maybeCommit(raft, now);
+  // The commit may have made this server step down.
   if (!raft.peers.has(from)) return;
   sendAppend(raft, from, now);
   maybeTransfer(raft, now);
