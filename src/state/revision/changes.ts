@@ -38,6 +38,7 @@ export type Command =
     }
   | ({
       readonly kind: "change";
+      /** The number of the revision in force that the author has seen (V2). */
       readonly base: number;
       /** If present, the revision is rolled out in stages. */
       readonly plan?: RolloutPlan | undefined;
@@ -65,6 +66,10 @@ export type Command =
  */
 export interface SharedForced {
   readonly subject: string;
+  /**
+   * `until` is in milliseconds of UNIX time, or null for no end. The inner `state` is a word such
+   * as "down".
+   */
   readonly state: { readonly until: number | null; readonly state?: string };
 }
 
@@ -268,6 +273,7 @@ function applyRolloutMove(
   { kind: _, request, ...move }: Extract<Command, { kind: "rollout" }>,
 ): Outcome {
   const last = state.revisions.at(-1);
+  // The same request again succeeds without another move.
   if (last?.rollout?.request === request) return { kind: "moved", request };
   if (!isRunning(last?.rollout) || last.number !== move.revision) return { kind: "late", request };
   if (last.rollout.step !== move.step) return { kind: "late", request };
@@ -332,6 +338,7 @@ function decideChange(state: ClusterState, command: Extract<Command, { kind: "ch
   const current = currentRevisionNumber(state);
   if (base !== current) return { kind: "conflict", request, current };
 
+  // Only files that have arrived completely count.
   const files = new Map<FileDigest, Uint8Array>();
   for (const [digest, { octets, got }] of state.incoming) {
     if (got === octets.length) files.set(digest, octets);

@@ -69,6 +69,10 @@ export type RollbackDocument = Plain<z.infer<typeof schemas.rollbackShape>>;
 
 /** A change that is proposed: all files by path, and the content of those that are new. */
 export interface ChangeRequest {
+  /**
+   * The number of the revision that the author has seen. If another is in force, the result is a
+   * conflict.
+   */
   readonly base: number;
   readonly author: string;
   readonly reason: string;

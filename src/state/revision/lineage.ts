@@ -53,10 +53,13 @@ export function chooseLaterState(
   if (own.index === 0 || hasLastOf(stored.marks, own.marks)) return "stored";
   if (stored.index === 0 || hasLastOf(own.marks, stored.marks)) return "own";
 
+  // Neither has the last change of the other. If they have not diverged, the higher index wins.
   const storedLead = stored.index - own.index;
   if (!isForked(own, stored)) return storedLead >= 0 ? "stored" : "own";
 
-  // A server that was away for long, or belonged to another cluster, has nothing to add.
+  // A server that was away for long, or belonged to another cluster, has nothing to add. That is
+  // assumed if etcd is ahead by more changes than it has marks for, or is ahead and shares no
+  // revision with this server. It must also have a later revision in force.
   const isRelated = own.revisions.some((revision) => hasRequest(stored.revisions, revision));
   const isFarAhead = storedLead >= MARKS_MAX || (storedLead > 0 && !isRelated);
   const ownRevision = currentRevisionNumber(own);
@@ -71,6 +74,7 @@ export function chooseLaterState(
  */
 function isForked(own: SavedCluster, stored: SavedCluster): boolean {
   const [ownMarks = [], storedMarks = []] = [own.marks, stored.marks];
+  // The same index stands for different changes on the two sides.
   const isReused = (mark: ChangeMark): boolean =>
     !hasRequest(ownMarks, mark) && ownMarks.some(({ index }) => index === mark.index);
   if (storedMarks.some(isReused)) return true;
@@ -81,6 +85,7 @@ function isForked(own: SavedCluster, stored: SavedCluster): boolean {
 
   if (hasLastOf(own.revisions, stored.revisions)) return false;
   if (hasLastOf(stored.revisions, own.revisions)) return false;
+  // Neither has the last revision of the other. They have diverged if they share a revision number.
   return stored.revisions.some(({ number }) =>
     own.revisions.some((revision) => revision.number === number),
   );
@@ -99,6 +104,7 @@ export function mergeStates(
   const { marks = [] } = own;
   const laterMarks = listChangesAfter(stored.marks ?? [], marks, MARKS_MAX);
   const servers = [...own.servers, ...stored.servers].toSorted((a, b) => a.atMs - b.atMs);
+  // The changes from etcd get the index of the merge.
   const added = [...laterMarks.map((mark) => ({ ...mark, index })), { index, request, atMs }];
   return {
     index,
@@ -120,6 +126,7 @@ function mergeRevisions(
   atMs: number,
 ): readonly Revision[] {
   const later = listChangesAfter(stored, own, REVISIONS_MAX);
+  // For a revision that both have, the rollout that has made more steps counts.
   let merged: readonly Revision[] = own.map((revision) => {
     const { rollout } = stored.find(({ request }) => request === revision.request) ?? {};
     if (rollout !== undefined && rollout.step > (revision.rollout?.step ?? 0))
@@ -151,9 +158,11 @@ function mergeForced(
   { forced: stored, marks }: SavedCluster,
   later: readonly ChangeMark[],
 ): readonly SharedForced[] {
+  // The subject null means that a change has ended all forced states.
   const subjects = later.flatMap(({ subject }) => (subject === undefined ? [] : [subject]));
   if (subjects.includes(null)) return stored;
 
+  // An earlier release writes no marks. Then each of its subjects counts as changed.
   const changed = new Set(marks === undefined ? stored.map(({ subject }) => subject) : subjects);
   const kept = own.filter(({ subject }) => !changed.has(subject));
 

@@ -29,6 +29,7 @@ export interface Revision {
   readonly isUpgraded?: true;
 }
 
+/** Whether a revision has reached all clients. One without a rollout has. */
 export const wasInForce = ({ rollout }: { readonly rollout?: Pick<Rollout, "percent"> }): boolean =>
   (rollout?.percent ?? 100) === 100;
 

@@ -46,7 +46,9 @@ export interface StageServer {
 /** The state that the deciding server keeps from one call of `decideStage` to the next. */
 export interface StageWatch {
   readonly revision: number;
+  /** The step of the rollout, which changes with each move. */
   readonly step: number;
+  /** For how long this server has watched this step. */
   readonly watchedMs: number;
   /** For how long guards have failed, by server and guard. Milliseconds. */
   readonly failing: ReadonlyMap<string, number>;

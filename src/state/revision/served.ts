@@ -158,6 +158,7 @@ function listDigests({ report, store }: ServerSyncStatus) {
   const served = report?.digest ?? null;
   for (const part of served === null ? [] : servedParts) {
     const { revision, version, storeVersion = 0, [part]: digest } = served!;
+    // Drains do not depend on the store, so their key has no version of it.
     const key = `${revision} ${version} ${part} ${part === "drains" ? "" : storeVersion}`;
     digests.push({ part, key, digest });
   }
