@@ -78,6 +78,7 @@ const TIMERS = "300 60 2147483647";
  * valid zone (§4.1, §4.2.1).
  */
 export function writesOfNewCatalog(apex: string, serial: number): Write[] {
+  // `name` is relative to the apex.
   const createRRset = (name: string, type: number, text: string) => {
     const owner = nameFromText(name, nameFromText(apex)!)!;
     return { owner, type, ttl: 0, rdatas: rdatasFromText(type, [text])! };
@@ -132,6 +133,7 @@ export function writesOfMember(
     const key = rowKey(rrset);
     const value = reader.get({ scope, key })?.value;
     const present = value ? decodeRRset({ key, value }) : null;
+    // Write only an RRset that differs. One without records deletes its row.
     return baseOf(present) === baseOf(rrset) ? [] : [putRRset(scope, { ...rrset, base: "" })];
   });
 }

@@ -2,7 +2,8 @@
 /**
  * Stores ACME DNS-01 challenges (RFC 8555 §8.4) as rows of the store, and derives the records that
  * each adds to its zone. Besides its TXT record, a challenge may have copies of wildcard records
- * (`beside`), because its new name would otherwise hide the wildcard.
+ * (`beside`), because its new name would otherwise hide the wildcard. A copy is removed together
+ * with the last challenge at or below the name that it covers.
  */
 import * as z from "zod";
 import { Class, Type } from "../../dns/protocol/iana.ts";
@@ -138,6 +139,8 @@ export function planChallengeRemoval(
   challenge: Challenge,
   others: readonly Challenge[],
 ): { readonly records: readonly ResourceRecord[]; readonly writes: readonly Write[] } {
+  // The heir of a copy is the first other challenge that needs it. Copies without one are grouped
+  // under undefined.
   const byHeir = Map.groupBy(challenge.beside, (record) =>
     others.find((other) => needsRecord(other, record)),
   );
@@ -145,6 +148,7 @@ export function planChallengeRemoval(
   const heirs = [...byHeir].flatMap(([heir, records]) =>
     heir === undefined ? [] : putChallenge({ ...heir, beside: [...heir.beside, ...records] }),
   );
+  // Class NONE with TTL 0 deletes one record, as in an UPDATE (RFC 2136 §2.5.4).
   return {
     records: removed.map((record) => ({ ...record, class: Class.NONE, ttl: 0 })),
     writes: [deleteChallenge(challenge), ...heirs],

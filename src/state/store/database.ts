@@ -65,6 +65,7 @@ export function openForReading(stateFolder: string, name = STORE_FILE): Connecti
   const path = join(stateFolder, name);
   if (readFileSize(path) === 0) return null;
 
+  // SQLite reads an immutable file without locks and without the write-ahead log.
   const open = (isImmutable: boolean): Connection | null => {
     const location = isImmutable ? `${pathToFileURL(path)}?immutable=1` : path;
     const isFrozen = isImmutable || !isWritable(path);

@@ -101,6 +101,7 @@ const encode = (entries: readonly HistoryEntry[]): Uint8Array =>
 const decode = (value: Uint8Array): { atMs: number; entries: HistoryEntry[] } =>
   JSON.parse(new TextDecoder().decode(value));
 
+/** Whether the entry fits into the large ring with its replaced data. */
 export const canKeep = (entry: HistoryEntry): boolean =>
   !entry.isTooLarge && encode([entry]).length <= RINGS[1].sizeMax;
 
@@ -133,10 +134,13 @@ export function withHistory(
   if (allEntries.length === 0) return writes;
 
   const encoded = encode(allEntries);
+  // An entry that exceeds even the large ring is kept without its replaced data.
   const value =
     encoded.length > RINGS[1].sizeMax ? encode(allEntries.map(withoutReplacedData)) : encoded;
   const key = takeNextRingKey(reader, writer, RINGS[value.length > RINGS[0].sizeMax ? 1 : 0]);
 
+  // The ring's row has the first piece. The pieces of the entry that it overwrites are cleared.
+  // Offsets are padded, so that the keys sort in order.
   const allWrites = writes.filter(({ scope }) => scope !== HISTORY_SCOPE);
   allWrites.push({ kind: "put", scope: HISTORY_SCOPE, key, value: value.slice(0, PIECE_SIZE) });
   allWrites.push({ kind: "clear", scope: PIECES_SCOPE, prefix: `${key} ` });
@@ -150,6 +154,10 @@ export function withHistory(
   return allWrites;
 }
 
+/**
+ * Advances the writer's ring, and returns the key of the row to overwrite. The first call finds the
+ * position in the store.
+ */
 function takeNextRingKey(
   reader: StoreReader,
   writer: string,
@@ -178,6 +186,8 @@ export function* readHistory(reader: StoreReader, afterVersion = 0): Generator<P
     if (rows[0]?.version !== version) continue;
 
     const { atMs, entries } = decode(Buffer.concat(rows.map((row) => row!.value!)));
+    // A row may have several changes, told apart by `part`. The entries of one part are joined. The
+    // id is `version` or `version.part`.
     for (const [part, partEntries] of [...Map.groupBy(entries, ({ part }) => part)].reverse())
       yield { ...partEntries.reduce(joinEntries), atMs, id: `${version}${part ? `.${part}` : ""}` };
   }
@@ -191,6 +201,10 @@ export type StorePoint = string;
 
 export const versionAt = (point: StorePoint): number => Number.parseInt(point, 10);
 
+/**
+ * The hash is that of the last history row up to this version. Without such a row the point has no
+ * hash.
+ */
 export function computeStorePoint(reader: StoreReader, version: number): StorePoint {
   const last = reader.newest(HISTORY_SCOPE, "").find((row) => row.version <= version);
   const value = last && reader.get(last)?.value;
@@ -219,6 +233,10 @@ export function hasGapAfter(reader: StoreReader, version: number): boolean {
   );
 }
 
+/**
+ * Joins two entries of one change. `b` wins where both have a field or a resource, but the author
+ * of `a` stays.
+ */
 function joinEntries(a: HistoryEntry, b: HistoryEntry): HistoryEntry {
   const allResources = [...(a.resources ?? []), ...(b.resources ?? [])];
   const resources = [
@@ -233,6 +251,8 @@ const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text
 /** Lists the RRsets that a difference replaces, in the form in which the history stores them. */
 export function listFormerSets({ removed, added }: ZoneDiff): FormerSet[] {
   const sets = new Map<string, FormerSet>();
+  // An added RRset is first listed as new, without former records. The second loop fills those in
+  // if it replaces one.
   for (const set of added) {
     const key = rowKey(set);
     sets.set(key, [key, baseOf(set), 0]);

@@ -95,6 +95,7 @@ function mergeRRsetChange(
   { isRequired, journalWins }: { readonly isRequired: boolean; readonly journalWins: boolean },
 ): { readonly merged?: RRset; readonly loser?: RRset } {
   const { type } = change;
+  // `inJournal` is the file with the journal's change alone, and `sum` the row with that change.
   const inJournal = applyChange(file, change);
   const sum = row === undefined ? inJournal : applyChange(row, withoutEchoes(change, file));
   const isValid = ({ rdatas: { length } }: RRset): boolean =>
@@ -102,6 +103,7 @@ function mergeRRsetChange(
 
   const canCombine = isValid(sum) && !(row && replacesTwice(change, file, row));
   if (canCombine) {
+    // The records combine, but both sides have set a different TTL.
     const hasTtlConflict =
       row && row.ttl !== sum.ttl && row.ttl !== file.ttl && row.rdatas.length > 0;
     if (!hasTtlConflict) return { merged: sum };
@@ -110,6 +112,8 @@ function mergeRRsetChange(
       : { merged: { ...sum, ttl: row.ttl }, loser: inJournal };
   }
 
+  // The sides conflict. The journal's RRset is used only if it may win and is valid. Otherwise it
+  // is reported as lost.
   if (row !== undefined && journalWins && isValid(inJournal))
     return { merged: inJournal, loser: row };
   return { loser: isSingleType(type) ? { ...inJournal, rdatas: change.added } : inJournal };

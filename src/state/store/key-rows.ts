@@ -90,6 +90,7 @@ function fields(tests: Readonly<Record<string, Test>>): Test {
     entries.every(([name, test]) => test((value as Record<string, unknown>)[name]));
 }
 
+/** Tests a TTL with the time until which resolvers may cache it. */
 const isCached = fields({ ttlSecs: count, until: count });
 const hasFields = fields({
   format: oneOf(KEY_STATE_FORMAT),

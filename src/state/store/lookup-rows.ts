@@ -23,6 +23,7 @@ import type { Row, Write } from "./transaction.ts";
 
 export const LOOKUP_SCOPE = "lookups";
 const FORMAT = 1;
+/** The key of a target's row is that of its lookup, this mark, and the slot. */
 const SLOT_MARK = "\t";
 const PAGE_ROWS = 4096;
 
@@ -90,6 +91,8 @@ export function createLookupBook(): LookupBook {
 
   const isUsable = (lookup?: StoredLookup): lookup is StoredLookup =>
     lookup?.state.isAnswered === true && !lookup.isForeign;
+  // Each definition of a source has its own lookup key. This finds the usable one that was written
+  // last.
   const findLatestOfSource = (key: string): StoredLookup | null => {
     const sourceLookups = [...(keysBySource.get(sourceIdFromLookupKey(key)) ?? [])]
       .sort()
@@ -218,6 +221,8 @@ export function planTargetWrites(
   };
 
   const putSlot = (slot: number, target: Target | null) => putJson(key + SLOT_MARK + slot, target);
+  // A target keeps its slot. A new one takes the slot of a removed target, or else the lowest
+  // unused one. Freed slots that are left over are deleted.
   const writes = puts
     .slice(0, limit)
     .map((target) =>

@@ -73,6 +73,7 @@ const COLUMNS = "SELECT scope, key, value, version FROM rows";
 const CHANGES = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
   ORDER BY version, scope, key LIMIT ?`;
 
+/** The `+` before `version` keeps SQLite from using the index by version instead of the key. */
 const KEYS_BETWEEN = `SELECT key FROM rows
   WHERE scope = ? AND key >= ? AND key < ? AND +version > ? AND +version <= ?`;
 const DELETED = `${KEYS_BETWEEN} AND value IS NULL LIMIT 1`;
@@ -146,6 +147,7 @@ function createReader(
   let hiddenResets = 0;
   let resets = 0;
 
+  // Opens the file if there is no connection, or switches to a file that has replaced it.
   const connect = (): void => {
     const next = current === null ? open() : findReplacement();
     if (next === null) return;
@@ -154,6 +156,7 @@ function createReader(
     [current, findReplacement] = [next, watchReplacement(stateFolder, name)];
   };
 
+  // A nested read keeps the connection of the outer one.
   const withConnection = <T>(read: (connection: Connection | null) => T): T => {
     if (isReading) return read(current);
     connect();
@@ -191,6 +194,8 @@ function createReader(
     get: ({ scope, key }) =>
       select<Row>(`${COLUMNS} WHERE scope = ? AND key = ?`, scope, key)[0] ?? null,
     list(scope, prefix = "", page = undefined) {
+      // A later page starts after its cursor, and the first at the prefix. A limit of -1 means
+      // none.
       const isLaterPage = page !== undefined && page.after !== "" && page.after >= prefix;
       const text = `${COLUMNS} WHERE scope = ? AND key ${isLaterPage ? ">" : ">="} ? AND key < ?
         AND value IS NOT NULL ORDER BY key LIMIT ?`;
@@ -219,6 +224,8 @@ function createReader(
       select("SELECT scope, key, version FROM rows ORDER BY version DESC LIMIT ?", limit),
     newest: (scope, prefix) => select(NEWEST, scope, prefix, prefixUpperBound(prefix)),
     changes(after, limit) {
+      // A bare version starts after all rows of that version, because no scope sorts after this
+      // one.
       const { version, scope, key } =
         typeof after === "number"
           ? { version: after, scope: prefixUpperBound(""), key: "" }

@@ -52,6 +52,10 @@ export interface Copy {
   finish(head: Head, position?: number): boolean;
 }
 
+/**
+ * The digest of the store is the sum of the hashes of its rows, modulo DIGEST_RANGE. So a write
+ * updates it without reading other rows. This is the size of a hash in bytes.
+ */
 const DIGEST_SIZE = 6;
 const DIGEST_RANGE = 2 ** (8 * DIGEST_SIZE);
 
@@ -106,6 +110,7 @@ export function openStoreWriter(stateFolder: string, isDurable: boolean): StoreW
       ),
     beginCopy: () => beginCopy(inTransaction),
     sync() {
+      // The checkpoint is complete if it has moved all frames of the write-ahead log.
       const result = current?.sql("PRAGMA wal_checkpoint(PASSIVE)").get();
       return result === undefined || result["log"] === result["checkpointed"];
     },
@@ -152,8 +157,11 @@ function applyTransaction(connection: Connection, head: Draft, transaction: Tran
  */
 function hasConflict(connection: Connection, { version }: Head, transaction: Transaction): boolean {
   const { base, reads, writes } = transaction;
+  // `base` is the version that the transaction was prepared on. Deleted rows before the horizon
+  // have been purged, so changes since an older base cannot be detected.
   if (base < horizonOf(version) || base > version) return true;
 
+  // The `+` before `version` keeps SQLite from using the index by version instead of the key.
   const isChanged = (range: Range): boolean => {
     const [from, to] =
       "key" in range ? [range.key, range.key] : [range.prefix, prefixUpperBound(range.prefix)];
@@ -217,13 +225,17 @@ function clearRows(
   return newDigest;
 }
 
+/** A deleted row has the hash 0, so it does not count in the digest. */
 function hashRow({ scope, key, value }: Row): number {
   if (value === null) return 0;
   const octets = Buffer.concat([Buffer.from(`${scope}\0${key}\0`), value]);
   return Number.parseInt(hashOnce("sha256", octets).slice(0, 2 * DIGEST_SIZE), 16);
 }
 
-/** Removes the deleted rows that the horizon passes between two versions. */
+/**
+ * Removes the deleted rows that the horizon passes between two versions. The horizon is the version
+ * up to which deleted rows are forgotten. It moves once in PURGE_STEP versions.
+ */
 function purgeDeletedRows({ sql }: Connection, before: number, after: number): void {
   if (Math.floor(before / PURGE_STEP) === Math.floor(after / PURGE_STEP)) return;
   sql("DELETE FROM rows WHERE version > ? AND version <= ? AND value IS NULL").run(
