@@ -40,6 +40,7 @@ export interface Case extends Names {
   readonly clients: readonly SampleClient[];
 }
 
+/** By `from to`: the fraction of all clients that moves this way, and their regions. */
 type Moves = Map<string, WhatIfMove & { part: number; readonly regions: Set<string> }>;
 
 /** The results for some of the clients of a case. */
@@ -49,8 +50,8 @@ interface Answered {
 }
 
 /**
- * `fullness` is load divided by capacity for each POP, after the change. `isShared` reuses results
- * between cases (shared-samples.ts).
+ * Returns a function that compares one case. `fullness` is load divided by capacity for each POP,
+ * after the change. `isShared` reuses results between cases (shared-samples.ts).
  */
 export function createComparer(
   trials: Pair<Trial>,
@@ -66,6 +67,8 @@ export function createComparer(
   return (compared) => {
     const { names, owners } = compared;
     // If no endpoint had IPv6, no client can lose it. AAAA is skipped then, which halves the work.
+    // It stays if it is the first type, or if the name was not steered before, since ordinary
+    // records may have given IPv6.
     const types = compared.types.filter(
       (type, i) => i === 0 || type !== "AAAA" || hadV6 || names[0] === null,
     );
@@ -112,6 +115,10 @@ function addMove(
   for (const region of regions) move.regions.add(region);
 }
 
+/**
+ * Adds up the results for several sets of clients. In each pair, index 0 is before the change and 1
+ * after it. `scopeBits` is the mean ECS scope of the answers.
+ */
 function sumAnswers(parts: readonly Answered[], fullness: ReadonlyMap<string, number>) {
   // The shares and scopes are those of the first type that any client gets an answer for.
   const firstAnswered = parts[0]!.byType.findIndex((_, i) =>
@@ -159,9 +166,13 @@ function compareType(
   const shares = [new Map<string, number>(), new Map<string, number>()] as const;
   const scopes = [0, 0];
   const changes = new Map<number, WhatIfMove & { part: number; region: string }>();
+  // The main type is the first one of a name that is steered in both versions. Moves of any other
+  // type name that type.
   const isMain = type === types[0] && !names.includes(null);
   const label = (text: string): string => (isMain ? text : `${text} (${type})`);
 
+  // `part` is the fraction of all clients that this sample stands for. It is divided equally among
+  // the `parts` of an answer, its endpoints or records.
   for (const [client, { address, part }] of clients.entries()) {
     const answers = answerers.map((answer) => answer(address));
     for (const [i, { parts, scope }] of answers.entries()) {
@@ -177,6 +188,8 @@ function compareType(
     if (changed === 0) continue;
 
     const [from, to] = describeAnswerMove(old, next);
+    // The region is that after the change, unless the name is no longer steered. An index beyond
+    // the map is the extra region of `client: site`.
     const { region } = answers[names[1] === null ? 0 : 1]!;
     const name = maps.at(-1)!.regions[region] ?? SITE_REGION;
     changes.set(client, { from: label(from), to, part: changed, region: name });

@@ -27,10 +27,14 @@ export function formatWhatIfReport(report: WhatIfReport, colour: boolean): strin
       : [`No longer steered: ${formatFirstNames(report.gone, NAMES_MAX)}`]),
   ].map((line) => `${printable(line)}\n`);
 
-  /** Cases that share their samples may have the same results, and then get one table. */
+  /**
+   * Cases that share their samples may have the same results. They then have the same `pops`
+   * object, and get one table.
+   */
   const byResult = new Map<WhatIfCase["pops"], WhatIfCase[]>();
   const headingsWithoutTable: string[] = [];
   const shownPops = new Set<string>();
+  // Cases in which clients move come first.
   for (const whatIfCase of report.cases.toSorted(
     (a, b) => Number(b.moved > 0) - Number(a.moved > 0),
   )) {

@@ -76,7 +76,7 @@ export interface Trial {
   /**
    * Sets up a scenario: the POPs, pools and endpoints in `down` have failed, and everything else is
    * up. `loads` is the load of the endpoints before the failure; without it, nothing is shared by
-   * load. See fullness.ts for `mix`.
+   * load. `mix` has, for each further resource, its use for each unit of load (fullness.ts).
    */
   setScene(
     down: readonly string[],
@@ -99,12 +99,14 @@ export interface Trial {
   close(): Promise<void>;
 }
 
+/** `trial` is null if the configuration has errors. */
 export interface Tried {
   readonly trial: Trial | null;
   readonly faults: readonly Fault[];
 }
 
 interface TrialOptions extends Pick<CompileOptions, "served" | "databases" | "stateFolder"> {
+  /** Helps to decide which files the configuration may read (`findCheckoutBounds`). */
   readonly distrust?: Distrust | undefined;
 }
 
@@ -122,6 +124,7 @@ export function tryConfig(
   return { trial: compiled === null ? null : createTrial(compiled, isStrict), faults };
 }
 
+/** The records of the invented root zone of `trySteered`. */
 const ROOT_TEXT = ". 60 SOA a.invalid. a.invalid. 1 60 60 60 60\n. 60 NS a.invalid.\n";
 
 /**
@@ -143,6 +146,7 @@ export function trySteered(
     { ...emptySources, node, state: { ...state, zones } },
     options,
   );
+  // `false` is `isStrict`: a failing strategy is ignored.
   return { trial: createTrial(compiled, false, homes), faults };
 }
 
@@ -156,6 +160,7 @@ function createTrial(compiled: Compiled, isStrict: boolean, homes?: readonly Sig
   const score = async (): Promise<Refused | null> => {
     const before = core.scores;
     const refused = await strategies.score();
+    // Without new scores, no time has to pass. New ones take effect at the next tick.
     if (core.scores === before) return isStrict ? refused : null;
     now += STEP_MS;
     compiled.feed({ kind: "tick", now });
@@ -259,6 +264,8 @@ function createLoadReports(
   return new Map(
     [...loads].flatMap(([id, load]) => {
       const source = byPool.get(id.split("/")[0]!);
+      // The load of each further resource follows from `mix`. A capacity of 0 means that the report
+      // gives none.
       const further = mapResources(source?.resources, (_, name) =>
         mix[name] === undefined ? null : { load: load * mix[name], capacity: 0 },
       );
@@ -303,6 +310,9 @@ function createRecords({ memory, loaded }: Compiled): Trial["records"] {
   };
 }
 
+/**
+ * Returns a forced state "down" for each POP, pool or endpoint, as a command ("verb") would set it.
+ */
 function createDownStates({ loaded }: Compiled, down: readonly string[]): ForcedState[] | Refused {
   const configured = listConfiguredSubjects(loaded.state);
   const states: ForcedState[] = [];

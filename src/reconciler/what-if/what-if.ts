@@ -65,6 +65,8 @@ const SHARED_CASES_MIN = 16;
 export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Refusal> {
   const atMs = request.atMs ?? undefined;
   const { databases, distrust } = request;
+  // If `after` has replaced databases, `before` gets an empty map. It replaces nothing, but
+  // likewise compiles only the zones with steered names.
   const before = tryConfig(request.before, atMs, {
     served: true,
     databases: databases && new Map(),
@@ -73,6 +75,7 @@ export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Ref
   // With replaced databases both sides are the same configuration, so in a cluster both use the
   // shared sections.
   const isServed = databases !== undefined;
+  // Both sides get the same changes made through the API: those in the state folder of `before`.
   const stateFolder = before.trial?.compiled.loaded.node.stateFolder;
   return compareTried(
     before,
@@ -202,6 +205,7 @@ function createCase(
   const isByName = nameSet.names.some(
     (name, i) => name !== null && trials[i]!.isByName(name.policy),
   );
+  // `among` has the owners over which the clients are spread.
   const toAskedName = (name: SteeredName | null) =>
     name && isByName ? { ...name, among: nameSet.owners } : name;
   const names = [toAskedName(nameSet.names[0]), toAskedName(nameSet.names[1])] as const;
@@ -243,6 +247,8 @@ function findCases(trials: Pair<Trial>): readonly Names[] {
       const [old, next] = versions.map((names) => names.find(({ types }) => types.includes(type)));
       return [old ?? null, next ?? null];
     };
+    // What answers this type before and after: a policy, or else the result of the records. Types
+    // with equal sources go into one case.
     const describeSource = (type: string): string =>
       JSON.stringify(
         findSteering(type).map(
@@ -253,8 +259,8 @@ function findCases(trials: Pair<Trial>): readonly Names[] {
     const isNew = (type: string): boolean =>
       findSteering(type)[0] === null && trials[0].records(owner, type).data.length === 0;
 
-    const types = [...new Set(versions.flat().flatMap((one) => one.types))].filter(
-      (one) => !isNew(one),
+    const types = [...new Set(versions.flat().flatMap((name) => name.types))].filter(
+      (type) => !isNew(type),
     );
     for (const [source, alike] of Map.groupBy(types, describeSource)) {
       const key = `${source} ${alike.join()}`;
@@ -264,6 +270,7 @@ function findCases(trials: Pair<Trial>): readonly Names[] {
     }
   }
 
+  // 1 for a case that is steered in only one version.
   const isUneven = ({ names }: Names): number => Number(names.includes(null));
   return [...cases.values()].sort((a, b) => isUneven(a) - isUneven(b));
 }
