@@ -102,13 +102,14 @@ export function createExplainer(
     explain(query, options) {
       const { region = "" } = query;
       const checksAccess = query.client !== "" && region === "" && !options?.ignoresAccess;
+      // With null, the kernel applies the zone's own `allowQuery`.
       kernel.admitsToZone = checksAccess ? null : admitEverybody;
 
       const first = explainQuery(query);
       if ("error" in first || region === "") return first;
 
-      // The region belongs to the map of the name's policy. Without a map, all clients get the same
-      // answer.
+      // A query for a region runs twice: the first run finds the map of the name's policy, and the
+      // second asks as a client in that region. Without a map, all clients get the same answer.
       const { map = "" } = first.steering ?? first.hints[0]?.steering ?? {};
       if (map === "") return first;
 
@@ -145,6 +146,7 @@ function createSelect(memory: Memory, core: CoreView | null, kernel: Kernel): Ex
     return {
       name,
       client,
+      /** `kernel.picked` describes the last selection. */
       ttlSecs: readPlanTtl(kernel.plans, kernel.picked.row),
       epoch: currentEpoch(memory.control),
       endpoints: selection.endpoints.flatMap((id) => {
@@ -188,6 +190,7 @@ function explainAnswer(
   const first = runQuery();
   const zone = first.apex === null ? null : nameToText(first.apex);
   const forward = core?.zones.get(zone ?? "")?.zone.forward;
+  // The first run finds the zone. For a forwarded zone the query runs again, with forwarding on.
   const explained = forward === undefined ? first : withForwarding(kernel, runQuery);
 
   const reply = readMessage(explained.reply);
@@ -215,8 +218,9 @@ function explainAnswer(
 type Explained = NonNullable<ExplainDocument["steering"]>;
 
 /**
- * Replaces the hidden ids in the steering of an ALIAS. Its policy is shown under the name of the
- * record, and its fixed addresses without pool, POP or map.
+ * Replaces the hidden ids in the steering of an ALIAS. An ALIAS is served by a generated policy and
+ * pool, whose ids are not shown to the operator. Its policy is shown under the name of the record,
+ * and its fixed addresses without pool, POP or map.
  */
 function withoutHidden(steering: Explained): Explained {
   const { policy, map, branch, shares, candidates, sites, dropped } = steering;
@@ -239,6 +243,7 @@ function withoutHidden(steering: Explained): Explained {
   };
 }
 
+/** Strips the hidden pool from the id `pool/endpoint`, and blanks the hidden POP. */
 function toShownEndpoint<T extends { readonly endpoint: string; readonly pop: string }>(
   entry: T,
 ): T {
@@ -271,8 +276,9 @@ type Steering = NonNullable<ReturnType<typeof explain>["steering"]>;
 const DROPPED_MAX = 100;
 
 /**
- * Adds what the control plane knows about the client's region: the ranking of the sites, the health
- * of each candidate, and why other endpoints are not candidates.
+ * Adds what the control plane knows about the client's region: the ranking of the sites (a site is
+ * the part of a pool at one POP), the health of each candidate, and why other endpoints are not
+ * candidates. The candidates are the endpoints from which the kernel picks.
  */
 function explainPlanning(core: CoreView | null, steering: Steering) {
   if (core === null) {
@@ -281,6 +287,7 @@ function explainPlanning(core: CoreView | null, steering: Steering) {
   }
 
   const resolverFile = core.desired.maps.find(({ id }) => id === steering.map)?.resolverFile;
+  // A policy with shares has a separate plan for each branch.
   const plannedId = steering.branch ?? steering.policy;
   const ranking = rankSites(core, plannedId, steering.region);
   const { record, region, plan, findPassedPool } = ranking;
@@ -306,7 +313,11 @@ function explainPlanning(core: CoreView | null, steering: Steering) {
 
 type Ranking = ReturnType<typeof rankSites>;
 
-/** Finds the plan of a region, its sites in order, and the groups that the plan does not use. */
+/**
+ * Finds the plan of a region, its sites in order, and the groups that the plan does not use. A
+ * group is a set of endpoints: those of a site, or of a whole pool. `region` is the index of the
+ * region, or -1 if it is unknown.
+ */
 function rankSites(core: CoreView, plannedId: string, regionName: Steering["region"]) {
   const { groups, strengths } = core.planned;
   const record = core.policies.get(plannedId);
@@ -315,6 +326,7 @@ function rankSites(core: CoreView, plannedId: string, regionName: Steering["regi
   const plan = record?.plans[region];
 
   const place = structure?.regions[region];
+  // The groups that are down for the clients of this region only.
   const absent = place && findAbsentGroups(place, strengths);
   const sites =
     structure === undefined || region < 0
@@ -387,6 +399,7 @@ function annotateSites(
     ...(leftOutGroups?.has(group) ? { leftOut: true } : {}),
     ...(findPassedPool(group) === undefined ? {} : { belowMinUpRatio: true }),
     ...(absent?.has(group) ? { downHere: true } : {}),
+    /** Browsers in this region report that they cannot reach the site. */
     ...(strengths[group]!.absent?.[browsersPlace(stripProvider(regionName))]
       ? { unreached: true }
       : {}),
@@ -419,6 +432,10 @@ function explainDropped(
     });
 }
 
+/**
+ * Describes an endpoint's health. A probed endpoint also gets the number of probes that it needs
+ * or, if its state is forced, the status that its probes alone would give.
+ */
 function describeHealth(core: CoreView, id: string): string {
   const { endpoints, verdicts } = core.planned;
   const { byProbes, endpoints: probed, targets: probeTargets } = servingConfiguration(core);
@@ -448,6 +465,7 @@ function findHealthFacts(core: CoreView, id: string): HealthFacts {
   if (verdict === undefined) return {};
 
   const { status, reason, forced } = verdict;
+  // "order" means that a forced state decides.
   if (forced?.state === status) return { status, reason: forcedText(forced), decidedBy: "order" };
   const isByProbes =
     forced === null && isProbed(servingConfiguration(core).targets.endpoints.get(id));
@@ -468,6 +486,8 @@ type ExplainedBranch = NonNullable<NonNullable<ExplainDocument["steering"]>["sha
  * those that it took.
  */
 function explainBranches({ policies }: CoreView, { policy, branch }: Steering, region: number) {
+  // The id of a branch is a path. A branch was taken if its id is that of the client's branch, or a
+  // prefix of it.
   const isPicked = (id: string): boolean => `${branch}/`.startsWith(`${id}/`);
   const listBranches = (branches: readonly RegionBranch[] = []): ExplainedBranch[] =>
     branches.flatMap(({ id, share, state, plan }, i) => {
@@ -488,6 +508,8 @@ function explainBranches({ policies }: CoreView, { policy, branch }: Steering, r
 function explainSharing(core: CoreView, id: string, region: number) {
   const { planned, policies } = core;
   const record = policies.get(id);
+  // `moved` is indexed by the line of the policy that applies to the region, and then by the
+  // region.
   const sharing = record?.moved?.[record.structure.lineOf[region]!]?.get(region);
   if (record === undefined || sharing === undefined) return undefined;
 
@@ -517,10 +539,12 @@ function parseSubnet(
   const bits = bitsText === undefined ? bitsMax : Number(bitsText);
   if (!Number.isInteger(bits) || bits < 0 || bits > bitsMax || bitsText === "") return "bad";
 
-  // The bits after the prefix are cleared, because people often type a host address.
+  // The bits after the prefix are cleared, because people often type a host address. The mask has
+  // as many leading ones as this octet has bits of the prefix: 0xf0 for 4.
   const network = address.map(
     (octet, i) => octet & (0xff00 >> Math.min(8, Math.max(0, bits - i * 8))),
   );
+  // The families of ECS: 1 is IPv4, and 2 is IPv6.
   return { family: address.length === 4 ? 1 : 2, source: bits, scope: 0, address: network };
 }
 
@@ -529,6 +553,7 @@ function parseSubnet(
  * weight that they share. The host endpoint is left out, unless it is in the answer itself.
  */
 function annotateHostMembers(candidates: Steering["candidates"], { endpoints, at }: EndpointIndex) {
+  // `parent` is the index of a member's host endpoint. Other endpoints have none.
   const hostOf = (id: string) => endpoints[endpoints[at.get(id) ?? -1]?.parent ?? -1];
   const hosts = new Set(candidates.map(({ endpoint }) => hostOf(endpoint)?.id));
   return candidates.flatMap((candidate) => {

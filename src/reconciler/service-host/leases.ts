@@ -40,6 +40,7 @@ export interface Leases<T> extends Required<Pick<Service, "onStore" | "onCommand
   pause(isPaused: boolean): void;
 }
 
+/** A follower only receives the store of its cluster, so it deletes no rows. */
 export type LeaseHost = Pick<Host, "store" | "log" | "now"> & { readonly isFollower: boolean };
 
 export interface LeaseOptions<T> {
@@ -55,6 +56,7 @@ export interface LeaseOptions<T> {
 interface LeaseRow<T> extends Lease<T> {
   /** The expiry as stored: UNIX time in milliseconds, on the cluster's clock. */
   readonly until: number;
+  /** When this server read the row, on the monotonic clock. */
   readonly readAt: number;
   readonly version: number;
   endsAt: number;
@@ -76,6 +78,7 @@ interface LeaseState<T> extends LeaseOptions<T> {
 
 /** The interval at which expired rows are deleted. */
 export const SWEEP_MS = 60_000;
+/** The most rows that one transaction deletes. */
 const SWEPT_MAX = 20_000;
 
 export function createLeaseHost(host: Host): LeaseHost {
@@ -101,12 +104,14 @@ export function createLeases<T>(host: LeaseHost, options: LeaseOptions<T>): Leas
     entries: () => rows.entries().filter(([, { hasEnded }]) => !hasEnded),
     size: () => rows.size,
     put(key, { value, forMs, endsAt }) {
+      // Converts `endsAt` from the monotonic clock to the cluster's (L1).
       const until = Math.round(Date.now() + state.offsetMs + endsAt - host.now());
       const text = JSON.stringify({ value, forMs, until });
       return { kind: "put", scope, key, value: new TextEncoder().encode(text) };
     },
     remove,
     pause: (isPaused) => pause(state, isPaused),
+    /** Null means that all rows must be read again. */
     onStore: (changes) => announce(changes === null ? readAll(state) : applyRows(state, changes)),
     onCommand(command) {
       if (command.kind !== "cluster-clock") return;
@@ -177,6 +182,7 @@ function updateExpiries<T>(state: LeaseState<T>): readonly string[] {
   state.nextEndAt = Number.POSITIVE_INFINITY;
   for (const [key, row] of state.rows) {
     const endsAt = Math.max(row.endsAt, row.keptUntil ?? row.endsAt);
+    // During a pause no row expires, but one that has expired stays so (L4).
     const hasEnded = endsAt <= now && (row.hasEnded || state.pausedAt === undefined);
     if (hasEnded !== row.hasEnded) changedKeys.push(key);
     row.hasEnded = hasEnded;

@@ -116,6 +116,7 @@ function buildSettings(
       (edns.extendedErrors ? EXTENDED_ERRORS : 0) |
       (zones.secondary ? SLOW_EXPIRE : 0) |
       (zones.forwarded ? FORWARD : 0),
+    /** The EDNS TCP keepalive option counts in units of 100 ms (RFC 7828 §3.1). */
     keepaliveUnits: limits.tcpIdleSecs * 10,
     cookieSecrets,
     nsid: encodeIdentity(edns.nsid),

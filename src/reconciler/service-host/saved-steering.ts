@@ -96,6 +96,7 @@ export interface RulesKeeper {
 }
 
 export function createRulesKeeper(core: () => SteeringCore, stateFolder: string): RulesKeeper {
+  // The state that was last written to the file. Null before the first write.
   let savedState: DesiredState | null = null;
   const differs = (state: DesiredState): boolean =>
     state.policies.length > 0 && RULE_PARTS.some((part) => state[part] !== savedState?.[part]);
@@ -134,6 +135,7 @@ export function adoptSteering(
   const core = createSteeringCore();
   const endpoints = indexEndpoints(state);
   const verdicts = endpoints.endpoints.map(() => VERDICT_UNPROBED);
+  // The 0 is the time of planning. The callback gives the regions of a map.
   const shape = planAll(
     core,
     0,
@@ -151,6 +153,7 @@ export function findSteering(
   if (steering === null) return null;
   for (const state of states) {
     const built = buildSteering(state, maps, sha256).value;
+    // The zeros are offsets into the two digests.
     if (built === null || !equalDigests(built.digest, 0, steering.digest, 0)) continue;
 
     const regions = new Map<string, readonly Region[]>();

@@ -117,7 +117,10 @@ export interface Reporter {
   aliasTargets?(): ReadonlyMap<string, ReadonlySet<string>>;
   /** The service's fields of the report that this server sends to its cluster, for `azimuth fleet`. */
   reportPart?(): Partial<ServerReport>;
-  /** The answer of this server to a survey; null if the topic is not that of this service. */
+  /**
+   * The answer of this server to a survey, which is a question put to all servers of a cluster.
+   * Null if the topic is not that of this service.
+   */
   surveyPart?(question: SurveyQuestion): SurveyPart | Promise<SurveyPart> | null;
 }
 
@@ -167,10 +170,14 @@ export interface Sources {
   readonly composer: Composer;
   readonly catalogs: Catalogs;
   readonly storedZones: StoredZones;
+  /** The replicated store of the changes made at run time. */
   readonly store: ControlStore;
+  /** Delays changes while a server that joins a cluster merges its own store into the cluster's. */
   readonly joining: Joining;
   readonly transfer: ControlTransfer;
+  /** Warns of harms in edits of the files. */
   readonly review: EditReview;
+  /** Warns of changes that the revision being rolled out will not serve. */
   readonly rollout: RolloutReview;
   /** Reads all files again; resolves when they are in force or refused. */
   readonly reloadFiles: () => Promise<ReloadResult>;
@@ -273,6 +280,7 @@ export function createServices(): Services {
       ),
     statusPart: () => Object.assign({}, ...services.map((service) => service.statusPart?.())),
     zonePart: (apex) => Object.assign({}, ...services.map((service) => service.zonePart?.(apex))),
+    /** Returns the first error, or else the last warning. */
     zoneTrouble(apex) {
       let worst: ZoneTrouble | null = null;
       for (const service of zoneTroubleServices) {
@@ -281,6 +289,7 @@ export function createServices(): Services {
       }
       return worst;
     },
+    /** Only the first service with this hook is asked. */
     aliasTargets: () =>
       services.find((service) => service.aliasTargets)?.aliasTargets?.() ?? new Map(),
     surveyPart(question) {

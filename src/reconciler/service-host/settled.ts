@@ -47,6 +47,7 @@ export async function waitUntil(
   while (!condition()) {
     const waitedMs = performance.now() - begunAt;
     if (waitedMs >= ms) return false;
+    // The pause is 2 % of the time waited so far, within the limits of POLL_MS.
     await pause(Math.min(POLL_MS.max, Math.max(POLL_MS.min, waitedMs / 50)), null, { ref });
   }
   return true;
@@ -70,7 +71,11 @@ export async function reloadAll({
   const { core } = loop;
   const finishReport = review.beginReport();
 
+  // For large zone folders, the added and removed files are found first, without blocking the
+  // thread.
   const members = hasLargeFolders(state.loaded) ? await findChangedMembers(state.loaded) : null;
+  // `true` means that an operator has asked for the reload. A reload that fails for lack of memory
+  // is tried again.
   const isLoaded =
     configuration.reload(true, members) || (await reloadAfterShortage(configuration, true));
   // A running job may have read a file before or after its edit, so the files are checked again
@@ -79,7 +84,9 @@ export async function reloadAll({
   files.check();
 
   if (!isLoaded) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
+  // The reload is held back while the server joins its cluster.
   if (state.isHeld) return { ok: false, inForce: false, reasons: [JOINING] };
+  // No configuration is in force yet, and only the saved table is served.
   if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
 
   // Another reload may replace these during the wait.
@@ -87,6 +94,7 @@ export async function reloadAll({
   const hasCluster = Boolean(loaded.node.cluster);
   const isSettled = (): boolean => {
     if (files.isChecking()) return false;
+    // What the served state still waits for, or null for nothing.
     const awaited = loop.serving.awaited();
     // In a cluster, no signer creates keys before this reload has ended, so it must not wait for
     // them. The report of the revision does.
@@ -110,6 +118,7 @@ export async function reloadAll({
   const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
 
   const warnings = [
+    /** `unapplied` has the changed keys of the `node` section that need a restart. */
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
     ...warnOfEmptySecondaries(core),
     ...warnOfOldSignatures(core),
@@ -129,7 +138,10 @@ export async function reloadAll({
   };
 }
 
-/** Leaves out what no edit of the files can repair: zones of the API, and secondaries that wait for a transfer. */
+/**
+ * Lists the errors of zones, maps and the table. It leaves out what no edit of the files can
+ * repair: zones of the API, and secondaries that wait for a transfer.
+ */
 function listErrorsOfFiles(core: CoreView): Fault[] {
   return listAllKnownErrors(
     core,
@@ -182,6 +194,7 @@ function warnOfOldSignatures({ zones, signingFaults }: CoreView): string[] {
   return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${note}`];
 }
 
+/** Returns a warning of the run-time changes that the files have overridden, and forgets them. */
 function takeOverridden({ overridden }: Reloading["loop"]): string[] {
   const changes = [...overridden.values()].flat();
   overridden.clear();
