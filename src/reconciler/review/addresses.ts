@@ -68,6 +68,8 @@ function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set
         name.length > zone.apex.length &&
         !names.has(name) &&
         listSteeredTypesAt(old, name).length === 0;
+      // Climbs from each changed owner towards the apex, up to a name that was steered before or is
+      // already listed. Service names such as `_acme-challenge` are left out.
       for (let name = owner; isNew(name); name = parentOf(name))
         if (!name.startsWith("_") && !listSteeredTypesAt(zone, name).some(givesAddress))
           names.add(name);
@@ -88,6 +90,8 @@ export function reviewAddresses(
   nowMs: number,
   isPlainOnly = false,
 ): string[] {
+  // `answerIfUnknown` is the answer that reports no loss: false before the change, and true after
+  // it.
   const createVersion = (
     { state, recordTypes, endOf }: Answering,
     answerIfUnknown: boolean,
@@ -99,7 +103,9 @@ export function reviewAddresses(
       const types = listAnsweringTypes(owner, recordTypes, (name) =>
         findEnclosingZone(state, name),
       );
+      // This guess uses only the name's own types. The end of its chain, if known, overrules it.
       const seemsAnswered = types.some((type) => type === Type[family] || isPointer(type));
+      // With `isPlainOnly`, a guess that reports no loss is final.
       if (isPlainOnly && seemsAnswered === answerIfUnknown) return answerIfUnknown;
       return findAnswerAtEnd(state, endOf?.(owner), family) ?? seemsAnswered;
     },
@@ -108,6 +114,7 @@ export function reviewAddresses(
 
   const isEmpty = (name: string): boolean =>
     [before, after].every(({ recordTypes }) => recordTypes(name)?.length === 0);
+  // The names without records that begin to exist, and so lose the answer of a wildcard.
   const emptied = new Set(
     isPlainOnly || !before.endOf
       ? []
@@ -142,6 +149,7 @@ export function reviewRepointed(
   if (repointed.length === 0) return [];
   const states = [applyPeriods(before, nowMs).state, applyPeriods(after, nowMs).state] as const;
   const sorted = repointed.toSorted((a, b) => (a.owners[0]! < b.owners[0]! ? -1 : 1));
+  // An unknown end counts as unanswered before and as answered after, so it reports no loss.
   return findLostAnswers(states, health(), sorted, ({ ends }, family) => [
     findAnswerAtEnd(before, ends[0], family) ?? false,
     findAnswerAtEnd(after, ends[1], family) ?? true,
@@ -183,12 +191,15 @@ export function findLostAliasTargets(
   targets: () => Iterable<string>,
 ): LostTargets {
   const removedApexes = new Set(removed);
+  // By apex: the new version of each zone that had steered names, and whose steered names change.
   const resteered = new Map<string, Zone>();
   for (const zone of put) {
     const { steered = [] } = findZoneByApex(before, zone.apex) ?? {};
     if (steered.length > 0 && steered !== zone.steered) resteered.set(zone.apex, zone);
   }
 
+  // `unserved` has the targets whose zone is removed. `unsteered` has those whose addresses are no
+  // longer steered, each with its new zone.
   const [unserved, unsteered] = [new Set<string>(), new Map<string, Zone>()];
   for (const target of removedApexes.size + resteered.size === 0 ? [] : targets()) {
     const old = findEnclosingZone(before, target);
@@ -234,4 +245,8 @@ export function listSteeredTypesAt(
   return findSteeredRows(zone?.steered ?? [], owner).flatMap(({ types }) => types.map(typeNumber));
 }
 
+/**
+ * Returns the wildcard beside a name: `*.example.` for `www.example.`. The replacement turns `*..`
+ * into `*.` below the root.
+ */
 const wildcardOf = (name: string): string => `*.${parentOf(name)}`.replace(/^\*\.\.$/, "*.");

@@ -26,6 +26,11 @@ interface Table {
   readonly root: number;
 }
 
+/**
+ * `ended` has the names that are left without addresses, and `unserved` the ALIAS targets whose
+ * zone is removed. `targets` has the owners whose ALIAS changes, each with the new target to look
+ * up, or null.
+ */
 export const createAliasEffects = (): AliasEffects => {
   return { ended: new Set(), unserved: new Set(), targets: new Map() };
 };
@@ -58,12 +63,14 @@ export function warnOfStrandedAliases(
       if (!zone?.aliases?.some((id) => lost.has(aliasOf(id)?.target ?? ""))) continue;
       for (const { owner, policy } of listAliasOwners(views, zone, zone.aliases)) {
         const { target } = aliasOf(policy)!;
+        // An owner in `targets` gets another target in this change, so its old one does not matter.
         if (!lost.has(target) || targets.has(owner)) continue;
         ownersByTarget.set(target, (ownersByTarget.get(target) ?? new Set<string>()).add(owner));
         // A removed zone may be served elsewhere, so the loss does not propagate.
         if (!unserved.has(target)) next.add(owner);
       }
     }
+    // Names that were already handled as targets are dropped, so a loop of ALIAS records ends.
     lost = new Set(next.values().filter((name) => !ownersByTarget.has(name)));
   }
 
@@ -126,6 +133,7 @@ export function warnOfFailingAliases(
 ): string[] {
   const byTarget = Map.groupBy(statuses, ({ target }) => target);
   return [...targets].flatMap(([owner, target]) => {
+    // A target has one status for each address family.
     const families = byTarget.get(target ?? "") ?? [];
     const isAnswered = families.some(
       ({ policy, regions }) =>

@@ -58,7 +58,10 @@ const addName = (tally: NameTally | undefined, owner: Uint8Array) => ({
   count: (tally?.count ?? 0) + 1,
 });
 
-/** Names such as `_acme-challenge` come and go all the time, so their removal is no harm. */
+/**
+ * Whether the first label begins with an underscore. Names such as `_acme-challenge` come and go
+ * all the time, so their removal is no harm.
+ */
 const isServiceName = (owner: Uint8Array): boolean => owner[1] === UNDERSCORE;
 
 /**
@@ -67,8 +70,10 @@ const isServiceName = (owner: Uint8Array): boolean => owner[1] === UNDERSCORE;
  */
 export class RecordReview {
   readonly #apex: Uint8Array;
+  /** The child zones on this server. */
   readonly #typesAfter: TypesAt;
   readonly #children: Children;
+  /** All zones before the change. `#before(apex)(owner)` returns the records of a name. */
   readonly #before: Zones;
   readonly #after: Zones;
 
@@ -77,6 +82,7 @@ export class RecordReview {
   readonly #aliases = createAliasEffects();
   /** By the two ends of their chains. */
   readonly #repointed = new Map<string, Repointed>();
+  /** The empty non-terminals that `#listEmptyParents` has yielded. */
   readonly #reviewedParents = new Set<string>();
 
   constructor({ apex, typesAfter, children, versions }: Omit<ChangedZone, "below">) {
@@ -91,6 +97,10 @@ export class RecordReview {
     if (!this.#children.has(owner)) this.#addHarm(owner, HIDDEN);
   }
 
+  /**
+   * Notes a harm if the old DS records were valid for a child zone on this server, and the new ones
+   * are not.
+   */
   compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void {
     if (this.#children.isBogus(owner, after) && !this.#children.isBogus(owner, before))
       this.#addHarm(owner, "validators reject the zone, because no DS matches its keys");
@@ -105,7 +115,9 @@ export class RecordReview {
     types: readonly number[],
     remaining: readonly number[],
   ): void {
+    // For a name that a child zone answers, only the records of the delegation count.
     const removed = this.#children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
+    // Null notes that the ALIAS has no new target to look up.
     if (removed.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
     if (removed.some(givesAddress) && this.#hasNoAddress(owner, remaining))
       this.#aliases.ended.add(nameToText(owner));
@@ -137,7 +149,9 @@ export class RecordReview {
     const after = this.#after(this.#apex)!(owner);
     if (this.#children.has(owner)) return;
 
-    // `noteRemovedTypes` reports records that end without a replacement, and `noteNewTarget` a missing target.
+    // The chains are compared if the name had address records, and has such records afterwards or
+    // was steered too. Other losses are reported elsewhere: `noteRemovedTypes` reports records that
+    // end without a replacement, and `noteNewTarget` a missing target.
     const hadAddress = listTypes(before).some(givesAddress);
     if (hadAddress && [...before.steered, ...listTypes(after)].some(givesAddress)) {
       const isSilent =
@@ -170,6 +184,7 @@ export class RecordReview {
     return !remaining.some(givesAddress);
   }
 
+  /** Whether a target is in this zone, and is sure not to exist there after the change. */
   #isDangling(target: Uint8Array): boolean {
     return (
       isAliasTarget(target) &&
@@ -219,6 +234,7 @@ export class RecordReview {
   }
 }
 
+/** Whether a chain is known to end at a name without addresses and without a policy. */
 const isDeadEnd = (end: ChainEnd): boolean =>
   "types" in end && end.types.length === 0 && !end.steered;
 
@@ -282,6 +298,8 @@ export function reviewRecords(
       if (typesAfter(name).some(isAnswer)) review.noteHidden(name);
   }
 
+  // Chains are compared for the names whose CNAME or ALIAS changes, and for those that had no
+  // records.
   const toFollow = [
     ...[...removed, ...added].filter(({ type }) => isPointer(type)),
     ...added.filter(({ owner }) => readBefore(owner).records.length === 0),

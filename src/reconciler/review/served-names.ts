@@ -54,6 +54,8 @@ export function readServedNames({ table, control }: Table): ServedNames {
 
 /**
  * Gives access to the zones of a table. The result is valid as long as the table of `root` is kept.
+ * A `root` of 0 means that there is no table. For an apex, it returns a reader of names, null if
+ * the zone has no data, or undefined if there is no such zone.
  */
 export function zonesInTable(table: TableViews, root: number): Zones {
   const opened = new Map<number, RecordsAt | null>();
@@ -95,6 +97,7 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
     hiddenBy(apex) {
       const apexName = nameFromText(apex)!;
       const parent = findEnclosingZone(apexName);
+      // No zone lies above the name, or the name is an apex already.
       if (parent === null || parent.apex.length === apexName.length) return null;
 
       // Empty non-terminals have nodes too, so if the name has no node, nothing exists below it.
@@ -127,10 +130,12 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
       const parent = findEnclosingZone(parentName(apexName));
       if (parent === null || !servedZone(table, root, parent.apex)?.signed) return null;
       const { records, isDelegated } = readTypesInTable(table, parent, apexName);
+      // Below a higher delegation, the parent has no authority over this name.
       return isDelegated && !records.includes(Type.NS) ? null : records;
     },
     isSigned(apex) {
       const zone = root === 0 ? null : servedZone(table, root, nameFromText(apex)!);
+      // Only a zone that this server has signed has windows of signature validity.
       return (zone?.signing?.facts.windows.length ?? 0) > 0;
     },
   };
@@ -147,6 +152,8 @@ function* listRRsetsAtOrBelow(
   zone: ZonePlace,
   top: Uint8Array,
 ): Generator<Target> {
+  // Shards store names without the apex. A comparison of the last octets rejects most names
+  // cheaply. `isSubdomain` then checks the boundaries of labels.
   const suffix = top.subarray(0, top.length - zone.apex.length);
   for (const ref of zone.shardRefs) {
     for (const labels of readNames(table, ref)) {

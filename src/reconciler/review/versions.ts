@@ -26,12 +26,14 @@ import { createHiddenNames, type IsZone } from "./hidden-names.ts";
 import { type NameRecords, type RecordsAt, withZone, type Zones } from "./pointers.ts";
 import { givesAddress, isAnswer, listTypes, type RecordHarms, RecordReview } from "./records.ts";
 
+/** What the review reads of a name: its types and target, and the RDATA of its DS records. */
 export interface NameTypes extends NameRecords {
   readonly ds: readonly Uint8Array[];
 }
 
 export interface Shard {
   readonly views: TableViews;
+  /** The offset of the shard in `views`. It is 0 for a shard with a buffer of its own. */
   readonly ref: number;
 }
 
@@ -44,8 +46,9 @@ export interface ZonePart {
 }
 
 /**
- * Compares each name of `before` with its next version, and then looks at the new names. `owners`: at least the new
- * names of `after`, in parts. Yields after each shard and each part, so that a large zone does not block the thread.
+ * Compares each name of `before` with its next version, and then looks at the new names. `owners`
+ * lists at least the new names of `after`, in parts. `others` gives access to the other zones. It
+ * yields after each shard and each part, so that a large zone does not block the thread.
  */
 export function* reviewVersion(
   before: ZonePart & { readonly recordsAt: RecordsAt },
@@ -80,7 +83,11 @@ export function* reviewVersion(
   return review.result();
 }
 
-/** addresses.ts reviews the addresses of steered names, so they are left out here. */
+/**
+ * Reports how one name has changed: removed types, DS records, a new delegation above it, and a new
+ * CNAME or ALIAS target. addresses.ts reviews the addresses of steered names, so they are left out
+ * here.
+ */
 function compareName(
   review: RecordReview,
   owner: Uint8Array,
@@ -119,6 +126,7 @@ function* listOwners({ views, ref }: Shard, apex: Uint8Array): Generator<Uint8Ar
 }
 
 interface Neighbours {
+  /** Reads a name of this zone from the table in force. */
   readonly inTable: (owner: Uint8Array) => NameTypes;
   readonly children: Children;
   readonly isZone: IsZone;
@@ -157,10 +165,12 @@ export function reviewBuilt(
   const newShards: Shard[] = [];
   const openNewShard = (i: number): Shard =>
     (newShards[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 });
+  // An empty shard in `built` is unchanged, so its names are read from the table.
   const readAfter = (owner: Uint8Array): NameTypes => {
     const shard = openNewShard(ownerShard(built, owner));
     return shard.views.u8.length === 0 ? inTable(owner) : readTypes(shard, built, owner);
   };
+  // An unchanged shard was not copied, and reads the same before and after.
   const readBefore: RecordsAt = (owner) => {
     const shard = oldShards[ownerShard(header, owner)];
     return shard ? readTypes(shard, oldPart, owner) : readAfter(owner);
@@ -172,7 +182,8 @@ export function reviewBuilt(
   }
 
   function* review(): Generator<void, RecordHarms> {
-    // Other zones may be edited at the same time, so the caller follows targets there once all are served.
+    // Other zones may be edited at the same time, so the caller follows targets there once all are
+    // served. Null means a zone with unknown records, and undefined no zone.
     const unknownZones: Zones = (apex) => (isZone(nameToText(apex)) ? null : undefined);
     const before = { ...oldPart, recordsAt: readBefore };
     const owners = listOwnersOfChangedShards();
@@ -181,6 +192,7 @@ export function reviewBuilt(
       unknownZones,
     ]);
 
+    // A second pass finds new records that a child zone hides.
     const hidden = createHiddenNames(nameToText(built.apex), isZone);
     const recordsBefore = (owner: Uint8Array) => readBefore(owner).records;
     const recordsAfter = (owner: Uint8Array) => readAfter(owner).records;
@@ -204,6 +216,7 @@ export function* reviewAddedZones(
   for (const apexText of apexes) {
     const apex = nameFromText(apexText)!;
     const hidden = createHiddenNames(apexText, isZone);
+    // The loop ends after the last shard, or when the zone has left the table.
     for (let i = 0; ; i += 1) {
       const zone = find(apex);
       const ref = zone?.shardRefs[i];
@@ -234,6 +247,8 @@ function readTypes(
   for (let i = 0; i < views.u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
+    // For a steered type, `data` is the index of its policy. Otherwise it is the offset of the
+    // RRset in the shard.
     const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
     const isSteered = (views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0;
 

@@ -73,7 +73,9 @@ export function warnOfIneffectiveSettings(
   served: ServedNames,
 ): string[] {
   return groupFindings(before, put, (old, zone) => {
-    // If transfers have worked so far, their refusal is a harm, which `reviewZones` reports.
+    // The warning is for new `allowTransfer` rules that cannot work, because the zone refuses all
+    // transfers. If transfers have worked so far, their refusal is a harm, which `reviewZones`
+    // reports.
     const oldRules = old?.transfer.allowTransfer ?? [];
     const rules = zone.transfer.allowTransfer;
     const hadTransfers = oldRules.length > 0 && !refusesTransfers(old!);
@@ -119,7 +121,10 @@ export function warnOfBrokenTrust(
   if (!types.includes(Type.NS))
     return [`${apex}: validators reject it until its signed parent has a delegation`];
 
+  // `dnssec` is a signing policy, "off", or absent.
   const policy = typeof dnssec === "object" ? dnssec : null;
+  // Without a DS nothing is validated. Keys that exist, or are yet to be imported, are assumed to
+  // match it.
   if (!types.includes(Type.DS) || hasKeys || policy?.awaitsImport) return [];
   const cause = policy
     ? "unless it gets the key of its parent's DS"
@@ -150,6 +155,8 @@ export function warnOfRemovedCatalogs(
 ): string[] {
   const ordinary = put.filter(({ transfer }) => !transfer.catalog).map(apexOf);
   return [...removed, ...ordinary].flatMap((apex) => {
+    // A zone that was no catalog counts as 0 members, and gets no line. An unknown number gets a
+    // line without a count.
     const members = findZoneByApex(before, apex)?.transfer.catalog ? countMembers(apex) : 0;
     const harm = `${apex}: the zones of this catalog are no longer served`;
     return members === 0 ? [] : `${harm}${members ? `: ${members}` : ""}`;
@@ -233,6 +240,11 @@ function ruleText({ prefix, key, certificate }: AccessRule): string {
   return `${prefix ?? "any address"}${key === null ? "" : ` with the key ${key}`}${name}`;
 }
 
+/**
+ * There are three harms. A zone begins to replace the signatures of its source with new keys. A
+ * secondary stops doing so, but still has its keys. Or `dnssec: off` is set. The last two count
+ * only for a zone that this server signs now.
+ */
 function findSigningHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
   const signsWithOwnKeys = replacesSignatures(zone) && !policy?.awaitsImport;
