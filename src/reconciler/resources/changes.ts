@@ -73,6 +73,8 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
   const { store, data } = host;
   const inTurn = createTurns();
 
+  // Checks a change against the present state. The result has `states` (before and after), and the
+  // reads and writes of the transaction, including an entry for the history.
   const prepare = (
     changes: readonly ResourceChange[],
     options: ChangeOptions = {},
@@ -92,6 +94,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
       return refused(422, `Nothing has changed: to plan the policies, ${shortage}.`);
 
     const revision = data.node.cluster ? { revision: current.revision ?? 0 } : {};
+    // An undo gets an entry in the history even if it writes nothing else.
     const needsHistory = checked.writes.length > 0 || options.author?.undoes !== undefined;
     const { exportNumber = 0, exportPoint } = current.merged.files.state;
     const resources = listFormerResources(current, checked);
@@ -117,10 +120,12 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
       const prepared = prepare(changes, options);
       return "refusal" in prepared ? prepared : addRolloutWarnings(host, prepared.states, prepared);
     },
-    // Any two changes conflict, so each begins only when the previous one is stored.
+    // Any two changes conflict, so each begins only when the previous one is stored. The steps are
+    // to commit, to add the warnings of a rollout, and to raise serials.
     change: (changes, options) =>
       new Promise((resolve) => {
         void inTurn("change", async () => {
+          // The states before and after the change, from the last attempt.
           let states: Checked["states"] | undefined;
           const prepareAgain = () => {
             const prepared = prepare(changes, options);
@@ -133,6 +138,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
                 commitChange(host, prepareAgain, present),
               )
             : commitChange(host, prepareAgain, present);
+          // The caller gets the result once the change is served. The `true` is `isCommitted`.
           resolve(
             committing.then(async (result) =>
               "refusal" in result
@@ -145,6 +151,8 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
             ),
           );
 
+          // The turn ends earlier, as soon as the store delivers rows. A failure reaches the caller
+          // through `resolve`.
           await Promise.race([committing, nextRows()]).catch(() => {});
         });
       }),
@@ -279,6 +287,8 @@ function listFormerResources({ merged }: Present, { resources }: Checked): Forme
   return resources.map((after) => {
     const { kind, parent, id, value, note } = readResource(merged, after);
     const inFiles = findValueInView(merged.files, after);
+    // The ETag is that of the value after the change. `inFiles` is kept only if the files differ
+    // from the former value.
     const etag = after.value === null ? null : after.etag;
     return { kind, parent, id, value, note, etag, ...(!isSame(inFiles, value) && { inFiles }) };
   });
@@ -331,6 +341,9 @@ async function commitChange(
   // whether they are served.
   let unchangedRows: readonly Row[] = [];
 
+  // An attempt has four possible results: a refusal, a transaction, `repeats` (nothing to write,
+  // but wait until these stored rows are served), or `declined: null` (nothing to write or to wait
+  // for).
   const result = await store.commit<Refused | null>(() => {
     const prepared = prepare();
     if ("refusal" in prepared) return { declined: prepared };
@@ -380,6 +393,7 @@ function listUnservedForRepeat(
   if (reason !== undefined) return [{ name: data.node.name, reason, isAbsent: false }];
   if (reported.every(({ isAbsent }) => isAbsent)) return reported;
 
+  // A server that only reports the failure of other rows does serve these, so it is left out.
   const failuresOfOtherRows = new Set(listRowFailures(current!.overrides.rows.keys()));
   return reported.filter((server) => !failuresOfOtherRows.has(server.reason));
 }
@@ -421,6 +435,8 @@ async function commitReplacing(
   prepare: Prepare,
   commitAlone: () => Promise<Changed | Refused>,
 ): Promise<Changed | Refused> {
+  // Without records to delete, the change is committed alone. Otherwise it becomes part (`also`) of
+  // a change of that zone. After a conflict, the loop tries again.
   for await (const _ of attempts({ count: TRIES_MAX })) {
     host.store.poll();
     const prepared = prepare();
@@ -428,6 +444,7 @@ async function commitReplacing(
 
     const { base, reads, writes, resources, warnings } = prepared;
     const zones = listReplacedRecords(host, changes, prepared);
+    // Covered records are on a secondary. Steering hides them, so they need no deletion.
     const covered = zones.filter(({ isCovered }) => isCovered).map(describeReplacement);
     const [zone, secondZone] = zones.filter(({ isCovered }) => !isCovered);
     if (zone === undefined) {
@@ -452,6 +469,7 @@ async function commitReplacing(
     };
 
     const { outcome, reason, isSaved, unserved = [] } = await host.transfer.change(apex, change);
+    // The change also succeeds if it is stored, and only some servers do not serve it yet.
     if (outcome === "done" || (isSaved && unserved.length > 0))
       return {
         resources,

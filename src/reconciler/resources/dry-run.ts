@@ -27,11 +27,13 @@ type States = readonly [before: DesiredState, after: DesiredState];
  */
 export interface TrialJob {
   readonly node: NodeConfig;
+  /** Two entries: before the change, and after it. */
   readonly versions: readonly {
     state: DesiredState;
     names: readonly SteeredName[];
     homes: readonly SigningZone[];
   }[];
+  /** The policy that the report is to show, if the caller has named one. */
   readonly shownPolicy?: string | undefined;
 }
 
@@ -57,6 +59,8 @@ export function createTrialJob(
   const extractors = states.map(createStateExtractor);
   const [old, next] = states.map(({ pops, maps, loads = [] }) => [pops, maps, loads]);
   const changedPolicies = sameLargeValues(old!, next!) ? findChangedPolicies(...states) : null;
+  // `sample.names` has the steered names before and after. `sample.more` counts, for a sampled
+  // owner, the unchanged names that it stands for.
   const sample = sampleNames(states[0].zones, states[1].zones, ALIKE_MAX, (steering) =>
     steering.some(({ policy }) => changedPolicies?.has(policy) ?? true),
   );
@@ -64,13 +68,15 @@ export function createTrialJob(
   const byOwner = sample.names.map((names) => Map.groupBy(names, ({ owner }) => owner));
   const listNameVersions = (owner: string) => byOwner.map((names) => names.get(owner) ?? []);
   const owners = [...new Set(byOwner.flatMap((names) => [...names.keys()]))];
+  // Owners with the same policies and types, before and after, form one case.
   const cases = Map.groupBy(owners, (owner) =>
     JSON.stringify(
       listNameVersions(owner).map((names) => names.map(({ policy, types }) => [policy, types])),
     ),
   );
 
-  // A case is affected if anything that its names depend on differs.
+  // A case is affected if anything that its names depend on differs. Its first owner stands for
+  // all.
   const affectedCases = [...cases.values()].filter(([owner]) => {
     const [before, after] = listNameVersions(owner!).map((names, i) => {
       const { pops, loads = [], policies, maps, pools } = extractors[i]!(names);
@@ -106,6 +112,7 @@ function createStateExtractor(
   const pick = <T extends { readonly id: string }>(list: readonly T[], ids: readonly string[]) =>
     [...new Set(ids)].sort().map((id) => findResource(list, id)!);
 
+  // A policy's reach is the policy itself, those that it refers to, and their pools.
   return (names) => {
     const reaches = [...new Set(names.map(({ policy }) => policy))].map((id) =>
       collectPolicyReach(byId.get(id)!, byId),

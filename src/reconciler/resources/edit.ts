@@ -43,6 +43,11 @@ import { canonicalText, isMapping, mergePatch } from "../../steering/resource/wr
 import { computeResourceEtag, listResourceKeys, type Readable } from "./read.ts";
 import { type Refused, type ResourceChange, refused } from "./types.ts";
 
+/**
+ * The state that a request is applied to. `view` has the served values, and `files` those of the
+ * configuration files alone. `rows` has the stored rows that apply, `resting` those that change
+ * nothing at present, and `suspended` those that cannot be served.
+ */
 export interface EditInput extends Readable, Pick<Merged, "resting"> {
   /** The revision of the files, in a cluster. */
   readonly revision: number | undefined;
@@ -82,6 +87,10 @@ export function editResources(
     state: view.state,
     edited,
     sections: view.sections,
+    /**
+     * Names are not copied. A name is looked up among this request's edits, or else in the served
+     * values.
+     */
     names: { get: (text) => (edited.has(text) ? edited : view.names).get(text) },
   };
 
@@ -109,6 +118,7 @@ function deriveRows(
 ): Edit {
   const rows = new Map<string, Override | null>();
   const held = new Map(input.held);
+  // A changed endpoint is handled with its whole pool, so each resource is visited once.
   for (const text of new Set(changes.map((change) => keyText(toWholeResourceKey(change))))) {
     const key = resourceKeyFromText(text);
     const poolValues = key.kind === "pools" ? listPoolValues(input, draft, key, requested) : null;
@@ -116,6 +126,8 @@ function deriveRows(
 
     for (const [rowKey, value] of values) {
       const change = requested.get(keyText(rowKey));
+      // A reset returns to the value of the files, so it deletes the row. The reset of a pool
+      // covers its endpoints. A value of null is a deletion, which needs a row.
       const isReset = (change ?? requested.get(text))?.reset === true;
       const needsRow = !isReset && value !== undefined;
       rows.set(keyText(rowKey), needsRow ? createOverride(input, rowKey, value, change) : null);
@@ -131,14 +143,17 @@ const findStoredRow = ({ rows, resting }: EditInput, key: ResourceKey): Override
   rows.get(keyText(key)) ?? resting.get(keyText(key));
 
 /**
- * Handles a change of a pool that the API once deleted and the files have added again. The deletion
- * is dropped from the rows' history (`taken`), so that no rollback repeats it.
+ * Handles a change of a pool that the API once deleted and the files have added again. A row's
+ * `taken` lists its earlier changes that the files have taken over. The deletion is dropped from
+ * that list, so that no rollback repeats it. The rows of the pool's endpoints are treated alike.
  */
 function forgetDeletion(
   input: EditInput,
   pool: ResourceKey,
   rows: Map<string, Override | null>,
 ): void {
+  // Returns true if it has dropped a deletion. It does so if the row has a value, does not differ
+  // from its base, and its last taken change is a deletion that is not marked `isAhead`.
   const forget = (key: ResourceKey): boolean => {
     const row = rows.has(keyText(key)) ? rows.get(keyText(key)) : findStoredRow(input, key);
     const lastTaken = row?.taken?.at(-1);
@@ -158,6 +173,9 @@ function forgetDeletion(
   if (forget(pool)) for (const key of listResourceKeys(input, "endpoints", pool.id)) forget(key);
 }
 
+/**
+ * Returns a refusal for the field of this resource. `below` continues the path inside the resource.
+ */
 function fieldRefusal(status: 400 | 404, key: ResourceKey, detail: string, ...below: string[]) {
   const field = pathText([...pathOfKey(key), ...below]);
   return refused(status, detail, [{ field, detail }]);
@@ -180,6 +198,8 @@ function refuseKey(
 function refuseCondition(change: ResourceChange, value: unknown): Refused | null {
   const { ifMatch, ifNoneMatch } = change;
   const subject = `The ${resourceText(change)}`;
+  // The ETags that the caller accepts, or null if the header is malformed. Without the header, or
+  // with `*`, the present one is accepted.
   const tags =
     ifMatch === undefined || ifMatch.trim() === "*"
       ? [computeResourceEtag(value)]
@@ -215,7 +235,10 @@ export function refuseMissingResource(merged: Readable, key: ResourceKey): Refus
   );
 }
 
-/** Returns the value of a resource after one change. Null deletes it. */
+/**
+ * Returns the value of a resource after one change. A change has `set` (a merge patch), `reset`
+ * (back to the files), or a whole `value`. Null deletes the resource.
+ */
 function computeNextValue(
   input: EditInput,
   draft: Draft,
@@ -226,6 +249,7 @@ function computeNextValue(
   const value = set === undefined ? (change.value ?? null) : mergePatch(current, set);
 
   // A patch needs an existing value. A deletion or reset may also concern a row that is not served.
+  // With `ifExists`, it may concern nothing at all.
   const isStored = [input.rows, input.suspended].some((rows) => rows.has(keyText(change)));
   const isKnown = current !== null || input.suspended.has(keyText(change)) || (reset && isStored);
   const isMissing = set !== undefined ? current === null : value === null && !isKnown && !ifExists;
@@ -298,6 +322,7 @@ function normalizeValue({ files }: EditInput, draft: Draft, key: ResourceKey): u
   if (key.kind === "names" && value !== null) return writtenName(decodeName(key, value)) ?? value;
   if (key.kind !== "policies" || !isMapping(value) || "map" in value) return value;
 
+  // A policy that the files have without a map stays without one.
   const written = findValueInView(files, key);
   if (written !== null && valueAt(written, ["map"]) === undefined) return value;
   // If there is only one map, it is written into the policy, which must stay valid when more maps
@@ -309,8 +334,8 @@ function normalizeValue({ files }: EditInput, draft: Draft, key: ResourceKey): u
 }
 
 /**
- * Returns the values of those settings and endpoints of a pool whose row changes. A value of
- * undefined means that no row is needed.
+ * Returns the values of those settings and endpoints of a pool whose row changes. A value of null
+ * is a deletion, and undefined means that no row is needed.
  */
 function listPoolValues(
   input: EditInput,
@@ -319,6 +344,7 @@ function listPoolValues(
   requested: ReadonlyMap<string, ResourceChange>,
 ): (readonly [ResourceKey, unknown])[] {
   const [before, pool] = [findValueInView(input.view, key), findValueInView(draft, key)];
+  // If the pool is deleted, the endpoints that the staged revision gives it are deleted too.
   const staged = pool === null && input.staged ? findValueInView(input.staged.files, key) : null;
   const ids = new Set([
     ...listResourceKeys(input, "endpoints", key.id).map(({ id }) => id),
@@ -341,6 +367,7 @@ function listPoolValues(
     return [[key, null], ...rows];
   }
 
+  // All rows are written if the pool is new, is served only as a held copy, or is reset.
   const rewritesAllRows =
     before === null || input.held.has(keyText(key)) || requested.get(keyText(key))?.reset;
   const rows = [
@@ -374,6 +401,7 @@ function createOverride(
   const { files, revision } = input;
   const old = findStoredRow(input, key);
   const note = change?.note;
+  // The value for the revision that is being rolled out, if that needs another one.
   const other = applyToStagedRevision(input, key, { old, value, set: change?.set });
 
   const row: Override = {
@@ -385,13 +413,16 @@ function createOverride(
   };
 
   if (other !== undefined) return { ...row, other };
+  // `isChange` is false if the value equals the base. Such a row is needed only for its history
+  // (`taken`) or its note.
   if (!isChange(row) && !row.taken && (note === undefined || value === null)) return null;
   return old?.base === row.base && isSame(old.value, value) && old.note === note ? old : row;
 }
 
 /**
  * Applies the same change to the revision that is being rolled out, and returns the result as
- * `Override.other`. The change is newer than that revision, so it wins conflicts.
+ * `Override.other`. The change is newer than that revision, so it wins conflicts. Returns undefined
+ * if there is no rollout, or one row serves both versions.
  */
 function applyToStagedRevision(
   { files, view, staged }: EditInput,
@@ -412,19 +443,24 @@ function applyToStagedRevision(
     staged.files.state.exportNumber !== files.state.exportNumber;
   if (base === computeOverrideBase(files, key, value) && !mayUndo) return undefined;
 
+  // `stagedValue` is what the staged revision would serve without this change.
   const stored = staged.overrides.rows.get(keyText(key));
   const row = stored && settleRow({ ...staged, key, fits: true }, stored).row;
   const stagedValue = row === undefined ? rowValueIn(staged.files, key) : row.value;
   const valueInForce = rowValueIn(view, key);
+  // The values in force and staged before the first change during this rollout.
   const began =
     (old?.other?.from === staged.revision && old.other.began) ||
     ([valueInForce, stagedValue] as const);
+  // The result holds for the staged revision only.
   const span = { from: staged.revision, until: staged.revision + 1, began };
 
   // An undo takes the change back in both versions.
   if (set === undefined && isSame(value, began[0]) && !isSame(value, valueInForce))
     return { ...span, base: computeOverrideBase(staged.files, key, began[1]), value: began[1] };
 
+  // A three-way merge: the fields that the change alters, from `valueInForce` to `value`, are put
+  // into `stagedValue`.
   const merged = mergeValues(valueInForce, value, stagedValue).value;
   // A field that the patch names is set in the staged value too, even if the revision in force
   // already has that value.

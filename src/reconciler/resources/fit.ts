@@ -36,9 +36,9 @@ const isError = (finding: Fault): boolean => severityOf(finding) === "error";
 const REPLACEABLE_FAULTS: readonly Fault["key"][] = ["ZONE_STEERED_STATIC", "ZONE_STEERED_CNAME"];
 
 /**
- * Returns the errors that a steered name newly causes in its zone. It runs the zone checks on a
- * small zone, made of the nodes from the apex down to the name, so the size of the real zone does
- * not matter.
+ * Returns the errors that a steered name (`key.id`) newly causes in its zone (`key.parent`). It
+ * runs the zone checks on a small zone, made of the nodes from the apex down to the name, so the
+ * size of the real zone does not matter.
  */
 export function findSteeredNameErrors(
   { table, control }: Pick<Memory, "table" | "control">,
@@ -54,6 +54,7 @@ export function findSteeredNameErrors(
   const dropsAlias =
     replacesRecords &&
     replacesAlias(findSteeredRows(findZoneByApex(states[1], key.parent)?.steered ?? [], key.id));
+  // Each step drops the first label of the name, which is in wire format.
   for (let name = owner; name.length >= header.apex.length; name = name.subarray(1 + name[0]!)) {
     const node = zoneNode(table, header, name);
     const isKept = ({ type }: RRset): boolean =>
@@ -62,7 +63,8 @@ export function findSteeredNameErrors(
   }
 
   // A shortcut for large requests: most names have no records of their own, and none but the apex
-  // above them.
+  // above them. All owners lie on one path, so the length identifies them. A conflict needs records
+  // at the name itself, records between it and the apex, a DNAME, or signatures.
   const mayConflict = ({ owner: { length }, type }: RRset): boolean =>
     length === owner.length ||
     length > header.apex.length ||
@@ -71,6 +73,8 @@ export function findSteeredNameErrors(
   if (!rrsets.some(mayConflict)) return [];
 
   const octets = Buffer.from([...generateMasterFile(zoneSoa(table, header), rrsets)].join(""));
+  // The small zone is checked with the old steering and with the new. Line numbers are removed from
+  // the messages, because they refer to no real file.
   const [before, after] = states.map((state) => {
     const steered = findSteeredRows(findZoneByApex(state, key.parent)?.steered ?? [], key.id);
     const { faults } = readZone({ apex: key.parent, file: "zone", octets, steered });
@@ -129,6 +133,9 @@ export function findMapAndPlanErrors(
   };
 
   const regionCounts = new Map<string, number>();
+  // An unchanged map has the regions that it was compiled with. For a changed one they are
+  // estimated: those of the map without databases, plus what its ASNs, providers and database may
+  // add.
   for (const map of maps) {
     const compiled = core.maps.get(map.id)?.regions.length ?? 0;
     regionCounts.set(map.id, compiled);
@@ -168,6 +175,7 @@ export function findSignatureBudgetErrors(
 function estimateDatabaseRegions({ maps }: Pick<CoreView, "maps">, map: GeoMap): number {
   if (map.isBuiltin) return (map.granularity === "country" ? 1 : 2) * COUNTRIES_MAX;
   if (map.cityFile === "") return map.countryFile === "" ? 0 : COUNTRIES_MAX;
+  // `source[0]` is the configuration that a map was compiled from.
   const alike = [...maps.values()].filter(({ source }) => source[0].cityFile === map.cityFile);
   return Math.max(COUNTRIES_MAX, ...alike.map(({ regions }) => regions.length));
 }

@@ -34,9 +34,9 @@ const BUILTIN_VALUES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Refuses command probes, and file names that the configuration does not use already. This holds
- * for all roles, because only the operator knows which files exist on every server and are meant
- * for this purpose.
+ * Refuses command probes, and file names that the configuration does not use already. `views` are
+ * the versions of the configuration in which a use counts. This holds for all roles, because only
+ * the operator knows which files exist on every server and are meant for this purpose.
  */
 export function refuseFiles(
   views: readonly View[],
@@ -69,6 +69,7 @@ function isCommand(probe: unknown): boolean {
   return valueAt(probe, ["kind"]) === "command" || valueAt(probe, ["command"]) !== undefined;
 }
 
+/** The parts of the state that make the server send requests. */
 type Requests = Pick<DesiredState, "probes" | "pools" | "loads">;
 
 /**
@@ -116,7 +117,9 @@ function listGuardedProbeUses({ probes, pools }: Requests): ReadonlyMap<string, 
 }
 
 interface GuardedUse {
+  /** The field that a refusal names. */
   readonly path: Path;
+  /** The reason, which continues "because". */
   readonly why: string;
 }
 
@@ -144,6 +147,7 @@ function addEndpointUses(
 ): void {
   for (const id of resolveProbeChoice(pool, endpoint).probes) {
     const probe = byId.get(id);
+    // The probe has secrets, and still has them after the endpoint's overrides (`endpoint.probe`).
     const hasSecrets =
       probe?.secrets !== undefined && adaptProbeToEndpoint(probe, endpoint).secrets;
     if (!hasSecrets && endpoint.probe === undefined) continue;
@@ -158,6 +162,7 @@ function addEndpointUses(
 
 /** A discovery source may list any address later, so it is guarded like a new endpoint. */
 function refuseSourceUses(before: Requests, after: Requests): Refused | null {
+  // Lists each pair of a discovery source and a secret. The text `why` also identifies the pair.
   const listSecretUses = ({ pools, probes, loads = [] }: Requests) =>
     pools.flatMap(({ id: pool, discover = [], probes: poolProbes, load }) => {
       if (discover.length === 0) return [];
@@ -165,6 +170,7 @@ function refuseSourceUses(before: Requests, after: Requests): Refused | null {
         ...probes
           .filter(({ id, secrets }) => poolProbes.includes(id) && secrets)
           .map(({ id }) => `probe ${id}`),
+        /** A load has credentials if it names a token file or a key. */
         ...loads
           .filter(({ id, tokenFile, key }) => id === load && tokenFile + key !== "")
           .map(({ id }) => `load ${id}`),
@@ -195,6 +201,8 @@ function refuseLoads(before: Requests, after: Requests): Refused | null {
   if (!hasSecret) return null;
 
   const [known, next] = [planLoads([before]).targets, planLoads([after])];
+  // A target is an address and port from which load is read. Only a new target whose load has
+  // credentials is refused.
   for (const [id, use] of next.endpoints) {
     const target = next.targets.get(use.key ?? "");
     if (target === undefined || target.address === "" || known.has(target.key)) continue;

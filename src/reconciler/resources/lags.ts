@@ -26,6 +26,7 @@ export const NOT_COMBINED = "the server has no usable configuration or store, se
 
 /** A start reads all rows. Beyond this many keys, steered names are tracked by their zone alone. */
 const KEYS_MAX = 20_000;
+/** Matches the key of a steered name, `names <apex> <owner>`, and captures all but the owner. */
 const OWNER_IN_KEY = /^(names \S+ ).*/;
 /** Each report goes to all servers, and has room for 50 lags of all kinds. */
 const OWN_FAILURES_MAX = 20;
@@ -35,7 +36,10 @@ const OWN_FAILURES_MAX = 20;
  */
 const VERSIONS_MAX = OWN_FAILURES_MAX + 1;
 
-/** Null if the overrides cannot be combined with the files at all. */
+/**
+ * `suspended` has the rows that cannot be served, by key, and `early` the keys of rows that wait
+ * for a later revision. Null if the rows cannot be combined with the files at all.
+ */
 type MergedRows = Pick<Merged, "suspended" | "early"> | null;
 
 interface FailedChange {
@@ -72,12 +76,14 @@ export class SteeringLags {
         this.#pendingVersions.size < KEYS_MAX ? key : key.replace(OWNER_IN_KEY, "$1");
       const versions = this.#pendingVersions.get(trackedKey) ?? [];
       if (versions.at(-1) !== version) versions.push(version);
+      // The two oldest versions become one, the lower.
       if (versions.length > VERSIONS_MAX)
         versions.splice(0, 2, Math.min(versions[0]!, versions[1]!));
       this.#pendingVersions.set(trackedKey, versions);
     }
   }
 
+  /** Returns the present lags, and forgets the changes that are served. */
   list(readMerged: () => MergedRows): readonly Lag[] {
     if (this.#pendingVersions.size + this.#earlierFailures.length === 0) return [];
 
@@ -85,6 +91,8 @@ export class SteeringLags {
     this.#reviewEarlierFailures(merged);
     const latest = this.#listPendingLags(merged);
 
+    // The latest failures share one lag, which gives the reason of the first. A failure with
+    // another reason gets its own lag too, as does each earlier failure.
     const sharedReason = this.#lastFailures[0]?.reason;
     const differing = this.#lastFailures.filter(({ reason }) => reason !== sharedReason);
     const separateFailures = [...differing, ...this.#earlierFailures]
@@ -93,9 +101,15 @@ export class SteeringLags {
     return [...separateFailures, ...latest];
   }
 
+  /**
+   * Returns up to two lags: one for the latest failures, and one without a reason for the changes
+   * that are still on their way. It also updates the lists of failures, and stops tracking what is
+   * served.
+   */
   #listPendingLags(merged: MergedRows): Lag[] {
     const verdict = judgeRows(merged, this.#pendingVersions, this.#serving);
     const failed = findFailedChanges(this.#pendingVersions, verdict);
+    // The keys with a version that has not failed, and the range of such versions.
     const unfailed = new Map<string, number>();
     let [firstUnfailed, lastUnfailed] = [Number.POSITIVE_INFINITY, 0];
     for (const [key, versions] of this.#pendingVersions) {
@@ -111,6 +125,8 @@ export class SteeringLags {
     // knows no other kind. With too many failures, that lag begins at the first one, because a
     // false failure is better than a false success.
     const ordered = [...failed.values()].sort((a, b) => a.version - b.version);
+    // A failure is overtaken if a newer change has not failed. It leaves the shared lag, which
+    // would make that change look failed too.
     const overtakenCount = ordered.findLastIndex(({ version }) => version < lastUnfailed) + 1;
     if (ordered.length <= OWN_FAILURES_MAX)
       this.#moveToEarlierFailures(ordered.splice(0, overtakenCount));
@@ -120,6 +136,7 @@ export class SteeringLags {
     const lags: Lag[] = [];
     if (first) lags.push({ scope: STEERING_SCOPE, since: first.version, reason: first.reason });
 
+    // If some changes have failed, the others are judged again without them.
     const isLate =
       unfailed.size > 0 &&
       (failed.size === 0 ? verdict : judgeRows(merged, unfailed, this.#serving)).isLate;
@@ -208,6 +225,10 @@ function listReasons({ reasons, reasonForAll }: Verdict): string[] {
   return [...reasons.values(), ...(reasonForAll === null ? [] : [reasonForAll])];
 }
 
+/**
+ * Finds out whether the rows with these keys are served, pending or failed. All rows depend on the
+ * publication of the steering. A map or a steered name also has a state of its own.
+ */
 function judgeRows(
   merged: MergedRows,
   rows: Pick<ReadonlySet<string>, "has"> & { keys(): Iterable<string> },
@@ -225,6 +246,7 @@ function judgeRows(
     if (kind === "maps") rowServing = serving.ofMap(id);
     if (kind === "names") rowServing = serving.ofSteeredName(parent, id, steering);
 
+    // The state of the steering as a whole is reported once, in `reasonForAll` and `isLate`.
     if (rowServing === steering) rowServing = null;
 
     isLate ||= rowServing?.kind === "pending";

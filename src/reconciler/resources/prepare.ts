@@ -63,7 +63,9 @@ import {
 
 /** The present state of the server, against which a change is checked. */
 export interface Present extends Pick<EditInput, "revision" | "staged"> {
+  /** The files and the stored rows, merged into what is served. */
   readonly merged: Merged;
+  /** The stored rows: the changes made through the API. */
   readonly overrides: Overrides;
   readonly context: CombineContext;
   readonly core: CoreView;
@@ -101,6 +103,8 @@ export function prepareChange(
     refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit, changes);
   if ("refusal" in next) return next;
 
+  // The steering before and after, as it is written. `states` below also has the endpoints from
+  // outside.
   const written = [extractSteeredState(merged), extractSteeredState(next)] as const;
   const forbidden = refuseRequests(options.role ?? "operate", ...written);
   if (forbidden !== null) return forbidden;
@@ -114,8 +118,11 @@ export function prepareChange(
   const served = readServedNames(present.memory);
   const apexes = [...new Set(names.map(({ parent }) => parent))];
   const existingApexes = apexes.filter((apex) => !options.newZones?.includes(apex));
+  // Two kinds of damage are told apart. `lost` has the steered names that lose addresses, which
+  // always needs `force`. `harms` has all others.
   const harms = listZoneHarms(files, states, existingApexes, served, core.desired);
   const lost = listAddressLosses(core, states, served.hasAddress);
+  // If the same transaction also sets records, the table does not show what these names will have.
   if (names.length > 0 && !options.setsRecords) {
     const indirect = listIndirectLosses(core, states, served, !!options.replacesRecords);
     harms.push(...indirect.filter((loss) => !lost.includes(loss)));
@@ -123,8 +130,10 @@ export function prepareChange(
   const unforced = refuseWithoutForce(lost, harms, options);
   if (unforced !== null) return unforced;
 
+  // The transaction also carries the updates of rows that the merge with the files has asked for.
   const rows = new Map([...merged.updates, ...edit.rows]);
-  // A zone that is deleted at the same time must not keep its names.
+  // The rows of the names' zones count as read, so that the transaction conflicts with a deletion
+  // of such a zone. Otherwise the deleted zone would keep its names.
   const zones = apexes.map((key): Range => ({ scope: "zones", key }));
   const writes = planSteeringWrites(overrides, rows, listWantedCopies(next));
   const oldWarnings = new Set(merged.warnings.map(({ detail }) => detail));
@@ -238,6 +247,8 @@ function listIndirectLosses(
   served: ServedNames,
   replacesRecords: boolean,
 ): string[] {
+  // Whether the change deletes the name's CNAME or ALIAS. An ALIAS is deleted only if addresses are
+  // steered in its place.
   const isReplaced = (owner: string): boolean => {
     const records = (replacesRecords && served.recordTypes(owner)) || [];
     if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
@@ -247,6 +258,8 @@ function listIndirectLosses(
   const findNewSteering = (apex: string) =>
     findZoneByApex(newState, apex) ?? (findZoneByApex(oldState, apex) && { steered: [] });
 
+  // A name whose chain could not be followed before the change counts as unknown, and so loses
+  // nothing. After the change, the chain of a replaced name ends without records.
   const before = {
     state: oldState,
     recordTypes: (owner: string) =>
@@ -292,8 +305,9 @@ function withNewZones(files: View, apexes: readonly string[]): View {
 }
 
 /**
- * Merges the edited rows into what will be served. An edit of the files can make resources held or
- * suspended; a change by API that would need this is refused.
+ * Merges the edited rows into what will be served. An edit of the files can make resources held
+ * (served from a copy, because a row needs them) or suspended (stored, but not served). A change by
+ * API that would need this is refused.
  */
 function mergeEdit(
   present: Present,
@@ -310,6 +324,7 @@ function mergeEdit(
     ...edited.keys(),
   ]);
   if (combined.errors.length > 0) {
+    // A value of the wrong shape gets 400, and any other error 422.
     const status = combined.errors.some(({ isShape }) => isShape) ? 400 : 422;
     const errors = combined.errors.map(({ path, detail }) => ({ field: pathText(path), detail }));
     const paths = combined.errors.map(({ path }) => path);
@@ -320,7 +335,8 @@ function mergeEdit(
   const next: Merged = { ...merged, ...combined, files, rows, held, suspended };
   if (held.size + suspended.size === 0) return next;
 
-  // The change may end a conflict with the files.
+  // The change may end a conflict with the files, so everything is merged again. It is refused if
+  // that suspends a row that was not suspended before.
   const writes = planSteeringWrites(
     overrides,
     new Map([...merged.updates, ...edited]),
@@ -387,6 +403,8 @@ export function listAddressLosses(
   hadRecords: Version["answerOf"] = () => false,
 ): readonly string[] {
   const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
+  // A name without steering counts as answered afterwards, so only names that are still steered can
+  // lose addresses.
   const losses = findLostAddresses(
     { state: before!, answerOf: hadRecords },
     { state: after!, answerOf: () => true },

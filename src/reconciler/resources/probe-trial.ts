@@ -28,13 +28,14 @@ import type { Pool } from "../../steering/resource/types.ts";
 import { listChangedPools, type States } from "../review/changed-endpoints.ts";
 
 /**
- * The most probes of one trial, as many as one request may have addresses. They are sent
- * concurrently.
+ * The most probes of one trial. It equals the most addresses that one request may have. The probes
+ * are sent concurrently.
  */
 const TRIED_MAX = 64;
 /** A probe with a longer timeout is not retried, because the operator would wait too long. */
 const RETRIED_TIMEOUT_MS_MAX = 5000;
 
+/** One probe of one endpoint. A target is a probe together with the address that it is sent to. */
 interface ProbeUse {
   readonly endpoint: string;
   readonly target: ProbeTarget;
@@ -57,6 +58,7 @@ export async function tryProbes(states: States, role: Role): Promise<ProbeTrial>
 
   const results = await sendProbes(new Set(uses.map(({ target }) => target)));
   const probes = uses.map((use) => {
+    // `abstained` means that the probe could not be sent. `passed` has no meaning then.
     const { passed, abstained, reason } = results.get(use.target)!;
     return describeUse(use, abstained ? "untried" : passed ? "passed" : "failed", reason);
   });
@@ -69,6 +71,7 @@ export async function tryProbes(states: States, role: Role): Promise<ProbeTrial>
  */
 function judgeFailures(failed: readonly ProbeUse[]): ProbeTrial["failing"] {
   const failedKeys = new Set(failed.map(({ target }) => target.key));
+  // A track is the history of one target. These are made up, with only a status.
   const createTrack = (key: string): Track => {
     return { ...newTrack(0), status: failedKeys.has(key) ? "down" : "up" };
   };
@@ -90,10 +93,15 @@ function describeUse(
   return { endpoint, probe, address, outcome, reason };
 }
 
-/** Lists the probe targets that each endpoint has after the change, and did not have before. */
+/**
+ * Lists the probe targets that each endpoint has after the change, and did not have before. It
+ * leaves out the kinds whose verdict comes from outside the prober (push, file and command).
+ */
 function listNewUses(states: States): ProbeUse[] {
   const [before, after] = states;
   const hasOtherProbes = !sameValue(before.probes, after.probes);
+  // The first callback selects the endpoints that have changed. The second selects all endpoints of
+  // a pool whose probes may have changed.
   const pools = listChangedPools(
     states,
     (old, next) => !sameValue(old, next),
@@ -119,6 +127,10 @@ function listNewUses(states: States): ProbeUse[] {
   });
 }
 
+/**
+ * Lists the keys of an endpoint's targets: those for each address family, for the whole endpoint,
+ * and those that only observe.
+ */
 function listKeys(targets: EndpointTargets | undefined): string[] {
   return [targets?.v4, targets?.v6, targets?.whole, targets?.observed].flatMap(
     (keys) => keys ?? [],

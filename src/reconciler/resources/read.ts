@@ -47,6 +47,10 @@ export function differsFromFiles(merged: Readable, key: ResourceKey): boolean {
   return determineSource(merged, key) !== "file" || merged.suspended.has(keyText(key));
 }
 
+/**
+ * Returns "held" for a copy that is served because a row needs it, "api" for a value that differs
+ * from the files, and else "file". A pool also differs if only one of its endpoints does.
+ */
 function determineSource(
   { files, view, rows, held }: Readable,
   key: ResourceKey,
@@ -73,6 +77,7 @@ export function* listResourceKeys(
     return;
   }
 
+  // `rows.others` has the rows of all kinds but steered names.
   const stored = [...merged.rows.others.keys(), ...merged.suspended.keys()].filter((text) =>
     text.startsWith(parent === undefined ? `${kind} ` : `${kind} ${parent} `),
   );
@@ -84,24 +89,26 @@ export function* listResourceKeys(
 export type ZoneKeys = (from: string) => Iterable<ResourceKey>;
 
 /**
- * Like `listResourceKeys` for steered names, with one function for each zone. `isStored` limits them to those
- * changed through the API.
+ * Like `listResourceKeys` for steered names, with one function for each zone. `isStoredOnly` limits
+ * them to those changed through the API.
  */
 export function listSteeredNamesByZone(
   merged: Readable,
-  isStored: boolean,
+  isStoredOnly: boolean,
   onlyApex?: string,
 ): ZoneKeys[] {
   const { view, rows } = merged;
   const suspended = RowMap.from(merged.suspended).names;
-  const steeredApexes = isStored ? [] : view.steeredZones.map(({ apex }) => apex);
+  const steeredApexes = isStoredOnly ? [] : view.steeredZones.map(({ apex }) => apex);
   const apexes =
     onlyApex === undefined
       ? [...steeredApexes, ...rows.names.keys(), ...suspended.keys()]
       : [onlyApex];
 
   return [...new Set(apexes)].sort(compareByCodeUnits).map((parent) => (from) => {
-    const files = isStored ? [] : toPackedNames(findZoneByApex(view.state, parent)?.steered ?? []);
+    const files = isStoredOnly
+      ? []
+      : toPackedNames(findZoneByApex(view.state, parent)?.steered ?? []);
     const maps = [files, rows.names.get(parent) ?? [], suspended.get(parent) ?? []];
     return mergeSortedKeys(maps, from).map((id) => ({ kind: "names", parent, id }) as const);
   });
@@ -111,6 +118,7 @@ export function listSteeredNamesByZone(
 function* mergeSortedKeys(maps: readonly PackedMap<unknown>[], from: string): Generator<string> {
   const lists = maps.map((map) => entriesOf(map, from));
   const next = (i: number): string | undefined => lists[i]!.next().value?.[0];
+  // The next key of each map, or undefined when it is exhausted. The loop ends when all are.
   const heads = lists.map((_, i) => next(i));
   for (;;) {
     // Undefined is sorted to the end.

@@ -54,6 +54,7 @@ export function createResourceService(host: Host): Resources {
   const lastRows = createLastRows(host.stateFolder, stored.rows);
   const stop = new AbortController();
 
+  // Resolves when the store next delivers steering rows, and is then replaced.
   let nextArrival = Promise.withResolvers<void>();
   let changes: Promise<Changes> | undefined;
   const loadChanges = (): Promise<Changes> => {
@@ -70,6 +71,8 @@ export function createResourceService(host: Host): Resources {
   const readExisting = (merged: Readable, keys: readonly ResourceKey[]): Resource[] =>
     keys.map((key) => readResource(merged, key)).filter(({ value }) => value !== null);
 
+  // New rows arrive in two steps. The composer calls `takeRows` before it rebuilds the desired
+  // state, and `onStore` follows afterwards.
   let hasNewRows = false;
   const takeRows = (rows: StoreChanges): boolean => (hasNewRows = stored.take(rows));
   const onStore = (): void => {
@@ -77,7 +80,7 @@ export function createResourceService(host: Host): Resources {
     hasNewRows = false;
     nextArrival.resolve();
     nextArrival = Promise.withResolvers();
-    // A drain changes plans alone, which would wait for the next tick.
+    // A drain changes only the plans, and publishes no new steering. An extra tick writes them now.
     if (configuration.state.isConfigured && !loop.serving.hasNewSteering())
       loop.feed({ kind: "tick", now: host.now() });
   };
@@ -88,11 +91,13 @@ export function createResourceService(host: Host): Resources {
     stage: stored.stage,
     configured: upkeep.changed,
     tick() {
+      // Retries a store that could not be read. Null reads all rows.
       if (stored.trouble() !== null && takeRows(null)) configuration.apply();
       onStore();
       upkeep.tick();
       lastRows.tick();
     },
+    /** If the store itself reports a trouble, that of the rows is left out. */
     warnings: () =>
       [(host.store.trouble() ? null : stored.trouble()) ?? [], upkeep.warnings()].flat(),
     symptoms() {
@@ -101,6 +106,7 @@ export function createResourceService(host: Host): Resources {
     onStore,
     storeLags: stored.lags,
     previewRevision(next) {
+      // A revision made by an export may get rows from the history, even if the store has none now.
       const mayHaveRows = stored.hasRows() || next.state.exportPoint !== undefined;
       const present = mayHaveRows ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };

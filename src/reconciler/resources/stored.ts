@@ -44,9 +44,14 @@ export interface Stored {
   hasRows(): boolean;
   /** Returns null while the rows cannot be read. */
   rows(): Overrides | null;
+  /** The changes that are not served yet, or have failed (lags.ts). */
   lags(): readonly Lag[];
   /** Returns the state with the rows applied. */
   extend(state: DesiredState): DesiredState;
+  /**
+   * Sets the revision that is being rolled out, and returns it with the rows applied. Null means
+   * that there is none.
+   */
   stage(staged: Staged | null): Staged | null;
   /** Null while the rows or the written form of the files are not known. */
   present(): Present | null;
@@ -76,6 +81,8 @@ function applyNewRows(
   const next = applySteeringRows(isWhole ? NO_OVERRIDES : before, noted);
 
   const replacedCount = isWhole ? before.rows.size : 0;
+  // After a full read, any former row may have been deleted at an unknown version. So all are noted
+  // at version 1, the earliest.
   if (replacedCount > 0) lags.note(before.rows.keys().map((key) => ({ key, version: 1 })));
   return count + replacedCount === 0 ? before : next;
 }
@@ -99,6 +106,7 @@ export function createStoredSteering({
 
   let overrides = NO_OVERRIDES;
   let trouble: string | null = null;
+  // The state that was last passed to `extend`, without the rows.
   let files: DesiredState | undefined;
   let staged: Staged | null = null;
 
@@ -165,6 +173,8 @@ export function createStoredSteering({
       return { merged, overrides, revision, staged: next, context, variantsMax, ...served };
     },
     end(updates) {
+      // An update of null deletes a row. Until that is stored, the row stays with a `base` of null,
+      // which marks it as ended.
       const ended = [...updates].flatMap(([text, update]) => {
         const { base = null, value } = overrides.rows.get(text) ?? {};
         return base !== null && update === null ? [[text, { value, base: null }] as const] : [];
