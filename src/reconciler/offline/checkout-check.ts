@@ -33,6 +33,8 @@ export function isCheckout(config: string, namesRemoteServer: boolean): boolean 
   if (isUsedStateFolder(readStateFolder(config))) return false;
 
   try {
+    // `options` are the keys of the `node` section. A file without that section, or with `cluster`
+    // in it, is not that of a single server.
     const { options, isWhole: hasNode } = readWrittenNode(config, readConfig(config));
     return !hasNode || "cluster" in options;
   } catch {
@@ -41,6 +43,7 @@ export function isCheckout(config: string, namesRemoteServer: boolean): boolean 
   }
 }
 
+/** Limits the files that may be read. Undefined allows all. */
 type Bounds = FileBounds | undefined;
 
 /** Checks those secrets and certificates of the shared sections that exist on this machine. */
@@ -48,6 +51,7 @@ export function findPresentFileFaults({ state }: Loaded, bounds: Bounds): readon
   const present = new Set(
     listSharedCredentialFiles(state).filter((file) => isReadable(file, bounds)),
   );
+  // Absent files are dropped from the copy that is checked. An empty path means no file.
   const keepIfPresent = (file: string): string => (present.has(file) ? file : "");
 
   const faults = sharedFileFaults({
@@ -122,6 +126,7 @@ export function withoutAbsentFiles(map: GeoMap, bounds: Bounds): GeoMap {
 }
 
 function isReadable(file: string, bounds: Bounds): boolean {
+  // The database that comes with the package may be read whatever the bounds.
   if (refuseFile(bounds, file) !== null && file !== defaultCountryFile()) return false;
 
   try {

@@ -59,14 +59,17 @@ export interface CompileOptions {
   readonly atMs?: number | undefined;
   /** Also loads the sections that the servers of a cluster share. */
   readonly served?: boolean | undefined;
-  /** Compiles for servers on other machines, which check their own files. */
+  /**
+   * Compiles for servers on other machines, which check their own files. The local store is not
+   * applied, and map files that are missing here are left out.
+   */
   readonly anywhere?: boolean;
   /**
    * Replacement files for the databases that maps name, by original path. If set, only zones with
    * steered names are compiled, because no others depend on a database.
    */
   readonly databases?: ReadonlyMap<string, string> | undefined;
-  /** See `ZoneJob.isCheck`. */
+  /** Set by `azimuth check`, and passed on to the compiler of zones (`ZoneJob.isCheck`). */
   readonly isCheck?: boolean;
   /** Assumes that all probes pass. Otherwise, endpoints with probes count as not yet confirmed. */
   readonly allUp?: boolean;
@@ -92,6 +95,8 @@ export function compileAll(
   faults: readonly Fault[];
 } {
   const { served = false, anywhere = false } = options;
+  // A checkout is a copy of a cluster's shared configuration, on a machine that is none of its
+  // servers.
   const isCheckout = anywhere || (!served && isCheckoutFile(config));
   const checkoutBounds = options.bounds ?? findCheckoutBounds(config);
   const loadOptions = { defaultCountryFile: defaultCountryFile(), served, anywhere, isCheckout };
@@ -100,6 +105,8 @@ export function compileAll(
 
   const bounds = checkoutBounds ?? findRevisionBounds(loadResult.value);
   const { stateFolder = loadResult.value.node.stateFolder } = options;
+  // Two things are added from the state folder: the changes of steering through the API, and the
+  // saved results of lookups.
   const stored = anywhere ? null : applyStoredChanges(config, loadResult.value, stateFolder);
   const mergedState = stored?.state ?? loadResult.value.state;
   const resolved = addStoredLookups(
@@ -125,6 +132,7 @@ export function compileAll(
     : checkSignatureBudget(loaded.state, variantsMax, loaded.placeOf);
 
   return {
+    /** The caller gets the maps as they are configured, with their missing files. */
     compiled: anywhere ? { ...compiled, loaded } : compiled,
     faults: [
       ...loadResult.faults,
@@ -161,6 +169,8 @@ export function compileLoaded(
     databases: databases ?? new Map(),
   };
 
+  // Passes an event to the core and runs its effects, whose results are further events, until none
+  // is left.
   const feed = (first: ControlEvent): void => {
     const queue = [first];
     // The queue grows during the loop. Events are not removed from its front, because each removal
@@ -173,12 +183,15 @@ export function compileLoaded(
   };
 
   const { state } = applyPeriods(loaded.state, atMs);
+  // The times at which planned states end. The 0 is the core's clock at `atMs`.
   const ends = listPlannedEnds(state, atMs, 0);
   feed({ kind: "configured", now: 0, state, ends, tableInForce: false });
 
   // ALIAS records are known only from the compiled zones. Their hidden policies are added to the
   // state afterwards.
   const aliases = createAliases(core, () => publisher.image, 0);
+  // These zones are compiled, but wait for their hidden policies. `admit` takes room for the
+  // policies or refuses them, and `touch` registers them.
   for (const { zone, waiting } of core.zones.waiting.values()) {
     const refusal = aliases.admit(zone.apex, waiting!.policies);
     if (refusal === null) aliases.touch(zone.apex, waiting!.policies);
@@ -271,9 +284,12 @@ function runEffect(
   }
 
   if (effect.kind === "write-plans") writePlans(publisher, effect.groups, effect.rows);
+  // The core has interrupted long work. A server would continue in its next turn; here it continues
+  // at once.
   if (effect.kind === "call-again") return [{ kind: "turn-ended", now: 0 }];
   if (effect.kind !== "publish") return [];
 
+  // A successful publication returns its epoch, and a failed one a list of faults.
   const result = publishEffect(publisher, effect);
   if ("epoch" in result) freeMaps(effect);
   const publishFaults = "epoch" in result ? [] : result;
@@ -292,6 +308,10 @@ function withoutProbes(loaded: Loaded): Loaded {
   return { ...loaded, state: { ...loaded.state, pools } };
 }
 
+/**
+ * Applies `CompileOptions.databases`. A built-in map gets a city file only if its downloaded
+ * database is replaced.
+ */
 function withDatabases(map: GeoMap, databases: ReadonlyMap<string, string>): GeoMap {
   const replaceFile = (file: string): string => databases.get(file) ?? file;
   const { cityFile, countryFile, asnFile } = map;

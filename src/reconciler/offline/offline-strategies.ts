@@ -33,8 +33,8 @@ interface StrategyRunner {
 
 export interface Scorer {
   /**
-   * Runs the strategies on the present state, and feeds their scores to the core. Returns null
-   * unless they fail.
+   * Runs the strategies on the present state, and feeds their scores to the core. Returns null on
+   * success, or if there is nothing to score.
    */
   score(): Promise<null | { readonly refusal: string }>;
   close(): Promise<void>;
@@ -80,6 +80,7 @@ export async function checkStrategies({ core, loaded }: Compiled): Promise<reado
   const { node, state, placeOf } = loaded;
   const folder = node.strategiesFolder;
   const policiesWithStrategy = state.policies.filter(({ strategy }) => strategy !== undefined);
+  // Returns one fault for each policy with a strategy, in the order of `policiesWithStrategy`.
   const createReferenceFaults = (why: (name: string) => string): readonly Fault[] =>
     policiesWithStrategy.map(({ id, strategy }) => {
       const detail = `policy ${id}: strategy ${strategy} cannot run, because ${why(strategy!)}`;
@@ -99,6 +100,7 @@ export async function checkStrategies({ core, loaded }: Compiled): Promise<reado
 
   try {
     const { names } = strategies;
+    // A fault is made for every policy, and kept only if its strategy is not among the loaded ones.
     const unknown = createReferenceFaults(
       (name) => `${folder} has no strategy of that name${suggestionText(name, names)}`,
     );

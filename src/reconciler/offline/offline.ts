@@ -66,7 +66,9 @@ export interface CompileReport {
 
 /**
  * `azimuth check`: reads everything that a server would read, and reports all faults at once.
- * `anywhere` is set for a checkout, whose servers are on other machines.
+ * `anywhere` is set for a checkout: a copy of a cluster's configuration, whose servers are on other
+ * machines. `distrust` helps to decide whether the check has `bounds`, which limit the files that
+ * it may read.
  */
 export async function checkConfig(
   config: string,
@@ -98,7 +100,8 @@ export async function checkConfig(
       : (await import("./signing-check.ts")).checkSigning(compiled, toSign);
 
   const { strategiesFolder } = loaded.node;
-  // Loading a strategy runs it, with all the rights of this command.
+  // Loading a strategy runs it, with all the rights of this command. So none is loaded if the check
+  // has bounds. A checkout without strategy files leaves them to the servers.
   const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
   const faultsOfStrategies = skipsStrategies ? [] : await checkStrategies(compiled);
   const allFaults = [...faults, ...(signing?.faults ?? []), ...faultsOfStrategies];
@@ -129,8 +132,9 @@ export async function checkConfig(
 }
 
 /**
- * These findings are only warnings on a server, which must start with any configuration that a
- * released version has served. A check is the time to correct them, so here they are errors.
+ * Maps the key of a warning to the error that a check reports instead. On a server these are only
+ * warnings, because it must start with any configuration that a released version has served. A
+ * check is the time to correct them.
  */
 const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {
   CONFIG_COUNTRY_UNKNOWN: "CONFIG_COUNTRY",
@@ -210,7 +214,10 @@ function resolveOutputFile(path: string): string {
 /** After this time, a server steers by the scores of its strategies. */
 const SCORED_AFTER_MS = 10_000;
 
-/** `azimuth explain --offline`. */
+/**
+ * `azimuth explain --offline`. With `atMs`, it explains the answer at that time, and assumes that
+ * all endpoints are up.
+ */
 export async function explainConfig(
   config: string,
   query: ExplainQuery,
@@ -223,6 +230,7 @@ export async function explainConfig(
   });
   if (compiled === null) return { error: `${config} has errors`, faults };
 
+  // The core's clock stands at 0 until the tick below.
   const scorer = createScorer(compiled, () => 0);
   const refused = await scorer.score();
   await scorer.close();
@@ -249,6 +257,7 @@ export async function explainPast(
   if (atMs > Date.now()) return explainConfig(config, query, atMs);
 
   const { value, faults } = loadConfig(resolve(config), { defaultCountryFile: "" });
+  // Only the `node` section is needed, and it can often be read from a file with errors.
   const node = value?.node ?? salvageNode(config);
   if (node === null) return { error: `${config} has errors`, faults };
 

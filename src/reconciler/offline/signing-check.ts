@@ -50,6 +50,7 @@ export interface ZoneBudget {
   readonly steeredSignatures: number;
   /** The largest contributions to `steeredSignatures`. */
   readonly largestTerms: readonly BudgetTerm[];
+  /** The policies whose answers are bundled, so that fewer combinations need a signature. */
   readonly bundledPolicies: readonly string[];
 }
 
@@ -75,6 +76,7 @@ export function checkSigning(
   const measureSigningCost = (zone: Zone, policy: SigningPolicy): SigningCost | null => {
     const entry = findZone(image, nameFromText(zone.apex)!);
     const header = entry && readZoneHeader(image.views, entry.header.ref);
+    // A zone without an SOA for negative answers is a placeholder, and has no data to sign.
     if (entry === null || header === null || header.negativeSoa.length === 0) return null;
 
     const inForce = { views: image.views, header, policies: entry.policies };
@@ -89,6 +91,7 @@ export function checkSigning(
       { ...input, isFlattened: sendsFlattened(zone, entry.policies) },
       tools,
     );
+    // A server signs the parts in threads. Here they are signed one after another.
     const signed = finish((work) => work.parts.map((_, part) => signPart(work, part, tools)));
 
     for (const finding of signed.faults) faults.push({ ...finding, place: placeOfZone(zone) });
@@ -96,10 +99,12 @@ export function checkSigning(
 
     const { shards, denial, signing } = signed.value;
     const signatures = signing!.made ?? 0;
+    // The sum begins with the size of the signed shards, which is their last offset.
     const bytes = denial.segments.reduce(
       (sum, segment) => sum + segment.octets.length,
       shards.at.at(-1)!,
     );
+    // `estimateSigningCost` gives microseconds for one signature.
     return { signatures, bytes, seconds: (signatures * estimateSigningCost([key])) / 1e6 };
   };
 
@@ -115,6 +120,7 @@ export function checkSigning(
     };
   });
 
+  // Signed zones also get the findings of the review, which looks at their child zones too.
   const childZones = createZoneTree();
   for (const zone of state.zones.filter(isSigned)) {
     const source = openServedSource(image.views, image.directory?.ref ?? 0, zone.apex);
@@ -135,6 +141,8 @@ interface BlankSigner {
 
 function createBlankSigner(algorithm: number): BlankSigner {
   const { key, pkcs8 } = generateKey(algorithm, FLAGS_KSK);
+  // One real signature, over a message of one octet, gives the size. `ends` has the end offset of
+  // each message.
   const sample = { octets: new Uint8Array(1), ends: Uint32Array.of(1) };
   const { length } = createSigner(new Map([[key.id, pkcs8]])).sign(key, sample);
   const sign: Signer["sign"] = (_, { ends }) => new Uint8Array(length * ends.length);
