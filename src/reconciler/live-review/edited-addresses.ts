@@ -24,7 +24,11 @@ export interface ConfigEdit {
   readonly changes: ListChanges<Zone>;
 }
 
-/** Copies from the table what the review will need to know of the state before the edit. */
+/**
+ * Copies from the table what the review will need to know of the state before the edit. For each
+ * owner, these are the types of its ordinary records, and `end`: where its chain of CNAME, ALIAS
+ * and DNAME records ends.
+ */
 export function readFormerNames({ before, after }: ConfigEdit, served: ServedNames) {
   const names = new Map(
     listOwnersToLookUp(before, after).map((owner) => [
@@ -46,6 +50,8 @@ export function prepareAddressReview(
   { before, after, changes }: ConfigEdit,
   former: ReturnType<typeof readFormerNames>,
 ): () => string[] {
+  // The ALIAS targets that lose their zone or their steering. `lost.effects` later leaves out those
+  // that have got ordinary records instead.
   const lost = findLostAliasTargets(before, changes, () => host.services.aliasTargets().keys());
   return () => {
     const { recordTypes, endOf } = readServedNames(host.memory);
@@ -59,7 +65,8 @@ export function prepareAddressReview(
 
 /**
  * Tracks the zones whose flattened records (steered names, as a transfer sends them) were changed
- * by an edit of steering. Secondaries fetch the new records only if the serial rises.
+ * by an edit of steering. Secondaries fetch the new records only if the serial rises. Such a zone
+ * is "unraised" while it still has the serial from before the edit.
  */
 export class ResteeredZones {
   readonly #memory: Memory;
@@ -77,10 +84,12 @@ export class ResteeredZones {
     this.#loop = loop;
   }
 
+  /** Notes an edit, before it is served. */
   add({ before, after }: Pick<ConfigEdit, "before" | "after">): void {
-    const unraised = new Set(this.#listUnraised());
+    const unraised = new Set(this.#pruneAndListUnraised());
     for (const apex of listZonesToResend(before, after)) {
       this.#unreported.add(apex);
+      // After several edits without a new serial, the secondaries still have the oldest state.
       if (unraised.has(apex)) continue;
       this.#secondaryVersions.set(apex, {
         serial: this.#loop().signing.sourceSerial(apex),
@@ -88,7 +97,9 @@ export class ResteeredZones {
       });
     }
 
-    // If an edit is undone, the secondaries have the right records again.
+    // If an edit is undone, the secondaries have the right records again, and the zone is
+    // forgotten. Zones are grouped by the state that their secondaries have, so that each state is
+    // compared with the new one only once.
     for (const [state, apexes] of Map.groupBy(
       unraised,
       (apex) => this.#secondaryVersions.get(apex)!.state,
@@ -103,7 +114,7 @@ export class ResteeredZones {
    * before the edit: their secondaries are still retrying, and will get the new records.
    */
   listStale(): string[] {
-    return this.#listUnraised().filter(
+    return this.#pruneAndListUnraised().filter(
       (apex) => !refusesTransfers(findZoneByApex(this.#secondaryVersions.get(apex)!.state, apex)!),
     );
   }
@@ -112,7 +123,7 @@ export class ResteeredZones {
    * Lists the zones that still have their old serial, and forgets the others. A signed zone raises
    * its serial by itself.
    */
-  #listUnraised(): string[] {
+  #pruneAndListUnraised(): string[] {
     if (this.#secondaryVersions.size === 0) return [];
 
     const { isSigned } = readServedNames(this.#memory);
@@ -123,9 +134,13 @@ export class ResteeredZones {
     return [...this.#secondaryVersions.keys()];
   }
 
+  /**
+   * Returns the warnings for the unraised zones that no reload has reported yet. Unlike
+   * `listStale`, it includes zones that refused transfers.
+   */
   listHarms(): string[] {
     return warnOfStaleSecondaries(
-      this.#listUnraised().filter((apex) => this.#unreported.has(apex)),
+      this.#pruneAndListUnraised().filter((apex) => this.#unreported.has(apex)),
     );
   }
 

@@ -100,6 +100,10 @@ class EditReviewer {
   readonly resteered: ResteeredZones;
   readonly #signing: ReturnType<typeof createSigningReview>;
 
+  /**
+   * The configuration that was loaded last. Its `revision` is undefined if it is from the server's
+   * own files.
+   */
   #loaded: LastGood | undefined;
   #loadedFaults: readonly Fault[] = [];
   /** The first revision of the cluster is loaded, and not wholly served yet. */
@@ -129,6 +133,11 @@ class EditReviewer {
     this.#signing = createSigningReview(loop);
   }
 
+  /**
+   * There are three cases. At the start there is no `previous`, and the files are compared with the
+   * state before the start. After an edit of the server's own files, or when the first revision
+   * replaces them, the comparison is with the desired state. A later revision is only tracked.
+   */
   reviewConfiguration(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void {
     const previous = this.#loaded;
     const previousFaults = this.#loadedFaults;
@@ -151,6 +160,7 @@ class EditReviewer {
         : readStateBeforeStart(this.#host, core.desired, loaded, state);
       if (before === null) return;
 
+      // Warns if the files are an export that lacks later changes through the API.
       if (isOwnFiles)
         this.report.addHarms(
           checkStaleExport(this.#reader(), previous?.state ?? before, loaded.state),
@@ -215,7 +225,9 @@ class EditReviewer {
         this.#aliases.noteNewZone(apex);
       }
 
-      // The overridden settings of an unsettled row are logged when that row is written.
+      // A zone can have settings from the API (a row in the store) that the files now override. If
+      // the row is unsettled (still to be rewritten in the store), they are logged when it is
+      // written, so here they are only added to the report.
       if (this.#storedZones.unsettled.has(apex))
         for (const line of this.#storedZones.overriddenOf(apex)) report.addLine(line);
       else if (!isFromApi && formerZone?.isFromApi)
@@ -224,6 +236,7 @@ class EditReviewer {
   }
 
   reviewZoneFile({ before: { views, header, policies }, built, faults }: EditedZone): void {
+    // In a cluster, only the first revision is reviewed here.
     if (this.#hasRevision() && !this.#isJoining) return;
 
     const next = unpackZone(built);
@@ -245,6 +258,7 @@ class EditReviewer {
     // earlier ones.
     const findings = this.#isJoining ? null : faults;
     this.#pending = this.#pending.then(async () => {
+      // The lines reported so far for this zone belong to earlier edits, which this one may repair.
       this.report.markAsEarlier(apex);
       if (findings !== null) this.report.addNewWarnings(findings.before, findings.after, apex);
 
@@ -269,6 +283,7 @@ class EditReviewer {
     if (hasUnreported && this.report.hasExpired()) this.#clearReport();
   }
 
+  /** Ends all open reviews, and returns the report's lines. The next report begins empty. */
   async takeReport(): Promise<readonly string[]> {
     this.#finishAddresses();
     this.#finishSigning();
@@ -281,6 +296,7 @@ class EditReviewer {
     this.#finishSteering();
 
     const lines = [
+      /** A warning that a new zone hides names is dropped if that zone is gone again. */
       ...this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone)),
       ...this.resteered.listHarms(),
     ];
@@ -293,8 +309,8 @@ class EditReviewer {
   #finishAddresses(): void {
     try {
       this.report.addHarms(this.#findAddressHarms?.() ?? []);
-      // These are only logged, because the operator may still raise the serial before the next
-      // reload.
+      // The warnings of stale secondaries are only logged, because the operator may still raise the
+      // serial before the next reload.
       if (this.#findAddressHarms !== null)
         for (const harm of this.resteered.listHarms()) this.report.logHarm(harm);
     } catch (error) {
@@ -330,6 +346,7 @@ class EditReviewer {
     this.#pending = this.#pending.then(() => finished);
   }
 
+  /** Reports the findings that the steering has now, and did not have before the edits. */
   #finishSteering(): void {
     if (this.#formerSteering === null) return;
 
@@ -357,6 +374,7 @@ class EditReviewer {
     return this.#loaded?.revision !== undefined;
   }
 
+  /** True if no job is outstanding for the changes so far. */
   #isServed(): boolean {
     return this.#loop().serving.awaited() !== "job";
   }

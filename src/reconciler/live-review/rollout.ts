@@ -52,6 +52,7 @@ export function listChangedTypes({ diff }: ChangeResult): ChangedType[] {
   return [...listTypes("delete", diff?.removed), ...listTypes("set", diff?.added)];
 }
 
+/** The RRsets of a parent zone that a new zone below it would hide, or null for none. */
 export type Hidden = ReturnType<ServedNames["hiddenBy"]>;
 
 export interface RolloutReview {
@@ -74,7 +75,9 @@ export interface RolloutReview {
 }
 
 interface Rollout {
+  /** The state that the revision's files describe. */
   readonly files: DesiredState;
+  /** `files`, plus the steering changes made through the API. */
   steering: DesiredState;
   /** The zone as it will be with these files. The result is cached, and wrapped so that undefined is cached too. */
   readonly findStaged: (zone: Zone) => { readonly zone: Zone | undefined };
@@ -122,10 +125,16 @@ export function createRolloutReview(host: () => Host): RolloutReview {
   };
 }
 
+/**
+ * Returns the RRsets and steered names that the revision adds to the zone above `apex`, and that a
+ * new zone at `apex` would hide. Returns null if there are none.
+ */
 async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Promise<Hidden> {
   const { desired } = host.loop.core;
   const stagedParent = findEnclosingZone(rollout.steering, apex);
+  // The revision has no zone above the new one, or has a zone at this very apex.
   if (!stagedParent || stagedParent.apex === apex) return null;
+  // The parent is not in the revision's files, so they add nothing to it.
   if (!findZoneByApex(rollout.files, stagedParent.apex)) return null;
 
   // If a zone of the API lies between the two, it hides the names already.
@@ -151,6 +160,11 @@ async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Prom
   return sets.length === 0 ? null : { parent: stagedParent.apex, sets };
 }
 
+/**
+ * Returns a line for each loss; the caller removes equal lines. Three versions of the zone occur:
+ * `zone` is in force, `staged` is what the revision makes of it, and `next` is `staged` with the
+ * steered names that it will have.
+ */
 async function findLosses(
   host: Host,
   rollout: Rollout,
@@ -167,13 +181,17 @@ async function findLosses(
   // The revision may remove the whole zone, or replace all its records.
   const staged = rollout.findStaged(zone).zone;
   const additions = changed.filter(({ change }) => change !== "delete");
+  // Deletions lose nothing here, so there is a line only if the change adds something.
   if (staged === undefined)
     return additions.map(() => lostToRolloutText(`removes the zone ${apex}`));
   if (!isPrimary(staged) && changed.some(({ change }) => change !== "steer"))
     return [lostToRolloutText(`takes the records of ${apex} from other servers`)];
 
+  // A zone of the revision's files takes its steered names from `rollout.steering`. A zone of the
+  // API, or one that is missing there, keeps its present ones.
   const { steered } = (!staged.isFromApi && findZoneByApex(rollout.steering, apex)) || zone;
   const next = { ...staged, steered };
+  // `added` has, by owner, the types that the staged file adds.
   const { added, error } = await compareWithStaged(host, rollout, [zone, next], changed);
   if (error !== undefined && isMade)
     return [`the revision that is being rolled out will fail if the zone stays as it is: ${error}`];
@@ -200,17 +218,21 @@ function findCauseOfLoss(
   added: StagedZone["added"],
   isNewZone: (name: string) => boolean,
 ): string | null {
+  // Walks from the owner up to the apex. A new DNAME hides only the names below it, and may be at
+  // the apex. A new zone or delegation also hides its own name.
   for (let name = owner; ; name = parentOf(name)) {
     if (name !== owner && added.get(name)?.includes(Type.DNAME)) return `adds a DNAME at ${name}`;
     if (name.length <= next.apex.length) break;
 
-    // The records of a delegation stay in the parent zone.
+    // A zone cut at the owner itself does not take away the records of a delegation, such as NS and
+    // DS. They stay in the parent zone.
     if (name === owner && !isAnswer(type)) continue;
     if (isNewZone(name)) return `adds the zone ${name}`;
     if (added.get(name)?.includes(Type.NS)) return `delegates ${name}`;
   }
 
-  // Records and steering of one name can exclude each other.
+  // Records and steering of one name can exclude each other. New steering competes with the records
+  // that the revision adds, and new records with the types that it steers.
   const competingTypes =
     change === "steer" ? (added.get(owner) ?? []) : listSteeredTypesAt(next, owner);
   const isLost =
@@ -241,6 +263,8 @@ async function compareWithStaged(
   const last = earlier && (await earlier.result);
   const { reader } = host.store;
   const { version } = reader.head();
+  // The last result is reused if it has no error, the zone is not strict, and no change since then
+  // has touched a structural type or an owner that the file adds.
   if (last && !last.error && !strict) {
     const altersResult = ({ owner, type }: NamedType): boolean =>
       STRUCTURAL_TYPES.includes(type) || last.added.has(owner);
@@ -252,7 +276,8 @@ async function compareWithStaged(
     }
   }
 
-  // Changes that have waited for the same comparison share the next one.
+  // Changes that have waited for the same comparison share the next one. If another caller has put
+  // a new comparison into `compared` during the `await` above, this one starts none.
   if (compared.get(apex) === earlier || !compared.has(apex)) {
     const folder = join(host.stateFolder, STAGED_FOLDER);
     const bounds = { ...createRevisionBounds(host.configuration.state.loaded), folder };
