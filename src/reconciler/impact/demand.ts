@@ -23,7 +23,10 @@ import {
   toPoolAtPopKey,
 } from "./spread.ts";
 
-/** The clients of one policy, by region. No weight is 0. */
+/**
+ * The clients of one policy, by region: queries per second (`rate`), load, and `weight`. The weight
+ * is the rate plus a tiny amount for the region's addresses, so it is never 0.
+ */
 export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
 
 /**
@@ -44,11 +47,14 @@ export function computeSiteCosts({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey
 export function estimateLoads(job: ImpactJob, scene: Scene) {
   const reported = collectReportedLoads(job, scene);
   const costs = computeSiteCosts(job);
+  // Without load reports there is nothing to divide, so no policy is summed.
   const queriedPolicies = new Set(reported.size === 0 ? [] : job.handovers.map(({ from }) => from));
   const { explained, openWeights } = sumBySite(job, scene, queriedPolicies);
 
-  // The unexplained load for each unit of weight, averaged over the reporting sites of the spread.
-  // NaN if none reports.
+  // Returns the unexplained load for each unit of weight, averaged over the reporting sites of a
+  // spread (the sites that a region's clients go to). It is NaN if none of them reports. Example: a
+  // site of cost 1 reports 100, and estimates explain 60. If its other regions weigh 20 in all,
+  // each unit of their weight gets (100 - 60) / 20 = 2.
   const findLoadPerWeight = remembered(({ sites }: Spread): number => {
     let [sum, reportingPart] = [0, 0];
     for (const [site, part] of sites) {
@@ -62,9 +68,12 @@ export function estimateLoads(job: ImpactJob, scene: Scene) {
 
   const findClients = (policy: string): Clients => {
     const counted = countClients(job, scene, policy);
+    // `job.asked` has the estimates of load sharing. Without them and without reports, no load is
+    // known.
     if (reported.size === 0 && !job.asked.has(policy)) return counted;
 
     const outcomes = scene.listOutcomes(policy);
+    // An estimate of 0 or NaN counts as none. Such a region gets its part of the unexplained load.
     const load = counted.load.map(
       (estimate, i) => estimate || findLoadPerWeight(outcomes[i]!.spread) * counted.weight[i]!,
     );
@@ -94,6 +103,7 @@ const findSilentClients = remembered(
 function countClients(job: ImpactJob, { policies }: Scene, policy: string): Clients {
   const { regions } = policies.get(policy)!.structure;
   const silent = findSilentClients(regions);
+  // A list of another length does not fit these regions, and is ignored.
   const [rates, estimatedLoads] = [job.rates, job.asked].map((lists) => {
     const list = lists.get(policy);
     return list?.length === regions.length ? list : undefined;
@@ -136,6 +146,8 @@ function collectReportedLoads(
  */
 function sumBySite(job: ImpactJob, scene: Scene, policies: Iterable<string>) {
   const createSum = () => ({ load: 0, weight: 0 });
+  // An outlet is a set of endpoints that many regions share. The clients are summed by outlet
+  // first, and then each outlet is divided among its sites.
   const byOutlet = new Map<Outlet, ReturnType<typeof createSum>>();
   for (const policy of policies) {
     const { load, weight } = countClients(job, scene, policy);

@@ -52,8 +52,8 @@ export interface Version {
 }
 
 /**
- * The fraction `part` of the clients of policy `from` gets policy `to` after the change. `to` is
- * null if their name is no longer steered.
+ * A move of clients between policies. The fraction `part` of the clients of policy `from` gets
+ * policy `to` after the change. `to` is null if their name is no longer steered.
  */
 export interface Handover {
   readonly from: string;
@@ -68,6 +68,7 @@ export interface ImpactJob {
   /** The maps in force. */
   readonly maps: ReadonlyMap<string, MapFacts>;
   readonly facts: Pick<CoreView, "loads" | "scores" | "measured" | "vantages" | "following">;
+  /** By endpoint id: the last load report, for endpoints that have none in `facts.loads`. */
   readonly lastLoads: CoreView["loadTable"]["lastFacts"];
   readonly drains: readonly string[];
   /**
@@ -84,6 +85,7 @@ export interface ImpactJob {
    * `Demand.trim`.
    */
   readonly trims: readonly { readonly pool: string; readonly pop: string; readonly trim: number }[];
+  /** Sentences for the report, on what the prediction simplifies. */
   readonly notes: readonly string[];
 }
 
@@ -146,6 +148,7 @@ function describeForcedChange(
 ): DescribedChange {
   const present = servingConfiguration(core);
   const state = extractSteering(present.desired);
+  // These policies have no clients of their own: only other policies refer to them.
   const inner = findInnerPolicies(present.desired);
 
   return {
@@ -245,6 +248,9 @@ function listHandovers([before, after]: readonly [
   DesiredState,
   DesiredState,
 ]): readonly Handover[] {
+  // The sample has every changed owner, but only 1 of the unchanged owners that a zone steers
+  // alike. `more` counts the others that it stands for. `names[0]` is before the change, and
+  // `names[1]` after it.
   const { names, more } = sampleNames(before.zones, after.zones, 1);
   const newRowsByOwner = Map.groupBy(names[1], ({ owner }) => owner);
 
@@ -252,6 +258,8 @@ function listHandovers([before, after]: readonly [
     const counts = new Map<string | null, number>();
     for (const { owner, types } of oldRows) {
       const rows = newRowsByOwner.get(owner) ?? [];
+      // An owner can have a policy for each type. The clients follow their first type, or else the
+      // owner's first policy.
       const row = rows.find((candidate) => candidate.types.includes(types[0]!)) ?? rows[0];
       const to = row?.policy ?? null;
       counts.set(to, (counts.get(to) ?? 0) + 1 + (more.get(owner) ?? 0));
@@ -287,6 +295,8 @@ function collectEstimatedLoads(
   traffic: Traffic,
 ): ImpactJob["asked"] {
   const loadsByPolicy = new Map<string, Float64Array>();
+  // `demand.asked` has the regions of all policies in one array. `rows.first[i]` is where those of
+  // policy `i` begin.
   balance?.structures.forEach(({ policy: owner }, i) => {
     const regionLoads = balance.demand.asked.subarray(
       balance.rows.first[i],
@@ -294,8 +304,10 @@ function collectEstimatedLoads(
     );
     if (regionLoads.every((load) => load === 0)) return;
 
-    // Load sharing merges the lines of equal policies, and has one estimate for them. It is divided
-    // among the policies by their queries, or equally if there are none.
+    // Load sharing merges the lines of equal policies, and has one estimate for them. A line is the
+    // part of a policy that applies to some regions; `lineOf` gives it by region. The estimate is
+    // divided among the policies by their queries, or equally if there are none. An unmerged policy
+    // is its own only member.
     const { merging } = balance.rows;
     const members = merging?.lines.get(owner.id)?.members.map(({ source, line }) => {
       const { policy, lineOf } = merging.sources[source]!;

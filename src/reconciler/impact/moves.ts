@@ -11,7 +11,10 @@ import { type Amount, NOWHERE, type Spread, splitPoolAtPopKey } from "./spread.t
 
 type Move = Impact["moves"][number];
 
-/** What happens to the clients of a region. */
+/**
+ * What happens to the clients of a region. `left` is null unless their service gets worse. Then it
+ * names what is left for them: no endpoint, or only those that are down or draining.
+ */
 interface Movement
   extends Pick<Move, "from" | "to" | "morePlaces" | "left" | "family" | "isByLoad"> {
   /** The fraction of the region's clients that moves. */
@@ -49,8 +52,11 @@ interface Movers extends Sum {
  * millions.
  */
 export class Moves {
+  /** The regions whose clients go to other sites. */
   readonly #moved: Sum = { regions: 0, rate: 0 };
+  /** The regions whose service gets worse. */
   readonly #lost: Sum = { regions: 0, rate: 0 };
+  /** The moves that did not fit into `#largest`. */
   readonly #omitted = { regions: 0, rate: 0, moves: 0 };
   readonly #largest: Movers[] = [];
   readonly #currentPolicyMoves = new Map<string, Movers>();
@@ -70,6 +76,7 @@ export class Moves {
     movers.weight += weight;
 
     const { first } = movers;
+    // Inserts the region behind the last one that weighs at least as much.
     first.splice(first.findLastIndex((other) => other.weight >= weight) + 1, 0, {
       region,
       rate,
@@ -149,6 +156,7 @@ export function findClientMovement(before: Outcome, after: Outcome | null): Move
 
 function compareOutcomes(before: Outcome, after: Outcome | null): Movement | null {
   const [old, next] = [before.spread, after?.spread ?? NOWHERE];
+  // The first way in which the service gets worse, if any. Level 0 means that no endpoint is left.
   const [loss] =
     after === null ? [{ level: 0, family: null }] : listServiceLosses(before.served, after.served);
 
@@ -157,7 +165,8 @@ function compareOutcomes(before: Outcome, after: Outcome | null): Movement | nul
     ...[leaving, coming].map((sites) => sites.reduce((sum, [, sitePart]) => sum + sitePart, 0)),
   );
 
-  // The plans without balancing are equal, so load or scores alone cause the move.
+  // `calm` is the spread before load or scores move any client. If it is unchanged, they alone
+  // cause the move.
   const isByBalance =
     part > 0 &&
     after !== null &&

@@ -2,6 +2,7 @@
 /**
  * Predicts the impact of a change on traffic. It plans the steering before and after the change
  * (two scenes), and follows the clients of each region from their old endpoints to their new ones.
+ * A handover says which policy the clients of an old policy get.
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -25,10 +26,12 @@ import { type Amount, addAmount, NOWHERE } from "./spread.ts";
 
 export function predictImpact(job: ImpactJob): Impact {
   const { versions, server } = job;
+  // `versions[0]` is the steering before the change, and `versions[1]` after it.
   const oldMaps = prepareMaps(job.maps, versions[0].state, versions[0].state);
   const newMaps = prepareMaps(oldMaps, versions[0].state, versions[1].state);
 
   const regions = collectPolicyRegions(versions[0].state, oldMaps);
+  // No handovers are passed, so the demand stays with its present policies.
   const before = planScene(
     job,
     versions[0],
@@ -133,12 +136,16 @@ function transferDemand(
 
   const byPolicy = Map.groupBy(handovers, ({ from }) => from);
   const sums = new Map<string, Float64Array>();
+  // `id` is a policy, or a branch of one that has shares. A policy without handovers keeps its
+  // load.
   for (const [id, estimatedLoads] of job.asked) {
     const from = policyOfBranch(id);
     for (const { to, part } of byPolicy.get(from) ?? [{ to: from, part: 1 }]) {
       const [old, next] = [oldRegions.get(from), newRegions.get(to ?? "")];
       if (next === undefined || old?.length !== estimatedLoads.length) continue;
 
+      // A branch keeps its own load while its clients keep their policy. Otherwise the load goes to
+      // the new policy as a whole.
       const policy = isBranch(id) && to === from ? id : to!;
       const regionLoads = getOrCompute(
         sums,
@@ -196,12 +203,13 @@ const findSuccessors = remembered((old: readonly Region[]) =>
 interface ClientTotals {
   readonly moves: Moves;
   rate: number;
+  /** Some plan sends IPv4 and IPv6 clients to different sites. */
   isByFamily: boolean;
 }
 
 /**
- * Adds the clients of a handover to the outlets of both scenes, and to the moves. It allocates
- * nothing for a region that does not move.
+ * Adds the clients of a handover to the moves, and to `received` of the outlets (sets of endpoints)
+ * that they reach in both scenes. It allocates nothing for a region that does not move.
  */
 function followClients(
   totals: ClientTotals,

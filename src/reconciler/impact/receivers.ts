@@ -2,6 +2,7 @@
 /**
  * Builds the part of an impact report that lists the receivers of traffic, POPs and endpoints, with
  * their queries and load before and after a change. Only those that the change affects are listed.
+ * A site is the part of a pool at one POP.
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
@@ -42,6 +43,8 @@ export function reportReceivers(
   input: ReceiversInput,
 ): Pick<Impact, "pops" | "morePops" | "endpoints" | "moreEndpoints"> {
   const [old, next] = [createReceiverView(input, 0), createReceiverView(input, 1)];
+  // Without queries, the weight still shows a change, because it also counts the addresses of
+  // regions.
   const measure = input.hasQueries ? "rate" : "weight";
   const pops = [...new Set([...old.pops.keys(), ...next.pops.keys()])]
     .map((pop) => ({ pop, before: old.ofPop(pop), after: next.ofPop(pop) }))
@@ -81,6 +84,7 @@ function selectTopRows<T extends { readonly before: ReceiverState; readonly afte
   rows: readonly T[],
   { shown }: ReceiversInput,
 ) {
+  // 1 if the change leaves the receiver at or above its capacity and fuller than before, else 0.
   const overflows = ({ before, after }: T): number =>
     Number((after.fullRatio ?? 0) >= 1 && after.fullRatio! > (before.fullRatio ?? 0));
   const change = ({ before, after }: T): number => Math.abs(after.weight - before.weight);
@@ -121,8 +125,10 @@ function sumReceived({ outlets }: Scene) {
 function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
   const { endpoints: index, balance } = scenes[side].planned;
   const { bySite, byEndpoint } = sumReceived(scenes[side]);
+  // By site: the relative load that a client causes there.
   const costs = computeSiteCosts(job);
 
+  // By endpoint id (`pool/endpoint`): the present load report, or else the last one.
   const reports = new Map([...job.lastLoads, ...job.facts.loads]);
   const reportingPools = new Set(Array.from(reports.keys(), (id) => id.split("/")[0]));
   const capacities = new Map<PoolAtPopKey, number>();
@@ -130,6 +136,7 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
     capacities.set(toPoolAtPopKey(pool, pop.id), balance.capacity[i]!);
   });
 
+  // Returns null if no endpoint of the pool reports load, or the capacity or the load is unknown.
   const computeFullRatio = (
     site: PoolAtPopKey,
     load: number,
@@ -144,6 +151,7 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
   const computeSiteRatio = (site: PoolAtPopKey): number | null => {
     const capacity = capacities.get(site);
     const steeredLoad = (bySite.get(site)?.load ?? 0) * (costs.get(site) ?? 1);
+    // A site without capacity counts as empty unless clients are steered to it.
     return computeFullRatio(
       site,
       steeredLoad + (capacity === 0 ? 0 : (background.get(site) ?? 0)),
@@ -151,6 +159,7 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
     );
   };
 
+  // By endpoint id: its site.
   const endpoints = new Map(
     index.endpoints.map(({ id, pool, pop }) => [id, toPoolAtPopKey(pool, pop.id)]),
   );
@@ -158,6 +167,7 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
   return {
     endpoints,
     pops,
+    /** The endpoint's fraction of the clients of its site. */
     partOf: (id: string, site: PoolAtPopKey): number =>
       (byEndpoint.get(id)?.weight ?? 0) / (bySite.get(site)?.weight ?? Number.NaN),
     ofPop(pop: string): ReceiverState {
@@ -165,6 +175,7 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
       const sum = (key: keyof Amount): number =>
         sites.reduce((total, site) => total + (bySite.get(site)?.[key] ?? 0), 0);
       const ratios = sites.flatMap((site) => computeSiteRatio(site) ?? []);
+      // A POP is as full as its fullest site.
       const fullRatio = ratios.length === 0 ? null : Math.max(...ratios);
       return { rate: sum("rate"), weight: sum("weight"), fullRatio };
     },

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Builds a scene: where the clients of each region go in one version of the steering, once all slow
- * starts are over. It calls the planner of the live server, with the present health and demand.
+ * starts are over. It calls the planner of the live server, with the present health and demand. A
+ * spread gives the fraction of a region's clients that goes to each site and endpoint. An outlet is
+ * one weighted set of endpoints, which many spreads share. As in the planner, a policy has `plans`,
+ * made before load or scores move clients, and `rows`, the plans in force after that.
  */
 
 import { planStates } from "../../base/layout/plan.ts";
@@ -24,6 +27,7 @@ import { createSpreads, NOWHERE, type Outlet, type Spread } from "./spread.ts";
 
 /** Where the clients of one region go, and how well they are served. */
 export interface Outcome {
+  /** The spread of the plan in force. */
   readonly spread: Spread;
   /** The spread of the plan before load or scores move any client. */
   readonly calm: Spread;
@@ -56,7 +60,10 @@ export function planScene(
   const core = Object.assign(createSteeringCore(), job.facts);
   for (const [id, fact] of job.lastLoads) core.loadTable.lastFacts.set(id, fact);
   core.mapFacts = maps;
+  // Load sharing starts from the estimated demand in `learned`, as a restarted server starts from
+  // what it had saved. Here that never expires.
   core.earlierBalance = { balance: learned, until: Number.POSITIVE_INFINITY };
+  // Only the plans before balancing are taken over. Load sharing and its moves are computed anew.
   if (earlier !== undefined) {
     core.planned = { ...earlier.planned, balance: null };
     for (const [id, record] of earlier.policies)
@@ -64,49 +71,60 @@ export function planScene(
   }
 
   const endpoints = indexEndpoints(state);
+  // Slow starts count as over.
   const settled = endpoints.endpoints.map(({ id }) =>
     settleVerdict(judged.get(id) ?? VERDICT_UNPROBED),
   );
+  // Applies the forced states and drains. The null is the clock: without one, gradual drains count
+  // as complete.
   const withForced = overlayForced(
     endpoints,
     settled,
     buildForcedTable(state, forced, job.drains),
     null,
   );
+  // Newcomers are endpoints that were added and have never been up.
   const verdicts = markNewcomers(endpoints, new Set(job.newcomers), withForced);
+  // The 0 is the time of planning.
   return createScene(planAll(core, 0, { ...core, desired: state, endpoints, verdicts }));
 }
 
 function createScene({ policies, planned }: PlanSet): Scene {
   const { outlets, findSpread } = createSpreads(planned);
   const findServed = createServedFinder(planned.endpoints, planned.strengths);
-  // `row` is the plan in force for the region, and `plan` the one before balancing.
+  // `calmPlan` is the region's plan before load or scores move any client.
   const createOutcome = (
     structure: PolicyStructure,
-    row: RegionPlan,
-    plan: RegionPlan,
+    planInForce: RegionPlan,
+    calmPlan: RegionPlan,
   ): Outcome => {
+    // If all endpoints are down, clients reach them only if the policy has `allDown: all`.
     const spreadPlan = (regionPlan: RegionPlan): Spread =>
       regionPlan.state === planStates.ALL_DOWN && structure.policy.allDown !== "all"
         ? NOWHERE
         : findSpread(regionPlan);
-    const spread = spreadPlan(row);
+    const spread = spreadPlan(planInForce);
     return {
       spread,
-      calm: row === plan ? spread : spreadPlan(plan),
-      served: findServed(structure, plan),
-      isScored: row !== plan && isScored(row.by ?? structure.policy),
+      calm: planInForce === calmPlan ? spread : spreadPlan(calmPlan),
+      served: findServed(structure, calmPlan),
+      /**
+       * `by` is set if another policy, to which this one refers, decides the answers of the plan.
+       */
+      isScored: planInForce !== calmPlan && isScored(planInForce.by ?? structure.policy),
     };
   };
 
   /**
-   * Caches the outcomes of plans that many policies share. A plan with shares belongs to one
-   * policy, and would only waste memory here.
+   * Caches the outcomes of plans that many policies share. Two kinds of plan are cached only within
+   * their policy. A plan with `branches` (one for each share) belongs to one policy, and would only
+   * waste memory here. The outcome of an ALL_DOWN plan depends on the policy's `allDown`.
    */
   const sharedOutcomes = new Map<RegionPlan, Outcome>();
   const createOutcomes = ({ structure, plans }: PolicyRecord, rows: readonly RegionPlan[]) => {
     const policyOutcomes = new Map<RegionPlan, Outcome>();
     return plans.map((plan, region) => {
+      // A plan that balancing has changed is not cached.
       if (rows[region] !== plan) return createOutcome(structure, rows[region]!, plan);
 
       const cache =
@@ -123,6 +141,7 @@ function createScene({ policies, planned }: PlanSet): Scene {
   const listOutcomes = (policy: string): readonly Outcome[] => {
     const record = policies.get(policy)!;
     const rows = listRowsInForce(policies, record);
+    // Consecutive policies with the same inputs get the same list.
     const inputs = [rows, record.plans, record.structure.policy.allDown];
     if (!last?.inputs.every((input, i) => input === inputs[i]))
       last = { inputs, outcomes: createOutcomes(record, rows) };

@@ -41,8 +41,8 @@ export interface Amount {
 }
 
 /**
- * The endpoints and sites with which some groups answer in one address family, each with its
- * fraction of the clients. Many plans share one outlet.
+ * One weighted set of endpoints that a plan answers with in one address family. Both maps give
+ * fractions of its clients: by endpoint id, and by site. Many plans share one outlet.
  */
 export interface Outlet {
   readonly endpoints: ReadonlyMap<string, number>;
@@ -90,11 +90,14 @@ export function createSpreads(planned: PlannedWith) {
     return { endpoints, sites, received: { rate: 0, weight: 0, load: 0 } };
   };
 
+  // Returns a key that is equal for plans with the same groups, families and parts.
   const describeEntries = remembered(({ entries }: RegionPlan) =>
     entries.map(({ group, families, part }) => `${group}.${families}.${part}`).join(),
   );
 
-  // `flag` is the address family, from `endpointFlags`.
+  // Returns the outlets of a plan for one address family; `flag` is from `endpointFlags`. A plan
+  // with branches (shares) mixes the outlets of its branches. Any other has one outlet, or none if
+  // it has no endpoint of that family.
   const listOutlets = (plan: RegionPlan, flag: number): Outlets => {
     const { branches, entries } = plan;
     if (!entries.some(({ families }) => families & flag)) return [];
@@ -113,6 +116,7 @@ export function createSpreads(planned: PlannedWith) {
   /** Queries are not counted by type, so A and AAAA count as equally frequent. */
   const findSpread = (plan: RegionPlan): Spread => {
     const [v4, v6] = [listOutlets(plan, endpointFlags.V4), listOutlets(plan, endpointFlags.V6)];
+    // Only a plan without addresses uses its endpoints of other record types.
     const mixed =
       v4.length + v6.length > 0
         ? mixOutlets([v4, v6], [1, 1])
@@ -120,6 +124,7 @@ export function createSpreads(planned: PlannedWith) {
 
     const sites = sumSites(mixed);
     const hasBoth = v4.length > 0 && v6.length > 0;
+    // True if one family lacks a site that the other has.
     const isByFamily =
       hasBoth && [v4, v6].some((familyOutlets) => sumSites(familyOutlets).size < sites.size);
     return { outlets: mixed, sites, isByFamily };

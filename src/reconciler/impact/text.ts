@@ -14,6 +14,7 @@ type Sides = Pick<Impact["pops"][number], "before" | "after">;
 const ROWS_SHOWN = 20;
 const REGIONS_SHOWN = 6;
 
+/** By `Move.left`: the endpoints that are left for clients whose service gets worse. */
 const LEFT_WORDS = { none: "nobody", down: "down", draining: "draining" } as const;
 
 const percent = (part: number): string => `${Math.round(100 * part)} %`;
@@ -70,6 +71,10 @@ function formatMovesTable({ moves, moreMoves }: Impact, colour: boolean): string
     const remarks = [
       ...(move.morePlaces > 0 ? [`${move.morePlaces} more places`] : []),
       ...(move.isByLoad ? ["by load"] : []),
+      /**
+       * The loss of service is not named if the move has no destination, which reads "nobody"
+       * already.
+       */
       ...(left === null || to.length === 0 ? [] : [`${family ?? "all"}: ${LEFT_WORDS[left]}`]),
     ];
     const target = formatPlaces(move, to) + (remarks.length > 0 ? ` (${remarks.join(", ")})` : "");
@@ -93,6 +98,7 @@ function formatMovesTable({ moves, moreMoves }: Impact, colour: boolean): string
  */
 function formatPlaces({ from, to }: Move, places: Move["from"]): string {
   const hasPools = new Set([...from, ...to].map(({ pool }) => pool)).size > 1;
+  // A part that would round to 100 % is not printed.
   const texts = places.map(
     ({ pop, pool, part }) =>
       `${pop}${hasPools ? ` (${pool})` : ""}${part < 0.995 ? ` ${percent(part)}` : ""}`,
@@ -131,5 +137,6 @@ function formatBeforeAfterTable(
   );
 }
 
+/** `count` is the number of all rows, including those shown. */
 const formatOmittedRows = (count: number): string =>
   count > ROWS_SHOWN ? `  and ${count - ROWS_SHOWN} more\n` : "";
