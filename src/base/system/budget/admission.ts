@@ -2,7 +2,9 @@
 /**
  * Decides when a piece of work may begin under the memory budget. It begins at once if its
  * estimated need fits beside the running work. Otherwise it waits until it can run alone. Running
- * work is recorded in a slot of the ledger, which all threads share (ledger.ts).
+ * work is recorded in a slot of the ledger, which all threads share (ledger.ts). The room is the
+ * available memory less a reserve. The stages of work are, in order: intake (of a request), change
+ * and job.
  *
  * For example, with 330 MiB of room, four imports of 250 MiB each run one after the other. A change
  * of one record needs next to nothing, and overtakes them.
@@ -67,6 +69,7 @@ let timer: NodeJS.Timeout | undefined;
 /** Resolves with the slot of the work, or with null if it runs without one. Rejects with a refusal. */
 export async function admit(ledger: Ledger, demand: Demand): Promise<number | null> {
   const { stage, need, needMin = need } = demand;
+  // Work that could not fit even under the whole limit is refused without waiting.
   if (needMin > ledger.readFigure("limit") + Math.max(0, measureRoom()))
     throw createShortage(needMin, measureRoom());
 
@@ -78,6 +81,7 @@ export async function admit(ledger: Ledger, demand: Demand): Promise<number | nu
   const wanted = isLargeJob ? JOB_MARGIN * need : needMin;
   if (wanted <= measureOwnRoom()) return slot;
 
+  // Too little room: after a collection of garbage, the work begins if at least `needMin` fits.
   await awaitCollection(() => wanted <= measureOwnRoom());
   if (slot !== null) ledger.setSize(slot, "availableAtStart", measureAvailable(ledger));
   if (needMin <= measureOwnRoom()) return slot;
@@ -107,6 +111,10 @@ export function measureUnreserved(ledger: Ledger, stage: Stage, ownSlot: number 
   return available - Math.max(0, reserved - taken) - measureReserve(ledger);
 }
 
+/**
+ * Lists the other running work of this and later stages. The ranges of slots are in the order of
+ * the stages.
+ */
 function listOthers(ledger: Ledger, stage: Stage, ownSlot: number | null): number[] {
   const isOther = (slot: number): boolean => slot >= SLOTS[stage][0] && slot !== ownSlot;
   return ledger.listSlots(SlotState.RUNNING).filter(isOther);
@@ -172,12 +180,14 @@ function tryToBegin(ledger: Ledger, demand: Demand): number | null | undefined {
 
   const slot = reserve(ledger, stage, runsAlone ? Math.max(need, LARGE_NEED) : need);
   if (slot === null && !isUrgent) return undefined;
+  // Work that is not large begins without regard to others.
   if (need < LARGE_NEED && !runsAlone) return slot;
 
   // The slot is reserved before the others are examined, so that two threads cannot both overlook
   // each other.
   const isLarge = (other: number): boolean => ledger.readSize(other, "need") >= LARGE_NEED;
   const isAlone = !listOthers(ledger, stage, slot).some(isLarge);
+  // Large work begins if no other large work runs, or if it may share and fits beside the others.
   if (isAlone || (!runsAlone && need <= measureUnreserved(ledger, stage, slot))) return slot;
 
   if (slot !== null) ledger.free(slot);

@@ -56,7 +56,11 @@ export const SLOTS = {
 } as const;
 export const SLOT_COUNT = SLOTS.setback[1];
 
-/** Offsets in a slot, in octets. */
+/**
+ * Offsets in a slot, in octets. `need` is the memory that is reserved for the work,
+ * `availableAtStart` the available memory when it began, and `text` its name as JSON. An offset is
+ * divided by 4 to index `#words`, and by 8 to index `#numbers`.
+ */
 const SLOT = { state: 0, thread: 4, need: 8, availableAtStart: 16, text: 24 } as const;
 /** The offsets of the global fields, which follow the slots at HEAD_AT. */
 const HEAD = { limit: 0, available: 8, resident: 16, recordPath: 24, incidents: 4200 } as const;
@@ -97,6 +101,7 @@ export class Ledger {
     const [first, end] = SLOTS[range];
     for (let slot = first as number; slot < end; slot += 1) {
       const stateIndex = (slot * SLOT_SIZE + SLOT.state) / 4;
+      // The exchange returns the former state, and 0 is FREE.
       if (Atomics.compareExchange(this.#words, stateIndex, SlotState.FREE, SlotState.CLAIMED) !== 0)
         continue;
 
@@ -145,6 +150,7 @@ export class Ledger {
    */
   setEntry(slot: number, state: number, entry: WorkName): void {
     const text = JSON.stringify(entry);
+    // Two octets hold the length of the text.
     const fits = Buffer.byteLength(text) <= SLOT_SIZE - SLOT.text - 2;
     this.#writeText(slot * SLOT_SIZE + SLOT.text, fits ? text : "");
     this.setState(slot, state);
@@ -155,7 +161,8 @@ export class Ledger {
   }
 
   free(slot: number): void {
-    // The file is cleared first, because another thread may claim a free slot at once.
+    // The file is cleared first, because another thread may claim a free slot at once. Four zero
+    // octets set the state there to FREE.
     if (this.#readText(slot * SLOT_SIZE + SLOT.text) !== "")
       this.#writeToRecordFile(slot, new Uint8Array(4));
     this.setState(slot, SlotState.FREE);
@@ -208,6 +215,7 @@ export class Ledger {
   }
 }
 
+/** Undefined until the first lookup, and null in a process without a ledger. */
 let shared: Ledger | null | undefined;
 
 /** Returns the ledger of this process, or null if the process is not a server. */

@@ -6,7 +6,8 @@
  * (docs/internals/decisions/0046-memory-budget.md).
  *
  * Estimates only decide the order, and refuse early what is too large. The main thread measures the
- * real use, and stops work that exceeds the memory (src/app/server/memory-guard.ts).
+ * real use, and stops work that exceeds the memory (src/app/server/memory-guard.ts). A shortage is
+ * a refusal for lack of memory. A setback is the saved record of work that did not finish.
  */
 
 import {
@@ -108,6 +109,7 @@ export async function runStoppable<T>(
       grow() {},
     });
 
+  // With a `needMin` of 0, the estimate alone refuses nothing, because this work can be stopped.
   const first = new Attempt(ledger, { needMin: 0, ...order });
   try {
     return await first.run(work);
@@ -126,6 +128,7 @@ class Attempt implements RunningWork {
   readonly #order: WorkOrder;
   readonly #stop = new AbortController();
   readonly signal: AbortSignal;
+  /** The estimate in octets, which `grow` may raise. */
   need: number;
   #slot: number | null = null;
   #name: WorkName | null = null;
@@ -147,6 +150,7 @@ class Attempt implements RunningWork {
   async begin(): Promise<void> {
     const name = this.#order.name && shorten(this.#order.name);
     const setback = name === undefined ? null : this.#refuseRepetition(name);
+    // `ends` counts the failures of the server during this work. After one, the work runs alone.
     this.#runsAlone ||= (setback?.ends ?? 0) > 0;
 
     this.#slot = await admit(this.#ledger, { ...this.#order, runsAlone: this.#runsAlone });
@@ -157,6 +161,7 @@ class Attempt implements RunningWork {
 
   async run<T>(work: (running: RunningWork) => Promise<T>): Promise<T> {
     await this.begin();
+    // The memory guard sends "stop". `#toTotalShortage` later replaces the zeros with real sizes.
     const stop = (): void => this.#stop.abort(createShortage(0, 0));
     const removeListener = onSignal("stop", stop);
 
@@ -191,6 +196,7 @@ class Attempt implements RunningWork {
     if (need < this.need + SMALL_NEED) return;
 
     const { stage } = this.#order;
+    // The memory that this work is taken to have used so far: the fall of the room since it began.
     const taken = Math.max(0, this.#roomAtStart - measureRoom());
     const room = this.#runsAlone
       ? measureRoom()
@@ -199,6 +205,7 @@ class Attempt implements RunningWork {
     if (need >= LARGE_NEED && need - taken > room) throw createShortage(need - taken, room);
 
     if (this.#slot !== null) return void this.#ledger.setSize(this.#slot, "need", need);
+    // Work that began too small for a slot gets one now.
     this.#slot = reserve(this.#ledger, stage, need);
     if (this.#name !== null) this.rename(this.#name);
   }
@@ -227,10 +234,12 @@ class Attempt implements RunningWork {
    */
   #toTotalShortage(error: unknown): unknown {
     const room = this.#roomAtStart;
+    // Work that was stopped has needed at least all the room that it began with.
     if (this.#stop.signal.aborted) return createShortage(room, room);
 
     const refusal = findRefusal(error);
     if (refusal?.kind !== "shortage" || this.#isRefusedBySetback) return error;
+    // The whole need is the room at the start, plus what the failed step lacked.
     return createShortage(room + refusal.need - refusal.room, room);
   }
 
@@ -240,6 +249,8 @@ class Attempt implements RunningWork {
     if (setback === null) return null;
 
     const room = Math.max(0, this.#roomAtStart, measureRoom());
+    // A setback forbids the work if it was running at too many failures, or if its recorded need
+    // still does not fit.
     this.#isRefusedBySetback = setback.ends >= SET_ASIDE_ENDS || RETRY_MARGIN * setback.need > room;
     if (!this.#isRefusedBySetback) return setback;
     if (setback.ends < SET_ASIDE_ENDS) throw createShortage(setback.need, room);
