@@ -77,11 +77,14 @@ export function tryReadRegular(
     // meanwhile.
     let octets = new Uint8Array(size + 1);
     let offset = 0;
+    // Each round reads one chunk. The loop ends at the end of the file, at the size limit, or at a
+    // refusal.
     for (;;) {
       const room = Math.min(CHUNK_SIZE, octets.length - offset);
       const readSize = readSync(fd, octets, offset, room, null);
       if (readSize === 0) return octets.subarray(0, offset);
 
+      // `refuse` is skipped if one call has read the whole file.
       const refusal =
         readSize < size ? refuse(octets.subarray(offset, offset + readSize), offset) : null;
       if (refusal !== null) return { reason: refusal };

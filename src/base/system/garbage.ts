@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Forces garbage collections, so that memory goes back to the system after the start and after
- * large jobs. Most functions here choose a moment at which the collection delays no client.
+ * large jobs. Most functions here choose a moment at which the collection delays no client. The
+ * process is calm if it uses little of its processors. The machine is idle if its load average is
+ * at most half its processors, and overloaded if it exceeds them.
  *
  * An idle thread never collects garbage, and the engine does not count the shared memory that its
  * handles keep alive. After a zone of a million records, an idle thread would keep 100 MiB. A
@@ -111,6 +113,7 @@ export function collectInPause(countRequests: () => number): void {
   setTimeout(collectIfUnused, START_MS).unref();
 }
 
+/** The callbacks of the calls that wait for the next collection. */
 let awaitingCalm: (() => void)[] = [];
 
 /**
@@ -118,6 +121,7 @@ let awaitingCalm: (() => void)[] = [];
  * that collection.
  */
 export function collectWhenCalm(done: () => void): void {
+  // Only the first caller begins the wait.
   if (awaitingCalm.push(done) > 1) return;
   const collectForAll = (): void => {
     const callbacks = awaitingCalm;
@@ -148,11 +152,15 @@ const WATCH_MS = { min: 500, max: 4000 } as const;
 /** The largest share of its processors that a calm process uses. */
 const CALM_RATIO = 0.3;
 
-/** Calls `work` once, as soon as the process leaves most of its processors unused. */
+/**
+ * Calls `work` once, as soon as the process leaves most of its processors unused. After each busy
+ * period, the next one that is measured is twice as long, up to WATCH_MS.max.
+ */
 export function whenCalm(work: () => void, watchMs: number = WATCH_MS.min): void {
   const before = process.cpuUsage();
   setTimeout(() => {
     const { user, system } = process.cpuUsage(before);
+    // `cpuUsage` counts in microseconds.
     if ((user + system) / 1000 <= CALM_RATIO * watchMs * availableParallelism()) work();
     else whenCalm(work, Math.min(2 * watchMs, WATCH_MS.max));
   }, watchMs).unref();
@@ -187,6 +195,7 @@ const WORTH_RATIO = 1.25;
  */
 export function collectAfterBursts(done: () => void = () => {}): void {
   const measureHeap = (): number => getHeapStatistics().total_physical_size;
+  // The size of the heap after the last collection.
   let collectedSize = 0;
   let hasWorked = false;
   let before = performance.eventLoopUtilization();

@@ -24,6 +24,7 @@ export const NICE_CONTROL = 8;
 /** For compiling and collecting garbage: a twenty-fifth. Five such threads may run at once. */
 export const NICE_COMPILE = 14;
 
+/** Has a folder for each thread of this process, which Linux calls a task. */
 const TASKS = "/proc/self/task";
 /**
  * The threads that work for all others, by name: V8 compiles and collects, libuv writes files. Node.js 22
@@ -46,6 +47,7 @@ export function setKeepPriorities(keep: boolean): void {
 
 /** Sets the nice value of this thread to that of the process plus `more`. */
 export function lowerThreadPriority(more: number): void {
+  // The id 0 means the calling thread.
   if (process.platform === "linux") raiseNiceValue(0, more);
 }
 
@@ -86,6 +88,7 @@ export function readOwnTaskId(): number {
  */
 export function readRunQueueWaitMs(task: number): number {
   try {
+    // The second field of `schedstat` is that time, in nanoseconds.
     return Number(readFileSync(`${TASKS}/${task}/schedstat`, "latin1").split(" ")[1]) / 1e6;
   } catch {
     return 0;
@@ -124,6 +127,7 @@ function readTaskName(task: number): string {
 function raiseNiceValue(task: number, more: number): void {
   if (getEnvironmentData(KEEP) === true) return;
   try {
+    // 19 is the highest nice value.
     setPriority(task, Math.min(getPriority(process.pid) + more, 19));
   } catch {
     // A sandbox may forbid this. It affects only latency.
