@@ -20,6 +20,8 @@ export function writeIPv4(
   out: Uint8Array,
   at: number,
 ): boolean {
+  // `part` is the number being read, `digits` its digits so far, and `parts` the count of finished
+  // numbers. In ASCII, 0x2e is `.` and 0x30 is `0`.
   let part = 0;
   let digits = 0;
   let parts = 0;
@@ -50,6 +52,7 @@ export function writeIPv4(
 /** The value of a hexadecimal digit, or -1. */
 export function hexDigit(octet: number): number {
   if (octet >= 0x30 && octet <= 0x39) return octet - 0x30;
+  // The bit 0x20 turns `A` to `F` into `a` to `f` (0x61 to 0x66). Subtracting 0x57 gives 10 to 15.
   const lower = octet | 0x20;
   return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : -1;
 }
@@ -65,6 +68,7 @@ export function writeIPv6(
   out: Uint8Array,
   at: number,
 ): boolean {
+  // The number of octets written so far. In ASCII, 0x3a is `:` and 0x2e is `.`.
   let filled = 0;
   // The number of octets before `::`, or -1 without one.
   let gap = -1;
@@ -76,6 +80,7 @@ export function writeIPv6(
     i += 2;
   }
 
+  // Each round reads one group of up to four hexadecimal digits, and the `:` or `::` after it.
   while (i < end) {
     if (filled >= 16) return false;
     const groupAt = i;
@@ -130,6 +135,8 @@ export function ipv6Text(octets: Uint8Array, at = 0): string {
   const groups: number[] = [];
   for (let i = 0; i < 16; i += 2) groups.push((octets[at + i]! << 8) | octets[at + i + 1]!);
 
+  // The start and size of the longest run of zero groups. The size begins at 1, so a single zero is
+  // no run.
   let runAt = -1;
   let runSize = 1;
   for (let i = 0; i < 8; i += 1) {

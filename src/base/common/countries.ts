@@ -36,6 +36,7 @@ export const continents: ReadonlyMap<string, PlaceRow> = new Map([
   ["SA", { name: "South America", latitude: -15, longitude: -57 }],
 ]);
 
+/** Each row has the code, name, continent, latitude and longitude. */
 const rows: readonly (readonly [string, string, string, number, number])[] = [
   ["AD", "Andorra", "EU", 42.51, 1.52],
   ["AE", "United Arab Emirates", "AS", 25.08, 55.2],

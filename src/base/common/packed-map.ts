@@ -24,7 +24,10 @@ export interface Page<T> {
   readonly keys: string;
   /** The distinct values. */
   readonly values: readonly T[];
-  /** A character for each key: its code is an index into `values`. */
+  /**
+   * A character for each key: its code is an index into `values`. For example, the entries a=X, b=Y
+   * and c=X have the values [X, Y] and the codes 0, 1, 0.
+   */
   readonly valueAt: string;
 }
 
@@ -105,6 +108,7 @@ export function* entriesOf<T>(map: PackedMap<T>, from = ""): Generator<readonly 
 export function overlaps(map: PackedMap<unknown>, page: Page<unknown>): boolean {
   const [next] = entriesOf(map, firstKey(page));
   const { keys } = page;
+  // The slice is the last key of the page: the text between its last two newlines.
   return (
     next !== undefined && next[0] <= keys.slice(keys.lastIndexOf("\n", keys.length - 2) + 1, -1)
   );
@@ -139,6 +143,7 @@ export function createValueMapper<T, U>(
 function joinEqualValues<T>(page: Page<T>): Page<T> {
   const values: T[] = [];
   const codeByText = new Map<string, number>();
+  // For each old value, its index in the new `values`.
   const codes = page.values.map((value) =>
     getOrCompute(codeByText, JSON.stringify(value), () => values.push(value) - 1),
   );
@@ -166,6 +171,7 @@ export function groupKeys<T>(
   except: ReadonlySet<string> = new Set(),
 ): readonly KeyGroup<T>[] {
   const byText = new Map<string, KeyGroup<T>>();
+  // A map with the same keys, whose values are their groups.
   const grouped = mapValues(map, (value) => {
     const text = JSON.stringify(value);
     if (!byText.has(text)) byText.set(text, { value, keys: [], count: 0 });
@@ -187,6 +193,7 @@ export function groupKeys<T>(
     }
   }
 
+  // The keys in `except` were counted above, and are subtracted here.
   for (const key of [...except].sort()) {
     const group = lookUp(grouped, key);
     if (group !== undefined) group.count -= 1;
@@ -197,7 +204,9 @@ export function groupKeys<T>(
 /** Builds the pages of a map from entries that are added in key order. */
 function createWriter<T>() {
   const pages: Page<T>[] = [];
+  // By JSON: the first value that was added with it. All equal values are replaced by that one.
   const byText = new Map<string, T>();
+  // These four describe the page that is being written. A code is an index into `values`.
   let keys: string[] = [];
   let codes: number[] = [];
   let values: T[] = [];
@@ -214,6 +223,7 @@ function createWriter<T>() {
 
   const endPage = (): void => {
     if (keys.length === 0) return;
+    // The empty string puts a newline after the last key.
     keys.push("");
     pages.push({ keys: keys.join("\n"), values, valueAt: String.fromCharCode(...codes) });
     [keys, codes, values] = [[], [], []];
@@ -229,6 +239,8 @@ function createWriter<T>() {
   return {
     add,
     addPage(page: Page<T>): void {
+      // At a page boundary the page is shared as it is. Otherwise its entries continue the open
+      // page.
       if (keys.length === 0) pages.push(page);
       else for (const [key, value] of entriesOf([page])) add(key, value);
     },
@@ -240,8 +252,8 @@ function createWriter<T>() {
 }
 
 /**
- * Whether a page ends at this key. That depends on the key alone, so equal entries give equal pages
- * (P2).
+ * Whether a page ends at this key, as it does for one key in PAGE_KEYS_MEAN. That depends on the
+ * key alone, so equal entries give equal pages (P2).
  */
 function endsPage(key: string): boolean {
   let hash = 0;
@@ -258,6 +270,7 @@ export function withEntries<T>(
 
   const byPage = Map.groupBy(changes.keys(), (key) => findPageIndex(map, key));
   const writer = createWriter<T>();
+  // An empty map gets one round too, in which its first entries are added.
   for (let pageIndex = 0; pageIndex < Math.max(1, map.length); pageIndex += 1) {
     const changed = byPage.get(pageIndex);
     if (changed === undefined) writer.addPage(map[pageIndex]!);
@@ -303,6 +316,8 @@ export function* differences<T>(
   // The entries of the remaining pages are merged in key order.
   const [olds, news] = [entriesOf(onlyBefore), entriesOf(onlyAfter)];
   for (let old = olds.next(), next = news.next(); !old.done || !next.done; ) {
+    // Each round takes the smaller of the two next keys, and advances the side or sides that have
+    // it.
     const smallest =
       next.done || (!old.done && old.value[0] < next.value[0]) ? old.value : next.value;
     const oldValue = !old.done && old.value[0] === smallest[0] ? old.value[1] : undefined;
@@ -350,6 +365,8 @@ export function packEntries<T>(
   fill: (add: (key: string, value: T) => void) => void,
   join: (earlier: T, later: T, key: string) => T,
 ): PackedMap<T> {
+  // All keys become one text, with a newline after each. Key i begins at `starts[i]`, and has
+  // `values[i]`.
   const texts: string[] = [];
   let keys: string[] = [];
   const starts = [0];
@@ -367,8 +384,10 @@ export function packEntries<T>(
   const order = sortKeyIndexes(text, starts);
 
   const writer = createWriter<T>();
+  // Returns the key at this position in sorted order, or "" beyond the end.
   const keyAt = (rank: number): string =>
     rank < order.length ? text.slice(starts[order[rank]!], starts[order[rank]! + 1]! - 1) : "";
+  // Each round writes one key. The inner loop joins the values of its duplicates, which follow it.
   for (let rank = 0, next = keyAt(0); rank < order.length; ) {
     const key = next;
     let value: T = values[order[rank]!]!;
@@ -400,13 +419,16 @@ function sortKeyIndexes(text: string, starts: readonly number[]): Uint32Array {
 interface Sorting {
   readonly text: string;
   readonly starts: readonly number[];
+  /** The indexes of the keys, which are sorted in place. */
   readonly order: Uint32Array;
+  /** Room for a copy of `order`, while its keys are distributed. */
   readonly spare: Uint32Array;
   /** The character at the present depth, for each position of `order`. */
   readonly codes: Uint8Array;
 }
 
 const NEWLINE = 0x0a;
+/** Keys are ASCII (P1). */
 const CODES = 128;
 /** Up to this many keys, an insertion sort is faster than a counting sort. */
 const INSERTION_MAX = 24;
@@ -434,6 +456,7 @@ function sortKeys(sorting: Sorting, from: number, to: number, depth: number): vo
   }
 
   // Count the keys for each character, turn the counts into offsets, and distribute the keys.
+  // `ends[code]` is first the size of that character's bucket, then its start, and at last its end.
   const ends = scratchWords(CODES);
   for (let i = from; i < to; i += 1) {
     codes[i] = text.charCodeAt(starts[order[i]!]! + depth);
@@ -454,6 +477,10 @@ function sortKeys(sorting: Sorting, from: number, to: number, depth: number): vo
   }
 }
 
+/**
+ * Compares two keys, given by index, from `depth` on. The loop ends at a difference, or at the
+ * newline that ends both.
+ */
 function isLess({ text, starts }: Sorting, a: number, b: number, depth: number): boolean {
   for (let i = starts[a]! + depth, k = starts[b]! + depth; ; i += 1, k += 1) {
     const code = text.charCodeAt(i);

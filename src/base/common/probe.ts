@@ -23,7 +23,10 @@ export function findKindFacts(kind: ProbeKind): KindFacts | undefined {
   return FACTS[kind];
 }
 
-/** Lists the sent kinds that accept this key. Keys that every probe has are not covered. */
+/**
+ * Lists the kinds that the server sends and that accept this configuration key. Keys that every
+ * probe has are not covered.
+ */
 export function listKindsWith(key: string): readonly SentKind[] {
   return sentKinds.filter((kind) => FACTS[kind]!.keys.includes(key));
 }
@@ -59,7 +62,8 @@ export interface Thresholds {
 
 /**
  * The settings of a probe. An optional setting is present only if the configuration gives it. The
- * keys that a plug-in defines are in the same object, and the plug-in's row has their types.
+ * settings that the plug-in of a kind defines are in the same object, and the plug-in declares
+ * their types.
  */
 export interface ProbeSettings extends Thresholds {
   readonly kind: ProbeKind;
@@ -90,7 +94,7 @@ export interface ProbeSettings extends Thresholds {
   readonly expect: string;
   /** TCP, TLS and UDP: octets instead of `expect`, in lower-case hex. */
   readonly expectHex?: string;
-  /** TCP, TLS and UDP: the request in the same form, also if it was written as text. */
+  /** TCP, TLS and UDP: the request in lower-case hex, also if it was configured as text. */
   readonly sendHex?: string;
   /** gRPC: the service to check; "" for the server as a whole. */
   readonly service: string;
@@ -105,8 +109,12 @@ export interface ProbeSettings extends Thresholds {
   readonly timeoutMs: number;
   /** Further attempts in the same round after a failed one. */
   readonly retries: number;
-  /** The file of verdicts. Unlike `path`, `written` is the same on all servers of a cluster. */
+  /**
+   * The file of verdicts. `written` is its path as it stands in the configuration. Unlike `path`,
+   * it is the same on all servers of a cluster.
+   */
   readonly file?: { readonly path: string; readonly written: string };
+  /** Kind `file` only: the greatest age at which the file's verdicts still count. */
   readonly maxAgeSecs?: number;
   /** The status while there is no verdict. The default is unknown. */
   readonly otherwise?: "unknown" | "up" | "down";

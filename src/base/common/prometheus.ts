@@ -58,6 +58,7 @@ export function sumSeries(page: string, { name, labels }: Selector): SeriesSum |
   let series = 0;
   let claimedAtMs: number | null = null;
   let lines = 0;
+  // Jumps from one occurrence of the name to the next, and reads those that begin a line.
   for (let offset = page.indexOf(name); offset >= 0; ) {
     if (offset > 0 && page[offset - 1] !== "\n") {
       offset = page.indexOf(name, offset + 1);
@@ -89,6 +90,7 @@ function readSample(
   rest: string,
   wanted: Selector["labels"],
 ): { readonly value: number; readonly atMs: number | null } | null {
+  // Any other character continues the name, so the line belongs to a longer one.
   if (!/^[\s{]/.test(rest)) return null;
   if (rest.length > LINE_SIZE_MAX) return { value: Number.NaN, atMs: null };
 
@@ -100,6 +102,7 @@ function readSample(
 
   const [, text = "", time] = VALUE.exec(rest.slice(parsed.end)) ?? [];
   const timestamp = time === undefined ? Number.NaN : Number(time);
+  // Null without a timestamp. A small one is in seconds, and is converted.
   const atMs = Number.isFinite(timestamp)
     ? Math.abs(timestamp) < SECONDS_MAX
       ? timestamp * 1000

@@ -65,6 +65,9 @@ export function diffSortedLists<T>(
   const put: T[] = [];
   const [oldRows, newRows] =
     before === after ? [[], []] : listUnsharedRows(pagesOf(before), pagesOf(after));
+  // Walks both lists in key order, with three cases. The same object is skipped. A new row that
+  // does not sort after the old one is put, and replaces the old one if their keys are equal.
+  // Otherwise the old row is missing.
   for (let i = 0, j = 0; i < oldRows.length || j < newRows.length; ) {
     const old = oldRows[i];
     const row = newRows[j];
@@ -81,6 +84,8 @@ export function diffSortedLists<T>(
     }
   }
 
+  // In an unsorted list, a key can be missing at one place and put at another. It is not removed
+  // then.
   const moved = new Set(missingKeys.length === 0 ? [] : put.map(keyOf));
   return { removed: missingKeys.filter((key) => !moved.has(key)), put };
 }
@@ -102,7 +107,8 @@ export function alignRows<T>(
 
 /** For each of two lists, the rows of the pages that the other one lacks. */
 function listUnsharedRows<T>(a: readonly Page<T>[], b: readonly Page<T>[]): [Page<T>, Page<T>] {
-  // Most changes touch one page, which is found without a set.
+  // Counts the pages that both lists share at their start (`first`) and at their end (`last`). Most
+  // changes touch one page, which is found in this way.
   const count = Math.min(a.length, b.length);
   let first = 0;
   while (first < count && a[first] === b[first]) first += 1;
@@ -176,6 +182,7 @@ function toSortedEdits<T>({ removed, put }: ListChanges<T>, keyOf: KeyOf<T>): Ed
 /** Applies sorted edits to a page. Returns the same page if they change nothing. */
 function applyEdits<T>(page: Page<T>, edits: readonly Edit<T>[], keyOf: KeyOf<T>): Page<T> {
   const next: T[] = [];
+  // The rows of `page` before this index are already copied or dropped.
   let from = 0;
   for (const [key, row] of edits) {
     const index = findLowerBound(page, key, keyOf);
@@ -185,6 +192,7 @@ function applyEdits<T>(page: Page<T>, edits: readonly Edit<T>[], keyOf: KeyOf<T>
     if (row !== undefined) next.push(row);
     if (old !== undefined) from += 1;
   }
+  // If nothing was copied, added or dropped, no edit has had an effect.
   return from + next.length === 0 ? page : next.concat(page.slice(from));
 }
 
@@ -246,10 +254,12 @@ export function createKindCounter<T>(
   let before: readonly T[] = [];
   return (list) => {
     const oldIndexes = alignRows(before, list, keyOf);
+    // The first index of `before` that is not handled yet.
     let next = 0;
     for (let i = 0; i < list.length; i += 1) {
       const oldIndex = oldIndexes[i]!;
       if (oldIndex < 0) add(list[i]!, 1);
+      // The old rows that were skipped on the way to this row have been removed.
       for (; next <= oldIndex; next += 1) if (next < oldIndex) add(before[next]!, -1);
     }
     for (; next < before.length; next += 1) add(before[next]!, -1);
