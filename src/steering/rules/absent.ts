@@ -8,8 +8,9 @@
  * replace them, the TTL and the last resort follow from the usual rules.
  *
  * Invariants
- *   A1  A region uses the most specific place that contains it. All groups name the same places.
- *       Groups that its browsers cannot reach are added, only for that region and its providers.
+ *   A1  A region uses the most specific place that contains it. All groups name the same places. A
+ *       region may have a second place, for the groups that its browsers cannot reach. That place
+ *       applies only to the region itself and to the regions of its providers.
  *   A2  A region keeps every address family that it would otherwise have: if no other group serves
  *       a family, an absent group is better than no answer.
  *   A3  If a pool is shared by weight alone and one of its POPs is absent, the endpoints at its
@@ -33,6 +34,7 @@ import { type Strength, ways } from "./strength.ts";
 /** By group: endpointFlags in which it is down for a region. */
 export type Absent = ReadonlyMap<number, number>;
 
+/** The cache of `applyAbsences`: `view` is the result for the strengths `of`. */
 const views = new WeakMap<
   Absent,
   { readonly of: readonly Strength[]; readonly view: readonly Strength[] }
@@ -56,6 +58,7 @@ export function applyAbsences(
   return view;
 }
 
+/** Moves `families` from all other levels of health ("ways") to the level "down". */
 function withoutFamilies(strength: Strength, families: number): Strength {
   const serves = strength.serves.map((flags, way) =>
     way === ways.down ? flags | families : flags & ~families,
@@ -70,6 +73,7 @@ function withoutFamilies(strength: Strength, families: number): Strength {
 interface Division {
   /** Groups that some regions do not get. */
   readonly groups: readonly number[];
+  /** All places that one of these groups names. */
   readonly places: ReadonlySet<string>;
   /** The places that apply to each region (A1). */
   readonly placesOf: Map<Region, readonly string[]>;
@@ -110,6 +114,8 @@ export function findAbsentGroups(
 
   let regionPlaces = placesOf.get(region);
   if (regionPlaces === undefined) {
+    // The first list has the region's names, the most specific first. The second has the place of
+    // its browsers. Each list gives its first name that some group names (A1).
     const lists = [listRegionMatchNames(region), [browsersPlace(region.parent ?? region.name)]];
     regionPlaces = lists.flatMap((names) => names.find((name) => places.has(name)) ?? []);
     placesOf.set(region, regionPlaces);
@@ -129,7 +135,7 @@ export function findAbsentGroups(
   return absent.get(key);
 }
 
-/** Makes a plan from the strengths that a region sees. */
+/** Makes a plan from the strengths that a region sees, without the groups in `left`. */
 type MakePlan = (seen: readonly Strength[], left: LeftOut) => RegionPlan;
 
 /**
@@ -145,6 +151,7 @@ export function planWithoutAbsent(
   makePlan: MakePlan,
 ): RegionPlan {
   if (common.state === planStates.ALL_DOWN) return common;
+  // `considered` lists the groups that serve in a plan, or would if they were healthy.
   if (!common.considered.some((group) => strengths[group]!.absent !== undefined)) return common;
 
   const absentDespite = (despite: number): Absent =>
@@ -155,6 +162,7 @@ export function planWithoutAbsent(
     absent.has(group) || wholePoolGroups.includes(group);
   if (!common.considered.some(isConcerned)) return common;
 
+  // Whether the common plan serves from a whole pool in which one POP is absent (A3).
   const isShared = common.entries.some(({ group }) => wholePoolGroups.includes(group));
   const commonFamilies = findLiveFamilies(common);
   const tried = [common];
@@ -182,6 +190,8 @@ export function planWithoutAbsent(
     despite |= lostFamilies;
   }
 
+  // The absent groups were needed for every family in question, so the common plan stays, with
+  // `despite` set to all families.
   const fallback = { ...common, ...uniteDependencies(tried), despite: 2 ** PLAN_FAMILIES - 1 };
   return markDegraded(structure.policy, fallback);
 }
@@ -190,6 +200,8 @@ const NOTHING: Absent = new Map();
 
 /**
  * Marks a plan as degraded and gives it the degraded TTL, even if its serving groups are healthy.
+ * If the policy refers to others, `asked` lists those whose pools were tried, and the lowest of
+ * their degraded TTLs applies.
  */
 export function markDegraded<T extends Lease & Pick<RegionPlan, "asked">>(
   policy: Policy,
@@ -213,7 +225,10 @@ function listPartlyAbsentPools(
   );
 }
 
-/** The families that the plan serves from live endpoints. */
+/**
+ * The families that the plan serves from live endpoints. `failed` holds those that it serves from
+ * dead ones.
+ */
 function findLiveFamilies({ entries, failed = 0 }: RegionPlan): number {
   return entries.reduce((all, { families }) => all | families, 0) & ~failed;
 }

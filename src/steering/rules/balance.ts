@@ -2,12 +2,14 @@
 /**
  * Moves clients from full sites to sites with free capacity, for all policies at once. Here a
  * "site" is one pool at one POP, and a "row" is one region of one policy. The "shares" of a row are
- * the parts of its clients that each site gets.
+ * the parts of its clients that each site gets. Its "preference" is the shares that it would have
+ * if no site were full. A site is "left out" of a row by the policy's option `skip`.
  *
  * Policies define where the clients of a region would go (`plans.ts`), and reports show how busy
  * the sites are (`sites.ts`). From both, the demand of each region is computed (`demand.ts`), and
  * from that the clients that have to use another site (`spill.ts`). Without reports nothing is
- * moved.
+ * moved. In this file `Share.group` holds the number of a site, until `rows.groupAt` converts it to
+ * a group of the policy.
  *
  * Invariants
  *   B1  It moves clients only among endpoints that are up, of pools that the region's own row names.
@@ -75,7 +77,8 @@ import { chooseTrials } from "./trials.ts";
 /** Shortest interval between two evaluations of the load reports. */
 export const BALANCE_STEP_MS = 5000;
 /**
- * Above their target, the sites of a pool are filled equally, to this factor of the pool's demand.
+ * If a pool's demand is above its target, its sites are filled equally, with limits that add up to
+ * the demand times this factor.
  */
 const HEADROOM = 1.02;
 /**
@@ -96,6 +99,7 @@ const SHARED_STEP = 0.1;
  * takes seconds, and must take only a small part of the time.
  */
 export function balanceStepMs(rows: number): number {
+  // A fifth of a millisecond for each row.
   return Math.max(BALANCE_STEP_MS, rows / 5);
 }
 
@@ -150,12 +154,14 @@ export function balanceClients(
   const reported = withCapacitiesOf(shared, rows, computeRowSiteLoads(input, rows));
   const hasSameLayout = before !== null && hasSameNames(before, rows, policies);
   const loads = hasSameLayout ? raiseDoubtedLoads(reported, before.demand.trust) : reported;
+  // By policy: whether load or scores affect it.
   const concerned = findBalancedPolicies(input);
   const preferences = computePreferences(input, rows, loads, concerned);
 
   // Start from the previous balance, or from the estimate of another server.
   const local =
     before?.rows === rows ? before : startBalance(input, rows, preferences, before, earlier, now);
+  // An estimate of another server is adopted once, when it is new.
   const previous =
     shared === null || shared === local.shared ? local : adoptSharedEstimate(local, shared, now);
   const { demand } = previous;
@@ -168,7 +174,8 @@ export function balanceClients(
   if (isDue)
     updateDemandEstimate(input, previous, reported, concerned, Math.min(sinceMs, 4 * stepMs));
 
-  // Fill the sites, and move each row towards the result as fast as its policy allows.
+  // Fill the sites, and move each row towards the result as fast as its policy allows. Where a rise
+  // of queries predicts more demand than the estimate, the prediction is used.
   const filled = fillSites(input, rows, loads, preferences, raiseToAnticipated(demand));
   const sinceMoveMs = Math.min(now - previous.movedAt, BALANCE_STEP_MS);
   const round: Round = { input, rows, loads };
@@ -203,7 +210,9 @@ function paceRow(
   if (isNear(present, wanted)) return present;
 
   const rowInfo = resolveRow(round.input, round.rows, row);
+  // The largest part of the clients that may move in a minute; undefined for no limit.
   const { moveMaxRatio } = rowInfo.by;
+  // If either list is empty, there is nothing to move gradually.
   if (present.length * wanted.length === 0) return wanted;
   if (moveMaxRatio === undefined && shared === null) return wanted;
 
@@ -212,6 +221,8 @@ function paceRow(
     moveMaxRatio === undefined
       ? wanted
       : moveShares(present, wanted, (moveMaxRatio * sinceMoveMs) / 60_000, canServe);
+  // The shares of the estimating server stay while all their sites can serve and ours are close
+  // (B5).
   const prefersPresent = shared !== null && present.every(({ group }) => canServe(group));
   return prefersPresent && measureMovedPart(present, next) < SHARED_STEP ? present : next;
 }
@@ -276,6 +287,7 @@ function fillSites(
   preferences: readonly (readonly Share[])[],
   demand: Demand,
 ): ReadonlyMap<number, readonly Share[]> {
+  // Yields the sites to which a row may move, in sets of equally good ones, the best set first.
   const ranks = function* (row: number): Generator<readonly number[]> {
     const rowInfo = resolveRow(input, rows, row);
     if (!usesWaterFill(rowInfo)) return;
@@ -286,6 +298,8 @@ function fillSites(
     }
   };
 
+  // The cost of moving a row. The rows with the lowest cost leave a full site first. `rows.harm` is
+  // a cache, with NaN for "not computed".
   const harm = (row: number): number => {
     const rowInfo = resolveRow(input, rows, row);
     // Its clients cannot be moved, so the others have to go.
@@ -304,6 +318,7 @@ function fillSites(
   const unplaced = new Map<string, number>();
   rows.sites.sites.forEach(({ pool }, site) => {
     const excess = filled.load[site]! - limit[site]!;
+    // The factor ignores rounding errors.
     if (excess > 1e-6 * limit[site]!) unplaced.set(pool, (unplaced.get(pool) ?? 0) + excess);
   });
   const higher = limitsFor(unplaced);
@@ -344,6 +359,8 @@ function createLimits(
   capacity: Float64Array,
 ): (unplaced: ReadonlyMap<string, number>) => Float64Array {
   const { sites } = rows.sites;
+  // `trim` is the logarithm of the load that a client causes at a site, relative to other sites. A
+  // site with expensive clients takes fewer.
   const effectiveCapacity = capacity.map(
     (siteCapacity, site) => siteCapacity / Math.exp(trim[site]!),
   );
@@ -375,12 +392,16 @@ function createLimits(
 
       const { pool } = sites[site]!;
       const total = totals.get(pool)!;
+      // The ratio to which the sites must be filled to take this demand.
       const ratioOf = (demand: number): number => (HEADROOM * demand) / total.able;
       const { targetRatio } = input.index.pools.get(pool)!;
+      // The ratio from which clients are passed on to the next pool.
       const full = Math.min(
         1,
         Math.max(targetRatio, FULL_RATIO) + ratioOf(unplaced.get(pool) ?? 0),
       );
+      // The highest of three ratios applies: the target; that for the pool's demand, up to `full`;
+      // and that for the clients that have no next pool, without a limit.
       return (
         siteCapacity *
         Math.max(targetRatio, Math.min(full, ratioOf(total.asked)), ratioOf(total.bound))
@@ -402,6 +423,7 @@ function startBalance(
 
   // Endpoints may come and go every second, and leave sites and regions as they are.
   if (before !== null && hasSameNames(before, rows, input.policies)) {
+    // A row keeps its shares unless the policy has lost one of their sites.
     const shares = before.shares.map((rowShares, row) => {
       const groupAt = rows.groupAt[rows.policyOf[row]!]!;
       return rowShares.every(({ group }) => groupAt[group]! >= 0) ? rowShares : preferences[row]!;
@@ -409,6 +431,7 @@ function startBalance(
     return { ...before, ...fresh, shares };
   }
 
+  // Until queries are counted, the size of a region is its number of addresses.
   const guess = structures.flatMap(({ regions }) => regions.map(({ addresses = 1 }) => addresses));
   const demand = createDemand(guess, preferences, rows.sites.sites.length);
   const learner = { rows, structures, demand, shares: [...preferences] };
@@ -483,13 +506,17 @@ function createSharingFinder(round: Round) {
     before: Sharing | undefined,
   ): Sharing | null => {
     const { entries, considered } = input.policies[rowInfo.policy]!.plans[rowInfo.region]!;
+    // Whether scores choose the sites, instead of the order of the plan.
     const scored = isScored(rowInfo.by);
+    // Further POPs to which a few clients are sent on trial (trials.ts).
     const trials = chooseTrials(input, rows, loads, rowInfo, rowShares);
     const isPlanned = hasOnlyPlannedSite(rows, entries, rowShares) && trials.length === 0;
     if (isPlanned && !scored) return null;
 
     const groupOf = (site: number): number => rows.groupAt[rowInfo.policy]![site]!;
+    // The groups that would get clients if they were up. They affect the TTL.
     const missed = missedBy(row, rowShares).map(groupOf);
+    // A scored row follows its plan only if the plan also depends on no other group.
     if (isPlanned && considered.length === 1 && missed.length === 0) return null;
 
     const left = listLeftOutGroups(round, rowInfo, entries);
@@ -505,7 +532,10 @@ function createSharingFinder(round: Round) {
   };
 }
 
-/** Whether the plan has one site for its first families, and the shares name only that site. */
+/**
+ * Whether the plan has one site for the families of its first entry, and the shares name only that
+ * site.
+ */
 function hasOnlyPlannedSite(
   { sites }: Rows,
   entries: readonly RegionEntry[],

@@ -3,8 +3,9 @@
  * Decides which endpoints may appear together in an answer of a zone that Azimuth signs.
  *
  * Each possible answer is signed ahead, and eight of 4,096 endpoints can be combined in 2 × 10^24
- * ways. So a policy with too many combinations is bundled: its groups are cut into bundles, and an
- * answer has members of one bundle only (src/serving/answer/choose.ts R5).
+ * ways. So a policy with too many combinations is bundled: its groups (the endpoints of one pool at
+ * one POP) are cut into bundles of at most ANSWERS_MAX endpoints, and an answer has members of one
+ * bundle only (src/serving/answer/choose.ts R5).
  *
  * Invariants
  *   B1  Bundles, and whether a policy uses them, follow from pools and policies alone. The table and
@@ -40,7 +41,8 @@ export interface Candidates {
 
 /**
  * Whether this is the hidden policy of an ALIAS with fixed addresses, which are never probed or
- * drained.
+ * drained. A hidden policy is made by the server and not by the operator. If it has `copyOf`, it is
+ * a copy of a steered policy instead.
  */
 export function isFixed({ id, copyOf }: { id: string; copyOf?: string | undefined }): boolean {
   return isHidden(id) && copyOf === undefined;
@@ -64,6 +66,7 @@ export function indexPolicies({
       return indexById(policies);
     },
     candidatesOf(policy) {
+      // The policy, all policies that it refers to, and the pools of all of them.
       const reach = collectPolicyReach(policy, finder);
       // A plan has the picker of one policy, but may serve a family from the pools of another.
       const answers = Math.max(...[...reach.policies].map(countMaxAnswers));
@@ -99,7 +102,7 @@ export function createBundledFamiliesFinder(
 
 /**
  * Whether any policy answers with several endpoints. If none does, the pools do not affect
- * bundling.
+ * bundling. One `sample` of each kind of equal policies is tested.
  */
 export function mayBundle(policies: readonly Policy[]): boolean {
   return listPolicyKinds(policies).some(({ sample }) => countMaxAnswers(sample) !== 1);
@@ -129,7 +132,7 @@ function makeCandidates(pools: readonly Pool[], answers: number): Candidates {
   return { pools, answers, bundled };
 }
 
-/** C(n, 1) + … + C(n, k). */
+/** The number of different answers with 1 to k of n endpoints: C(n, 1) + … + C(n, k). */
 export function subsetCount(n: number, k: number): number {
   let sum = 0;
   for (let size = 1, ways = 1; size <= Math.min(n, k); size += 1) {
@@ -159,6 +162,7 @@ export function splitIntoBundles(members: readonly Endpoint[]): number[][] {
       (members[a]!.id < members[b]!.id ? -1 : 1),
   );
 
+  // The sorted list is cut into bundles of nearly equal size: 17 members give 5, 6 and 6.
   const count = Math.ceil(members.length / ANSWERS_MAX);
   const startOf = (bundle: number): number => Math.floor((bundle * members.length) / count);
   return Array.from({ length: count }, (_, bundle) =>
@@ -182,6 +186,7 @@ export function bundleRings(members: readonly Endpoint[]): number[] {
  * POP or that of all depends on the map and on health too, so both count.
  */
 export function listPoolBundles({ endpoints }: Pool): Endpoint[][] {
+  // Endpoints in service and standbys (weight 0) are never in one group.
   const sections = Map.groupBy(endpoints, ({ weight }) => weight > 0).values();
   const groups = [...sections].flatMap((whole) => {
     const sites = [...Map.groupBy(whole, ({ pop }) => pop).values()];

@@ -3,13 +3,15 @@
  * Combines policies that refer to other policies, for example
  * `match: { EU: policy:eu, default: [policy:own, cdns] }`.
  *
- * A policy in a list is replaced by its own line for the same region. So a region of the outer
- * policy has one long line, from which plans are made as usual. Each section records its policy
- * (`Section.by`), which determines order, picker, answers and TTL.
+ * A "line" is the list of pools that are tried for a region, in their order. Each pool in it is a
+ * "section". A policy in a list is replaced by its own line for the same region. So a region of the
+ * outer policy has one long line, from which plans are made as usual. Each section records its
+ * policy (`Section.by`), which determines order, picker, answers and TTL.
  *
- * The entry is replaced by the pools of its row, including standbys. The last-resort pools of the
- * inner policy are moved behind the whole list, so clients go to the next entry before they go to
- * pools that were meant for others. `fence` applies only to the rows of its own policy.
+ * An entry that names a policy is replaced by the pools of the rule that matches there, including
+ * standbys. The last-resort pools of the inner policy are moved behind the whole list, so clients
+ * go to the next entry before they go to pools that were meant for others. `fence`, which forbids a
+ * last resort, applies only to the rules of its own policy.
  *
  * Steps with shares stay in the line as they are (`Line.steps`); `branches.ts` takes them apart.
  */
@@ -65,8 +67,9 @@ export function createStructureMaker(
   const byId = createPolicyFinder(policies);
   const findPlain = createStructureFinder(table);
   const made = new Map<string, PolicyStructure>();
-  // A referenced policy is built for the regions of the referring one, which may have one region
-  // more.
+  // Builds the structure of a policy, after those of the policies that it refers to. A referenced
+  // policy is built for the regions of the referring one, which may have one region more. That is
+  // why the cache key has the number of regions.
   const make = (policy: Policy, regions: readonly Region[]): PolicyStructure => {
     if (!hasShares(policy) && listReferencedPolicyIds(policy).length === 0)
       return findPlain(policy, regions);
@@ -88,6 +91,8 @@ export function createStructureMaker(
     return structure;
   };
 
+  // A branch is a derived policy with one entry in place of a step with shares. `withBranches`
+  // returns the same array if there is none.
   const all = withBranches(policies);
   const branches = Map.groupBy(
     all === policies ? [] : all.filter(({ id }) => isBranch(id)),
@@ -108,7 +113,10 @@ const describeLines = remembered((policy: Policy): string =>
   policy.skip ? policy.id : JSON.stringify([policy.match, policy.fence, slowStartOf(policy)]),
 );
 
-/** `buildPolicyStructure`, but policies with equal rows share their lines: thousands of customers have few different ones. */
+/**
+ * Returns a function like `buildPolicyStructure`, by which policies with equal rules share their
+ * lines: thousands of customers have few different ones.
+ */
 function createStructureFinder(table: GroupTable) {
   const findKnown = remembered((_: readonly Region[]) => new Map<string, PolicyStructure>());
   return (policy: Policy, regions: readonly Region[]): PolicyStructure => {
@@ -121,6 +129,7 @@ function createStructureFinder(table: GroupTable) {
   };
 }
 
+/** By id: the structures of the policies that a policy refers to directly. */
 type Parts = ReadonlyMap<string, PolicyStructure>;
 
 /**
@@ -132,6 +141,7 @@ function composeStructure(
   parts: Parts,
   table: GroupTable,
 ): PolicyStructure {
+  // By region: the number of the rule that it matches in this policy.
   const rows = plain.lineOf;
   const named = [...parts.values()];
   const lines: Line[] = [];
@@ -161,8 +171,12 @@ function composeLine(
   const { location, pools } = policy.match[row]!;
   const slowStartMs = slowStartOf(policy);
 
+  // The section of a pool, in service or on standby, as a list. It is empty if the pool has no such
+  // endpoints.
   const poolSections = (id: string, standby: boolean): readonly Section[] =>
     [getOrCreateSection(table, id, standby, slowStartMs) ?? []].flat();
+  // The chosen steps of a referenced policy's line for this region. A section that already has `by`
+  // keeps it, so the innermost policy applies.
   const stepsFromPolicy = (
     id: string,
     selectSteps: (line: Line) => readonly Step[],
@@ -173,6 +187,7 @@ function composeLine(
       ...section,
     }));
   };
+  // An entry is the id of a pool, or names a policy.
   const stepsOfEntry = (
     entry: string,
     selectSteps = (line: Line) => line.steps ?? line.own,
@@ -180,11 +195,13 @@ function composeLine(
     const named = policyIdFromEntry(entry);
     return named === null ? poolSections(entry, false) : stepsFromPolicy(named, selectSteps);
   };
+  // The endpoints of weight 0 of the entries that are pools. A referenced policy brings its own.
   const standbys = (entries: readonly string[]): readonly Section[] =>
     entries.flatMap((entry) =>
       policyIdFromEntry(entry) === null ? poolSections(entry, true) : [],
     );
 
+  // A step is one entry (a string), or a list of entries that share the clients.
   const steps = listRuleSteps(policy.match[row]!).flatMap((step): readonly Step[] => {
     if (typeof step === "string") return stepsOfEntry(step);
     return [
@@ -195,6 +212,8 @@ function composeLine(
     ];
   });
 
+  // The last resort has three parts: that of the referenced policies, the entries of all rules that
+  // may serve any client (`shared`), and the standbys of those.
   const shared = policy.fence ? [] : listSharedPools(policy.match);
   const named = pools.flatMap((entry) => policyIdFromEntry(entry) ?? []);
   const lastResort = listSections([

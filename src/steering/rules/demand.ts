@@ -2,11 +2,12 @@
 /**
  * Estimates the demand of each region from the load of the groups.
  *
- * A group reports its total load, not the load by region. The server also knows which part of each
- * region it has sent to the group, and how many addresses a region has. So the first estimate
- * divides the load by addresses, and each report scales the regions of the group until their sum
- * matches. For example, a group serves all of A (demand 60) and half of B (demand 80), so 100 is
- * expected. If it reports 120, A grows by 20% to 72, and B by 10% to 88.
+ * Here a "group" is a site (one pool at one POP), and a "region" is a row (one region of one
+ * policy). A group reports its total load, not the load by region. The server also knows which part
+ * of each region it has sent to the group, and how many addresses a region has. So the first
+ * estimate divides the load by addresses, and each report scales the regions of the group until
+ * their sum matches. For example, a group serves all of A (demand 60) and half of B (demand 80), so
+ * 100 is expected. If it reports 120, A grows by 20% to 72, and B by 10% to 88.
  *
  * **Cached answers.** A client uses an old answer until its TTL ends, and reports are smoothed. So
  * loads are compared with the shares of that earlier time, not with the present ones: otherwise
@@ -77,9 +78,14 @@ export const TRUSTED: Trust = { cost: 1, againstMs: 0, cause: null, estimate: 0 
 
 /** Bound of a trim. As e^0.7 is about 2, a client counts at least half and at most twice. */
 const TRIM_MAX = 0.7;
+/** A trim changes by at most this at each step. */
 const TRIM_STEP_MAX = 0.03;
 /** Part of a trim that is forgotten at each step. */
 const TRIM_LEAK = 0.002;
+/**
+ * Part of the remaining difference that a trim takes up in the time that clients and reports need
+ * to follow a change.
+ */
 const TRIM_GAIN = 0.5;
 /** A region grows or shrinks by this factor at each step at most. */
 const GROWTH_MAX = 2;
@@ -133,12 +139,14 @@ function advanceShares(
   { asked, settling, present }: Demand,
   { shares, stepMs, ttlMs, delayMs }: Observation,
 ): void {
+  // A pace is the part of the remaining way that an exponential approach covers in this step.
   const reportPace = 1 - Math.exp(-stepMs / delayMs);
   // Smoothing starts with the first report, so that report does not reflect the plans from while
   // POPs were coming up.
   const isFirst = asked.every((regionDemand) => regionDemand === 0);
   shares.forEach((next, region) => {
     const old = settling[region]!;
+    // A cached answer has half of its TTL left on average, hence the 2.
     const settlePace = 1 - Math.exp((-2 * stepMs) / ttlMs[region]!);
     if (old !== next) settling[region] = interpolateShares(old, next, settlePace);
     const [seen, soon] = [present[region]!, settling[region]!];
@@ -146,7 +154,10 @@ function advanceShares(
   });
 }
 
-/** Scales each region by the ratio of reported to expected load at its groups. */
+/**
+ * Scales each region by the ratio of reported to expected load at its groups. The ratios are
+ * weighted by the region's shares; a share whose group has no ratio counts with 1.
+ */
 function scaleRegions(demand: Demand, load: Float64Array): void {
   const { asked, present } = demand;
   const ratio = computeLoadRatios(demand, load);
@@ -206,11 +217,13 @@ const UNSEEN_RATIO = 0.1;
  */
 function weighRegions(demand: Demand, queries: readonly number[]): void {
   const { guess, asked, present, clients } = demand;
+  // The groups that serve at least one region with queries.
   const counted = new Set<number>();
   present.forEach((shares, region) => {
     if (queries[region]! > 0) for (const { group } of shares) counted.add(group);
   });
 
+  // Sums by group. `unseen` is the demand of regions that have never sent a query.
   const groups = new Map<number, { asked: number; queries: number; unseen: number }>();
   present.forEach((shares, region) => {
     // A region without queries keeps a tiny weight, because it may get clients later.
@@ -229,6 +242,7 @@ function weighRegions(demand: Demand, queries: readonly number[]): void {
     for (const { group, part } of shares) {
       if (!counted.has(group)) continue;
       const sum = groups.get(group)!;
+      // The demand that the region would have if that of the group were divided by queries.
       const byQueries = (guess[region]! * sum.asked) / sum.queries;
       const isGuess = sum.queries >= QUERIES_MIN && sum.unseen > UNSEEN_RATIO * sum.asked;
       change += part * (isGuess ? 1 : REWEIGH_RATIO) * (byQueries - asked[region]!);
@@ -238,8 +252,8 @@ function weighRegions(demand: Demand, queries: readonly number[]): void {
 }
 
 /**
- * Gives a first estimate to regions without one: the reported load that other regions do not
- * explain, divided by `guess`.
+ * Gives a first estimate to regions without one. The reported load that other regions do not
+ * explain is divided among them in proportion to `guess`.
  */
 function estimateNewRegions({ guess, asked, present }: Demand, load: Float64Array): void {
   const newGuesses = new Float64Array(load.length);
@@ -298,6 +312,7 @@ function interpolateShares(
   const parts = new Map(old.map(({ group, part }) => [group, part * (1 - pace)]));
   let maxDifference = 0;
   for (const { group, part } of next) {
+    // The old part, with the scaling above undone.
     const before = (parts.get(group) ?? 0) / (1 - pace);
     maxDifference = Math.max(maxDifference, Math.abs(part - before));
     parts.set(group, (parts.get(group) ?? 0) + part * pace);

@@ -39,10 +39,15 @@ const IDLE_RATIO = 0.05;
  */
 const ANSWERS_MIN = 50;
 const SHARE_MIN = 0.25;
+/** Bound of `Trust.cost`: the load that a client causes at a site, relative to the other sites. */
 const COST_MAX = 4;
 
 export interface Evidence {
   readonly sites: readonly PoolAtPop[];
+  /**
+   * `load` is smoothed and `latest` is the last report. `still` marks the sites whose reports do
+   * not change.
+   */
   readonly loads: SiteLoads;
   /** By region: its recent answers. */
   readonly answers: readonly number[];
@@ -78,12 +83,15 @@ interface Expectation {
   readonly estimate: number;
   /** The estimate scaled to the current clients, to be compared with the latest report. */
   readonly expected: number;
+  /** Whether the site should be busy: `expected` is at least IDLE_RATIO of its capacity. */
   readonly isBusy: boolean;
 }
 
 /** Brings `demand.trust` up to date. */
 export function judgeReports(demand: Demand, { sites, loads, answers, stepMs }: Evidence): void {
   const { trust } = demand;
+  // Both shares lag behind the plan: `settling` by cached answers, and `present` also by the delay
+  // of the reports.
   const reportedClients = sumBySite(demand.present, demand.clients, sites.length);
   const currentClients = sumBySite(demand.settling, demand.clients, sites.length);
   const siteAnswers = sumBySite(demand.settling, answers, sites.length);
@@ -95,6 +103,7 @@ export function judgeReports(demand: Demand, { sites, loads, answers, stepMs }: 
 
     for (const site of poolSites) {
       const before = trust[site]!;
+      // A site without a report is not doubted. A `cause` of null means "believed" throughout.
       if (Number.isNaN(loads.load[site]!)) {
         trust[site] = { ...TRUSTED, cost: before.cost };
         continue;
@@ -152,6 +161,7 @@ function judgeTrustedSite(
     isBusy && hasManyAnswers ? findContradiction(loads, site, expected, measure!) : null;
   const againstMs = cause === null ? 0 : before.againstMs + Math.min(stepMs, STEP_MAX_MS);
 
+  // Calm: the reports change, but the latest is within 10% of the smoothed load.
   const isCalm = !still[site] && Math.abs(latest[site]! / load[site]! - 1) < 0.1;
   const cost = isCalm && cause === null && usual ? ratioToCost(load[site]! / usual) : before.cost;
 
@@ -167,6 +177,7 @@ function reviewDoubtedSite(
 ): void {
   const { load, latest, still } = loads;
   const before = trust[site]!;
+  // A low report fits when it has risen enough, and a frozen one when it changes again.
   const fits = before.cause === "low" ? latest[site]! >= FITS_RATIO * expected : !still[site];
   trust[site] = fits || !isBusy ? { ...TRUSTED, cost: before.cost } : { ...before, estimate };
 
@@ -174,6 +185,11 @@ function reviewDoubtedSite(
   if (fits) surgeLoad[site] = Math.max(0, Math.min(estimate, latest[site]!) - load[site]!);
 }
 
+/**
+ * Returns "low" if the report is far below both the fullness of the other sites and the expected
+ * load. Returns "frozen" if it does not change although the site has room and should report more.
+ * Otherwise null.
+ */
 function findContradiction(
   { latest, capacity, still }: SiteLoads,
   site: number,
@@ -239,4 +255,5 @@ function ratioToCost(ratio: number): number {
   return ratio < LOW_RATIO ? 1 : Math.min(COST_MAX, ratio);
 }
 
+/** An unknown capacity is Infinity. It counts as 0 here. */
 const finiteOrZero = (capacity: number): number => (Number.isFinite(capacity) ? capacity : 0);

@@ -47,8 +47,10 @@ export interface IndexedPool {
   readonly delay: DelayRule | null;
 }
 
+/** The default of a pool's `targetRatio`. */
 const TARGET_RATIO = 0.7;
 
+/** The endpoints of one configuration. */
 export interface EndpointIndex {
   readonly endpoints: readonly IndexedEndpoint[];
   /** By pool id. */
@@ -73,6 +75,8 @@ export function indexEndpoints(state: Pick<DesiredState, "pools" | "pops">): End
 
   const at = new Map(endpoints.map((entry, index) => [entry.id, index]));
   endpoints.forEach((entry, index) => {
+    // A member, which is an address that a host name resolved to, points to its configured
+    // endpoint.
     const written = writtenId(entry);
     if (written !== entry.id) endpoints[index] = { ...entry, parent: at.get(written)! };
   });
@@ -115,7 +119,10 @@ export function listVisibleEndpoints({ endpoints }: EndpointIndex): readonly Ind
   return end === endpoints.length ? endpoints : endpoints.slice(0, end);
 }
 
-/** Null if the pool has no delays, or no probes: without probes nothing is ever down. */
+/**
+ * Null if the pool has no delays, or no probes: without probes nothing is ever down. With `manual`,
+ * an endpoint that has left service returns only by a command.
+ */
 function buildDelayRule(pool: Pool): DelayRule | null {
   const { failoverDelaySecs = 0, failbackDelaySecs = 0, manualResume: manual = false } = pool;
   if (failoverDelaySecs + failbackDelaySecs === 0 && !manual) return null;

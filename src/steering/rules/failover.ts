@@ -41,16 +41,19 @@ export interface FailoverInput {
 
 /** The POPs and regions of one line of a policy. */
 interface RowRecord {
+  /** The location of the rule that the line comes from. */
   readonly location: string;
   /** POPs where its clients can be served, as indices into EndpointIndex.pops; null if unknown. */
   readonly pops: readonly number[] | null;
   /** The POPs of its first pool, which serves while all endpoints are healthy. */
   readonly first: readonly number[];
+  /** How many regions use the line. */
   regionCount: number;
   /** The name of one of its regions, for the message. */
   example: string;
 }
 
+/** The findings for one policy. Policies with equal rules share one. */
 interface PolicyRecord {
   readonly rows: readonly RowRecord[];
   /** By POP: the bits CHOSEN, CHOSEN_AT_HOME and PASSED_AT_HOME. */
@@ -65,6 +68,7 @@ const CHOSEN = 1;
 const CHOSEN_AT_HOME = 2;
 const PASSED_AT_HOME = 4;
 
+/** The bits that one region sets, each with the index of its POP. */
 type Marks = readonly { readonly pop: number; readonly mark: number }[];
 /** By country path: the POPs in that country. */
 type Homes = ReadonlyMap<string, readonly number[]>;
@@ -77,6 +81,7 @@ export function findFailoverFaults(input: FailoverInput): readonly Fault[] {
   // An operator with a single POP needs no warning that there is no failover.
   if (new Set(endpoints.map(({ pop }) => pop)).size < 2) return [];
 
+  // Pools whose endpoints may be anywhere.
   const unplacedPools = new Set(state.pools.filter(hasUnknownPlaces).map(({ id }) => id));
   const homes = Map.groupBy(pops.keys(), (i) => findHomeCountry(pops[i]!));
   const examine = createExaminer(table, unplacedPools, homes);
@@ -104,7 +109,11 @@ function findHomeCountry({ country }: Pop): string {
   return continent === null ? "" : `${continent}/${country}`;
 }
 
-/** A host name may stand for any number of places. So may a source whose endpoints are not known yet. */
+/**
+ * Whether the places of a pool's endpoints are unknown. A host name or CNAME target may stand for
+ * any number of places. So may a pool with `discover` whose lookup is pending, or has given no
+ * endpoint (these have `from`).
+ */
 function hasUnknownPlaces({ endpoints, discover, isPending }: Pool): boolean {
   if (endpoints.some(({ target, host }) => (target ?? host) !== undefined)) return true;
   return discover !== undefined && (isPending || endpoints.every(({ from }) => from === undefined));
@@ -125,6 +134,7 @@ function describeLine(
     pops: isKnown
       ? allPops.filter((pop) => sections.some((section) => hasEndpointsAt(section, pop)))
       : null,
+    /** Empty if the line has no pool, or begins with a standby. */
     first: allPops.filter((pop) => own[0]?.standby === false && hasEndpointsAt(own[0], pop)),
     regionCount: 0,
     example: "",
@@ -137,7 +147,10 @@ function describeLine(
  */
 function createExaminer(table: GroupTable, unplacedPools: ReadonlySet<string>, homes: Homes) {
   const rowsBySections = new Map<string, RowRecord>();
-  /** By first pool and options, and by region. Policies that differ still have few of these. */
+  /**
+   * Caches the marks of each region, by first pool and by the options that order its POPs. Policies
+   * that differ still have few such keys.
+   */
   const knownMarks = new Map<string, Marks[]>();
 
   return (structure: PolicyStructure): PolicyRecord => {
@@ -148,6 +161,7 @@ function createExaminer(table: GroupTable, unplacedPools: ReadonlySet<string>, h
       ),
       location: line.location,
     }));
+    // By line: its entry in `knownMarks`, which is filled below.
     const marksByLine = lines.map(({ own: [first] }) => {
       const { map, order, spread, toleranceRatio } = first?.by ?? policy;
       return getOrCompute(
@@ -172,10 +186,15 @@ function createExaminer(table: GroupTable, unplacedPools: ReadonlySet<string>, h
   };
 }
 
+/** Returns a cache key that identifies the sections of a line. */
 function listSections({ own, others }: Line): string {
   return [own.length, ...[...own, ...others].map(({ whole }) => whole)].join();
 }
 
+/**
+ * Marks the POPs that a region tries first as CHOSEN. Each POP of the pool in the region's own
+ * country also gets CHOSEN_AT_HOME or PASSED_AT_HOME.
+ */
 function markPops(structure: PolicyStructure, region: number, row: RowRecord, homes: Homes): Marks {
   const section = structure.lines[structure.lineOf[region]!]!.own[0]!;
   const groups = nextRank(structure, region, section, newWalk())!;
@@ -184,6 +203,7 @@ function markPops(structure: PolicyStructure, region: number, row: RowRecord, ho
     return row.first.map((pop) => ({ pop, mark: CHOSEN }));
 
   const marks = groups.map((group) => ({ pop: section.atPop.indexOf(group), mark: CHOSEN }));
+  // The first two labels of the location: continent and country.
   const country = structure.regions[region]!.location.split("/", 2).join("/");
   for (const pop of country === "" ? [] : (homes.get(country) ?? [])) {
     const group = section.atPop[pop]!;
@@ -223,6 +243,7 @@ function findPassedPopFaults(
   allPops: readonly Pop[],
 ): Fault[] {
   const { order, strategy, scorer = "distance", allocator = "water-fill" } = policy;
+  // With these options, distance does not choose the POP.
   if (order === "weight" || strategy !== undefined || scorer === "static") return [];
   // The other allocators give clients to farther POPs too.
   if (allocator !== "water-fill" && allocator !== "top1") return [];

@@ -24,8 +24,8 @@ export function isFlattened({ transfer, steered }: Zone): boolean {
 }
 
 /**
- * Whether transfers of a zone with these policies carry flattened records. An ALIAS is flattened
- * even without the option.
+ * Whether transfers of a zone with these policies carry flattened records. An ALIAS, which has a
+ * hidden policy, is flattened even without the option.
  */
 export function sendsFlattened(zone: Zone, policies: readonly string[]): boolean {
   return isFlattened(zone) || (zone.transfer.allowTransfer.length > 0 && policies.some(isHidden));
@@ -45,6 +45,7 @@ export interface Choice {
   readonly ttlSecs: number;
 }
 
+/** `orders` has the forced states, such as drains, by `pool/endpoint`, `pool:ID` or `pop:ID`. */
 type Steering = Pick<DesiredState, "pools"> & { readonly orders?: Orders | undefined };
 
 interface Sources {
@@ -53,6 +54,7 @@ interface Sources {
   readonly orders: Orders;
 }
 
+/** Returns what secondaries get for the policy `id`. An unknown policy gives no endpoints. */
 export function createFlattenedChoice(
   { pools, orders = NO_ORDERS }: Steering,
   policies: ReadonlyMap<string, Policy>,
@@ -62,6 +64,7 @@ export function createFlattenedChoice(
   if (policy === undefined) return createFixedChoice([], 0);
 
   const sources = { pools, policies, orders };
+  // The hidden policy of an ALIAS with fixed addresses, which are never drained.
   if (isFixed(policy)) {
     // The default row is the first. If it has no addresses, those of a region are better than none.
     const [first] = policy.match.flatMap((row) => row.pools);
@@ -69,6 +72,7 @@ export function createFlattenedChoice(
     return createFixedChoice(endpoints, policy.ttlSecs);
   }
 
+  // Every public location that the policy, or one that it refers to, has a rule for.
   const reached = [...collectPolicyReach(policy, policies).policies];
   const written = reached.flatMap(({ match }) => match.filter(isPublic).map((row) => row.location));
   const locations = [...new Set(["default", ...written])];
@@ -103,12 +107,16 @@ function createFixedChoice(endpoints: readonly Endpoint[], ttlSecs: number): Cho
   };
 }
 
+/** Rules for a network or an AS are not for the public. */
 const isPublic = ({ location }: GeoMatch): boolean => !/^(net|asn)\//.test(location);
 
 const findPool = ({ pools }: Sources, id: string): Pool | undefined =>
   findRow(pools, id, (pool) => pool.id);
 
-/** The most specific rule for the clients at a location. */
+/**
+ * The most specific rule for the clients at a location. For `EU/DE` it tries `EU/DE`, `EU` and then
+ * `default`.
+ */
 function findRule({ match }: Policy, location: string): GeoMatch {
   for (let path = location; path !== ""; path = path.slice(0, Math.max(0, path.lastIndexOf("/")))) {
     const rule = match.find((row) => row.location === path);
@@ -117,6 +125,7 @@ function findRule({ match }: Policy, location: string): GeoMatch {
   return match.find((row) => row.location === "default")!;
 }
 
+/** The pools of the rule for a location, with referenced policies replaced by their pools. */
 function listRulePools(sources: Sources, policy: Policy, location: string): Pool[] {
   return findRule(policy, location).pools.flatMap((entry) => {
     const named = sources.policies.get(policyIdFromEntry(entry) ?? "");
@@ -126,7 +135,9 @@ function listRulePools(sources: Sources, policy: Policy, location: string): Pool
 
 interface Search extends Sources {
   readonly type: string;
+  /** Only endpoints in this state are taken. */
   readonly state: "up" | "draining";
+  /** Whether endpoints and shares of weight 0 are taken too. */
   readonly takesStandby: boolean;
 }
 
@@ -175,7 +186,11 @@ function chooseAt(search: Search, policy: Policy, location: string): Endpoint[] 
   return [];
 }
 
-/** The entries of a rule by steps of failover. In a step with shares, the largest share is the first. */
+/**
+ * The entries of a rule by steps of failover. In a step with shares, the largest share is the
+ * first. `pools` is a flat list, and `shares` marks runs in it: `[a, b, c]` with `{ at: 0, weights:
+ * [1, 9] }` gives `[[b, a], [c]]`.
+ */
 function listSteps({ pools, shares = [] }: GeoMatch, takesStandby: boolean): string[][] {
   const steps: string[][] = [];
   for (let at = 0; at < pools.length; ) {
@@ -189,7 +204,12 @@ function listSteps({ pools, shares = [] }: GeoMatch, takesStandby: boolean): str
   return steps;
 }
 
-/** The forced state of an endpoint, by the precedence of src/steering/planning/forced.ts. */
+/**
+ * The forced state of an endpoint, by the precedence of src/steering/planning/forced.ts. An order
+ * for the endpoint, or for the host name that it was resolved from, wins. Next comes a drain in the
+ * configuration, which an order "down" for the pool or POP makes "down". Then comes the order for
+ * the pool, and last that for the POP.
+ */
 function findState(orders: Orders, pool: Pool, endpoint: Endpoint): "up" | "draining" | "down" {
   const poolId = plainId(pool.id);
   const host = endpoint.from && "endpoint" in endpoint.from ? endpoint.from.endpoint : endpoint.id;
@@ -197,6 +217,7 @@ function findState(orders: Orders, pool: Pool, endpoint: Endpoint): "up" | "drai
   if (endpointState !== undefined) return endpointState;
 
   const [ofPool, ofPop] = [orders.get(`pool:${poolId}`), orders.get(`pop:${endpoint.pop}`)];
+  // Any order for the pool replaces the pool's configured drain, but not that of the endpoint.
   const isConfigured = endpoint.drain === true || (ofPool === undefined && pool.drain === true);
   if (isConfigured) return ofPool === "down" || ofPop === "down" ? "down" : "draining";
   return ofPool ?? ofPop ?? "up";

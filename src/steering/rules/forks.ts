@@ -28,10 +28,14 @@ import { type Strength, ways } from "./strength.ts";
 type Planner = (region: number) => RegionPlan;
 
 /**
- * How well a branch would serve a family. Lower is better; the order is that of failover, as in the
- * head.
+ * How well a branch would serve a family; lower is better. UP: from its own pools, or from a step
+ * before the fork. STANDBY: the same, but its share is 0. LATER: from a step after the fork, or its
+ * own pools do not work. WEAK: from a thin pool (too little is up) or endpoints of weight 0. LAST:
+ * from the last resort. DRAINING: from draining endpoints, or those that are down for this region.
+ * DOWN: from dead ones. NONE: not at all.
  */
 const grades = { UP: 0, STANDBY: 1, LATER: 2, WEAK: 3, LAST: 4, DRAINING: 5, DOWN: 6, NONE: 7 };
+/** The flag of each family. An index into this list is called a `kind`. */
 const FLAGS = Array.from({ length: PLAN_FAMILIES }, (_, kind) => 1 << kind);
 const ALL_FAMILIES = 2 ** PLAN_FAMILIES - 1;
 const ADDRESSES = endpointFlags.V4 | endpointFlags.V6;
@@ -39,6 +43,7 @@ const ADDRESSES = endpointFlags.V4 | endpointFlags.V6;
 /** A branch while it is compared. */
 interface Option {
   readonly id: string;
+  /** Its configured part of the clients, 0..1. 0 for a standby. */
   readonly share: number;
   readonly plan: RegionPlan;
   /** The pools of the branch itself, without endpoints of weight 0. */
@@ -57,10 +62,12 @@ export function createForkPlanner(
   const planners = new Map([...structure.branches!].map(([id, branch]) => [id, plannerOf(branch)]));
   // Regions share a plan if they share those of all branches.
   const numbers = new Map<RegionPlan, number>();
+  // Numbers the distinct plans for the cache key. A new plan gets the next number.
   const numberOf = (plan: RegionPlan): number =>
     numbers.get(plan) ?? numbers.set(plan, numbers.size).size - 1;
   const known = new Map<string, RegionPlan>();
 
+  // The ids of the derived policies of a fork's branches.
   const findIds = remembered(({ branches }: Fork) =>
     branches.map(
       ({ entry }) => structure.branches!.get(branchId(structure.policy.id, entry))!.policy.id,
@@ -98,6 +105,7 @@ function planFork(
   strengths: readonly Strength[],
 ): RegionPlan {
   const isAllDown = options.every(({ plan }) => plan.state === planStates.ALL_DOWN);
+  // By option and kind of family: its grade.
   const graded = options.map((option) =>
     FLAGS.map((flag) => {
       // As in plans.ts: a dead machine is no answer for AAAA while another one works for A.
@@ -115,6 +123,7 @@ function planFork(
   // If no branch serves any family, all take part, so that their own plans decide the empty answer.
   if (families.every((flags) => flags === 0)) families = options.map(() => ALL_FAMILIES);
 
+  // Only a branch that is UP or STANDBY in some family has a slow start or drain that counts.
   const ramps = options.map(({ sections }, i) =>
     Math.min(...graded[i]!) > grades.STANDBY ? 1 : computeBranchRamp(sections, strengths),
   );
@@ -136,9 +145,13 @@ function gradeBranch(
   { own }: Line,
   strengths: readonly Strength[],
 ): number {
+  // A "way" is a level of health. They are ordered: up, unknown, draining, down.
   const servesAtLeast = (group: number, worstWay: number): boolean =>
     strengths[group]!.serves.some((flags, way) => way <= worstWay && (flags & flag) !== 0);
 
+  // The tests go from the worst grade to the best. `plan.failed` has the families that dead
+  // endpoints serve, and `plan.despite` those that groups may serve although they are down for this
+  // region.
   const gradeOfGroup = (group: number): number => {
     const containsGroup = ({ groups }: Section): boolean => groups.includes(group);
     const section = own.find(containsGroup);
@@ -204,6 +217,7 @@ function computeBranchRamp(sections: readonly Section[], strengths: readonly Str
   const ramps = sections.flatMap(({ whole }) => {
     const { steady, weight, fullWeight, thin } = strengths[whole]!;
     if (thin || fullWeight === 0) return [];
+    // `steady` has the families in which some member is at full strength.
     return [steady === 0 ? weight / fullWeight : 1];
   });
   // Endpoints that are not known to be up do not start slowly.
@@ -230,6 +244,8 @@ function computeBranchWeights(
   );
 
   const largestPart = Math.max(...parts);
+  // A part of 0 is that of a standby, or of a branch that serves no family. All of these get one
+  // weight.
   return parts.map((part) =>
     part === 0
       ? BRANCH_WEIGHT_MAX
@@ -237,6 +253,11 @@ function computeBranchWeights(
   );
 }
 
+/**
+ * "empty": the branch has no endpoints in service. "up": its own pools serve all their families;
+ * "ramping" is the same during a slow start or drain. "partial": they serve only some. If they
+ * serve none, it is "thin" when too little is up, and otherwise "out".
+ */
 function findBranchState(
   { sections }: Option,
   graded: readonly number[],
@@ -272,16 +293,23 @@ function combineBranchPlans(
       .filter((entry) => entry.families !== 0),
   );
 
+  // Unites a mask of the serving branches' plans, each limited to the families that its branch
+  // serves.
   const flagsOf = (selectFlags: (plan: RegionPlan) => number | undefined): number =>
     serving.reduce((all, { plan, families }) => all | ((selectFlags(plan) ?? 0) & families), 0);
   const isDown = ({ state }: RegionPlan): boolean => state === planStates.ALL_DOWN;
   const states = serving.map(({ plan }) => plan.state);
   const isTroubled = states.includes(planStates.DEGRADED) || states.includes(planStates.ALL_DOWN);
   const liveState = isTroubled ? planStates.DEGRADED : Math.max(...states);
+  // All down if every serving branch is; degraded if any is down or degraded; otherwise recovering
+  // if any is.
   const state = serving.every(({ plan }) => isDown(plan)) ? planStates.ALL_DOWN : liveState;
   const failed = flagsOf((plan) => (isDown(plan) ? ALL_FAMILIES : plan.failed));
   const despite = flagsOf((plan) => plan.despite);
 
+  // Any change of a group in `considered` makes the plan stale; of one in `gates`, only a change of
+  // the families that it serves. A pool without a member at full strength is considered, because
+  // its ramp sets the weights.
   const wholes = own.map(({ whole }) => whole);
   const plans = branches.map(({ plan }) => plan);
   const unsteady = wholes.filter((whole) => strengths[whole]!.steady === 0);

@@ -24,9 +24,11 @@ export interface LearnedBalance {
 interface LearnedSite {
   readonly pool: string;
   readonly pop: string;
+  /** The logarithm of the load that a client causes here, relative to other sites. */
   readonly trim: number;
   /** `Demand.surgeLoad`, under the name that releases have stored. */
   readonly lead?: number | undefined;
+  /** Whether its reports are believed (doubt.ts). */
   readonly trust?: Trust | undefined;
   /** Absent if the site has no limit. */
   readonly capacity?: number | undefined;
@@ -36,16 +38,26 @@ interface LearnedSite {
 interface LearnedRow {
   readonly policy: string;
   readonly region: string;
+  /** The estimated demand, in the unit of the load reports. */
   readonly asked: number;
+  /** The demand that a rise of queries predicts. Absent without a rise. */
   readonly ahead?: number | undefined;
+  /** Its recent answers times their TTL. Absent if 0. */
   readonly clients?: number | undefined;
+  /** The part of its clients that each site gets. */
   readonly shares: readonly Share[];
-  /** Absent if equal to `shares`, as for most regions. */
+  /**
+   * `settling` is where the clients are now, since answers are cached, and `present` where they
+   * were when the reported load arose. Each is absent if equal to `shares`, as for most regions.
+   */
   readonly settling?: readonly Share[] | undefined;
   readonly present?: readonly Share[] | undefined;
 }
 
-/** The parts of a balance that are learned. */
+/**
+ * The parts of a balance that are learned. `Shares` is the type of the list by row, which only some
+ * callers may write to.
+ */
 interface Learner<Shares> {
   readonly rows: Rows;
   readonly structures: readonly PolicyStructure[];
@@ -110,8 +122,9 @@ export function exportLearnedBalance(
 }
 
 /**
- * When merged lines (merged-lines.ts) are separated, divides their demand equally among the
- * members.
+ * In a large configuration, equal lines of several policies are merged into one stand-in policy
+ * (merged-lines.ts). When its member lines are separated, this divides its demand equally among
+ * them. `before` is the old merging, and `merging` the new one.
  */
 export function divideMergedDemand(
   learned: LearnedBalance,
@@ -120,6 +133,8 @@ export function divideMergedDemand(
 ): LearnedBalance {
   if (before === null) return learned;
 
+  // By old stand-in: the policies or stand-ins that have its members now, each with its part of
+  // them.
   const heirs = new Map<string, { policy: string; part: number }[]>();
   for (const [id, { members }] of before.lines) {
     const byHeir = Map.groupBy(members, ({ source, line }) =>
@@ -197,7 +212,8 @@ function takeLearnedRegion(
   regionRows: LearnedRow[],
   siteOf: SiteNumbers,
 ): void {
-  // What was learned before lines were merged has a row for each. The busiest gives the shares.
+  // The region has several learned rows if their lines have been merged since. The busiest gives
+  // the shares, and the demands add up.
   const old = regionRows.sort((a, b) => b.asked - a.asked)[0]!;
   const row = rows.first[policy]! + region;
   const carried = renumberShares(old.shares, siteOf);
@@ -228,6 +244,8 @@ function createIdFinder({ merging }: Rows): (row: LearnedRow) => string {
   const sources = new Map(merging?.sources.map((source) => [source.policy.id, source]));
   return ({ policy, region }) => {
     const source = sources.get(policy);
+    // Undefined if the policy or region is not known to the merging, as for a row that already
+    // names a stand-in.
     const line = source?.lineOf[numberRegions(source.regions).get(region) ?? -1];
     return line === undefined ? policy : findBalancedId(merging, policy, line);
   };

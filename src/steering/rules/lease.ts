@@ -36,7 +36,10 @@ export interface Lease {
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** The facts other than health that affect the TTL. Times are as in strength.ts. */
+/**
+ * The facts other than health that affect the TTL. Times are in milliseconds, on the clock of
+ * `now`.
+ */
 export interface Prospect {
   /** Since when all serving endpoints are up. Minus infinity if they are not probed. */
   readonly steadySince: number;
@@ -56,6 +59,7 @@ interface PlanGroups {
   readonly considered: readonly number[];
   /** The groups that serve. Their scheduled end of service lowers the TTL. */
   readonly entries: readonly { readonly group: number }[];
+  /** Groups that a few clients get on trial. They count as serving. */
   readonly trials?: PlanGroups["entries"];
 }
 
@@ -94,11 +98,14 @@ export function computePlanLease(
   const leases = policies.map((policy) =>
     computeLease(policy, troubled, recoveredBy, Math.floor(now), prospect),
   );
+  // The TTL of a host name limits that of the answer, but not to less than the lowest TTL that a
+  // policy allows.
   const ttlLimitSecs = Math.max(hostTtlSecs, Math.min(...policies.map(leastTtl)));
   return {
     ttlSecs: Math.min(...leases.map(({ ttlSecs }) => ttlSecs), ttlLimitSecs),
     ...(Number.isFinite(ttlLimitSecs) && { ttlLimitSecs }),
-    // They differ only while one policy holds its degraded TTL for longer, and RECOVERING is the greater.
+    // The states differ only while one policy holds its degraded TTL for longer, and RECOVERING is
+    // greater than NORMAL.
     state: Math.max(...leases.map(({ state }) => state)),
     nextChangeAt: Math.min(nextStepAt, ...leases.map(({ nextChangeAt }) => nextChangeAt)),
   };
@@ -119,6 +126,7 @@ export function computeLease(
   if (lease.state !== planStates.NORMAL) return shortenLease(policy, lease, endsAt, now);
 
   const steady = countDoublings(Math.max(steadySince, recoveredBy), STEADY_STEP_MS, now);
+  // The count starts one step early, so that the first doubling comes at once.
   const overload =
     overloadedSince === null
       ? NO_GROWTH
@@ -146,6 +154,8 @@ function computeHealthLease(
   const stepMs = Math.ceil(holdMs / TTL_STEPS_PER_HOLD);
   if (stepMs === 0 || recoveredBy === Number.NEGATIVE_INFINITY) return normal;
 
+  // The first doubling comes when the hold ends. With a hold of 60 s and a degraded TTL of 5: 10
+  // then, 20 after 15 s, 40 after 30 s.
   const step = 1 + Math.floor((now - holdEndsAt) / stepMs);
   const ttlSecs = Math.max(1, degradedSecs) * 2 ** step;
   if (ttlSecs >= policy.ttlSecs) return normal;
@@ -195,6 +205,7 @@ function shortenLease(policy: Policy, lease: Lease, endsAt: number, now: number)
     ttlSecs = Math.max(minSecs, Math.floor(ttlSecs / 2));
   }
 
+  // The first moment at which an answer with this TTL would outlive `endsAt`.
   const shorterAt = ttlSecs > minSecs ? Math.floor(endsAt - ttlSecs * 1000) + 1 : NEVER;
   return { ...lease, ttlSecs, nextChangeAt: Math.min(lease.nextChangeAt, shorterAt) };
 }

@@ -10,6 +10,7 @@
  * resort, are the pools of the other rows: a client in Europe is better served from America than by
  * a dead endpoint. Pools that are named only in rows for own networks or AS numbers are not
  * included, since other clients may be unable to reach them. With `fence` there is no last resort.
+ * Each element of a line is a "section": the groups of one pool, in service or on standby.
  *
  * Within a pool the POPs are ordered by their distance from the region. A "rank" is a set of POPs
  * that count as equally near: those within the tolerance of the nearest of them, and at least the
@@ -39,8 +40,8 @@ export interface Line {
   /** `own` with its steps of shares still in place. Absent if there are none. */
   readonly steps?: readonly Step[];
   /**
-   * For a branch: the whole-pool groups of the sibling branches, whose clients it gets when they
-   * fail.
+   * For a branch (a derived policy with one entry in place of a step with shares): the whole-pool
+   * groups of the sibling branches, whose clients it gets when they fail.
    */
   readonly beside?: readonly number[];
 }
@@ -80,7 +81,10 @@ export function mapSections(
   });
 }
 
-/** The line whose own pools are these steps. A pool that is named twice is tried where it comes first. */
+/**
+ * The line whose own pools are these steps, and whose last resort is `last`. A pool that is named
+ * twice is tried where it comes first.
+ */
 export function buildLineFromSteps(
   location: string,
   steps: readonly Step[],
@@ -104,6 +108,7 @@ export interface PolicyStructure {
   readonly lines: readonly Line[];
   /** By region: its line. */
   readonly lineOf: Uint16Array;
+  /** By region: the POPs in the order of their distance. */
   readonly nearest: NearestPops;
   readonly groups: readonly Group[];
   /** The policies that it refers to, directly or indirectly. Absent if there are none. */
@@ -121,6 +126,7 @@ export function buildPolicyStructure(
   table: GroupTable,
 ): PolicyStructure {
   const slowStartMs = slowStartOf(policy);
+  // The sections in service of all pools, and then those on standby.
   const sectionsOf = (pools: Iterable<string>): Section[] =>
     [false, true].flatMap((standby) =>
       [...pools].flatMap((pool) => getOrCreateSection(table, pool, standby, slowStartMs) ?? []),
@@ -146,6 +152,8 @@ export function buildPolicyStructure(
  */
 export function isSelfContained({ policy, named = [] }: PolicyStructure): boolean {
   if (policy.skip || policy.strategy !== undefined) return false;
+  // A branch counts as referring to the policy that it is derived from. That reference does no
+  // harm.
   return named.every(({ id }) => id === policyOfBranch(policy.id));
 }
 
@@ -180,6 +188,7 @@ function matchRegions({ id, match }: Policy, regions: readonly Region[]): Uint16
   const cached = known.get(key);
   if (cached !== undefined) return cached;
 
+  // Reversed, so that the first of two rows with the same location wins.
   const rows = new Map(match.map(({ location }, row) => [location, row] as const).toReversed());
   const lineOf = new Uint16Array(regions.length);
   for (const [region, names] of listMatchNames(regions).entries()) {
@@ -214,6 +223,7 @@ export function nextRank(
 ): readonly number[] | null {
   const policy = section.by ?? outer;
   const { latitude, longitude } = regions[region]!;
+  // Distance does not count: the only rank is the group with all endpoints of the section.
   if (policy.order === "weight" || latitude === null || longitude === null) {
     walk.met += 1;
     return walk.met === 1 ? [section.whole] : null;
@@ -222,6 +232,9 @@ export function nextRank(
   const { pops } = nearest;
   let rank: number[] | null = null;
   let untilKm = 0;
+  // The nearest remaining POP of the section opens the rank and sets `untilKm`. Farther ones join
+  // until one lies beyond that and `spread` POPs have been returned in all. That one opens the next
+  // rank.
   for (; walk.passed < pops.length && walk.met < section.sites; walk.passed += 1) {
     const pop = findNearestPop(nearest, region, walk.passed);
     const group = section.atPop[pop]!;

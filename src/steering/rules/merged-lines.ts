@@ -46,14 +46,15 @@ interface Member {
 }
 
 /**
- * Up to this many rows a cluster shares one estimate. Such rows stay unmerged, because every
- * release knows the ids of policies.
+ * Up to this many rows (regions of policies) a cluster shares one estimate of the demand. So few
+ * rows stay unmerged, because the estimate names policies by id, and a server of an older release
+ * does not know the ids of stand-ins.
  */
 export const SHARED_ROWS_MAX = 10_000;
 
 /**
  * Returns null if the configuration is not large. `concerned` says for each policy whether load or
- * scores affect it.
+ * scores affect it. `before` is the previous result, and is returned if nothing has changed.
  */
 export function mergeLines(
   policies: readonly BalancedPolicy[],
@@ -69,6 +70,8 @@ export function mergeLines(
       policies.filter((_, i) => concerned[i]),
       countRegions,
     ) <= SHARED_ROWS_MAX;
+  // A policy is not merged if its plans depend on its id or on other policies, or if it is one of
+  // the few whose estimate the cluster shares.
   const isMerged = sources.map((source, i) => isSelfContained(source) && !(areFew && concerned[i]));
   const isAsBefore = (source: PolicyStructure, i: number): boolean =>
     source === before?.sources[i] && before.ids.has(source.policy.id) === isMerged[i];
@@ -91,6 +94,7 @@ export function mergeLines(
   return { sources, lines, ids };
 }
 
+/** A hash of the policy's options other than TTLs. Two seeds make it 64 bits long. */
 const hashOptions = remembered((policy: Policy): string => {
   const options = Object.entries(JSON.parse(describeOptions(policy)));
   const text = JSON.stringify(options.filter(([name]) => !/ttl/i.test(name)));
@@ -98,8 +102,9 @@ const hashOptions = remembered((policy: Policy): string => {
 });
 
 /**
- * Gives each line the id of its stand-in. The ids are stable across restarts, and no policy can
- * have them.
+ * Gives each line the id of its stand-in: its pools and the hash of the options. The ids are stable
+ * across restarts, and no policy can have them. A line without pools, or with shares (`steps`),
+ * gets "".
  */
 function nameLines({ policy, lines }: PolicyStructure): readonly string[] {
   return lines.map(({ own, steps }) => {
@@ -113,6 +118,8 @@ function mergeLine(id: string, members: Member[], sources: Merging["sources"]): 
   members.sort((a, b) => sources[b.source]!.policy.ttlSecs - sources[a.source]!.policy.ttlSecs);
   const { policy, regions, lines, nearest, groups } = sources[members[0]!.source]!;
 
+  // Each region takes its plan from the first member whose line it uses. The inner loop starts at
+  // the first region that has none yet.
   const planFrom = new Int32Array(regions.length).fill(-1);
   for (const { source, line } of members) {
     const { lineOf } = sources[source]!;
@@ -120,11 +127,13 @@ function mergeLine(id: string, members: Member[], sources: Merging["sources"]): 
       if (planFrom[region] === -1 && lineOf[region] === line) planFrom[region] = source;
   }
 
+  // The stand-in has a single line, which all regions use.
   const alone = { lines: [lines[members[0]!.line]!], lineOf: new Uint16Array(regions.length) };
   const structure = { policy: { ...policy, id }, regions, nearest, groups, ...alone };
   return { structure, members, planFrom };
 }
 
+/** The plan of a region that no member of a stand-in has. */
 const NO_CLIENTS: RegionPlan = {
   ttlSecs: 0,
   state: planStates.NORMAL,

@@ -4,10 +4,10 @@
  * trouble or still recovering. They affect the TTL of the region too, so that its clients return
  * soon after the recovery.
  *
- * To find them, the allocator runs once more as if all sites in trouble were up and idle. The rule
- * of `spill.ts` examines one site after the other, so there it is the sites that were skipped
- * before the last one that gets clients. An operator's strategy is not called with sites that are
- * down, so each of them counts.
+ * To find them, the allocator runs once more as if all sites in trouble were up and idle. The
+ * allocator `water-fill` (spill.ts) examines one site after the other, so there the missed sites
+ * are those that come before the last one that gets clients, or are equally near. An operator's
+ * strategy is not called with sites that are down, so each of them counts as missed.
  */
 import { PLAN_PART_ALL } from "../../base/layout/limits.ts";
 import { allocators } from "./allocate.ts";
@@ -55,6 +55,7 @@ export function createMissedSitesFinder(
   const loads = findLoadsOrIdle(healthyInput, rows);
   return (row, shares) => {
     const rowInfo = resolveRow(input, rows, row);
+    // The strengths as this region sees them: a group may be down for some regions only.
     const seen = findRowStrengths(input, rowInfo);
     const isSiteHealthy = (site: number): boolean =>
       isHealthy(seen[rows.sites.sites[site]!.group]!);
@@ -76,14 +77,18 @@ export function createMissedSitesFinder(
 /** Sites whose shares are large enough for a plan. */
 function listSignificantSites(shares: readonly Share[]): readonly number[] {
   const largest = largestShares(shares);
+  // A plan has parts in steps of 1/PLAN_PART_ALL of the largest. Less than half a step is rounded
+  // to 0.
   const least = (largest[0]?.part ?? 0) / (2 * PLAN_PART_ALL);
   return largest.flatMap(({ group, part }) => (part < least ? [] : [group]));
 }
 
+/** No member is failing, and none is in a slow start or drain. */
 function isHealthy({ troubled, weight, fullWeight }: Strength): boolean {
   return !troubled && weight === fullWeight;
 }
 
+/** `absent` is set if the group is down for some regions. */
 function isHealthyEverywhere(strength: Strength): boolean {
   return isHealthy(strength) && strength.absent === undefined;
 }
@@ -121,9 +126,11 @@ function* preferredSites(
     for (const { site } of listSiteCandidates(healthyInput, rows, loads, rowInfo)) yield site;
   } else if (allocator !== "water-fill") {
     const scored = scoreSites(healthyInput, rows, loads, rowInfo);
+    // The best sites, which `skip` leaves out, count too: their health decides which others serve.
     for (const { site } of scored.slice(0, rowInfo.skip)) yield site;
     yield* listSignificantSites(allocators[allocator](scored.slice(rowInfo.skip)));
   } else {
+    // Go through the ranks until all sites that serve now have been met.
     let unseenCount = served.size;
     for (const rank of preferredRanks(healthyInput, rows, loads, rowInfo)) {
       yield* rank;

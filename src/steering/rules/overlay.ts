@@ -47,6 +47,8 @@ export function overlayTrials(
   const families = plan.entries[0]?.families ?? 0;
   const entries = trials.flatMap(({ group, bucket }) => {
     const { steady, serves, troubled } = strengths[group]!;
+    // The group must be up in all these families, and have a member at full strength in each
+    // (`steady`).
     const isAble = (steady & serves[ways.up]! & families) === families;
     return isAble && !troubled ? { group, families, part: bucket } : [];
   });
@@ -67,6 +69,8 @@ export function sharesToEntries(
   families: number,
   strengths: readonly Strength[],
 ): readonly RegionEntry[] {
+  // `part` of a share is 0..1. That of an entry is 1..PLAN_PART_ALL, where the group with the
+  // largest share per weight gets the maximum.
   const ratios = largestShares(shares).map(({ group, part }) => ({
     group,
     ratio: part / Math.max(1, strengths[group]!.weight),
@@ -94,7 +98,8 @@ export function overlayShares(
   const families = scored ? ALL_FAMILIES : plan.entries[0]!.families;
   const entries = sharesToEntries(shares, families, strengths);
 
-  // A family that none of the shares has is served as planned.
+  // Find the entries of the plan that stay. Without scores, an entry for other families stays
+  // whole. Any other stays only for the families that none of the shares has.
   const unserved = families & ~uniteEntryFamilies(entries);
   const planned = plan.entries.flatMap((entry) => {
     if (!scored && entry.families !== families) return [entry];
@@ -104,6 +109,8 @@ export function overlayShares(
   });
   const kept = replaceSkippedEntries(planned, sharing, unserved);
 
+  // `considered` lists the groups whose health affects the plan. With scores, those of the original
+  // plan count only if one of its entries has stayed.
   const isPlanned = !scored || kept.some((entry) => planned.includes(entry));
   const plannedGroups = isPlanned ? plan.considered : [];
   const considered = [...plannedGroups, ...entries.map(({ group }) => group), ...missed];

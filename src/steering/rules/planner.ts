@@ -22,13 +22,18 @@ import { type Strength, ways } from "./strength.ts";
 
 export type Planner = (region: number) => RegionPlan;
 
+/** The cached plans of one line, shared by all policies with an equal line and equal options. */
 interface LinePlans {
   readonly byRegion: (RegionPlan | undefined)[];
-  /** By the groups of the first rank. */
+  /** By the groups of the first rank: the nearest POPs of the first pool. */
   readonly byRank: Map<string | number, RegionPlan>;
 }
 
-/** All structures must have the same groups, and the same regions for the same map. */
+/**
+ * Returns a function that creates the planner of a policy. All structures must have the same
+ * groups, and the same regions for the same map. `overloadedSince` is since when the server gets
+ * too many queries, or null.
+ */
 export function createPlanners(
   strengths: readonly Strength[],
   now: number,
@@ -40,9 +45,12 @@ export function createPlanners(
 
   const findLinePlans = (structure: PolicyStructure, line: number): LinePlans => {
     const { policy, named, lines, regions } = structure;
+    // The plans of such a policy depend on its id or on other policies, so it gets a cache of its
+    // own.
     const isUnshareable = !isSelfContained(structure);
-    // The plans of branches name a policy in `by`, so they are cached apart. Any policy with the
-    // same options will do.
+    // `named` lists the policies that this one refers to; a branch refers to the policy that it is
+    // derived from. Such plans name a policy in `by`, so they are cached apart. Any policy with the
+    // same options will do there.
     const byOptions = named === undefined ? plainPlans : branchPlans;
     const byLine = getOrCompute(
       byOptions,
@@ -59,6 +67,7 @@ export function createPlanners(
     );
   };
 
+  // Plans a region, or reuses the plan of another region with the same first rank.
   const planByRank = (structure: PolicyStructure, region: number, { byRank }: LinePlans) => {
     const [section] = structure.lines[structure.lineOf[region]!]!.own;
     const rank = section && nextRank(structure, region, section, newWalk());
@@ -78,6 +87,8 @@ export function createPlanners(
     return plan;
   };
 
+  // Plans the lines without shares. `planCommon` ignores that a group may be down for some regions
+  // only ("absent"); `planWithoutAbsent` then corrects its plan.
   const createLinePlanner = (structure: PolicyStructure): Planner => {
     const byLine: LinePlans[] = [];
     const planCommon: Planner = (region) => {
@@ -95,6 +106,7 @@ export function createPlanners(
       );
   };
 
+  // A policy with shares has branches. Each is planned like a policy, and may have branches itself.
   const createFor = (structure: PolicyStructure): Planner => {
     const plain = createLinePlanner(structure);
     if (structure.branches === undefined) return plain;
@@ -113,7 +125,11 @@ export function createPlanner(
   return createPlanners(strengths, now, overloadedSince)(structure);
 }
 
-/** A cache key of the part of a line that its plans can reach with these strengths. */
+/**
+ * A cache key of the part of a line that its plans can reach with these strengths. That is the
+ * first pool alone if it serves all families, is not thin and is not being drained. Otherwise it is
+ * the whole line.
+ */
 function describeLine(
   { own, others, families, beside = [] }: Line,
   strengths: readonly Strength[],

@@ -4,11 +4,12 @@
  *
  * The line of the region (its ordered pools, lines.ts) is followed until every address family is
  * served: in each pool by endpoints that are up, else by unknown ones. These levels of health are
- * the "ways" of strength.ts. Pools of other rows come after those of the region's own row, and
- * draining endpoints serve a family only if nothing else does. When a group fails, the next call
- * finds its successor, however many have failed before. If no group is live, the plan is marked so
- * and contains the groups that would serve if everything were up; then the policy's all-down rule
- * decides.
+ * the "ways" of strength.ts, in the order up, unknown, draining, down. A "section" is one pool of
+ * the line, and a "rank" is its groups at equally near POPs. Pools of other rows come after those
+ * of the region's own row, and draining endpoints serve a family only if nothing else does. When a
+ * group fails, the next call finds its successor, however many have failed before. If no group is
+ * live, the plan is marked so and contains the groups that would serve if everything were up; then
+ * the policy's all-down rule decides.
  *
  * **Families.** Each is served by the best group that is live in it, so a problem with IPv6 moves
  * no IPv4 client. With `families: together` both are served by one rank: the nearest with all
@@ -60,9 +61,16 @@ import { type Strength, ways } from "./strength.ts";
 interface Search {
   readonly structure: PolicyStructure;
   readonly region: number;
+  /** By group. `serveFailedFamily` replaces it for a while. */
   strengths: readonly Strength[];
   readonly entries: RegionEntry[];
+  /**
+   * Groups whose trouble lowers the TTL. Any change of their strength makes the plan stale (W2).
+   */
   readonly considered: number[];
+  /**
+   * Whole-pool groups that make the plan stale only if the families that they serve change (W2).
+   */
   readonly gates: number[];
   /** The families (endpointFlags) that no group serves yet. */
   wanted: number;
@@ -70,6 +78,7 @@ interface Search {
   passThin: boolean;
   /** Whether a thin pool was skipped. */
   passed: boolean;
+  /** The groups that must not serve, as by the option `skip`. It grows during the search. */
   readonly left: LeftOut;
   /** Policies whose pools were tried. */
   readonly asked: Set<Policy>;
@@ -125,7 +134,9 @@ export function planRegion(
   if (search.entries.length === 0) return planAllDown(search, line);
   const failed = structure.policy.allDown === "all" ? serveFailedFamily(search, line) : 0;
 
-  // Clients of a branch that has failed should return soon, so its trouble counts for the TTL here.
+  // `beside` has the pools of the sibling branches, if this policy is a branch. Clients of a branch
+  // that has failed should return soon, so its trouble counts for the TTL here. A healthy one is
+  // only a gate.
   for (const whole of line.beside ?? []) {
     const { steady, thin } = strengths[whole]!;
     (steady === 0 || thin ? search.considered : search.gates).push(whole);
@@ -138,7 +149,7 @@ export function planRegion(
 
 /**
  * Applies the all-down rule to a family that is down while the other one is live. Returns the
- * families that it could serve.
+ * families that it has served from endpoints that are down in them.
  */
 function serveFailedFamily(search: Search, { own }: Line): number {
   const { strengths } = search;
@@ -160,7 +171,10 @@ function serveFailedFamily(search: Search, { own }: Line): number {
 
 const partlyDownViews = new WeakMap<readonly Strength[], readonly Strength[]>();
 
-/** The strengths without the members that are down in all families. Made once for all regions. */
+/**
+ * The strengths in which the way "down" has only the families whose members are up in another
+ * family (`partlyDown`). Made once for all regions.
+ */
 function onlyPartlyDown(strengths: readonly Strength[]): readonly Strength[] {
   const view =
     partlyDownViews.get(strengths) ??
@@ -185,6 +199,7 @@ function collectSearchResult({
   const skip = first === null ? 0 : countSkippedRanks(first);
   const skipped = left.ranks.size === 0 ? {} : { skip, left: left.groups };
   const result = { entries, considered, gates, ...skipped };
+  // Only a policy that refers to others records whose options apply.
   if (structure.named === undefined) return result;
   return { ...result, by: first?.by ?? structure.policy, asked: [...asked] };
 }
@@ -253,6 +268,7 @@ function yieldsToCompletePool(
   const living = wanted & (serves[ways.up]! | serves[ways.unknown]!);
   if (living === 0 || living === wanted) return false;
 
+  // The decision depends on this pool and on all later ones, so they are recorded whatever it is.
   const later = sections.slice(sections.indexOf(section) + 1);
   search.gates.push(...later.map(({ whole }) => whole));
   search.considered.push(section.whole);
@@ -266,7 +282,8 @@ function yieldsToCompletePool(
 
 /**
  * Lists the groups of a rank that `skip` does not leave out. The list is empty if the whole rank is
- * skipped.
+ * skipped. If a policy still has ranks to skip, this adds POPs of the rank to `search.left`. A rank
+ * that cannot serve `wanted` does not count as skipped.
  */
 function listUsableGroups(
   search: Search,
@@ -281,13 +298,16 @@ function listUsableGroups(
 
   const living = groups.filter((group) => (strengths[group]!.serves[way]! & wanted) !== 0);
   if (living.length === 0) return [];
+  // Whether a group at another POP could serve any family in this way or a better one. Unknown
+  // always counts.
   const isLiving = (group: number): boolean =>
     strengths[group]!.serves.some(
       (flags, flagsWay) => flags !== 0 && flagsWay <= Math.max(way, ways.unknown),
     );
   if (!leaveOutRank(left, search, section, living, isLiving)) return groups;
 
-  // Of several equally near POPs, some may remain after the skip.
+  // Of several equally near POPs, some may remain after the skip. The recursion ends, because each
+  // call uses up one of the ranks to skip.
   return listUsableGroups(search, section, rank, wanted, way);
 }
 
@@ -330,6 +350,10 @@ function serveTogether(search: Search, section: Section, way: number, families: 
   if (chosen !== null) takeTogether(search, section, way, chosen, families);
 }
 
+/**
+ * Serves `families` from the rank `chosen`, and those that it lacks from the best ranks that have
+ * them.
+ */
 function takeTogether(
   search: Search,
   section: Section,
@@ -389,12 +413,15 @@ function takeRank(
  */
 function limitToPlanRoom(search: Search, groups: readonly number[]): readonly number[] {
   const { structure, region, entries, wanted } = search;
+  // One entry for each family is always held back, and two more for each family that is still
+  // wanted (the sum counts its three bits).
   const freeEntries = PLAN_ENTRIES_MAX - PLAN_FAMILIES - entries.length;
   const reserve = 2 * ((wanted & 1) + ((wanted >> 1) & 1) + ((wanted >> 2) & 1));
   const room = Math.max(1, Math.min(SPREAD_MAX, freeEntries - reserve));
   if (groups.length <= room) return groups;
 
   const seed = textHash(structure.regions[region]!.name);
+  // 0x9e3779b1, from the golden ratio, spreads consecutive numbers over all bits.
   const hashes = new Map(
     groups.map((group) => [group, mixHash(seed ^ Math.imul(group, 0x9e3779b1))]),
   );
@@ -402,9 +429,9 @@ function limitToPlanRoom(search: Search, groups: readonly number[]): readonly nu
 }
 
 /**
- * Finds the groups that take the remaining clients while no group of `rank` is at full strength.
- * These are the next rank of the pool, if it is steady. During a drain they may come from later
- * pools, which will serve afterwards anyway.
+ * Finds the groups that take the remaining clients while no group of `rank` is "steady", that is,
+ * has a member at full strength. These are the next rank of the pool, if it is steady. During a
+ * drain they may come from later pools, which will serve afterwards anyway.
  */
 function findHelpers(
   search: Search,
@@ -421,6 +448,7 @@ function findHelpers(
   const isLeaving = rank.some((group) => strengths[group]!.leaving);
   const later = isLeaving ? own.slice(own.indexOf(section) + 1) : [];
 
+  // The ranks are walked from the nearest. Only those after `rank` itself can help.
   let isPastRank = false;
   for (const candidateSection of [section, ...later]) {
     for (const candidateRank of iterateRanks(structure, region, candidateSection)) {
@@ -442,7 +470,9 @@ function findHelpers(
 }
 
 /**
- * Computes the parts such that `serving` takes what its slow start allows, and `helpers` the rest.
+ * Computes the parts of their weights such that `serving` takes what its slow start allows, and
+ * `helpers` the rest. For example, `serving` has 20 of its full weight of 100, and the helpers have
+ * 160. They must add 80, so their part is a half, and that of `serving` is whole.
  */
 function computeRampParts(
   { strengths }: Search,

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Computes the preferred sites of each region, as if every site had free capacity. They follow from
- * the plan, which depends on distance, or from the scorer and allocator of the policy. A site is
- * one pool at one POP. balance.ts then moves clients away from the sites that are full.
+ * the plan, which depends on distance, or from the scorer and allocator of the policy: the scorer
+ * rates the sites, and the allocator turns the scores into shares. A site is one pool at one POP,
+ * and a row is one region of one policy. Here `Share.group` is the number of a site. balance.ts
+ * then moves clients away from the sites that are full.
  */
 import { indexById, remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
@@ -65,6 +67,7 @@ export function computePreferences(
   return input.policies.flatMap(({ plans }, policy) => {
     if (!concerned[policy]) return plans.map(() => NO_SHARES);
 
+    // Regions with the same plan have the same shares, unless scores decide.
     const sharesByPlan = new Map<RegionPlan, readonly Share[]>();
     return plans.map((plan, region) => {
       const cached = sharesByPlan.get(plan);
@@ -89,6 +92,10 @@ function leadingEntries({ entries }: RegionPlan): RegionPlan["entries"] {
   return entries.filter(({ families }) => families === entries[0]!.families);
 }
 
+/**
+ * Whether each leading entry is served by endpoints that are up, and not by unknown, draining or
+ * dead ones.
+ */
 function isUp(plan: RegionPlan, strengths: readonly Strength[]): boolean {
   return (
     plan.state !== planStates.ALL_DOWN &&
@@ -114,6 +121,8 @@ export function computePlannedShares(
     group: sites.ofGroup[group]!,
     part: Math.max(1, strengths[group]!.weight) * part,
   }));
+  // `ofGroup` is -1 for a standby or a group that spans POPs; `groupAt` is -1 for a site that is
+  // only the last resort.
   if (!shares.every(({ group }) => group >= 0 && groupAt[policy]![group]! >= 0)) return NO_SHARES;
 
   const sum = shares.reduce((total, { part }) => total + part, 0);
@@ -135,9 +144,12 @@ function shareByScore(
 ): readonly Share[] {
   const scored = scoreSites(input, rows, loads, row).slice(row.skip);
   const { allocator = "water-fill" } = row.by;
+  // `water-fill` prefers the best site alone. Its overflow is computed later, in balance.ts.
   const allocate = allocators[allocator === "water-fill" ? "top1" : allocator];
   const preferred = allocate(scored);
 
+  // The part of its share that a site takes: less than 1 while all its members are in a slow start
+  // or drain.
   const rampOfSite = (site: number): number => {
     const { steady, weight, fullWeight } = input.strengths[rows.sites.sites[site]!.group]!;
     return steady === 0 ? weight / fullWeight : 1;
@@ -191,6 +203,8 @@ export function* nearSitesByPool(
   let pool = "";
   let near: number[] = [];
 
+  // A full list is yielded at once, so that a caller who needs one pool stops the walk early. A
+  // shorter list is yielded when its pool ends.
   for (const rank of siteRanks(input, rows, row)) {
     if (sites[rank[0]!]!.pool !== pool) {
       if (near.length > 0 && near.length < CANDIDATES_MAX) yield near;
@@ -219,6 +233,7 @@ export function* preferredRanks(
   row: Row,
 ): Generator<readonly number[]> {
   if (!isScored(row.by)) return yield* siteRanks(input, rows, row);
+  // True from the second pool on, which gets only the clients that the first cannot take.
   let isOverflow = false;
   for (const near of nearSitesByPool(input, rows, row)) {
     for (const { site } of scoreSites(input, rows, loads, row, near, isOverflow)) yield [site];
@@ -246,7 +261,9 @@ export function listSiteCandidates(
     probedMs: input.probed?.(region, pop.id) ?? null,
   });
 
-  // If Frankfurt is known to be slow and then drained, Amsterdam must not seem any faster than before.
+  // The measured POPs that are not candidates still correct the estimates of the others (score.ts).
+  // If Frankfurt is known to be slow and then drained, Amsterdam must not seem any faster than
+  // before.
   const references = (input.measuredPops?.(policy.map, region.name, region.parent) ?? [])
     .filter((id) => !near.some((site) => sites[site]!.pop.id === id))
     .flatMap((id) => indexById(input.index.pops).get(id) ?? [])
@@ -255,6 +272,8 @@ export function listSiteCandidates(
   const candidates: Candidate[] = [];
   for (const site of near) {
     const { group, pop } = sites[site]!;
+    // Here `shares` has one element for each endpoint of the group, and `answers` is the families
+    // that it answers.
     const { shares, serves, fullWeight } = input.strengths[group]!;
     const living = shares.filter(({ answers }) => (answers & serves[ways.up]!) !== 0).length;
     const utilisation = load[site]! / capacity[site]!;

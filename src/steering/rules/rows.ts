@@ -29,6 +29,7 @@ export interface BalanceInput {
   readonly merging?: Merging | null;
   readonly index: EndpointIndex;
   readonly groups: readonly Group[];
+  /** By group: which of its endpoints serve now, and with which weight. */
   readonly strengths: readonly Strength[];
   /** The smoothed load reports, by `pool/endpoint`. */
   readonly loads: ReadonlyMap<string, EndpointLoad>;
@@ -38,7 +39,7 @@ export interface BalanceInput {
   readonly trends?: ReadonlyMap<string, LoadTrend>;
   /**
    * The measured round trip between a region of a map and a POP, in milliseconds. Null if there is
-   * none.
+   * none. `parent` is `Region.parent`: the region that a provider's region is a part of.
    */
   readonly latency?: (map: string, region: string, pop: string, parent?: string) => number | null;
   /** The POPs that have such a latency. */
@@ -71,7 +72,10 @@ export interface Rows {
   readonly first: Uint32Array;
   /** By row: its policy. */
   readonly policyOf: Uint16Array;
-  /** By policy and site: the group of that policy; -1 if it has none. */
+  /**
+   * By policy and site: the group of that policy; -1 if its own rules do not have the site in
+   * service. Policies with different slow starts have different groups at one site.
+   */
   readonly groupAt: readonly Int32Array[];
   /**
    * By row: the extra kilometres to its second rank of POPs, regardless of health. NaN until it is
@@ -111,7 +115,9 @@ export function computeRowSiteLoads(input: BalanceInput, { sites }: Rows): SiteL
 }
 
 export interface Row {
+  /** An index into `BalanceInput.policies`. */
   readonly policy: number;
+  /** An index into `structure.regions`. */
   readonly region: number;
   readonly structure: PolicyStructure;
   /** The policy whose options apply: the row's own, or the referenced one that serves it. */
@@ -132,7 +138,10 @@ export function resolveRow(
   return { policy, region, structure, by, skip };
 }
 
-/** The strengths as the region of a row sees them. */
+/**
+ * The strengths as the region of a row sees them: a group may be down for some regions only. In the
+ * families of `despite` such a group serves anyway, for lack of others.
+ */
 export function findRowStrengths(
   { policies, strengths }: BalanceInput,
   { policy, region, structure }: Pick<Row, "policy" | "region" | "structure">,
@@ -142,8 +151,8 @@ export function findRowStrengths(
 }
 
 /**
- * Yields the ranks of sites that are up in a family of the plan's first entry: the nearest first,
- * and pool after pool.
+ * Yields the ranks (sets of equally near sites) that are up in a family of the plan's first entry:
+ * the nearest first, and pool after pool.
  */
 export function* siteRanks(
   input: BalanceInput,
@@ -168,6 +177,7 @@ export function* siteRanks(
     if (isThin && section.pool !== input.groups[served]!.pool) continue;
 
     for (const rank of iterateRanks(structure, region, section)) {
+      // A group that spans several POPs has no site (-1).
       const able = rank.filter(canServe).map((group) => sites.ofGroup[group]!);
       const rankSites = able.filter((site) => site >= 0);
       if (rankSites.length > 0) yield rankSites;

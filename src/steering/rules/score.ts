@@ -28,7 +28,7 @@ export interface Candidate {
   readonly probedMs?: number | null;
   /** Other POPs that the region has measured, such as drained ones. The same for all its candidates. */
   readonly references?: readonly Way[];
-  /** Part of its weight that is up, 0..1. */
+  /** The part of its endpoints that are up, 0..1. */
   readonly health: number;
   /** Load ÷ capacity; null if one of them is not known. */
   readonly utilisation: number | null;
@@ -36,6 +36,7 @@ export interface Candidate {
   readonly weight: number;
 }
 
+/** The path from a region to a POP. It is not the "way" of strength.ts. */
 export type Way = Pick<Candidate, "km" | "costKm" | "rttMs" | "probedMs">;
 
 /** The options of the scorer `geo-latency-inverse`. */
@@ -51,11 +52,16 @@ export interface ScoreWeights {
  */
 export const scorers = {
   distance: (sites) => sites.map(({ km }) => -km),
+  /**
+   * The fastest wins. If the nearest site is measured, it gets a head start of CLEAR_GAIN_MS, so
+   * that clients leave it only for a clear gain.
+   */
   rtt: (sites) =>
     listCosts(sites).map((ms, i) =>
       i === 0 && sites[0]!.rttMs !== null ? CLEAR_GAIN_MS - ms : -ms,
     ),
   static: (sites) => sites.map(({ weight }) => weight),
+  /** 70% health and 30% latency. The latency term falls from 1 at 0 ms to 0.1 at 450 ms. */
   "health-latency": (sites) => {
     const ms = listCosts(sites);
     return sites.map(({ health }, i) => 0.7 * health + 0.3 * Math.max(0.1, 1 - ms[i]! / 500));
@@ -103,18 +109,20 @@ export function findCostMs({ costKm = 0 }: Way): number {
   return (costKm * CABLE_FACTOR) / KM_PER_MS;
 }
 
+/** The latency of each site in milliseconds, with the bias and cost of its POP. It is never 0. */
 function listCosts(all: readonly Candidate[]): readonly number[] {
   return estimateLatencies(all, true).map((ms) => Math.max(TINY, ms));
 }
 
 /**
  * The latency of each site in milliseconds: measured if possible, otherwise estimated as the head
- * describes.
+ * describes. `withCosts` includes the bias and cost of the POP.
  */
 export function estimateLatencies(
   candidates: readonly Candidate[],
   withCosts = false,
 ): readonly number[] {
+  // For each candidate and reference, `guess` is the estimate and `ms` the measurement, or null.
   const sites = [...candidates, ...(candidates[0]?.references ?? [])].map((site) => {
     const { km, costKm = 0, probedMs = null, rttMs } = site;
     const costMs = withCosts ? findCostMs(site) : 0;
@@ -132,7 +140,9 @@ export function estimateLatencies(
   return sites.slice(0, candidates.length).map(({ guess, ms }) => {
     if (ms !== null || nearest === undefined) return ms ?? guess;
 
-    // An estimate never beats a measured POP that should be faster by the same kind of estimate.
+    // The model is the fastest measured POP whose estimate is no higher than this one, or else the
+    // one with the lowest estimate. Its excess over its estimate is added here. So an estimate
+    // never beats a measured POP that should be faster.
     const model = measured.find((other) => other.guess <= guess) ?? nearest;
     return guess + Math.max(0, model.ms - model.guess);
   });

@@ -62,8 +62,8 @@ export interface SiteLoads {
   /** By site: the capacity of the endpoints that serve now. Infinity if it is not known. */
   readonly capacity: Float64Array;
   /**
-   * By site: `latest`, `held` and `isStill` of `LoadTrend`. A site is still if all its reporting
-   * endpoints are.
+   * By site: `latest`, `held` and `isStill` of `LoadTrend`; `latest` is the load without smoothing.
+   * A site is still (1) if the reports of all its reporting endpoints have stopped changing.
    */
   readonly latest: Float64Array;
   readonly held: Float64Array;
@@ -87,16 +87,21 @@ export function computeSiteLoads(
   last: ReadonlyMap<string, EndpointLoad> = loads,
   trends?: ReadonlyMap<string, LoadTrend>,
 ): SiteLoads {
+  // Lists the serving endpoints of a site, with their figures for one resource, such as memory. The
+  // resource null is the load itself.
   const membersOf = (resource: string | null) => (site: number) => {
     const { group } = sites[site]!;
     const strength = strengths[group]!;
     return groups[group]!.endpoints.flatMap((endpoint, i): readonly Member[] => {
       const { id, endpoint: configured, parent } = index.endpoints[endpoint]!;
       const share = strength.shares[i]!;
+      // The addresses that a host name resolved to (`parent`) are left out, because the host
+      // endpoint has their load.
       if (parent !== undefined || (servedFlags(share) & strength.serves[ways.up]!) === 0) return [];
 
       const fact = amountOf(loads.get(id), resource);
       const lastFact = amountOf(last.get(id), resource);
+      // A configured capacity wins over a reported one. 0 stands for "not known".
       const room =
         findConfiguredCapacity(configured, resource) || ((fact ?? lastFact)?.capacity ?? 0);
       const endpointTrend = fact && trends?.get(id);
@@ -142,6 +147,7 @@ export function findConfiguredCapacity(
   return resource === null ? owner.capacity : (owner.capacities?.[resource] ?? 0);
 }
 
+/** Computes the figures of each site for one resource, or for the load itself if that is null. */
 function sumSites(
   sites: readonly PoolAtPop[],
   strengths: readonly Strength[],
@@ -190,10 +196,13 @@ function sumSites(
 /** An endpoint that serves. */
 interface Member {
   readonly weight: number;
+  /** The steps of its slow start or drain that are in force. Its weight is multiplied by it. */
   readonly ramp: number;
-  /** Its capacity; 0 if it is not known. */
+  /** Its whole capacity, not only the free part; 0 if it is not known. */
   readonly room: number;
+  /** Its smoothed load. Undefined if it has no recent report. */
   readonly load: number | undefined;
+  /** Its last report, however old. */
   readonly lastLoad: number | undefined;
   readonly trend: LoadTrend | undefined;
 }

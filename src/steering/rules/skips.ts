@@ -23,7 +23,7 @@ import type { PolicyStructure } from "./lines.ts";
 export interface LeftOut {
   /** Numbers of groups. A group of all POPs is among them if one of these POPs is. */
   readonly groups: Set<number>;
-  /** By policy: ranks that it has left out. */
+  /** By policy: how many ranks (sets of equally near POPs) it has left out so far. */
   readonly ranks: Map<Policy, number>;
 }
 
@@ -34,6 +34,7 @@ export function leaveNone(): LeftOut {
 interface SearchContext {
   readonly structure: PolicyStructure;
   readonly region: number;
+  /** The groups whose health affects the plan. `leaveOutRank` adds to it. */
   readonly considered: number[];
 }
 
@@ -51,6 +52,7 @@ export function leaveOutPops(
   const left = leaveNone();
   const { own, others } = structure.lines[structure.lineOf[region]!]!;
   const sections = [...own, ...others].filter(({ skipping }) => skipping !== undefined);
+  // Each policy counts as having skipped all its ranks, so the search leaves out no more.
   for (const policy of sections.flatMap(({ skipping = [] }) => skipping)) {
     left.ranks.set(policy, policy.skip ?? 0);
   }
@@ -106,6 +108,8 @@ export function leaveOutRank(
   isLiving: (group: number) => boolean,
 ): boolean {
   const { skipping = [] } = section;
+  // `skipping` has the policies with `skip` that lead to this pool. The first that has ranks left
+  // to skip is charged.
   const policy = skipping.find((skipper) => (left.ranks.get(skipper) ?? 0) < (skipper.skip ?? 0));
   if (policy === undefined || !isOrderedByDistance(structure, region, section)) return false;
 

@@ -42,6 +42,10 @@ interface Leaving {
   readonly region: number;
   readonly group: number;
   readonly harm: number;
+  /**
+   * The demand that moves. It starts as all that the region has at the group, and is cut to the
+   * excess.
+   */
   amount: number;
 }
 
@@ -52,6 +56,7 @@ export interface Filled {
   readonly load: Float64Array;
 }
 
+/** Puts all clients at their nearest groups, and then moves the excess of each full group. */
 export function fillGroups(filling: Filling): Filled {
   const { demand, nearest, limit } = filling;
   const load = new Float64Array(limit.length);
@@ -67,6 +72,7 @@ export function fillGroups(filling: Filling): Filled {
   const shares = new Map<number, readonly Share[]>();
   if (!excessByGroup.some((excess) => excess > 0)) return { shares, load };
 
+  // By affected region and then by group: the demand that the group serves.
   const served = new Map<number, Map<number, number>>();
   for (const leaving of chooseLeaving(filling, excessByGroup)) {
     const { region } = leaving;
@@ -78,6 +84,7 @@ export function fillGroups(filling: Filling): Filled {
   for (const [region, groups] of served) {
     const total = demand[region]!;
     const parts = [...groups].map(([group, amount]) => ({ group, part: amount / total }));
+    // A part of a millionth or less is a rounding error.
     shares.set(
       region,
       parts.filter(({ part }) => part > 1e-6),
@@ -107,6 +114,7 @@ function chooseLeaving(filling: Filling, excess: Float64Array): readonly Leaving
   });
 
   clients.sort((a, b) => a.harm - b.harm || a.region - b.region || a.group - b.group);
+  // The filter also cuts each amount to the excess that its group still has.
   const remainingExcess = excess.slice();
   return clients.filter((leaving) => {
     leaving.amount = Math.min(leaving.amount, remainingExcess[leaving.group]!);
@@ -116,8 +124,9 @@ function chooseLeaving(filling: Filling, excess: Float64Array): readonly Leaving
 }
 
 /**
- * Moves clients to the nearest groups that have room. Groups of one rank share in proportion to
- * their room.
+ * Moves clients to the nearest groups that have room, and updates `served` and `load` in place. The
+ * groups of one rank (equally near ones) share in proportion to their room. Clients that find no
+ * room stay.
  */
 function moveClients(
   { ranks, limit }: Filling,
@@ -133,6 +142,7 @@ function moveClients(
 
     const taken = Math.min(unplaced, totalRoom);
     rank.forEach((group, i) => {
+      // If some groups of the rank have no limit, they share equally and the others get nothing.
       const part =
         totalRoom === Number.POSITIVE_INFINITY
           ? (room[i] === totalRoom ? 1 : 0) /

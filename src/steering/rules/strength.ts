@@ -143,6 +143,7 @@ export function computeGroupStrength(
 
   const wayOf: WayOf = (endpoint, kind) => findMemberWay(index, facts[endpoint]!, endpoint, kind);
   const bestWays = findBestWays(group, wayOf);
+  // Rounding down makes LINGERING count as up, and DEAD as down.
   const serves = Array.from({ length: WAYS }, (_, way) =>
     selectFamilies(bestWays, (bestWay) => Math.floor(bestWay) === way),
   );
@@ -158,6 +159,8 @@ export function computeGroupStrength(
       (way, kind) => way >= 0 && wayOf(endpoint, kind) === way,
     );
     const upFamilies = answers & serves[ways.up]!;
+    // A high load may allow fewer steps (`relief`). An address of a host name has those of its host
+    // endpoint.
     const maxSteps = relief?.[index.endpoints[endpoint]!.parent ?? endpoint] ?? RAMP_STEPS;
     // Only members that are up start slowly. The others serve only because nothing better is left.
     const { steps, nextAt } = computeRamp(group, fact, clock);
@@ -169,6 +172,7 @@ export function computeGroupStrength(
     return { ramp, answers };
   });
 
+  // Divide the weight of each host endpoint among its addresses.
   const shares = divideWeights(group.endpoints, index, undivided);
   const weights = sumWeights(group, index, facts, shares, serves[ways.up]!, relief);
   const totals = { ...weights, nextStepAt, ...summarizeOutlook(group, index, facts, clock) };
@@ -177,11 +181,12 @@ export function computeGroupStrength(
   return { shares, serves, partlyDown, steady, ...totals, ...ttl, ...(absent && { absent }) };
 }
 
+/** `findMemberWay` for an endpoint index and a family number. */
 type WayOf = (endpoint: number, kind: number) => number;
 
 /**
- * The way of an endpoint in family number `kind` (0 is IPv4, 1 is IPv6). -1 if it must not answer
- * in it.
+ * The way of an endpoint in family number `kind` (0 is IPv4, 1 is IPv6, 2 other records). It is a
+ * value of `ways`, LINGERING or DEAD; -1 if it must not answer in the family.
  */
 function findMemberWay(
   index: EndpointIndex,
@@ -244,7 +249,8 @@ function findLowestHostTtl(
 
 /**
  * Sums the weights of the members that are up in `upFamilies`. A host endpoint counts once, without
- * its addresses.
+ * its addresses. `weight` and `fullWeight` are multiplied by ramp steps. `upWeight` and `allWeight`
+ * are as configured, and decide whether the group is thin.
  */
 function sumWeights(
   group: Group,
@@ -262,6 +268,8 @@ function sumWeights(
     const configuredWeight = Math.max(1, endpoint.weight);
     const isUp = (servedFlags(shares[i]!) & upFamilies) !== 0;
     const { phase, isNew } = facts[endpointIndex]!;
+    // An endpoint that is being added or removed, has never been up, or is no longer listed by its
+    // source (`isHeld`) is not expected to be up, so it makes no group thin.
     const isExpected = phase === undefined && !isNew && !endpoint.isHeld;
     if (isUp || isExpected) allWeight += configuredWeight;
     if (!isUp) return;
@@ -292,12 +300,16 @@ function findAbsentFamilies(
   return Object.fromEntries(
     [...new Set(places)].sort().map((place) => {
       let families = 0;
+      // For each family flag, weigh the answering members that are down in this place against the
+      // others.
       for (let flag = 1; pop !== null && flag < 2 ** PLAN_FAMILIES; flag *= 2) {
         let downMinusUp = 0;
         endpoints.forEach((endpoint, i) => {
           if ((shares[i]!.answers & flag) === 0) return;
           const isDown = ((facts[endpoint]!.downFor?.[place]?.families ?? 0) & flag) !== 0;
           const { part = 0, ramp } = shares[i]!;
+          // An address of a host name has its own effective weight (`part`), from which the ramp is
+          // taken out. All others count with their configured weight.
           const weight = part / ramp || Math.max(1, index.endpoints[endpoint]!.endpoint.weight);
           downMinusUp += isDown ? weight : -weight;
         });
@@ -377,6 +389,7 @@ interface Ramp {
 /** How much of its weight a member takes during a slow start or a gradual drain. */
 function computeRamp(group: Group, fact: EndpointFact, now: number): Ramp {
   const { leaving, returnedAt, returnMs: ms = group.slowStartMs } = fact;
+  // A drain falls from RAMP_STEPS to 1 in equal intervals.
   if (leaving !== undefined) {
     const stepsGone = Math.floor(((now - leaving.from) * RAMP_STEPS) / leaving.ms);
     const steps = Math.max(1, RAMP_STEPS - Math.max(0, stepsGone));
@@ -384,6 +397,8 @@ function computeRamp(group: Group, fact: EndpointFact, now: number): Ramp {
     return { steps, nextAt: Math.ceil(nextAt) };
   }
 
+  // A slow start rises from 1 to RAMP_STEPS in equal intervals. The last interval already has the
+  // full weight.
   const endsAt = rampEndsAt(returnedAt, now, ms);
   const stepsLeft = now >= endsAt ? 1 : Math.ceil(((endsAt - now) * RAMP_STEPS) / ms);
   if (stepsLeft === 1) return { steps: RAMP_STEPS, nextAt: Number.POSITIVE_INFINITY };

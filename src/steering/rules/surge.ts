@@ -3,10 +3,11 @@
  * Detects a sudden rise of load before the smoothed reports show it, and raises the estimate early.
  *
  * **By reports.** Smoothing keeps noise from moving clients, but hides a real overload for most of
- * a minute. If the latest reports all show a site as full, and the clients that were sent there do
- * not explain it, an amount is added to its smoothed load. This "surge load" fades at the pace of the
- * smoothing, so the surge is counted once. For example, if 100 is expected and smoothed, and the
- * latest reports are 140, the load is assumed to be 150 (by MARGIN), and the surge load is 50.
+ * a minute. If the latest reports all show a site (one pool at one POP) as full, and the clients
+ * that were sent there do not explain it, an amount is added to its smoothed load. This "surge
+ * load" fades at the pace of the smoothing, so the surge is counted once. For example, if 100 is
+ * expected and smoothed, and the latest reports are 140, the load is assumed to be 150 (by MARGIN),
+ * and the surge load is 50.
  *
  * **A lasting overload.** The surge may be blamed on the wrong regions, so that too few clients
  * leave. The smoothed reports are then still those of the peak, and hide that for minutes. So a
@@ -28,8 +29,8 @@ const SURGE_RATIO = 1.1;
 /** The excess is multiplied by this, because the surge may be in the region that is moved last. */
 const MARGIN = 1.25;
 /**
- * The margin for a lasting overload, of which only a part reaches the regions that are split. It
- * adds at most REST_MAX.
+ * In a lasting overload the excess is multiplied by REST_MARGIN, because only a part of it reaches
+ * the regions that are split among sites. That adds at most REST_MAX of the expected load.
  */
 const REST_MARGIN = 3;
 const REST_MAX = 0.5;
@@ -43,7 +44,8 @@ const SMOOTHING_MS = 31_000;
 
 /**
  * Predicts the demand of regions whose queries rise. `rise` is by region: the multiple of its usual
- * queries, or 1.
+ * queries, or 1. `onset` keeps the estimated demand (`asked`) from when the rise began, and `ahead`
+ * is that times the factor. Both are 0 without a rise.
  */
 export function anticipateDemand({ asked, ahead, onset }: Demand, rise: readonly number[]): void {
   rise.forEach((factor, region) => {
@@ -85,6 +87,7 @@ export function addSurgeLoads(
   return load.map((smoothed, site) => smoothed + surgeLoad[site]!);
 }
 
+/** `held` is the lowest of the latest reports, so a short peak does not count. */
 function isUrgent({ held, capacity }: SiteLoads, site: number): boolean {
   return held[site]! > URGENT_RATIO * capacity[site]!;
 }
@@ -98,7 +101,9 @@ function raiseSurgeLoads(
   const { surgeLoad } = demand;
   const { load, held, capacity } = loads;
 
-  // Clients that are being moved may be at either site, and some keep an answer beyond its TTL.
+  // Clients that are being moved may be at either site, and some keep an answer beyond its TTL. So
+  // the load is predicted three ways: from where they were when the reports arose (`present`),
+  // where they are now (`settling`), and where the plan sends them.
   const expectWith = (present: typeof shares) =>
     computeExpectedLoad({ ...demand, present: [...present] });
   const byReports = expectWith(demand.present);
@@ -108,6 +113,9 @@ function raiseSurgeLoads(
   return Array.from(byReports, (expected, site) => {
     if (!isUrgent(loads, site) || expected === 0) return false;
 
+    // A surge: the reports clearly exceed all three predictions. A lasting overload: the moves of
+    // the plan are nearly complete, and the site is still above its capacity and above what is
+    // predicted.
     const soon = Math.max(bySettling[site]!, byPlan[site]!);
     const ratio = held[site]! / Math.max(expected, soon);
     const isSurge = ratio >= SURGE_RATIO;
