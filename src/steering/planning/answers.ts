@@ -3,8 +3,10 @@
  * Counts the recent queries of each region, by policy, and detects sudden rises. Queries show
  * better than the number of addresses where clients are, since a country with many addresses may
  * have no clients. A resolver sends one query for many clients, so the counts only compare regions.
- * The amount of load comes from load reports. In a cluster the queries of all servers count.
- * Adjacent regions may share one counter, called a "part".
+ * The amount of load comes from load reports. In a cluster the queries of all servers count. A run
+ * of adjacent regions may share one counter, called a "part"; `runOf` gives the part of a region. A
+ * "step" is the interval between two counts, and the "peak" is the highest count of an earlier
+ * step.
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -29,6 +31,7 @@ const RISE_STEPS = 4;
 const WARM_STEPS = 12;
 /** Resolvers query in waves of one TTL, so a rise is measured against a peak that fades slowly. */
 const PEAK_DECAY = 0.995;
+/** A rise counts from RISE_MIN times the peak, and as at most RISE_MAX times. */
 const RISE_MIN = 1.5;
 const RISE_MAX = 3;
 /** With a peak of fewer queries in a step, a rise may be chance. */
@@ -51,7 +54,8 @@ export function countAnswers(
       const previous = core.answered.get(policy);
       const before = previous?.recent.length === totals.length ? previous : undefined;
 
-      // The counters of a new configuration begin at 0.
+      // The queries since the last step. The counters of a new configuration begin at 0. After a
+      // restart the old totals are null, and the first step counts nothing.
       const localQueries = totals.map((total, part) =>
         before ? Math.max(0, total - (before.totals?.[part] ?? total)) : total,
       );
@@ -64,7 +68,8 @@ export function countAnswers(
           (before?.recent[part] ?? 0) * DECAY + queries + (remoteQueries?.[part] ?? 0),
       );
 
-      // After a pause of this thread, a count is that of several steps.
+      // After a pause of this thread, a count is that of several steps, and is scaled down to one.
+      // Without a previous step its duration is unknown, so it counts as 0.
       const scale = before?.flow ? STEP_MS / Math.max(STEP_MS, now - before.flow.at) : 0;
       const localStep = localQueries.map((queries) => queries * scale);
       const clusterStep = localStep.map((queries, part) => queries + (remoteQueries?.[part] ?? 0));
@@ -80,8 +85,8 @@ export function countAnswers(
 }
 
 /**
- * Adds a step to the window. Only steps that leave the window feed the peak, so a rise does not
- * hide itself.
+ * Adds a step to the window of the last RISE_STEPS. Only steps that leave the window feed the peak,
+ * so a rise does not hide itself. `known` counts the steps from which the peak was learned.
  */
 function appendStep(before: AnswerCounts["flow"], counts: Float64Array, servers: number) {
   if (before === undefined) return { steps: [counts], peak: counts, known: 0 };
@@ -104,6 +109,7 @@ export function findQueryRise(core: SteeringCore, policy: string, region: number
 }
 
 function measureRise(count: number, peak: number): number {
+  // The standard deviation of a random count is its square root.
   const isRise = count >= Math.max(RISE_MIN * peak, peak + RISE_SIGMAS * Math.sqrt(peak));
   return isRise && peak >= PEAK_MIN ? Math.min(RISE_MAX, count / peak) : 1;
 }
@@ -143,7 +149,10 @@ function weighRegions(regions: readonly Region[], parts: number): Float64Array {
   });
 }
 
-/** `countRecentQueries` and `findQueryRise`, also for the stand-ins of merged lines. */
+/**
+ * `countRecentQueries` and `findQueryRise`, also for a stand-in: the one policy that represents
+ * equal lines of many policies in load sharing. Its counts are the sums of theirs.
+ */
 export function createQueryCounts(
   core: SteeringCore,
   merging: Merging | null,
@@ -178,6 +187,7 @@ function sumMembers({ answered }: SteeringCore, { lines, sources }: Merging, id:
 
     const { recent, flow } = counts;
     const weights = weighRegions(regions, recent.length);
+    // The last step counts only once the peak is known.
     const step = flow !== undefined && flow.known >= WARM_STEPS ? flow.steps.at(-1)! : null;
     for (let region = 0; region < regions.length; region += 1) {
       if (lineOf[region] !== line) continue;

@@ -38,7 +38,9 @@ export function updateBalance(
   const before = planned.balance;
   if (before !== null && isCurrent(core, before, next, records, now)) return before;
 
+  // Once this server has a balance of its own, the one from before the restart is dropped.
   if (before !== null) core.earlierBalance = null;
+  // By policy: whether load or scores affect it.
   const concerned = findBalancedPolicies({
     policies: records,
     index: next.endpoints,
@@ -66,6 +68,8 @@ function findSharedBalance({ sharedEstimate }: SteeringCore): Balance["shared"] 
  */
 function isDue(core: SteeringCore, balance: Balance, now: number): boolean {
   const { shared, movedAt, observedAt, rowCount } = balance;
+  // `shared` is the estimate that was taken from another server. With one, reports are not read
+  // here, so the last evaluation counts. A new estimate is due at once.
   const since = shared === null ? observedAt : movedAt;
   return shared !== findSharedBalance(core) || now - since >= balanceStepMs(rowCount);
 }
@@ -76,6 +80,10 @@ function isDue(core: SteeringCore, balance: Balance, now: number): boolean {
  */
 const QUICK_ROWS_MAX = 20_000;
 
+/**
+ * Whether the balance `before` can stay. Never if reports are due. Otherwise a large one stays
+ * while the structures are the same, and a small one while the strengths and plans are.
+ */
 function isCurrent(
   core: SteeringCore,
   before: Balance,
@@ -147,6 +155,7 @@ export function listComparedLatencies(
   const { rows } = balance;
   const input = collectBalanceInput(core, core.planned, [...core.policies.values()]);
   const loads = computeRowSiteLoads(input, rows);
+  // If the region's line is merged with those of other policies, its row belongs to their stand-in.
   const owner = findBalancedId(rows.merging, policy, record.structure.lineOf[region]!);
   const policyIndex = input.policies.findIndex(({ structure }) => structure.policy.id === owner);
   if (policyIndex < 0) return new Map();
@@ -184,6 +193,7 @@ export function createFullnessReader(core: SteeringCore) {
   return (group: number) => {
     const site = rows.sites.ofGroup[group]!;
     const [ratio, resource] = [load[site]! / capacity[site]!, limitedBy[site]];
+    // Nothing is shown if the load or the capacity is unknown, or the group has no site (-1).
     if (!Number.isFinite(ratio) || !Number.isFinite(capacity[site])) return {};
 
     const doubted = demand.trust[site]!.cause !== null;
@@ -193,8 +203,8 @@ export function createFullnessReader(core: SteeringCore) {
 }
 
 /**
- * By endpoint: the steps of its weight that its load allows (relief.ts). It is computed again when
- * reports are due.
+ * By endpoint: the steps of its weight that its load allows (relief.ts), where RAMP_STEPS is all of
+ * it. Null without load reports. It is computed again when reports are due.
  */
 export function updateRelief(core: SteeringCore, now: number): Uint8Array | null {
   const { loads, planned } = core;

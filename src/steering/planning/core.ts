@@ -3,8 +3,11 @@
  * The state machine of health and plans. `stepSteering` takes one event, such as a probe result, a
  * tick or a new configuration, and returns the effects: probes to send, plans to write, notes to log.
  *
- * A new configuration passes three events. `wanted` starts its probes, `prepare` computes its plans,
- * and `commit` puts them in force. Until then the previous one is kept in `core.serving`.
+ * A new configuration passes three events. `wanted` starts its probes, `prepare` computes its
+ * plans, and `commit` puts them in force. Until then the previous one is kept in `core.serving`,
+ * while the fields of `core` itself describe the new one. A "target" is one distinct probe request,
+ * and its "track" is the state of its outcomes. The "saved table" is the one that the previous
+ * server process left, which serves right after a start.
  *
  * Invariants
  *   same-events-same-state  The result depends on the state and the event alone: no clock, no I/O, no
@@ -175,11 +178,13 @@ function onWanted(core: SteeringCore, event: Wanted): readonly SteeringEffect[] 
   const { state, change, now } = event;
   const before = core.desired;
   const inherited = takeWanted(core, state, change === "structure", now);
+  // At the first configuration, the tracks come from the previous server process.
   const isFirst = before === NOTHING_DESIRED;
   const initialTracks = isFirst ? recallTargets(core, event.earlier ?? [], now) : inherited;
   const saved = isFirst ? event.saved : null;
   if (saved) takeSaved(core, saved, !isSameSteering(saved.state, state));
   core.ends = event.ends;
+  // The old verdicts have the old endpoint indices. They are made again below.
   core.verdicts = [];
 
   const effects = [updateTargets(core, now, initialTracks)];
@@ -218,6 +223,8 @@ function takeWanted(
     return [...inheritTracks(before, core.tracks, next, now)];
   });
 
+  // Either the configuration in `core` is in service, and is set aside if the new one steers
+  // otherwise. Or one has been set aside already, and stays so unless the new one equals it.
   if (core.serving === null) {
     const { byProbes, delays, drains, ends } = core;
     const kept = { desired, endpoints, targets, byProbes, judged, verdicts, delays, drains, ends };
@@ -299,6 +306,7 @@ function takeSaved(core: SteeringCore, saved: SavedSteering, hasOtherSteering: b
 export function computeSettleTime(core: SteeringCore, now: number): number | null {
   let longest = 0;
   for (const { probe } of core.targets.targets) {
+    // All attempts may time out, each with a pause of up to 150 ms (RETRY_GAP_MAX_MS of track.ts).
     longest = Math.max(longest, (probe.retries + 1) * (probe.timeoutMs + 150));
   }
   return longest === 0 ? null : now + Math.min(longest + SETTLE_SLACK_MS, SETTLE_MS_MAX);
@@ -363,7 +371,10 @@ function onTick(core: SteeringCore, now: number): readonly SteeringEffect[] {
   return [...effects, ...planEffects(planSaved(core, now) ?? replan(core, now), notes)];
 }
 
-/** The first round of a follower begins only when it gives up waiting for its cluster, and probes by itself. */
+/**
+ * A follower gets its health from a cluster. Its first round begins only when it gives up waiting
+ * for that, and probes by itself.
+ */
 function followCluster(core: SteeringCore, now: number): readonly SteeringEffect[] {
   const wasWaiting = awaitsCluster(core);
   const effects = applyFollowedHealth(core, now);

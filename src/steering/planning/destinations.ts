@@ -5,7 +5,9 @@
  *
  * Regions with the same POPs and the same reason are one destination, so a policy of two hundred
  * countries usually needs only a few lines. Most regions share one plan object (createPlanner), and
- * each plan is examined once.
+ * each plan is examined once. A region's "plan" is what it gets while there is room everywhere. Its
+ * "row" is what the table has: the same object, unless load or scores have moved its clients
+ * (`isShared`).
  */
 
 import { planStates } from "../../base/layout/plan.ts";
@@ -76,6 +78,7 @@ export function addDestinationTraffic(
   const rateOf = (region: number): number => rates?.[region] ?? 0;
 
   return groups.map(({ of, ...destination }) => {
+    // The regions with queries come first, then the others in their order by size.
     const active = of.filter((region) => rateOf(region) > 0).sort((a, b) => rateOf(b) - rateOf(a));
     const silent = of.filter((region) => rateOf(region) === 0);
     const named = [...active, ...silent].slice(0, maxListed).map((region) => {
@@ -106,6 +109,7 @@ export function groupRegionsByDestination(core: SteeringCore, policy: string): R
    */
   const keyBySignature = new Map<string, string>();
 
+  // Returns the key of the region's destination, and creates the destination if it is new.
   const findDestinationKey = (region: number): string => {
     const row = rows[region]!;
     const isShared = row !== plans[region];
@@ -152,7 +156,10 @@ export function describeRegionDestination(
 
 type IsFull = (pop: string) => boolean;
 
-/** Reads the loads only if clients have moved. */
+/**
+ * Returns a test of whether a POP is near its target load. The loads are read at the first call,
+ * which comes only if clients have moved.
+ */
 function createIsFull(core: SteeringCore): IsFull {
   let near: ReadonlyMap<string, unknown> | undefined;
   return (pop) => {
@@ -230,6 +237,8 @@ export function createPlanWeights(
 
     const weights = new Map<string, number>();
     groups[group]!.endpoints.forEach((endpoint, i) => {
+      // `answers` is the families that the endpoint answers. `part` is the effective weight of an
+      // address of a host name.
       const { ramp, answers, part } = strengths[group]!.shares[i]!;
       if ((answers & flags) === 0) return;
       const indexed = endpoints.endpoints[endpoint]!;
@@ -240,6 +249,8 @@ export function createPlanWeights(
     return weights;
   };
 
+  // With shares, the weights of each branch are scaled to its part of the clients. Otherwise each
+  // group counts with the `part` of its entry. `pop` stands for any set that `setOf` names.
   const weighPlan = (
     { entries, branches }: RegionPlan,
     flag: number,
@@ -278,6 +289,7 @@ export function listRowsInForce(
 
   const ids = [...structure.branches.keys()];
   const inner = new Map(ids.map((id) => [id, listRowsInForce(policies, policies.get(id)!)]));
+  // Load sharing has changed no branch.
   if (ids.every((id) => inner.get(id) === policies.get(id)!.plans)) return rows;
 
   return rows.map((row, region) => {
@@ -302,6 +314,7 @@ function createPopPartsFinder(core: SteeringCore) {
     // The endpoints have only CNAME targets or other records.
     if (v4!.length + v6!.length === 0) return partsOf(endpointFlags.OTHER);
 
+    // If only one family is served, or both are served alike, one list without a family is enough.
     const isAlike = v4!.length === 0 || v6!.length === 0 || sameParts(v4!, v6!);
     if (isAlike) return [...v4!, ...(v4!.length === 0 ? v6! : [])];
     return [v4!, v6!].flatMap((parts, i) =>
@@ -341,9 +354,11 @@ function findReason(
 
   const policy = row.by ?? structure.policy;
   const isShared = row.entries !== plans[region]!.entries;
+  // The reason "wish": a scorer, an allocator or a strategy of the operator has chosen the POPs.
   if (isShared && describeSharingMethod(policy) !== "load")
     return { why: "wish", detail: describeSharingMethod(policy) };
 
+  // The groups that are down for this region only count as down in what follows.
   const absent = findAbsentGroups(regions[region]!, planned.strengths, row.despite);
   const seen = { ...planned, strengths: applyAbsences(planned.strengths, absent) };
   const passed = [
@@ -449,6 +464,10 @@ export const BRANCH_WORDS: Readonly<Record<RegionBranch["state"], string>> = {
   empty: "has no endpoints in service",
 };
 
+/**
+ * The reason for a region whose clients are divided among branches: trouble in a branch, else full
+ * POPs, else the configured shares. Branches with a share of 0 are standbys, and are ignored.
+ */
 function findReasonForShares(
   branches: readonly RegionBranch[],
   describeFull: () => readonly Clause[],
@@ -509,6 +528,8 @@ function describePassedOver(
   absent: Absent | undefined,
 ): readonly Clause[] {
   const { groups } = planned;
+  // The families for which no serving group has been met yet. A group that has such a family and
+  // does not serve it was passed over.
   let unserved = structure.lines[structure.lineOf[region]!]!.families;
   /** By text, because two pools may have the same POP. */
   const passed = new Map<string, Cause>();
@@ -526,6 +547,8 @@ function describePassedOver(
     const { pop, pool, families } = groups[group]!;
     const served = findFamiliesServedBy(planned, plan, group);
     const missing = unserved & families & ~served;
+    // Only the group of a POP settles a family. A whole-pool group leaves it open, so that its
+    // failed POPs are still named.
     if (pop !== null || served === 0) unserved &= ~served;
     if (missing === 0) continue;
 

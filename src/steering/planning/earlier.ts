@@ -26,10 +26,15 @@ import type { SteeringCore } from "./state.ts";
  * A target that was down, has recovered recently, or has different statuses in different regions.
  */
 export interface EarlierTarget {
+  /** The key of the target: one distinct probe request. */
   readonly target: string;
   readonly down: boolean;
   /** When it recovered, on the clock of events. Null if not recently. */
   readonly recoveredAt: number | null;
+  /**
+   * Its status by place, such as a continent, if the servers there see it otherwise than the
+   * cluster.
+   */
   readonly places?: PlaceStatuses;
   /** When the start of its endpoint ends or has ended (starts.ts), on the same clock. */
   readonly startEndsAt?: number;
@@ -44,6 +49,8 @@ const RETURN_MS_MAX = 86_400_000;
 export function listTargetsToRemember(core: SteeringCore, now: number): readonly EarlierTarget[] {
   const { tracks, agreed, following, earlierPlaces } = core;
   const rows: EarlierTarget[] = [];
+  // By target: when the start of its endpoint ends. A discovered endpoint may fail until then
+  // without an outage.
   const starts = new Map(
     core.starts
       .entries()
@@ -71,7 +78,10 @@ export function listTargetsToRemember(core: SteeringCore, now: number): readonly
   return rows;
 }
 
-/** By target. Pools may share a target, and its machine may be new in only one of them. */
+/**
+ * By target: its machines that have never been up. Pools may share a target, and its machine may be
+ * new in only one of them. A machine is listed under its first target only.
+ */
 function groupNewcomers(core: SteeringCore): ReadonlyMap<string, readonly string[]> {
   const byTarget = new Map<string, string[]>();
   if (core.newcomers.size === 0) return byTarget;
@@ -84,6 +94,7 @@ function groupNewcomers(core: SteeringCore): ReadonlyMap<string, readonly string
   return byTarget;
 }
 
+/** The keys of all targets that judge an endpoint. */
 function listTargetKeys({ targets }: SteeringCore, endpoint: string): readonly string[] {
   const { v4, v6, whole = [], addresses = [] } = targets.endpoints.get(endpoint) ?? {};
   return [...(v4 ?? []), ...(v6 ?? []), ...whole, ...addresses.flatMap(({ keys }) => keys)];
@@ -102,6 +113,7 @@ function recallStarts(core: SteeringCore, earlier: readonly EarlierTarget[]): vo
   }
 }
 
+/** `fallen`: it went down and has not been up since, although that status may have expired. */
 function wasDown({ status, fallen }: Track): boolean {
   return status === "down" || (status === "unknown" && fallen);
 }
@@ -130,6 +142,10 @@ export function recallTargets(
   return new Map([...tracks, ...inheritDownTracks(core, tracks, now)]);
 }
 
+/**
+ * A track that is down until a probe passes: `provisional` lets the first outcome decide, and
+ * `isInheritedDown` keeps the status from expiring.
+ */
 function createDownTrack(reason: string, now: number): Track {
   return {
     ...newTrack(now),
@@ -154,6 +170,7 @@ export function inheritDownTracks(
   const down = new Map(known.entries().filter(([, track]) => wasDown(track)));
   if (down.size === 0) return down;
 
+  // Keep the targets that are gone, and index their reasons by kind of probe, address and port.
   for (const { key } of targets) down.delete(key);
   const reasons = new Map(
     down.entries().map(([key, { reason }]) => [targetKeyPrefix(key), reason]),
@@ -168,8 +185,8 @@ export function inheritDownTracks(
 }
 
 /**
- * The last agreement, with the regional statuses from before the start. If this server is cut off
- * from the others, they are dropped for targets that it finds up (E2).
+ * The last agreement of the cluster, with the regional statuses from before the start. If this
+ * server is cut off from the others, these statuses are dropped for targets that it finds up (E2).
  */
 export function restoreAgreedPlaces(
   { agreed, earlierPlaces, tracks }: Pick<SteeringCore, "agreed" | "earlierPlaces" | "tracks">,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The events that `stepSteering` (core.ts) takes. Every event carries the time, because the core
- * has no clock.
+ * The events that `stepSteering` (core.ts) takes. Every event carries the time as `now`, in
+ * milliseconds on a monotonic clock, because the core has no clock.
  */
 
 import type { EndpointDelays } from "../health/delay.ts";
@@ -108,6 +108,7 @@ export interface UnreachedChanged {
   readonly unreached: readonly Unreached[];
 }
 
+/** Rounds of probes have ended. */
 export interface ProbeReported {
   readonly kind: "probe-reported";
   readonly now: number;
@@ -166,6 +167,7 @@ export interface Overloaded {
   readonly since: number | null;
 }
 
+/** Time has passed: old outcomes and loads expire, and the plans are brought up to date. */
 export interface Tick {
   readonly kind: "tick";
   readonly now: number;

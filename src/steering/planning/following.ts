@@ -6,7 +6,11 @@
  * failure, and probes it itself.
  *
  * The status of each target is written into its track, as if it had been probed here, so everything
- * else works as on a server that probes: verdicts, slow start, metrics.
+ * else works as on a server that probes: verdicts, slow start, metrics. A table names targets by
+ * their position in a sorted list of keys, and a "digest" identifies that list. In
+ * `core.following`, `alone` is null while the cluster decides; while this server probes by itself,
+ * it holds the address families in which a probe has passed. `takenFor` is the map of targets that
+ * the latest table was applied to, or null if that is still to do.
  *
  * Invariants
  *   W1  A status does not expire without a new table. Only loads are forgotten, since an old load
@@ -106,9 +110,11 @@ export function agreeWithFollowed(core: SteeringCore): void {
 export function listLocalProbeTargets(core: SteeringCore): readonly ProbeTarget[] {
   const { following, loadTable, probed } = core;
   const targets = [...probed.values()];
+  // True only on a follower whose tables are current. On other servers `following` is null.
   if (following?.alone === null) return targets.filter(({ key }) => following.doubted.has(key));
 
   const loads = [...loadTable.plan.targets.values()];
+  // Probes that only observe run on no follower.
   const observed = following === null ? servingConfiguration(core).targets.observed : [];
   return [...targets, ...observed, ...loads.filter(({ load }) => load?.format !== "push")];
 }
@@ -130,11 +136,13 @@ export function admitOutcome(core: SteeringCore, outcome: Outcome): boolean {
     core.following = { ...following, unsent, takenFor: null };
   }
 
+  // An outside probe gets its verdict without the network, so a firewall does not matter (W6).
   if (isOutside(probe.kind)) return alone !== null || doubted.has(outcome.key);
 
   // While it probes alone, failures count only once a probe of the family has passed, or if there
   // is no other target (W6).
   if (outcome.passed && outcome.abstained !== true) alone?.add(family);
+  // The failure of a doubted target always counts. With current tables, nothing else does.
   if (alone === null || doubted.has(outcome.key)) return doubted.has(outcome.key);
   if (alone.has(family)) return true;
   for (const target of probed.values()) {
@@ -163,6 +171,7 @@ const NOTE_SUBJECT = { subject: "table", name: "health of the cluster" } as cons
 /** Begins or ends probing alone, by the age of the table (W5). Returns a note if that changes. */
 function checkAge(core: SteeringCore, now: number): readonly TransitionNote[] {
   const following = core.following!;
+  // No table has set a deadline yet. It starts as soon as there is something to probe.
   if (following.oldAt === null) {
     const hasTargets = core.probed.size + core.loadTable.plan.targets.size > 0;
     if (hasTargets) core.following = { ...following, oldAt: now + HEALTH_OLD_MS };
@@ -219,10 +228,11 @@ function applyLatestTable(core: SteeringCore, now: number): boolean {
   const { latest, takenFor, doubted } = following;
   const { beliefs, own } = latest;
   const isUnapplied = takenFor !== core.probed;
+  // The loads of an old table are taken again at each tick, because they fade.
   if (isUnapplied || now - latest.at > HEALTH_OLD_MS) takeLoads(core, latest, now);
   if (!isUnapplied) return false;
 
-  // First the statuses that this server had saved itself.
+  // Before the first table, apply the statuses that this server had saved itself (`own`).
   let { taken } = following;
   const ownKeys = taken === null && own !== null ? findTargetKeys(core, own.digest) : null;
   if (ownKeys !== null) {
@@ -256,6 +266,8 @@ function applyLatestTable(core: SteeringCore, now: number): boolean {
   const { digest } = beliefs;
   const regions = readRegionalStatuses(beliefs, keys, nowDoubted);
   const applied = { takenFor: core.probed, taken: { revision, digest } };
+  // The table counts as old HEALTH_OLD_MS after it arrived, but no sooner than START_MS after the
+  // first one was applied.
   const oldAt = Math.max(following.oldAt ?? now + START_MS, latest.at + HEALTH_OLD_MS);
   core.following = { ...following, ...applied, doubted: nowDoubted, unsent: null, regions, oldAt };
   return nowDoubted.size !== doubted.size || [...nowDoubted].some((key) => !doubted.has(key));
@@ -296,7 +308,10 @@ function findTargetKeys(core: SteeringCore, digest: string): readonly string[] |
   return null;
 }
 
-/** Decodes the statuses, which have one letter for each key. Pushed targets are left out (W7). */
+/**
+ * Decodes the statuses, which have one letter for each key: `u` up, `d` down, `n` no verdict. Other
+ * letters change nothing. Pushed targets are left out (W7).
+ */
 function readStatuses(keys: readonly string[], statuses: string): Map<string, Track["status"]> {
   const byKey = new Map<string, Track["status"]>();
   keys.forEach((key, i) => {
@@ -308,7 +323,10 @@ function readStatuses(keys: readonly string[], statuses: string): Map<string, Tr
   return byKey;
 }
 
-/** Marks the unknown targets that the cluster cannot probe. A status that is known stays (W1). */
+/**
+ * Marks the unknown targets that the cluster cannot probe (letter `a`). A status that is known
+ * stays (W1).
+ */
 function markUnprobed({ tracks }: SteeringCore, keys: readonly string[], statuses: string): void {
   keys.forEach((key, i) => {
     const track = statuses[i] === "a" ? tracks.get(key) : undefined;
@@ -317,7 +335,11 @@ function markUnprobed({ tracks }: SteeringCore, keys: readonly string[], statuse
   });
 }
 
-/** Finds the newly reported failures that take out too much of a pool (W2). */
+/**
+ * Finds the newly reported failures that take out too much of a pool (W2). `isOtherList`: the table
+ * has another list of targets than the last. Then only the failure of a target that is confirmed up
+ * is new, since added targets may be down from the start (W3).
+ */
 function findDoubtedFailures(
   core: SteeringCore,
   statuses: ReadonlyMap<string, Track["status"]>,
@@ -350,8 +372,9 @@ function listGuardedWays(core: SteeringCore): readonly GuardedWay[] {
       if (keys === null) return [];
       const allKeys = [...keys, ...whole];
 
-      // `spare` is one less than the fewest failures that take it out. For a host name, all
-      // addresses of one family must fail.
+      // `spare` is one less than the fewest failures that take it out. An address with 3 probes of
+      // which 2 must be up (`upMin`) fails with 2 failures, so `spare` is 1. For a host name, all
+      // addresses of one family must fail; `count` is the number in its smallest family.
       const families = [...Map.groupBy(addresses ?? [], (address) => address.family).values()];
       const count = addresses?.length ? Math.min(...families.map(({ length }) => length)) : 1;
       const probes = addresses?.[0]?.keys.length ?? allKeys.length;
@@ -373,6 +396,12 @@ function writeStatuses(
   }
 }
 
+/**
+ * Returns the track with the status that the cluster reports. "unknown" is reported if the cluster
+ * has no verdict, which `noVerdict` records. `fallen` remembers a "down" across that, so that the
+ * next "up" counts as a recovery. `against` counts local outcomes that disagreed with the status,
+ * and is reset.
+ */
 function applyReportedStatus(track: Track, status: Track["status"], now: number): Track {
   const isSettled = status === "unknown" ? track.noVerdict : !track.provisional;
   if (track.status === status && isSettled && track.against === 0) return track;
@@ -402,6 +431,7 @@ function takeLoads(core: SteeringCore, { beliefs, at }: Followed, now: number): 
   const { facts, draining, plan, tracks } = core.loadTable;
   const { loads } = beliefs;
 
+  // The loads of a table are decoded once. Later calls only fade them.
   const isRead = core.following!.takenFor === core.probed;
   const read = loads === null || isRead ? null : unpackLoads(plan.endpoints.keys(), loads);
   // While endpoints come and go, many tables are about other endpoints than this server has.
@@ -421,6 +451,7 @@ function takeLoads(core: SteeringCore, { beliefs, at }: Followed, now: number): 
   const isTaken = (id: string): boolean => plan.endpoints.has(id) && !isOwn(id);
   for (const id of loads!.draining) if (isTaken(id)) draining.add(id);
 
+  // 1 for LOADS_FRESH_MS, then falling to 0 over LOADS_FADE_MS.
   const weight = Math.min(1, 1 - (now - followedLoads.at - LOADS_FRESH_MS) / LOADS_FADE_MS);
   if (weight <= 0) return;
   // As the loads fade, the weights of the configuration take over again, which is the goal.

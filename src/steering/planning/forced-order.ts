@@ -116,6 +116,7 @@ export function parseDuration(text: string): number | null {
 
 /** The message for a text that `parseRate` refuses. */
 export const RATE_WORDS = "such as 5%/min or 20%/h, at least 0.1%/min and at most 100%";
+/** The time that the slowest rate, 0.1%/min, takes. */
 const LEAVE_MS_MAX = 1000 * UNIT_MS.m;
 
 /** Milliseconds in which all clients have left, at `5%/min` or `20%/h`; null for anything else. */
@@ -129,12 +130,16 @@ export function parseRate(text: string): number | null {
 const ID = "[A-Za-z0-9][A-Za-z0-9._-]{0,62}";
 /** Endpoints from outside have longer ids: `cloud@2001:db8::7`, `eu:cache-7`. */
 const MEMBER = "[A-Za-z0-9][A-Za-z0-9._:@-]{0,254}";
+/**
+ * Matches `fra`, `pop:fra`, `pool:edge`, `edge/fra1` and `endpoint:edge/fra1`. Its groups are the
+ * scope, the id of a POP or pool, and `pool/endpoint`.
+ */
 const SUBJECT = new RegExp(`^(?:(?:(pop|pool):)?(${ID})|(?:endpoint:)?(${ID}/${MEMBER}))$`);
 
 /**
  * Parses the name of a subject; null if it is malformed. `scope` is null if it can be a POP or a
- * pool. A name from a staged revision is reduced to its final name, because a command applies to
- * both versions (forced.ts).
+ * pool. A name from a staged revision, one that is being rolled out, is reduced to its final name
+ * (`www~12` to `www`), because a command applies to both versions (forced.ts).
  */
 export function parseSubject(
   text: string,
@@ -210,8 +215,9 @@ export function listConfiguredSubjects({
 }
 
 /**
- * Schedules a gradual drain. A running one continues from its position, because a new rate must not
- * bring clients back.
+ * Schedules a gradual drain; undefined means that clients leave at once. If the subject was
+ * serving, the drain starts now. If it is out already, it stays out. A running drain continues from
+ * its position, because a new rate must not bring clients back.
  */
 function scheduleLeaving(
   { leaveMs, emptyAtMs }: ForcedOrder,
@@ -278,6 +284,7 @@ export function decideForced(
   return address === null ? subject : decideMachine(desired, states, action, address, decideFor);
 }
 
+/** Applies the order to one subject, given the states so far. */
 type Decide = (
   subject: ForcedSubject,
   states: readonly ForcedState[],
@@ -340,6 +347,9 @@ interface SubjectOrder {
   readonly drains: ReadonlySet<string>;
 }
 
+/**
+ * Applies an order to one subject: it sets a state, or ends one. `resume` leaves the list as it is.
+ */
 function decideSubject(
   desired: DesiredState,
   states: readonly ForcedState[],

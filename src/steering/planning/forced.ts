@@ -87,6 +87,8 @@ export function findForcedState(table: ForcedTable, endpoint: IndexedEndpoint) {
   const ofPop = table.get(subjectText({ scope: "pop", id: pop.id }));
 
   const narrowest = lookUpState(table, id) ?? ofHost ?? ofPool ?? ofPop ?? null;
+  // The narrowest state wins, unless it is a drain that no command has ordered. Such a drain yields
+  // to a "down" of the pool or POP.
   if (narrowest === null || narrowest.state !== "draining" || narrowest.source === "verb")
     return narrowest;
   return [ofPool, ofPop].find((wider) => wider?.state === "down") ?? narrowest;
@@ -94,7 +96,8 @@ export function findForcedState(table: ForcedTable, endpoint: IndexedEndpoint) {
 
 /**
  * Looks up a subject. A command for an endpoint or a pool also applies to its copy in a staged
- * revision.
+ * revision (`www~12` beside `www`), and wins over the copy's own state. A drain in the
+ * configuration of the original does not apply to the copy.
  */
 function lookUpState(table: ForcedTable, subject: string): ForcedState | undefined {
   const exact = table.get(subject);
@@ -154,6 +157,7 @@ export function overlayForced(
     const forced = isNamed[i] ? findForcedState(table, endpoint) : null;
     if (forced === null) return verdict;
 
+    // `phase` is why a discovery source drains the endpoint.
     const { phase } = endpoint.endpoint;
     if (phase !== undefined && forced.state === "draining")
       return applySourcePhase(verdict, forced, phase);
@@ -195,6 +199,10 @@ function findRunningDrain(
   return now < began + ms ? { from: began, ms } : null;
 }
 
+/**
+ * Returns the verdict under a forced state. During a gradual drain (`leaving`), each family keeps
+ * the status of its probes.
+ */
 function forceVerdict(
   verdict: EndpointVerdict,
   forced: ForcedState,
@@ -241,6 +249,7 @@ function applySourcePhase(
 ): EndpointVerdict {
   const drained = forceVerdict(verdict, forced, null);
   if (phase === "leaving") return { ...drained, phase };
+  // A family that the endpoint lacks stays null.
   const [v4, v6] = [verdict.v4 && "down", verdict.v6 && "down"] as const;
   return { ...drained, status: "down", v4, v6, reason: "its source reports that it is not ready" };
 }
@@ -276,6 +285,9 @@ export function forceVerdicts(
     const returned = returns.get(id);
     if (returned === undefined) return verdict;
     const { at, leaving } = returned;
+    // `at` is null at the first call after the forced state has ended, and is set then. After an
+    // unfinished gradual drain it is dated back, so that the slow start begins at the weight that
+    // was left.
     const returnTime = at ?? now - stayedMs(leaving, now);
     if (at === null) returns.set(id, { at: returnTime, leaving });
 
@@ -372,6 +384,7 @@ export function sourceText(source: ForcedState["source"], author: string): strin
 
 /** `2026-12-18 14:00 UTC`. */
 function momentText(unixMs: number): string {
+  // `timeText` gives YYYYMMDDHHmmSS.
   const [, year, month, day, hour, minute] = /^(\d{4})(..)(..)(..)(..)/.exec(
     timeText(Math.floor(unixMs / 1000)),
   )!;

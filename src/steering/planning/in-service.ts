@@ -25,8 +25,8 @@ import {
 type Planned = Pick<PlannedWith, "groups" | "strengths">;
 
 /**
- * The entries of a plan that answer with drained or waiting endpoints, each with the families
- * concerned.
+ * The entries of a plan that answer with drained endpoints, or with those that wait for their
+ * failback delay. Each has only the families concerned.
  */
 export function listDrainedEntries({ entries }: RegionPlan, { strengths }: Planned): RegionEntry[] {
   return entries.flatMap((entry) => {
@@ -52,7 +52,11 @@ export function describeDrainedEntries(plan: RegionPlan, drained: readonly Regio
   return `only drained endpoints are left${drainedFamilies === planFamilies ? "" : family}`;
 }
 
-/** The groups that are down in an address family of which the plan has no working address, while the other lives. */
+/**
+ * Finds an address family that the plan has lost while it still serves the other. Returns the
+ * groups that are down in it, among those that the plan depends on (`considered` and `gates`).
+ * `failed` has the families that the plan serves from dead endpoints.
+ */
 export function listLostEntries(
   { state, entries, considered, gates, failed = 0, left }: RegionPlan,
   { strengths }: Planned,
@@ -73,6 +77,7 @@ export function listLostEntries(
 
 /** The groups that have all POPs of their pool. A pool at a single POP has only the group of that POP. */
 export const listWholeGroups = remembered((groups: Planned["groups"]): readonly number[] => {
+  // The pools that have a group for several POPs (`pop` is null).
   const spread = new Set(groups.flatMap(({ pop, pool }) => (pop === null ? pool : [])));
   return groups.flatMap(({ pop, pool }, group) => (pop === null || !spread.has(pool) ? group : []));
 });
@@ -84,6 +89,8 @@ export function hasLostPoolFamily({ groups, strengths }: Planned): boolean {
 
 /** The pools, as groups of all their POPs, whose working endpoints lose clients by `minUpRatio`. */
 export function listPassedPools(plan: RegionPlan, { groups, strengths }: Planned): number[] {
+  // A pool is "thin" if less than its `minUpRatio` is up. It is passed over if other pools serve a
+  // family in which it is up, and it does not serve that family itself.
   const isPassed = (whole: number): boolean => {
     const { thin, serves } = strengths[whole]!;
     if (!thin) return false;
@@ -91,6 +98,7 @@ export function listPassedPools(plan: RegionPlan, { groups, strengths }: Planned
     // If no other pool is better, a thin one serves all the same.
     let [ownFamilies, otherFamilies] = [0, 0];
     for (const { group, families } of plan.entries) {
+      // A group belongs to the pool if its first endpoint does.
       if (groups[whole]!.endpoints.includes(groups[group]!.endpoints[0]!)) ownFamilies |= families;
       else otherFamilies |= families;
     }
@@ -100,8 +108,8 @@ export function listPassedPools(plan: RegionPlan, { groups, strengths }: Planned
 }
 
 /**
- * The pools that the plan has tried and found insufficient. `gates` alone would also include later
- * pools.
+ * The pools that the plan has tried and found insufficient: the whole-pool groups that are in both
+ * `gates` and `considered`. `gates` alone would also include later pools.
  */
 function listTriedPools({ gates, considered, branches }: RegionPlan): readonly number[] {
   if (branches === undefined) return gates.filter((group) => considered.includes(group));
@@ -123,7 +131,10 @@ export const findSteeringPolicies = remembered((zones: DesiredState["zones"]) =>
   return ids;
 });
 
-/** The policies that some name refers to. The plans of the others reach no client. */
+/**
+ * The policies that some name refers to, without the hidden ones of ALIAS records. The plans of the
+ * others reach no client.
+ */
 export function listAskedPolicies(core: Readonly<SteeringCore>): PolicyRecord[] {
   const ids = [...findSteeringPolicies(servingConfiguration(core).desired.zones)];
   return ids.flatMap((id) => (isHidden(id) ? [] : (core.policies.get(id) ?? [])));

@@ -35,6 +35,7 @@ import type { MapFacts, MeasuredLatencies, SteeringCore } from "./state.ts";
 
 /** With fewer networks, the median depends too much on chance. */
 const NETWORKS_MIN = 20;
+/** The slots of a pair (Y2). */
 const NETWORKS_MAX = 64;
 export const PAIRS_MAX = 20_000;
 /** How long a measurement counts. Milliseconds. */
@@ -81,6 +82,7 @@ interface Pair extends LatencyPair {
   readonly networks: Int32Array;
   readonly figures: Float32Array;
   readonly times: Float64Array;
+  /** When the last measurement came. */
   at: number;
   /** The figure of the region. Null while too few networks have measured. */
   ms: number | null;
@@ -157,7 +159,8 @@ export function isFasterThanLight(
   const { latitude = null, longitude = null } = place ?? {};
   if (latitude === null || longitude === null) return false;
 
-  // An agent reports for many networks, so it gets no such allowance in a state or a city.
+  // An agent reports for many networks, so it gets no such allowance in a state or a city (a
+  // location with more than two labels).
   const wideKm = isOfAgent && place!.location.split("/").length > 2 ? 0 : WIDE_REGION_KM;
   return report.some(({ pop, ms }) => {
     const measuredPop = desired.pops.find(({ id }) => id === pop);
@@ -182,9 +185,12 @@ export function measureLatency(
   const pair = touchPair(table, names);
   const { networks, figures, times } = pair;
   const slot = (network >>> 0) % NETWORKS_MAX;
+  // A network that takes over a slot starts from its own measurement.
   const before = networks[slot] === network ? figures[slot]! : ms;
 
   networks[slot] = network;
+  // An agent's value is taken as it is, within JUMP (Y3). A browser's only moves the figure towards
+  // it.
   figures[slot] =
     names.source === "agents"
       ? Math.min(JUMP * before, Math.max(before / JUMP, ms))
@@ -211,16 +217,19 @@ export function settleLatencies(
 
     const median = fresh.sort()[fresh.length >> 1]!;
     const smoothing = smoothingOf(pair.map) ?? SMOOTHING;
+    // The part of the old figure that stays. The first figure is the median itself.
     const kept = pair.ms === null ? 0 : smoothing ** ((now - pair.smoothAt) / SMOOTHING_MS);
     pair.smooth = pair.smooth * kept + median * (1 - kept);
     pair.smoothAt = now;
 
+    // Rounded to a tenth of a millisecond, and at least that.
     const ms = Math.max(1, Math.round(10 * pair.smooth)) / 10;
     hasChanged ||= ms !== pair.ms;
     pair.ms = ms;
   }
   changed.clear();
 
+  // The oldest pairs come first, so the loop ends at the first that may stay.
   for (const [key, { at, ms }] of pairs) {
     if (at > now - LATENCY_MAX_AGE_MS && pairs.size <= PAIRS_MAX) break;
     hasChanged ||= ms !== null;

@@ -32,7 +32,9 @@ const AGE_MS_MAX = 900_000;
 export interface Learned {
   /** When it was taken. */
   readonly at: number;
+  /** The probe targets that were up or down. */
   readonly tracks: readonly LearnedTrack[];
+  /** The endpoints that are forced out, or are returning from that. */
   readonly returns: readonly LearnedReturn[];
   readonly loads: readonly LearnedLoad[];
   /** Endpoints whose agents want no new clients. */
@@ -41,6 +43,7 @@ export interface Learned {
   /** By policy: `AnswerCounts.recent`. */
   readonly answers: readonly (readonly [policy: string, recent: readonly number[]])[];
   readonly scores: readonly (readonly [key: string, score: number | null])[];
+  /** The round trips that the probes of this server measured; null if it has no location. */
   readonly probes: PlacedLatencies | null;
 }
 
@@ -52,6 +55,7 @@ type LearnedTrack = Pick<Track, "against" | "since" | "falls" | "rttMs" | "reaso
 /** An entry of `Judged.returns`. */
 interface LearnedReturn {
   readonly endpoint: string;
+  /** When it came back; null while it is still forced out. */
   readonly at: number | null;
   /** `from` is null if the drain ended long ago. */
   readonly leaving: { readonly from: number | null; readonly ms: number } | null;
@@ -114,6 +118,7 @@ export function recallLearned(
   const down = new Set(earlier.flatMap(({ target, down }) => (down ? [target] : [])));
   for (const { target, since, ...kept } of learned.tracks) {
     const track = core.tracks.get(target);
+    // A status is skipped if the list of targets that are down disagrees (R3).
     if (track === undefined || down.has(target) !== (kept.status === "down")) continue;
     const provisional = ageMs > GAP_MS_MAX;
     core.tracks.set(target, { ...track, ...kept, since: shift(since), seenAt: now, provisional });

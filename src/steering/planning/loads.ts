@@ -32,6 +32,7 @@ import type { TransitionNote } from "./effect.ts";
 
 /** A mutable record with one owner, the step function. */
 export interface LoadTable {
+  /** The targets, and which endpoint uses which. */
   plan: LoadPlan;
   /** By key of the target: the endpoints that share its answer. */
   users: ReadonlyMap<string, readonly string[]>;
@@ -89,6 +90,7 @@ export function describeEndpointLoad(
   if (track === undefined) return { fact: null, refusal: NO_ADDRESS };
 
   const { load, capacity } = track;
+  // A refused capacity matters only if none is configured.
   const refusal = load.refusal ?? (use.capacity > 0 ? null : capacity.refusal);
   return { fact: facts.get(id) ?? null, refusal };
 }
@@ -215,6 +217,8 @@ export function recallLoads(
         use.capacities?.[name] ? { ...amount, capacity: 0 } : amount,
       ),
     };
+    // A load without a target came from a cluster, and is restored as it is. One from the same
+    // target resumes its track. One from a target that has changed is dropped.
     if (target === null) table.facts.set(endpoint, fact);
     else if (target === use.key) updateTrack(target, (track) => resumeLoad(track, reported, now));
   }
@@ -289,6 +293,10 @@ function putTrack(
   });
 }
 
+/**
+ * Copies the state of a track to the facts, trends and drains of all endpoints that share its
+ * target.
+ */
 function putFacts(table: LoadTable, key: string, track: LoadTrack): void {
   const { plan, users, facts, trends, draining } = table;
   const trend = readLoadTrend(track);

@@ -38,7 +38,10 @@ import type { SteeringCore } from "./state.ts";
 
 export type AddressType = "A" | "AAAA";
 
-/** The id of the policy that finally answers a name, or else whether the name has plain records. */
+/**
+ * The id of the policy that finally answers a name. If no policy does, whether the name has plain
+ * records of the type.
+ */
 export type Answer = string | boolean;
 
 /** One of the two configurations that are compared. */
@@ -105,7 +108,11 @@ export function findLostAddresses(
   );
 }
 
-/** The names that have changed, and some of those that keep their steering but may get other answers. */
+/**
+ * The names that have changed, and some of those that keep their steering but may get other
+ * answers. With changed POPs or probes, any name may. Otherwise only those whose policy has
+ * changed, and those that take an address family from records ("partial").
+ */
 function sampleEndangeredNames(before: DesiredState, after: DesiredState): NameSample {
   if (!sameLargeValues([before.pops, before.probes], [after.pops, after.probes]))
     return sampleNames(before.zones, after.zones, LISTED_MAX);
@@ -117,6 +124,7 @@ function sampleEndangeredNames(before: DesiredState, after: DesiredState): NameS
   const isAnyInUse = changed.values().some((id) => findResource(before.policies, id) !== undefined);
   if (isAnyInUse) return sampleNames(before.zones, after.zones, LISTED_MAX, mayLose);
 
+  // No policy in use has changed, so only the changed zones and those with partial names are read.
   const [olds, news] = listChangedZones(before, after);
   const partial = listPartialZones(before.zones);
   const gone = new Set(olds);
@@ -142,6 +150,7 @@ function isPartial(steering: Steering): boolean {
 
 const hasPartialValues = remembered(({ values }: Page<Steering>) => values.some(isPartial));
 
+/** A large zone keeps its steered names packed in pages, and the test of each page is cached. */
 const listPartialZones = createPageSearch((zones: readonly Zone[]) =>
   zones.filter(({ steered }) =>
     isPacked(steered)
@@ -212,6 +221,7 @@ function collectLosses<T extends Names>(
   });
 }
 
+/** Returns the type that is looked up for a name, and what answers it. */
 function findAnswer(
   { answerOf }: Version,
   steered: SteeredTypes,
@@ -229,6 +239,7 @@ function findAnswer(
  * called for these.
  */
 export function listUnevenlySteered(before: DesiredState, after: DesiredState): readonly string[] {
+  // Only names that have changed: `isNever` selects none of the others.
   const { names } = sampleNames(...listChangedZones(before, after), 1, isNever, isNever);
   const [old, next] = [indexSteeredTypes(names[0]), indexSteeredTypes(names[1])];
   return [...new Set([...old.keys(), ...next.keys()])].filter((owner) =>
@@ -244,6 +255,7 @@ const LISTED_MAX = 3;
 
 /** The source of the answers for one type of a name: a policy, or the zone file. */
 interface Source {
+  /** Equal for sources with the same type and rules, so that they are compared once. */
   readonly key: string;
   /** The locations of its rows of `match`, and of those of the policies that it refers to. */
   locations(): readonly string[];
@@ -251,13 +263,17 @@ interface Source {
   readonly isPending?: boolean | undefined;
   /** All that its answers depend on. */
   inputs(): readonly object[];
-  /** For each region, how well it is served: a value of `service`. */
+  /** For each region, how well it is served: a value of `serviceLevels`. */
   levels(regions: readonly Region[]): readonly number[];
 }
 
 /** By locations. The order of POPs is computed once for each list. */
 type RegionLists = Map<string, readonly Region[]>;
 
+/**
+ * Lists what the clients of a name lose when its source changes. Nothing is lost if the new source
+ * is not fully known yet, the old one gave nothing, or both are the same.
+ */
 function compareSources(
   type: AddressType,
   from: Source,
@@ -277,6 +293,7 @@ function compareSources(
   const oldLevels = from.levels(regions);
   const losing = [...locations.keys()].filter((index) => newLevels[index]! < oldLevels[index]!);
   const family = type === "A" ? "IPv4" : "IPv6";
+  // By `serviceLevels`: NONE, DOWN and DRAINING.
   const remainderByLevel = [
     `no ${family} address`,
     `only ${family} addresses that are down`,
@@ -289,6 +306,8 @@ function compareSources(
       `${clients} get ${remainderByLevel[level]}`,
       level === serviceLevels.NONE,
     ];
+    // Some clients get an empty answer while others get addresses. A resolver may share the empty
+    // one.
     const isPartialDenial = isEmpty && newLevels.some((other) => other !== serviceLevels.NONE);
     return { text: isPartialDenial ? `${text}. ${SHARED_DENIAL}. ${POOL_ADVICE}` : text, isEmpty };
   });
@@ -359,6 +378,7 @@ function createLevelFinder(state: DesiredState, health: PresentHealth) {
     judged ??= judgeEndpoints(state, health);
     const { table, verdicts } = judged;
     const structure = buildPolicyStructures(policies, () => regions, table)[0]!;
+    // Each policy may add groups to the table. Only the new ones need a strength.
     if (strengths.length < table.groups.length)
       strengths = table.groups.map(
         (group, i) => strengths[i] ?? computeGroupStrength(group, table.index, verdicts, 0),

@@ -10,9 +10,10 @@
  * Invariants
  *   P1  Of several endpoints at a POP, those that are up by the common status serve. One machine that
  *       has failed is out for everybody.
- *   P2  If none of them is, and servers of a region find some up, these serve that region, and the
- *       others do not get them.
- *   P3  A pool with delays uses the common status alone, because its clients must not move at once.
+ *   P2  If none of them is up, and the servers of a place find some up, then those endpoints serve
+ *       the regions of that place. Places that find them down do not get them.
+ *   P3  A pool with a failover or failback delay uses the common status alone, because its clients
+ *       must not move at once.
  */
 
 import { endpointFlags } from "../../base/layout/table.ts";
@@ -36,11 +37,15 @@ import {
 import { findEndpointFamilies } from "../rules/endpoints.ts";
 import type { Judged, SteeringCore } from "./state.ts";
 
+/**
+ * By key of the probe target: what the cluster has agreed on. Its `places` has the status in each
+ * place, and is absent if none differs.
+ */
 type Agreed = ReadonlyMap<string, AgreedTrack>;
 
 /**
- * Takes the verdicts by the common status, and adds what differs in `places`. Both lists are by
- * endpoint index.
+ * Takes the verdicts by the common status, and returns them with what differs by place. Both are by
+ * endpoint index. `places` has the names of all places that servers report for.
  */
 export function judgePlaces(
   { endpoints: index, targets }: Pick<Judged, "endpoints" | "targets">,
@@ -76,10 +81,12 @@ export function judgePlaces(
   return judged;
 }
 
+/** An endpoint of the site that is being judged. */
 interface Member {
   /** endpointFlags that it has. */
   readonly families: number;
   readonly targets: EndpointTargets;
+  /** Its verdict by the common status. */
   readonly common: EndpointVerdict;
 }
 
@@ -98,7 +105,13 @@ function judgeSite(
   return members.map((member) => judgeMember(member, lostFamilies, agreed, places));
 }
 
-/** `lostFamilies` are those in which no endpoint of the site is up by the common status. */
+/**
+ * `lostFamilies` are those in which no endpoint of the site is up by the common status. Four
+ * verdicts occur. `common` is that of the cluster. `anywhere` counts a target as up if any place
+ * does. `base` is `common`, with the lost families that `anywhere` saves; it decides whether the
+ * endpoint serves at all. `here` is the view of one place, and where it is worse than `base` the
+ * place does not get the endpoint.
+ */
 function judgeMember(
   member: Member,
   lostFamilies: number,
@@ -143,10 +156,12 @@ function listFailingServers(place: PlaceStatus | undefined): readonly string[] {
   return place?.status === "down" ? place.servers : [];
 }
 
+/** The targets of its two address families, and (`whole`) those that judge it in all families. */
 function listTargetKeys(targets: EndpointTargets | undefined): readonly string[] {
   return [...(targets?.v4 ?? []), ...(targets?.v6 ?? []), ...(targets?.whole ?? [])];
 }
 
+/** Judges the endpoint as if each of its targets had the status that `statusOf` picks. */
 function judgeWithStatuses(
   { targets }: Member,
   agreed: Agreed,
@@ -188,7 +203,11 @@ function keepFamilies(
   return { ...other, v4, v6, status };
 }
 
-/** Warns of places for which only one server reports, which is too few to decide anything. */
+/**
+ * Warns of places for which only one server reports, which is too few to decide anything.
+ * `vantages` has the reports of the other servers. ELSEWHERE stands for the regions outside all
+ * places, and needs no warning.
+ */
 export function listPlaceWarnings({ vantages }: Pick<SteeringCore, "vantages">): readonly string[] {
   if (vantages === null || isCutOff(vantages)) return [];
   return listSpeakers(vantages).flatMap(({ place, servers }) =>

@@ -49,6 +49,8 @@ export function compareGroups(old: PlannedWith, next: PlannedWith): Uint8Array |
   if (old.overloadedSince !== next.overloadedSince) return null;
   if (!sameValue(old.endpoints.pops, next.endpoints.pops)) return null;
 
+  // Plans refer to groups by number, so each number must still mean the same pool, POP and kind of
+  // group.
   const identify = ({ groups, endpoints: index }: PlannedWith) =>
     groups.map(({ pool, pop, families, slowStartMs, endpoints }: Group) => {
       const isStandby = index.endpoints[endpoints[0]!]!.endpoint.weight === 0;
@@ -95,7 +97,8 @@ export function matchRecords(
       continue;
     }
 
-    // Chains and shares always come here, since their rules include the policies that they name.
+    // A policy that refers to others, or has shares, always comes here: the test above passes no
+    // `named`, while its structure has one.
     for (const model of listWithBranches(makeStructure(policy))) {
       const record = inForce.get(model.policy.id);
       const isSame = record !== undefined && hasSameRules(record.structure, model);
@@ -124,6 +127,7 @@ export function createRecordUpdater(
   now: number,
 ): (structure: PolicyStructure, before?: PolicyRecord) => PolicyRecord {
   const createPlanner = createPlanners(strengths, now, overloadedSince);
+  // By `describeRules`: the plans that were made in this run, which equal policies share.
   const byRules = new Map<string, Omit<PolicyRecord, "structure">>();
   /** Records that needed no visit, and are not in `byRules` yet: one for each list of plans. */
   const kept = new Map<Plans, PolicyRecord>();
@@ -142,6 +146,8 @@ export function createRecordUpdater(
       ),
   );
 
+  // Any change of a `considered` group makes a plan stale. A group in `gates` does so only if it
+  // serves otherwise.
   const isStale = ({ considered, gates, nextChangeAt }: RegionPlan): boolean => {
     for (const group of considered) if (changed![group] !== 0) return true;
     for (const group of gates) if ((changed![group]! & SERVES_OTHERWISE) !== 0) return true;
@@ -164,6 +170,7 @@ export function createRecordUpdater(
 
   return (structure, before) => {
     if (before !== undefined && before.nextChangeAt > now && isUntouched(structure.lines)) {
+      // Only a record whose rows are its plans (`moved` is null) can be lent to a new policy.
       if (before.moved === null && !kept.has(before.plans)) kept.set(before.plans, before);
       return before.structure === structure ? before : { ...before, structure };
     }

@@ -67,6 +67,8 @@ export function judgeAll(core: SteeringCore, now: number): readonly TransitionNo
   // On a follower, the health from the cluster does not expire (W1 of following.ts).
   if (core.following === null) expireTracks(core, now);
   const tracks = combineTracks(core, now);
+  // `core` itself holds the newest configuration, and `core.serving` the one in service, if that is
+  // another.
   const wanted = judgeConfiguration(core, core, tracks, now);
   if (core.serving === null) return wanted;
 
@@ -92,7 +94,10 @@ function expireTracks({ tracks, probed }: SteeringCore, now: number): void {
   });
 }
 
-/** Whether a target has no outcome yet. */
+/**
+ * Whether any target still has no outcome of its own. One that cannot be probed (`abstained`), or
+ * whose outside verdict is missing (`noVerdict`), is not waited for.
+ */
 export function isAwaitingOutcomes({ tracks }: Pick<SteeringCore, "tracks">): boolean {
   for (const { status, provisional, abstained, noVerdict } of tracks.values()) {
     if ((status === "unknown" || provisional) && !abstained && !noVerdict) return true;
@@ -133,7 +138,10 @@ function settledVerdicts(
   });
 }
 
-/** Combines this server's tracks with the reports of the other servers, if there are any. */
+/**
+ * Combines this server's tracks with the reports of the other servers (`vantages`), if there are
+ * any. It also updates `core.agreed` and `core.places`.
+ */
 function combineTracks(core: SteeringCore, now: number): ReadonlyMap<string, Track> {
   const { tracks, recentLists } = core;
   if (core.vantages === null) {
@@ -143,6 +151,7 @@ function combineTracks(core: SteeringCore, now: number): ReadonlyMap<string, Tra
 
   const list = rememberList(recentLists, findTargetList(core.probed));
   const vantages = alignReports(core.vantages, list, recentLists);
+  // The servers that report for each place; null if this server has too few reports.
   const speakers = findActiveSpeakers(list, vantages);
   const before = restoreAgreedPlaces(core, speakers === null);
   core.agreed = agreeOnTracks(list, tracks, vantages, before, now);
@@ -197,6 +206,10 @@ function judgeConfiguration(
   return noteTransitions(configuration, before, core.loadTable);
 }
 
+/**
+ * Returns a note for each endpoint and POP whose status has changed. There are none right after a
+ * new configuration, when `before` has another length.
+ */
 function noteTransitions(
   judged: Judged,
   before: Judged["verdicts"],
@@ -213,6 +226,7 @@ function noteTransitions(
     const { reason, lingers: lingersAfter = 0 } = after[i]!;
     const [from, status] = [statusText(before[i]!), statusText(after[i]!)];
     // With a failover delay, an endpoint first goes down and only later loses its clients.
+    // `lingers` has the families in which it still keeps them.
     const to =
       from === "down" && status === "down" && lingersAfter < lingers ? "out of service" : status;
 
@@ -222,6 +236,7 @@ function noteTransitions(
     const [wasByAgent, isByAgent] = [before, after].map(
       (verdicts) => verdicts[i]!.forced?.source === "agent",
     );
+    // If the agent has begun or ended a drain through a follower, the note names that follower.
     const follower = wasByAgent === isByAgent ? undefined : findDrainFollower(loads, id);
     const cause = reason || (follower === undefined ? "probes pass" : "its agent ended the drain");
     notes.push({
@@ -255,6 +270,7 @@ function addScheduledEnds(
 
 /** One note for each POP whose status has changed. */
 function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): TransitionNote[] {
+  // The configured endpoints, without the addresses that host names resolved to.
   const written = endpoints.endpoints
     .keys()
     .filter((i) => endpoints.endpoints[i]!.parent === undefined);
@@ -311,6 +327,8 @@ export function planAll(
 
   const verdicts = settledVerdicts(core, endpoints, judged, now);
   const silent = listSilentLoads(core, { endpoints, verdicts });
+  // By endpoint: the steps of its weight that its load allows. A server that estimates for the
+  // cluster may have sent them.
   const relief =
     core.loads.size === 0
       ? null
@@ -327,6 +345,8 @@ export function planAll(
   const changed = compareGroups(core.planned, planned);
   const update = createRecordUpdater(planned, changed, now);
   const hasSameGroups = changed !== null && sameValue(core.planned.groups, groups);
+  // `before` is the record in force of a policy with unchanged rules. It keeps its structure if the
+  // groups are the same too; otherwise it takes that of `model`.
   const existing = matches.map(({ policy, model, before }) => {
     if (before === undefined) return null;
     return update(hasSameGroups ? before.structure : { ...model, policy }, before);
@@ -336,6 +356,8 @@ export function planAll(
 
   const balanced = { ...planned, balance: updateBalance(core, planned, records, now) };
   const policies = new Map<string, PolicyRecord>();
+  // Applies load sharing to a record. `false`: its shared rows need not be made again for changed
+  // strengths.
   const shareRows = createRowSharer(balanced, now, false);
   matches.forEach(({ policy, before }, i) => {
     const record = records[i]!;
@@ -382,7 +404,10 @@ function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolea
   );
 }
 
-/** Brings the strengths up to date, and returns the changes of each group. */
+/**
+ * Brings the strengths up to date. Returns the groups whose members have other weights or families
+ * now, and (`changed`) by group the bits of `classifyChange`.
+ */
 function updateStrengths(
   core: SteeringCore,
   now: number,
@@ -392,6 +417,7 @@ function updateStrengths(
   const hasNewVerdict = (i: number): boolean =>
     !sameVerdict(core.planned.verdicts[i], verdicts[i]!);
   const relief = updateRelief(core, now);
+  // Whether its load allows it another weight than before, be it more or less.
   const isRelieved = (i: number): boolean => relief?.[i] !== core.planned.relief?.[i];
   const hasSameFacts = verdicts === core.planned.verdicts && relief === core.planned.relief;
   const isDue = (group: Group, strength: Strength): boolean =>
@@ -476,9 +502,13 @@ export function replan(
   return { groups, ...putRecords(core, due, now, hasChanges) };
 }
 
-/** True if no timer is due and load sharing is steady. Most ticks end here, without visiting a policy. */
+/**
+ * True if no timer is due and load sharing is steady. Most ticks end here, without visiting a
+ * policy. It caches the earliest timer in `core.planned.nextChangeAt`.
+ */
 function isAtRest(core: SteeringCore, now: number): boolean {
   const { balance, nextChangeAt } = core.planned;
+  // Without a balance, load reports call for one. With a balance, it must still be current.
   if (balance === null ? core.loads.size > 0 : !isBalanceCurrent(core, balance, now)) return false;
   if (nextChangeAt !== undefined) return now < nextChangeAt;
 

@@ -82,9 +82,11 @@ export function previewForced(
   now: number,
   delays: Delays = servingConfiguration(core).delays,
 ): Preview {
+  // `byProbes` has the verdicts before delays and forced states are applied.
   const { desired, endpoints, byProbes, drains, delays: delaysNow } = servingConfiguration(core);
   const verdictsWith = (table: ForcedTable, delayStates: Delays) => {
     const { judged } = applyPoolDelays(endpoints, byProbes, delayStates, table, now);
+    // `null`: a gradual drain counts as complete.
     const verdicts = overlayForced(endpoints, judged, table, null);
     return markNewcomers(endpoints, new Set(core.newcomers), verdicts);
   };
@@ -105,6 +107,7 @@ export function previewForced(
   };
   const [outBefore, outAfter] = [createIsOut(core.forced), createIsOut(forced)];
 
+  // Each of these lists has two elements: the side before the change, and the side after it.
   const changes = comparePolicies(core, versions, [before!, after!], now);
   const moves = changes.flatMap(({ policy, moves }) => moves.map((move) => ({ policy, ...move })));
   const warnings = [
@@ -128,6 +131,7 @@ function comparePolicies(
   strengthsBySide: readonly (readonly Strength[])[],
   now: number,
 ) {
+  // A policy that others refer to is covered by those.
   const inner = findInnerPolicies(servingConfiguration(core).desired);
   const sides = strengthsBySide.map((strengths) =>
     createSide(core.planned.endpoints, strengths, now),
@@ -187,6 +191,7 @@ function createPlanFilter(
   const markGroups = (differs: (old: Strength, next: Strength) => boolean) =>
     inForce.map((old, group) => sides.some((side) => differs(old, side[group]!)));
   const isChanged = markGroups((old, next) => !sameValue(old, next));
+  // `classifyChange(old, old)` is the result for a group that serves the same families as before.
   const servesOtherwise = markGroups(
     (old, next) => classifyChange(old, next) !== classifyChange(old, old),
   );
@@ -220,6 +225,8 @@ function computeSettledStrengths(
   verdicts: readonly EndpointVerdict[],
   now: number,
 ): readonly Strength[] {
+  // The groups in force may be numbered by another index of endpoints than `verdicts`, so they are
+  // matched by id. A removed endpoint keeps its last verdict.
   const facts = planned.endpoints.endpoints.map(
     ({ id }, i) => verdicts[endpoints.at.get(id) ?? -1] ?? settleVerdict(planned.verdicts[i]!),
   );
@@ -231,7 +238,10 @@ export function settleVerdict(verdict: EndpointVerdict): EndpointVerdict {
   return { ...verdict, recoveredAt: null, returnedAt: null, suspect: false };
 }
 
-/** By `describeRules`: the moves of policies with scores. One of each kind is planned in both versions. */
+/**
+ * By `describeRules`: the moves of the policies with scores. One example of each set of equal
+ * policies is planned on both sides, with load sharing.
+ */
 function compareScored(
   core: SteeringCore,
   versions: readonly (readonly EndpointVerdict[])[],
@@ -294,7 +304,7 @@ function forkBalance(core: SteeringCore): SteeringCore {
 }
 
 /**
- * By level of `service`: what is left for clients who lose. The words fit both a prediction and a
+ * By `serviceLevels`: what is left for clients who lose. The words fit both a prediction and a
  * completed change.
  */
 const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only draining endpoints"];
@@ -333,9 +343,11 @@ function compareSides(
   const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
   /** The regions that lose, by the words for what is left to them. */
   const losersByWords = new Map<string, number[]>();
+  // The keys of `losersByWords` that mean an empty answer.
   const denials = new Set<string>();
 
   const [servedBefore, servedAfter] = sides.map((side) => side(structure));
+  // Caches `regionsOf`, by the old and the new result.
   const regionsByChange = new Map<Served, Map<Served, string[] | null>>();
   /**
    * The list of regions of the move between these two results. Null if POPs and pools stay the
@@ -373,6 +385,8 @@ function compareSides(
   const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
   const losses = [...losersByWords].map(([words, losing]) => {
     const loss = `with this change, ${describeClients(losing, structure)} get ${words}`;
+    // Some clients get an empty answer while others get addresses. A resolver may share the empty
+    // one.
     const isPartialDenial = denials.has(words) && losing.length < structure.regions.length;
     return isPartialDenial ? `${loss}. ${SHARED_DENIAL}. ${DRAIN_ADVICE}` : loss;
   });

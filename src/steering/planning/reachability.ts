@@ -10,8 +10,9 @@
  * Invariants
  *   R1  A slot has one vote. It belongs to the recent network with the lowest keyed checksum, so sending
  *       more reports gains nothing.
- *   R2  A destination is left out only above the floors of networks and samples, and only while another
- *       one of the region works by the same floors. So the last one is never left out.
+ *   R2  A destination is left out only with at least `networksMin` networks and `samplesMin`
+ *       samples (the "floors"), and only while another one of the region works by the same floors.
+ *       So the last one is never left out.
  *   R3  It returns at half the failure ratio, or below half the floors.
  *   R4  At most `popsMax` destinations of a region are left out, in at most `regionsMaxRatio` of the regions.
  *       Those that are out already keep their place; among the others the worst come first.
@@ -35,14 +36,18 @@ export interface Pair {
   readonly destination: string;
 }
 
+/** The recent results of one pair. */
 interface Tally extends Pair {
+  /** By slot: the checksum of the network that has it. */
   readonly networks: Int32Array;
   /**
    * By slot: a leading 1, then one bit for each result, with 1 for a failure. So 0b101 is a success
    * and then a failure. 0 if there is none.
    */
   readonly results: Uint8Array;
+  /** By slot: when its last result came. */
   readonly times: Float64Array;
+  /** When the newest result leaves the window. */
   endsAt: number;
 }
 
@@ -63,6 +68,7 @@ export interface PairSummary extends Pair {
 }
 
 export interface Figures extends Pair {
+  /** The slots with a recent result. */
   readonly networks: number;
   readonly samples: number;
   /** The mean of the failure ratios of the networks. */
@@ -105,10 +111,12 @@ export function countSample(
   // A slot belongs to the recent network with the lowest checksum (R1).
   if (isTaken && networks[slot]! < (network | 0)) return;
 
-  // Append the result, and keep only the last RESULTS_MAX.
+  // Append the result, and keep only the last RESULTS_MAX. A network that is new in the slot starts
+  // from 1, the leading bit alone. `| 0` converts the checksum as the Int32Array has.
   const before = isTaken && networks[slot] === (network | 0) ? results[slot]! : 1;
   const appended = 2 * before + Number(failed);
   const leadingBit = 2 ** RESULTS_MAX;
+  // With one result too many, the oldest is dropped: 0b1_0111 becomes 0b1_111.
   results[slot] = appended < 2 * leadingBit ? appended : leadingBit + (appended % leadingBit);
   networks[slot] = network;
   times[slot] = now;
@@ -126,6 +134,7 @@ export function summarizeTallies(
 
   for (const [key, { map, region, destination, results, times, endsAt }] of tallies) {
     const since = now - windowMsOf(map);
+    // A window of 0 also drops the pair.
     if (endsAt <= now || since === now) {
       tallies.delete(key);
       continue;
@@ -156,6 +165,7 @@ export function listSuspectRegions(summaries: readonly PairSummary[]): readonly 
 
     const { networks, failureRatio } = computeFigures([summary]);
     const failing = networks * failureRatio;
+    // At least SUSPECT_NETWORKS networks must fail, and at least one in twenty.
     return failing < Math.max(SUSPECT_NETWORKS, networks / 20) ? [] : [{ summary, failing }];
   });
 
@@ -177,12 +187,17 @@ export function mergeSummaries(summaries: readonly PairSummary[]): readonly Figu
   return Array.from(Map.groupBy(summaries, pairKey).values(), computeFigures);
 }
 
+/**
+ * Computes the figures of one pair from the summaries of all servers. Each slot counts as one
+ * network.
+ */
 function computeFigures(summaries: readonly PairSummary[]): Figures {
   let [networks, samples, failing] = [0, 0, 0];
   for (let slot = 0; slot < SLOTS; slot += 1) {
     let [maxSamples, count, failures] = [0, 0, 0];
     for (const { slots } of summaries) {
       const results = RESULTS[slots.charCodeAt(slot)] ?? 0;
+      // Below 2, the value has no result behind its leading bit.
       if (results < 2) continue;
       // The maximum and not the sum, because the same report may have gone to each server.
       maxSamples = Math.max(maxSamples, SAMPLES[results]!);
@@ -243,6 +258,8 @@ export function decideReachability(
   const [leftOut, heldBack]: [Pair[], Pair[]] = [[], []];
   for (const { map, region, destination } of failing) {
     const count = counts.get(region) ?? 0;
+    // The first destination of a region needs room among the regions, and each further one within
+    // the region.
     const hasRoom = count === 0 ? counts.size < regionsMax : count < rule.popsMax;
     if (hasRoom) counts.set(region, count + 1);
     (hasRoom ? leftOut : heldBack).push({ map, region, destination });

@@ -57,6 +57,8 @@ function describeServed(
 ): Served {
   const entries = listAnsweringEntries(structure, plan);
   const level = findServiceLevel(plan, entries, strengths);
+  // `plan.failed` has the families that are served from dead endpoints while the other family
+  // works.
   const levels = FAMILIES.map(({ flag }) =>
     ((plan.failed ?? 0) & flag) === 0
       ? findServiceLevel(plan, restrictToFamilies(entries, flag), strengths)
@@ -79,6 +81,7 @@ export function listServiceLosses(old: Served, next: Served): readonly Loss[] {
   if (next.isSecond) return [];
   if (next.level < old.level) return [{ level: next.level, family: null }];
 
+  // A CNAME target serves both families, so the overall level applies to each.
   const levelOf = ({ level, levels, named }: Served, i: number) => (named ? level : levels[i]!);
   return FAMILIES.flatMap(({ name: family }, i) => {
     const level = levelOf(next, i);
@@ -97,6 +100,7 @@ function listAnsweringEntries(
   return state === planStates.ALL_DOWN && policy.allDown !== "all" ? [] : entries;
 }
 
+/** The level of the best of these entries. Endpoints whose health is unknown count as healthy. */
 function findServiceLevel(
   { state }: RegionPlan,
   entries: readonly RegionEntry[],

@@ -61,20 +61,27 @@ const DEVIATIONS_MIN = 5;
 
 /** A policy with the sums of its last answers. Lists are by POP, unless noted otherwise. */
 interface Watched {
+  /** The rows and (`strengths`) the strengths that `wanted` was computed from. */
   readonly rows: PolicyRecord["rows"];
   readonly strengths: SteeringCore["planned"]["strengths"];
   readonly pops: readonly string[];
+  /** The counters at the last step, by run of regions and then by POP. */
   readonly cells: Float64Array;
   /**
    * By run of regions: the planned shares of the POPs. Null if the regions of the run have
    * different ones.
    */
   readonly wanted: readonly (Float64Array | null)[];
+  /**
+   * Decaying sums: the answers that each POP got, those that it should have got, and the variance
+   * of that by chance.
+   */
   readonly given: Float64Array;
   readonly expected: Float64Array;
   readonly variance: Float64Array;
 }
 
+/** By policy. */
 export type ShareWatch = Map<string, Watched>;
 
 /**
@@ -100,6 +107,7 @@ export function watchShares(
     const hasSamePops = old !== undefined && sameValue(old.pops, pops);
     const hasSameCells = hasSamePops && old.cells.length === counts.length;
     const rows = record === undefined ? [] : listRowsInForce(core.policies, record);
+    // The usual case: nothing has changed since the last step.
     if (hasSameCells && old.rows === rows && old.strengths === strengths) {
       addAnswers(old, counts);
       return;
@@ -115,6 +123,7 @@ export function watchShares(
     // If the planned shares have changed, it is unknown which plan an answer followed, so the step is skipped.
     if (hasSameCells && sameShares(old.wanted, wanted)) addAnswers(old, counts);
 
+    // The sums go on while the POPs are the same, unless they are empty (`startSums`).
     const sums = hasSamePops && old.given.length > 0 ? old : startSums(wanted, pops.length);
     watch.set(policy, { ...sums, rows, strengths, pops, cells: counts.slice(), wanted });
   });
@@ -174,6 +183,7 @@ function addAnswers(watched: Watched, cells: Float64Array): void {
   const { length } = given;
   fade(watched, DECAY);
 
+  // A `part` is a run of adjacent regions. Its cells begin at `first`.
   for (let part = 0; part < wanted.length; part += 1) {
     const shares = wanted[part]!;
     const first = part * length;
@@ -184,6 +194,7 @@ function addAnswers(watched: Watched, cells: Float64Array): void {
       const share = shares[pop]!;
       given[pop]! += cells[first + pop]! - before[first + pop]!;
       expected[pop]! += answers * share;
+      // The variance of a binomial distribution.
       variance[pop]! += answers * share * (1 - share);
     }
   }
@@ -223,6 +234,7 @@ function createExpectedShares(
   };
 }
 
+/** For each of the `parts` runs of regions: the shares that all its regions have, or null. */
 function listExpectedShares(
   rows: readonly RegionPlan[],
   parts: number,
@@ -261,6 +273,8 @@ export function comparePopShares(
     const total = given.reduce((sum, count) => sum + count, 0);
     if (record === undefined || total < 1 || variance.every((value) => value === 0)) return [];
 
+    // With these pickers a network always gets the same endpoint. Its repeated queries are no new
+    // samples, so they widen what chance explains.
     const isSticky = pickersOf(record).some(
       (picker) => picker === "rendezvous" || picker === "name",
     );

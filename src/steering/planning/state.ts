@@ -92,8 +92,10 @@ export interface MapFacts {
 
 /** A configuration, with the verdicts on its endpoints. */
 export interface Judged {
+  /** The configuration. */
   desired: DesiredState;
   endpoints: EndpointIndex;
+  /** Its probe targets, and which endpoints depend on each. */
   targets: TargetPlan;
   /**
    * The verdicts by endpoint index, in three stages: `byProbes`, then `judged` with the delays of
@@ -148,11 +150,14 @@ export interface SteeringCore extends Judged {
   /** By target key: the status that all servers have agreed on. Empty without other servers. */
   agreed: ReadonlyMap<string, AgreedTrack>;
   /**
-   * The places that servers report for, including `default`. Empty if all report for everywhere
-   * (src/steering/health/speakers.ts).
+   * The places, such as continents, that servers report for, including `default`. Empty if all
+   * report for everywhere (src/steering/health/speakers.ts).
    */
   places: readonly string[];
-  /** Their statuses before the start, by target, until this server has its own (earlier.ts). */
+  /**
+   * By target: its status in each place before the start, until this server has its own
+   * (earlier.ts).
+   */
   earlierPlaces: ReadonlyMap<string, PlaceStatuses>;
   /** How clients were shared before the start, until this server shares them (learned.ts). */
   earlierBalance: { readonly balance: LearnedBalance; readonly until: number } | null;
@@ -191,6 +196,7 @@ export interface SteeringCore extends Judged {
   mapFacts: ReadonlyMap<string, MapFacts>;
   /** The policies in force, as they were published. */
   policies: Map<string, PolicyRecord>;
+  /** The inputs of these plans. */
   planned: PlannedWith;
   /** The plans of the wanted configuration, while their publication is under way. */
   prepared: PlanSet | null;
@@ -209,6 +215,7 @@ export const NOTHING_DESIRED: PlainState = {
   zones: [],
 };
 
+/** The parts of a configuration that health and plans depend on. */
 export const RULE_PARTS = ["pops", "pools", "probes", "loads", "maps", "policies"] as const;
 
 /** The part of a state that health and plans depend on. */
@@ -239,6 +246,7 @@ export interface AnswerCounts {
 
 /** The answers of the last steps, by run of regions. */
 interface AnswerFlow {
+  /** When the last step was counted. */
   readonly at: number;
   /** Of this server in the last step. */
   readonly own: Float64Array;
@@ -289,6 +297,7 @@ export interface MeasuredLatencies {
 export interface Followed {
   /** Of the configuration that the publisher had. */
   readonly revision: number;
+  /** The statuses and loads that the cluster has agreed on. */
   readonly beliefs: Beliefs;
   /**
    * When it arrived, on the clock of events. That is before the start if it was read from disk.
@@ -311,7 +320,9 @@ interface TakenTable {
   readonly digest: string;
 }
 
+/** The state of a follower: a server that gets its health from a cluster. */
 export interface Following {
+  /** The last table that has arrived. Null before the first. */
   readonly latest: Followed | null;
   /** The targets for which `latest` was applied. Null if it has yet to be. */
   readonly takenFor: SteeringCore["probed"] | null;
@@ -322,7 +333,10 @@ export interface Following {
    * (following.ts W2).
    */
   readonly doubted: ReadonlySet<string>;
-  /** Those of them whose probe this server could not send since. */
+  /**
+   * The doubted targets whose probe this server could not send, since the table was last applied.
+   * Null if there are none.
+   */
   readonly unsent: Set<string> | null;
   /** The statuses that differ by region. Null if none do. */
   readonly regions: FollowedRegions | null;
@@ -340,6 +354,6 @@ export interface Following {
 
 export interface FollowedRegions {
   readonly places: readonly string[];
-  /** By key of the target. */
+  /** By key of the target: its status in each place, for the targets that differ by place. */
   readonly divided: ReadonlyMap<string, PlaceStatuses>;
 }

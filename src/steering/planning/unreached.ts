@@ -27,15 +27,18 @@ type Destinations = ReadonlyMap<string, readonly number[]>;
 /** By endpoint index and place: the outages that browsers report. */
 type Marks = ReadonlyMap<number, Readonly<Record<string, PlaceDown>>>;
 
+/** Down in all families. No server has reported it. */
 const DOWN: PlaceDown = { families: 2 ** PLAN_FAMILIES - 1, servers: [] };
 
 const destinations = new WeakMap<EndpointIndex, Destinations>();
 const marks = new WeakMap<EndpointIndex, { of: readonly Unreached[]; marks: Marks }>();
 
+/** Returns the endpoints that each destination stands for. The result is cached. */
 export function indexDestinations(index: EndpointIndex): Destinations {
   const cached = destinations.get(index);
   if (cached !== undefined) return cached;
 
+  // An address that a host name resolved to has the name of its host endpoint (`parent`).
   const names = index.endpoints.map((endpoint) =>
     findDestinationName(index.endpoints[endpoint.parent ?? -1] ?? endpoint),
   );
@@ -81,9 +84,12 @@ export function judgeUnreached(
   const judged = [...verdicts];
   for (const [i, places] of findMarks(index, unreached)) {
     const verdict = verdicts[i]!;
+    // An endpoint that is down everywhere needs no mark, unless it may still have clients
+    // (`lingers`).
     if (verdict.status === "down" && verdict.lingers === undefined) continue;
 
     const downFor = { ...verdict.downFor, ...places };
+    // The reason is replaced unless it describes a fault that is not regional.
     const hasNoOtherFault = verdict.status === "up" || verdict.downFor !== undefined;
     judged[i] = {
       ...verdict,
