@@ -52,6 +52,7 @@ export interface AgreedTrack {
 /** Sorts the keys, and computes a digest (FNV-1a) by which servers recognize the same list. */
 export function listTargets(keys: Iterable<string>): TargetList {
   const sorted = [...keys].sort();
+  // The offset basis of FNV-1a; 0x01000193 below is its prime.
   let hash = 0x811c9dc5;
   for (const key of sorted) {
     for (let i = 0; i <= key.length; i += 1) {
@@ -104,7 +105,7 @@ export function findActiveSpeakers(
   return isCutOff({ ...vantages, reports }) ? null : listSpeakers(vantages);
 }
 
-/** This server has reports from half of the others or fewer. */
+/** Whether the servers with reports, including this one, are no majority of the cluster. */
 export function isCutOff({ servers, reports }: Vantages): boolean {
   return (reports.length + 1) * 2 <= servers;
 }
@@ -149,6 +150,7 @@ class Agreement {
   readonly list: TargetList;
   readonly agreed = new Map<string, AgreedTrack>();
   readonly tracks = new Map<string, Track>();
+  /** By key: the number of the target in the list. */
   readonly #numbers: ReadonlyMap<string, number>;
   readonly #ownChanges = new TrackChanges();
   #vantages: Vantages | null = null;
@@ -185,9 +187,14 @@ class Agreement {
     }
   }
 
+  /**
+   * The numbers of the targets to count again: all at first or if the voters have changed;
+   * otherwise the unsettled ones, and those with a changed vote.
+   */
   #listDueTargets(tracks: Tracks, vantages: Vantages): Iterable<number> {
     const { keys } = this.list;
     const changed = this.#ownChanges.take(tracks, Object.is);
+    // Compares the reports without their fields `statuses` and `latencies`.
     const hasSameVoters = sameValue(this.#vantages, vantages, "statuses", "latencies");
     if (changed === null || !hasSameVoters) return keys.keys();
 
@@ -234,6 +241,8 @@ function createTargetJudge(list: TargetList, vantages: Vantages, now: number) {
 
     // Without a quorum, this server still takes out what it finds down itself (G2).
     const isOut = own.status === "down" && !own.abstained && !hasQuorum && !isOverruled(last);
+    // "Down" by the rule above; else the last status of a quorum; else, if there never was one,
+    // this server's own.
     const status = isOut ? "down" : (common ?? own.status);
 
     // A server that is cut off keeps the regional statuses that it had (G4).
@@ -284,6 +293,8 @@ function findMajority(
   lastCommon: AgreedTrack["common"],
 ): "up" | "down" {
   const majority = down > up ? "down" : "up";
+  // Undecided if the awaited votes could all go to the other side and turn the result. A tie counts
+  // as up.
   const isUndecided = down > up ? down <= up + awaited : up < down + awaited;
   return isUndecided ? (lastCommon ?? majority) : majority;
 }
@@ -330,6 +341,7 @@ function buildAgreedTrack(
   // Before the first count, the track restored at the start is the previous state
   // (src/steering/planning/earlier.ts).
   const previous = last ?? (own.status === "unknown" || own.provisional ? own : undefined);
+  // "Away": down, or unknown since it was last down.
   const wasAway =
     previous?.status === "down" || (previous?.status === "unknown" && previous.fallen);
   // A target that stayed up for one region has not been down.

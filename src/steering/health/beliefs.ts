@@ -150,6 +150,8 @@ export function unpackLoads(
   const list = listTargets(ids);
   if (list.digest !== digest || octets.length !== list.keys.length * OCTETS_PER_LOAD) return null;
 
+  // The loads themselves come first. A further resource is added to the endpoints that have one,
+  // and is ignored if its length is wrong.
   const facts = unpack(list.keys, octets);
   for (const [name, resourceOctets] of resources) {
     for (const [id, amount] of resourceOctets.length === octets.length
@@ -168,6 +170,7 @@ function unpack(keys: readonly string[], octets: Uint8Array): Map<string, LoadFa
   keys.forEach((id, i) => {
     const load = fromUpperHalf(view.getUint16(i * OCTETS_PER_LOAD));
     const capacity = fromUpperHalf(view.getUint16(i * OCTETS_PER_LOAD + 2));
+    // An unknown load is NaN, which fails this test.
     if (load >= 0 && capacity >= 0) facts.set(id, { load, capacity });
   });
   return facts;
@@ -182,7 +185,8 @@ const scratch = new DataView(new ArrayBuffer(OCTETS_PER_LOAD));
 function upperHalf(value: number): number {
   scratch.setFloat32(0, value);
   if (Number.isNaN(value)) return scratch.getUint16(0);
-  // Rounding cannot overflow, because the largest accepted load is far from the end of the range.
+  // Adding half of the lowest kept bit rounds to the nearest. That cannot overflow, because the
+  // largest accepted load is far from the end of the range.
   return (scratch.getUint32(0) + 0x8000) >>> 16;
 }
 

@@ -34,6 +34,10 @@ export interface DelayRule {
   readonly manual: boolean;
 }
 
+/**
+ * `serving`: it is up. `failing`: it is down, but keeps its clients. `out`: it is down, and has
+ * none. `waiting`: it is up again, but gets none yet.
+ */
 export const delayPhases = ["serving", "failing", "out", "waiting"] as const;
 
 export interface Delay {
@@ -65,6 +69,7 @@ export function delayVerdict(
   now: number,
 ): { readonly verdict: EndpointVerdict; readonly delays: EndpointDelays } {
   const delays: { -readonly [way in keyof EndpointDelays]: Delay } = {};
+  // By family: its status after the delay.
   const judged: Partial<Record<keyof EndpointDelays, EndpointVerdict["v4"]>> = {};
   const isExcused = forced !== null || verdict.phase === "starting";
   let isSame = true;
@@ -107,6 +112,10 @@ export function findPendingDelay(
   return { phase: "waiting", endsAt: manual ? null : pending.since + failbackMs };
 }
 
+/**
+ * The status that the probes give a family, or the whole endpoint for `all`. Null if the endpoint
+ * does not have this key.
+ */
 function statusOf({ status, v4, v6 }: EndpointVerdict, way: keyof EndpointDelays) {
   if (way !== "all") return (way === "v4" ? v4 : v6) as JudgedStatus | null;
   return v4 === null && v6 === null ? (status as JudgedStatus) : null;
@@ -141,6 +150,7 @@ function nextDelay(
 
   // It is up. After an outage it waits for `failbackMs`, or for an operator (L2).
   if (phase === "serving") return old;
+  // It was failing and has recovered in time, or it has no state yet. So it has no wait.
   if (!wasOut) {
     return { phase: "serving", since: now, returnedAt: old ? old.returnedAt : recoveredAt };
   }
@@ -170,6 +180,8 @@ function computeDelayedFields(
   );
   const phases = Object.values(delays).map(({ phase }) => phase);
 
+  // The endpoint has returned when the first of its families that are up did. If one of them never
+  // left, the time is null.
   const upDelays = delayWays.flatMap((way) => (judged[way] === "up" && delays[way]) || []);
   const returnedAt =
     upDelays.length === 0 ? null : upDelays.map((delay) => delay.returnedAt).reduce(earlierTime);
@@ -177,6 +189,7 @@ function computeDelayedFields(
     returnedAt === null ? verdict.recoveredAt : Math.max(verdict.recoveredAt ?? 0, returnedAt);
 
   let reason = status === "up" ? "" : verdict.reason;
+  // The families in which it is down but keeps its clients.
   let lingers = 0;
   if (phases.includes("waiting")) {
     const when = manual ? "on `azimuth resume`" : `after ${failbackMs / 1000} s`;

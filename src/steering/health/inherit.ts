@@ -104,8 +104,11 @@ function findPredecessors(
 ): void {
   const removedKeys = listFieldKeys(oldTargets, field).filter((key) => !wantedKeys.has(key));
   const removedTracks = removedKeys.flatMap((key) => tracks.get(key) ?? []);
+  // A CNAME target (`addresses`) is up if one address is, so a removed target that was up goes
+  // first (H5).
   const upAddress = oldTargets.addresses && removedTracks.find(({ status }) => status === "up");
   const predecessor = upAddress || worstOf(removedTracks);
+  // Whether every probe must be up. Only then can an added one safely begin as up (H3, H5).
   const needsAll = newTargets.upMin === undefined && newTargets.addresses === undefined;
 
   for (const key of listFieldKeys(newTargets, field)) {
@@ -132,7 +135,10 @@ function buildInheritedTracks(
   return inherited;
 }
 
-/** The fields of an endpoint that an answer may contain. */
+/**
+ * The fields of an endpoint that an answer may contain. `target` is its CNAME target, and no probe
+ * target.
+ */
 type AnswerField = "v4" | "v6" | "target";
 
 function listAnswerFields({ v4, v6 }: ProbedEndpoint): readonly AnswerField[] {
@@ -163,7 +169,10 @@ function worstOf(tracks: readonly Track[]): Track | null {
   return worst === null || worst.status === "unknown" ? null : worst;
 }
 
-/** Merges what two endpoints pass on to one target. Null if their statuses differ (H4). */
+/**
+ * Merges what two endpoints pass on to one target. `other` is undefined for the first of them, and
+ * null if earlier ones have differed. Returns null if their statuses differ (H4).
+ */
 function mergePredecessors(other: Track | null | undefined, track: Track): Track | null {
   return other === undefined || other?.status === track.status ? (other ?? track) : null;
 }

@@ -28,6 +28,7 @@ export interface LoadUse {
   readonly key: string | null;
   /** Its capacity according to the configuration; 0 if not set. */
   readonly capacity: number;
+  /** The same for further resources, such as memory, by name. */
   readonly capacities?: ProbedEndpoint["capacities"];
 }
 
@@ -70,6 +71,7 @@ export function planLoads(configurations: readonly ProbedConfiguration[]): LoadP
   return { targets, endpoints };
 }
 
+/** Whether it is an address that a host endpoint resolved to. */
 const isHostAddress = ({ from }: ProbedEndpoint): boolean => "endpoint" in (from ?? {});
 
 /** Null if the endpoint has no address that could be asked. `id` is `pool/endpoint`. */
@@ -130,6 +132,7 @@ function createLoadTarget(source: LoadSettings, endpoint: ProbedEndpoint): Probe
 
   const probe = buildLoadProbe(source);
   const address = addressText(octets);
+  // A `loadPort` of 0 is the same as none.
   const port = (endpoint.loadPort ?? 0) === 0 ? source.port : endpoint.loadPort!;
   const key = JSON.stringify(["load", targetKey(probe, address, port), Object.values(query)]);
   return { key, probe, address, port, family: octets.length === 4 ? 4 : 6, load: query };
@@ -160,6 +163,7 @@ function buildLoadProbe(source: LoadSettings): ProbeSettings {
     timeoutMs,
     kind: source.tls ? "https" : "http",
     method: "GET",
+    /** One range of accepted HTTP statuses: 200 alone. */
     statuses: [[200, 200]],
     expect: "",
     service: "",

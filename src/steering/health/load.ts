@@ -103,7 +103,9 @@ const LOAD_LAMBDA = 0.85;
 const SMOOTHING_MS = 5000;
 /** Two reports at the usual interval, even if the second is a little early. */
 const HELD_MS = 4000;
+/** Bound of `Gauge.recent`. */
 const RECENT_MAX = 64;
+/** A load is "still" once it has been the same number for this time and in this many reports. */
 const STILL_MS = 30_000;
 const STILL_COUNT = 4;
 const JUMP_RATIO = 1000;
@@ -179,6 +181,10 @@ export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRu
     ...(draining !== track.draining && { drainFollower: reading.passedDrain?.follower }),
     ...(load.seenAt !== null && { knownAt: load.seenAt }),
     capacity: readCapacity(track, figures, at, rule),
+    /**
+     * Each further resource has a track of its own, and is read like a load. A number that the
+     * report lacks is null.
+     */
     ...mapResources(rule.resources, (resourceRule, name) => {
       const resourceFigures = {
         load: null,
@@ -253,6 +259,10 @@ export function readLoadTrend(track: LoadTrack): LoadTrend | null {
   const least = Math.min(...recent.map((report) => report.value));
   return {
     latest: recent.at(-1)!.value,
+    /**
+     * Until the reports span HELD_MS, the smoothed load counts too, so that a first peak is not
+     * held.
+     */
     held: seenAt! - recent[0]!.at >= HELD_MS ? least : Math.min(least, value),
     isStill: same.count >= STILL_COUNT && seenAt! - same.since >= STILL_MS,
     ...mapResources(track.resources, readLoadTrend),
@@ -261,6 +271,7 @@ export function readLoadTrend(track: LoadTrack): LoadTrend | null {
 
 /** Adds a report to `recent` and `same`. */
 function withReport({ recent = [], same }: Gauge, value: number, at: number) {
+  // The newest report that is at least HELD_MS old stays, so that the list spans that time.
   const first = recent.findLastIndex((report) => at - report.at >= HELD_MS);
   const isSame = same !== undefined && recent.at(-1)!.value === value;
   return {
@@ -344,7 +355,7 @@ function readFigure(figure: Figure, name: string): number | LoadRefusal {
 
 /**
  * Accepts a value into the gauge, unless it is too large or a jump that has not been confirmed
- * (L2).
+ * (L2). `smooth` is true for a load, and false for a capacity, which is taken as it is.
  */
 function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge {
   if (value > LOAD_MAX) {
@@ -362,6 +373,8 @@ function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge
   if (last === null || seenAt === null) return accepted(value);
 
   if (value >= JUMP_RATIO * Math.max(1, last)) {
+    // It is the same jump again if it is within JUMP_RATIO of the last one. A confirmed jump is not
+    // smoothed.
     const isAgain =
       jump !== null && value < jump.value * JUMP_RATIO && value > jump.value / JUMP_RATIO;
     const count = isAgain ? jump.count + 1 : 1;

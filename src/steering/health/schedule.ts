@@ -74,11 +74,14 @@ export function setTargets(schedule: Schedule, targets: readonly ProbeTarget[], 
 export function takeDue(schedule: Schedule, now: number, max: number): ProbeTarget[] {
   const taken: ProbeTarget[] = [];
   const { heap, running } = schedule;
+  // Each turn moves the earliest slot to its next round. The loop ends when none is due, or there
+  // is no room.
   for (;;) {
     const slot = heap[0];
     if (slot === undefined || slot.at > now) return taken;
 
     const { key, probe } = slot.target;
+    // Whole intervals that have passed are skipped, and counted as late (S2).
     const missed = Math.floor((now - slot.at) / probe.intervalMs);
     schedule.late += missed;
     slot.at += missed * probe.intervalMs;

@@ -71,6 +71,9 @@ export interface TargetPlan {
 /** The cached targets of an endpoint, with the inputs that they were made from. */
 interface CachedTargets {
   readonly endpoint: ProbedEndpoint;
+  /**
+   * The probes of the configuration and the pool's choice of them. They are compared by identity.
+   */
   readonly rules: readonly unknown[];
   readonly keys: EndpointTargets;
   readonly targets: readonly ProbeTarget[];
@@ -129,7 +132,9 @@ function buildCacheEntry(
 /** Adds the targets of one endpoint to those of all. */
 function addSharedTargets(byKey: Map<string, ProbeTarget>, targets: readonly ProbeTarget[]): void {
   for (const target of targets) {
-    // An endpoint of the operator is probed, even if a limited one shares its target.
+    // A "limited" endpoint was configured by an API user with limited rights, and some addresses
+    // are not probed for it. An endpoint of the operator is probed, even if a limited one shares
+    // its target.
     const shared = byKey.get(target.key);
     if (shared === undefined || shared.isLimited) byKey.set(target.key, target);
   }
@@ -183,6 +188,7 @@ function optionalPart(probe: ProbeSettings): readonly string[] {
   });
 
   const hash = (seed: number) => (mixHash(hashText(seed, text)) >>> 0).toString(16);
+  // Two hashes with different seeds make 64 bits.
   const digest = text === "{}" ? [] : [`${hash(NAME_HASH_ROOT)}-${hash(text.length)}`];
   return probe.observe ? [...digest, `observe ${probeIdOf(probe)}`] : digest;
 }
@@ -213,6 +219,7 @@ function planEndpointTargets(
   probes: ReadonlyMap<string, ProbeSettings>,
   byKey: Map<string, ProbeTarget>,
 ): EndpointTargets {
+  // Set if the endpoint's host name has given no address.
   const unresolved = endpoint.unresolved && {
     status: unresolvedStatus(endpoint),
     reason: unresolvedText(endpoint),
@@ -226,6 +233,8 @@ function planEndpointTargets(
     .map((probe) => adaptProbeToEndpoint(probe, endpoint));
   const observed = new Set<string>();
 
+  // Adds a target for each probe at this address, and returns the keys of those that decide. An
+  // "outside" probe gets its verdict from elsewhere, and needs no address.
   const addTargetsFor = (text: string): readonly string[] => {
     const octets = addressFromText(text);
     const address = octets === null ? "" : addressText(octets);
@@ -264,12 +273,19 @@ function createNetworkTarget(
 ): ProbeTarget | null {
   if (address === "") return null;
   const hasNoPorts = findKindFacts(probe.kind)?.port === 0;
+  // The endpoint's `probePort` replaces the port of the probe, unless it is 0 or the kind has no
+  // ports.
   const port = probePort === 0 || hasNoPorts ? probe.port : probePort;
   const family = address.includes(":") ? 6 : 4;
   return { key: targetKey(probe, address, port), probe, address, port, family };
 }
 
-/** Decides which addresses of an endpoint are probed, and for which families each counts. */
+/**
+ * Decides which addresses of an endpoint are probed, and for which families each counts. With
+ * `probeAddress`, that one judges all families. Otherwise each address judges its own family. A
+ * CNAME target is probed at `probeAddresses`, the addresses of its name. `isJudged` is false if all
+ * probes only observe.
+ */
 function assignTargets(
   { v4, v6, probeAddress, probeAddresses }: ProbedEndpoint,
   addTargetsFor: (address: string) => readonly string[],

@@ -124,6 +124,8 @@ export function observeOutcome(
     const since = track.status === "unknown" ? track.since : outcome.at;
     return { ...next, status: "unknown", since, provisional: false, noVerdict: true };
   }
+  // The outcome agrees with the status; or it is the first, and decides (K1, K5); or it counts
+  // towards a change (K2).
   if (track.status === seen) return track.provisional ? { ...next, provisional: false } : next;
   if (track.status === "unknown" || track.provisional) return changeStatus(next, seen, outcome.at);
 
@@ -138,6 +140,10 @@ export function observeOutcome(
   return { ...next, against, reason: `${outcome.reason}, up after ${lacking}` };
 }
 
+/**
+ * Records a round that the prober could not send. An inherited "down" gets its lease now. With
+ * `holds`, the lease is renewed (K6).
+ */
 function recordAbstention(track: Track, { at, reason, holds }: Outcome): Track {
   if (track.isInheritedDown) {
     return { ...track, isInheritedDown: false, abstained: true, reason, seenAt: at };
@@ -187,6 +193,7 @@ export function expireTrack(track: Track, now: number, periodMs: number): Track 
  * (K4).
  */
 export function riseNeeded(track: Track, rule: Thresholds, at: number): number {
+  // The first fall is free. Each further one doubles the run.
   const extra = Math.max(0, Math.ceil(countRecentFalls(track, at)) - 1);
   return Math.max(rule.rise, Math.min(RISE_MAX, rule.rise * 2 ** extra));
 }
@@ -226,6 +233,7 @@ function changeStatus(track: Track, status: "up" | "down", at: number): Track {
 }
 
 function countRecentFalls(track: Track, at: number): number {
+  // One fall is forgotten in each FLAP_LEAK_MS since the status began.
   return Math.max(0, track.falls - Math.max(0, at - track.since) / FLAP_LEAK_MS);
 }
 

@@ -101,6 +101,7 @@ export interface ClientLatencies {
 
 /** The result of asking an endpoint for its load once. */
 export interface LoadReading {
+  /** The key of the load target. */
   readonly key: string;
   readonly at: number;
   /** Null: there was no readable answer, see `reason`. */
@@ -118,6 +119,7 @@ export interface CertificateDates {
 
 /** The result of one round: the last attempt's, if there were several. */
 export interface Outcome {
+  /** The key of the target. */
   readonly key: string;
   readonly passed: boolean;
   /** Milliseconds from request to answer. For a failed attempt, the time until it failed. */
@@ -199,9 +201,11 @@ export interface ProbedEndpoint extends ProbeChoice {
   readonly pop?: string;
   readonly v4: string | null;
   readonly v6: string | null;
+  /** The CNAME target; null if it has none. */
   readonly target: string | null;
   /** The name that its addresses came from. */
   readonly host?: string;
+  /** An address that is probed in place of its own; null if there is none. */
   readonly probeAddress: string | null;
   /** Why its name has given no address; not given: it has some, or needs none. */
   readonly unresolved?: "pending" | "missing" | "empty" | "refused";
@@ -212,7 +216,9 @@ export interface ProbedEndpoint extends ProbeChoice {
   readonly from?: { readonly endpoint: string } | { readonly source: string };
   /** The addresses of `target`. */
   readonly probeAddresses?: readonly string[];
+  /** Settings that adapt the probes to this endpoint. */
   readonly probe?: EndpointProbe;
+  /** The port for probes. With 0, that of each probe is used. */
   readonly probePort: number;
   /** The port for load requests. If it is 0 or absent, that of the load source is used. */
   readonly loadPort?: number;

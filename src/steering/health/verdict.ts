@@ -123,6 +123,7 @@ export const VERDICT_UNPROBED: EndpointVerdict = {
   forced: null,
 };
 
+/** A cached verdict, with the keys and tracks that it was made from. */
 interface Judgement {
   readonly keys: readonly string[];
   readonly tracks: readonly (Track | undefined)[];
@@ -135,6 +136,7 @@ interface Judgement {
  */
 export const judgeEndpoint = createEndpointJudge();
 
+/** Creates a function like `judgeEndpoint` with a cache of its own. */
 export function createEndpointJudge(): typeof judgeAnew {
   const lastJudgements = new WeakMap<EndpointTargets, Judgement>();
   return (targets, tracks) => judgeIfChanged(lastJudgements, targets, tracks);
@@ -156,6 +158,8 @@ function judgeIfChanged(
 }
 
 function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>): EndpointVerdict {
+  // `whole` has the targets that judge all families, and `upMin` is how many probes must be up.
+  // `addresses` belong to a CNAME target. `unresolved` is set if a host name has no address.
   const { whole, upMin, addresses, unresolved } = targets;
   if (unresolved !== undefined && unresolved.status !== "up")
     return { ...VERDICT_UNPROBED, ...unresolved };
@@ -198,6 +202,8 @@ function findReturnTime(
 ): number | null {
   const up = healths.filter((way) => way.status === "up");
   const recoveries = up.map((way) => findLastRecovery(way.decisive, tracks));
+  // Of the families that are up, the one that recovered first counts. One that never failed gives
+  // null.
   return recoveries.length === 0 ? findLastRecovery(whole, tracks) : recoveries.reduce(earlierTime);
 }
 
@@ -232,6 +238,7 @@ function findFirstReason(
   return "";
 }
 
+/** Whether a family is unknown because the prober could not send one of its probes. */
 function isUnprobed(way: AddressHealth | null, tracks: ReadonlyMap<string, Track>): boolean {
   if (way?.status !== "unknown") return false;
   return way.decisive.some((key) => {
@@ -247,6 +254,10 @@ interface AddressHealth {
   readonly decisive: readonly string[];
 }
 
+/**
+ * Judges one address by its probes, of which `upMin` must be up; by default all. If more are up
+ * than needed, the steadiest are decisive.
+ */
 function judgeAddress(
   keys: readonly string[],
   upMin: number | undefined,
