@@ -24,6 +24,7 @@ export interface ComparedLatency extends MeasuredRegion {
   readonly pop: string;
   readonly ms: number;
   readonly at: number;
+  /** Set if the POP is, or once was, the fastest of its region. */
   readonly win?: Win;
 }
 
@@ -43,6 +44,7 @@ export interface WantedTrials {
 /** By `map region pop`: the networks that a trial has compared so far, if there are any. */
 export type TrialProgress = Readonly<Record<string, number>>;
 
+/** The plain latencies, which src/steering/planning/latencies.ts keeps. */
 export interface Levels {
   /** The latency of all networks of a region; null while they are too few. */
   find(region: MeasuredRegion, pop: string): number | null;
@@ -80,6 +82,7 @@ interface Entry {
   readonly place: MeasuredRegion;
   readonly regionFigures: RegionFigures;
   hasNewSamples: boolean;
+  /** Whether the region has enough samples for trials (BUSY_PER_HOUR). */
   isBusy: boolean;
 }
 
@@ -102,10 +105,12 @@ export class Comparisons {
     this.#measuringPops.set(pop, at);
   }
 
+  /** Adds the sample of one network. `network` is its checksum. */
   add(place: MeasuredRegion, network: number, sample: Sample): void {
     const { pop, agent, at } = sample;
     if (place.source === "agents") getOrCompute(this.#agents, pop, () => new Map()).set(agent, at);
 
+    // The regions share the room for networks equally, within the bounds.
     const share = NETWORKS.all / (this.#regions.size + 1);
     const networksMax = Math.min(Math.max(share, NETWORKS.regionMin), NETWORKS.regionMax);
     this.#touchRegion(place, at)?.regionFigures.samples.add(network, sample, networksMax);
@@ -129,7 +134,10 @@ export class Comparisons {
       const { place, regionFigures } = entry;
       if (regionFigures.heardAt <= now - DAY_MS) this.#regions.delete(key);
 
+      // Agents measure only the clients that they get, so other POPs need trials. Browsers measure
+      // them anyway.
       const needsTrials = place.source === "agents";
+      // With several agents at a POP, no single one may decide.
       const hasWitnesses = (pop: string) => needsTrials && (this.#agents.get(pop)?.size ?? 0) > 1;
       const evidence = { networksMin: NETWORKS_MIN[place.source], needsTrials, hasWitnesses };
       if (entry.hasNewSamples)
@@ -146,13 +154,16 @@ export class Comparisons {
   list(): readonly ComparedLatency[] {
     return [...this.#regions.values()].flatMap(
       ({ place, regionFigures: { figures, successor } }) => {
+        // The part of a figure that only follows from a change at the usual POP is a guess, and is
+        // left out.
         const listed = Array.from(figures, ([pop, figure]) => {
           const { ms, comparedAt: at, win } = figure;
           return { ...place, pop, ms: ms - findGuessedMs(figure), at, ...(win && { win }) };
         });
 
-        // The level lags behind a sudden change, so a figure may be too low. Only differences matter,
-        // so all are raised equally.
+        // The level lags behind a sudden change, so a figure may be too low. None may be below 0.1
+        // ms, and that of a `successor` (a faster POP that is taking over) not below its own
+        // median. Only differences matter, so all are raised equally.
         const findLeastMs = (pop: string): number => (pop === successor?.pop ? successor.ms : 0.1);
         const raiseMs = Math.max(0, ...listed.map(({ pop, ms }) => findLeastMs(pop) - ms));
         for (const row of listed) row.ms = Math.round(10 * (row.ms + raiseMs)) / 10;
@@ -181,6 +192,10 @@ export class Comparisons {
     return progress;
   }
 
+  /**
+   * Lists what trials need to know, for the busy regions that `isOpen` selects and whose usual POP
+   * has agents.
+   */
   listWantedTrials(isOpen: (place: MeasuredRegion) => boolean): WantedTrials {
     const pops = [...this.#measuringPops.keys()];
 

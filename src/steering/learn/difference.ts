@@ -37,6 +37,7 @@ export interface Pair {
   readonly at: number;
 }
 
+/** The most networks that one comparison uses. */
 export const PAIRS_MAX = 48;
 /** A network that is so much slower than its region is probably somewhere else. */
 const MISPLACED = { ratio: 1.5, ms: 15 } as const;
@@ -57,6 +58,7 @@ export function listPairs(
   if (byPop.size < 2) return pairsByPop;
 
   const usual = byPop.get(usualPop)!;
+  // Networks that are slower than this at the usual POP are left out (MISPLACED).
   const slowestMs = MISPLACED.ratio * findMedian([...usual.values()]) + MISPLACED.ms;
   for (const [pop, other] of byPop) {
     if (pop === usualPop) continue;
@@ -86,6 +88,7 @@ export function measureDifference(
   now: number,
 ): Difference | null {
   const { networksMin } = evidence;
+  // The newest `networksMin` pairs always count. Further ones count if they are of the last day.
   const pairs = allPairs.filter(
     ({ at }, i) => i < networksMin || (i < PAIRS_MAX && at > now - DAY_MS),
   );
@@ -102,8 +105,10 @@ export function measureDifference(
   const partialMedians = listWithoutEachAgent(pairs, evidence);
   if (partialMedians === null) return null;
 
+  // The bounds are widened so that they hold without any one agent.
   const lowMs = Math.min(sorted[droppedPerSide]!, ...partialMedians);
   const highMs = Math.max(sorted.at(-1 - droppedPerSide)!, ...partialMedians);
+  // The difference is clear only if both bounds have the same sign.
   const ms = lowMs > 0 || highMs < 0 ? sorted[sorted.length >> 1]! : 0;
 
   const usualTimes = new Float64Array(pairs.map(({ samples: [atUsual] }) => atUsual.at)).sort();
@@ -122,6 +127,7 @@ export function isHopeless(pairs: readonly Pair[], usualMs: number): boolean {
 
 /** The medians that remain if any one agent is ignored. Null if one has measured nearly all pairs. */
 function listWithoutEachAgent(pairs: readonly Pair[], { hasWitnesses }: Evidence): number[] | null {
+  // The samples of each side (usual or other) whose POP has several agents.
   const doubted = pairs[0]!.samples.flatMap(({ pop }, side) =>
     hasWitnesses(pop) ? pairs.map(({ samples }) => samples[side]!) : [],
   );

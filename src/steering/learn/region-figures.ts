@@ -35,7 +35,9 @@ import {
 } from "./figure.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, RegionSamples, type Samples } from "./samples.ts";
 
+/** Differences of up to this much are noise. */
 const NOISE_MS = 1;
+/** The figures follow the level only if it has moved by more than this part. */
 const LEVEL_TOLERANCE_RATIO = 0.1;
 /**
  * A level is computed from about this many of the latest networks
@@ -49,6 +51,10 @@ const WINNER_RETRY = { afterMs: 40 * MINUTE_MS, forMs: DAY_MS } as const;
 
 export class RegionFigures {
   readonly samples = new RegionSamples();
+  /**
+   * By POP. A figure moves from `ms` towards `targetMs`. `comparedAt` is when it was last measured
+   * against the usual POP, and `confirmedAt` when it was last known to be no guess.
+   */
   readonly figures = new Map<string, Figure>();
   /** POPs that need no trial now. */
   settledPops: readonly string[] = [];
@@ -72,7 +78,7 @@ export class RegionFigures {
   }
 
   /**
-   * Updates the figures from the samples. `findPairLatency` gives the latency of all networks at a POP,
+   * Updates the figures from the samples. `findLevel` gives the latency of all networks at a POP,
    * or null while they are too few.
    */
   compare(findLevel: (pop: string) => number | null, evidence: Evidence, now: number): void {
@@ -107,7 +113,10 @@ export class RegionFigures {
     confirmFigure(usual, now);
     for (const [pop, difference] of differences) {
       const figure = this.#takeDifference(pop, difference, usual, now);
-      // The figure is no guess if its networks have been back at the usual POP since the level has moved.
+      // A shift of the level is a guess for the other POPs, until the pairs are as new as the
+      // level. That is so if their networks have been back at the usual POP since the last
+      // confirmation, or are among those that make up its level. Right after a change of the usual
+      // POP, the same test on the other POP is enough.
       const isConfirmed =
         difference.usualAt > figure.confirmedAt ||
         isAsNewAsLevel(difference.usualAt, byPop.get(usualPop)!) ||
@@ -143,8 +152,8 @@ export class RegionFigures {
   }
 
   /**
-   * Chooses the fastest of the POPs with at least half as many recent samples as the most measured
-   * one.
+   * Chooses the fastest of the POPs that have a level, and at least half as many recent samples as
+   * the most measured one. Those without a figure come last. Undefined if there is none.
    */
   #chooseUsualPop(pops: readonly string[], findLevel: (pop: string) => number | null, now: number) {
     const count = (pop: string): number => this.samples.countPerHour(pop, now);
@@ -245,6 +254,8 @@ export class RegionFigures {
         continue;
       }
 
+      // Only pairs since this time count for the trial. A POP without a figure is given up if its
+      // first few are clearly slower.
       const since = this.#findTrialStart(figure, winner, now);
       const fresh = pairs.get(pop)?.filter(({ at }) => at >= since) ?? [];
       const isGivenUp = figure === undefined && isHopeless(fresh, fastestMs);
@@ -257,7 +268,11 @@ export class RegionFigures {
     this.progress = progress;
   }
 
-  /** A POP needs a trial unless it was compared since this time. */
+  /**
+   * A POP needs a trial unless it was compared since this time: a day ago for a near POP or a
+   * former winner, and else four days. It is never before `validFrom`, when the usual POP last
+   * became slower.
+   */
   #findTrialStart(figure: Figure | undefined, winner: Figure, now: number): number {
     const { validFrom } = this.samples.pops.get(this.samples.usualPop)!;
     if (figure === undefined) return validFrom;
@@ -279,6 +294,7 @@ export class RegionFigures {
     const figure = this.figures.get(pop);
     if (figure === undefined || figure.comparedAt < since) return false;
 
+    // The trial goes on while the POP may be clearly faster, but its figure does not show that yet.
     const mayBeFaster = difference !== undefined && difference.lowMs < -CLEAR_GAIN_MS;
     return !mayBeFaster || this.#findSlowerMs(figure) <= -CLEAR_GAIN_MS;
   }
@@ -289,6 +305,10 @@ export class RegionFigures {
   }
 }
 
+/**
+ * Whether a former winner should be tried again now: within a day of its last win, and every
+ * WINNER_RETRY.afterMs.
+ */
 function isRetryDue(figure: Figure, winner: Figure, now: number): boolean {
   if (!isFormerWinner(figure, winner, now)) return false;
 
@@ -323,6 +343,7 @@ function isAsNewAsLevel(at: number, samples: Samples): boolean {
 function estimateLevelNoise(usual: Samples): number {
   const latest = [...usual.values()].slice(-LEVEL_NETWORKS);
   const sorted = sortTimes(latest);
+  // The shifts give the indices of the upper and the lower quartile.
   return 0.75 * (sorted[(3 * sorted.length) >> 2]! - sorted[sorted.length >> 2]!);
 }
 

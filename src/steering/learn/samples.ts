@@ -25,11 +25,13 @@ interface PopFacts {
   readonly samples: Map<number, Sample>;
   /** A decaying count of its samples, which covers about the last hour. */
   recent: number;
+  /** When its last sample came. */
   heardAt: number;
   /** Earlier samples do not count: the POP has become slower since, or is measured anew. */
   validFrom: number;
   /** Rises with each network that has become slower, and falls with each other one. */
   slowerScore: number;
+  /** When `slowerScore` last began to rise from 0. */
   slowerSince: number;
 }
 
@@ -55,6 +57,10 @@ export class RegionSamples {
   readonly #rare = new Set<number>();
   readonly #common = new Set<number>();
 
+  /**
+   * Stores the sample as the newest of its network. The rare and the common networks each get half
+   * of `networksMax`; beyond that the oldest is forgotten at all POPs.
+   */
   add(network: number, sample: Sample, networksMax: number): void {
     const { pop, at } = sample;
     const facts = getOrCompute(this.pops, pop, () => createPopFacts(at));
@@ -129,6 +135,10 @@ function watchForJump(facts: PopFacts, { ms, at }: Sample, beforeMs: number): vo
   facts.slowerScore = 0;
 }
 
+/**
+ * Drops the samples older than `before`. The oldest come first, so the first newer one ends the
+ * loop.
+ */
 function dropSamples(samples: Map<number, Sample>, before: number): void {
   for (const [network, { at }] of samples) {
     if (at >= before) return;
