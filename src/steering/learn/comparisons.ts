@@ -207,7 +207,7 @@ export class Comparisons {
 
       const key = `${place.map} ${place.region}`;
       settled[key] = regionFigures.settledPops;
-      if (known.urgentPops.length > 0) urgent[key] = known.urgentPops;
+      if (regionFigures.urgentPops.length > 0) urgent[key] = regionFigures.urgentPops;
     }
     return { pops: pops.sort(), settled, urgent };
   }
