@@ -50,6 +50,7 @@ export interface EtcdRange {
 export interface EtcdPut {
   readonly key: string;
   readonly value: Uint8Array;
+  /** The id of a lease. etcd deletes the key when that lease ends. */
   readonly lease?: string;
 }
 
@@ -62,7 +63,7 @@ export type EtcdComparison =
   | { readonly key: string; readonly value: Uint8Array };
 
 export interface EtcdChange {
-  /** Nothing changes unless all these hold. */
+  /** Nothing changes unless `compare` and all of `alsoCompare` hold. */
   readonly compare?: EtcdComparison;
   readonly alsoCompare?: readonly EtcdComparison[];
   readonly puts: readonly EtcdPut[];
@@ -98,7 +99,7 @@ export interface EtcdClient {
   ): Promise<never>;
   /**
    * The current time at etcd, from the Date header of its latest fast response. UNIX time in
-   * milliseconds, accurate to a second.
+   * milliseconds, accurate to a second; null before the first such response.
    */
   time(): number | null;
   close(): void;
@@ -115,6 +116,7 @@ const LIST_MAX = 5000;
  * unavailable.
  */
 const UNDECIDED: ReadonlySet<number> = new Set([1, 4, 14]);
+/** The gRPC code for a rejected token. */
 const UNAUTHENTICATED = 16;
 const PASSWORD_SIZE_MAX = 4096;
 
@@ -131,10 +133,13 @@ export class EtcdError extends Error {
 interface JsonResponse extends JsonError {
   readonly header?: { readonly revision?: string };
   readonly kvs?: readonly JsonKey[];
+  /** True if the range has more keys than were returned. */
   readonly more?: boolean;
   readonly succeeded?: boolean;
+  /** The id of a granted lease. */
   readonly ID?: string;
   readonly token?: string;
+  /** The content of a streamed response: that of a watch, or of the renewal of a lease. */
   readonly result?: JsonResponse & { readonly TTL?: string } & WatchResponse;
   readonly error?: string | JsonError;
 }
@@ -184,6 +189,7 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
         for (const key of page.keys) keys.push(key);
 
         if (!response.more) return { keys, revision: page.revision };
+        // The next page starts just after the last key: no key sorts between "a" and "a\0".
         from = base64(`${page.keys.at(-1)!.key}\0`);
       }
     },
@@ -221,6 +227,7 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
           );
         }
       } catch (error) {
+        // An abort or a reset is a normal end of the connection, which is reported below.
         const { name, code } = error as NodeJS.ErrnoException;
         if (name !== "AbortError" && code !== "ECONNRESET") throw error;
       }
@@ -259,6 +266,7 @@ function changeToTransaction(change: EtcdChange): object {
 function createCaller(settings: EtcdSettings) {
   const { endpoints } = settings;
   const post = createPoster(settings);
+  /** The index of the endpoint to try first. */
   let current = 0;
   /** Aborted at a failover, which ends the watches on the old endpoint (E4). */
   let endpointAbort = new AbortController();
@@ -274,7 +282,10 @@ function createCaller(settings: EtcdSettings) {
   };
   const login = createLogin(settings, ask);
 
-  /** Tries each endpoint once, even if an earlier one may have carried out the request (E2). */
+  /**
+   * Tries each endpoint once, even if an earlier one may have carried out the request (E2). A
+   * definite refusal by etcd is thrown at once.
+   */
   const call = async (path: string, body: object): Promise<JsonResponse> => {
     const reasons: string[] = [];
     for (let index = current; ; index = (index + 1) % endpoints.length) {
@@ -316,6 +327,7 @@ function createCaller(settings: EtcdSettings) {
   };
 }
 
+/** Sends one request to one endpoint. `token` is "" for none. */
 type Ask = (endpoint: string, path: string, body: object, token: string) => Promise<JsonResponse>;
 
 /** Sends requests as `user`, with one token for as long as etcd accepts it. */
@@ -347,6 +359,7 @@ function createLogin({ user, passwordFile }: EtcdSettings, ask: Ask) {
       } catch (error) {
         if (!isTokenError(error)) throw error;
 
+        // Log in again and repeat once. A new token that a parallel request has fetched is kept.
         if (cachedToken === usedToken) cachedToken = "";
         return ask(endpoint, path, body, await obtainToken(endpoint));
       }
@@ -380,6 +393,7 @@ function createPoster({ ca, certificate, key }: EtcdSettings) {
     const url = new URL(`/v3/${path}`, endpoint);
     const isSecure = url.protocol === "https:";
     const secureContext = isSecure ? authorities(ca, certificate, key) : undefined;
+    // A string explains why the PEM files are unusable.
     if (typeof secureContext === "string") return Promise.reject(new Error(secureContext));
 
     const headers = { "content-type": "application/json", ...(token && { authorization: token }) };

@@ -4,6 +4,10 @@
  * the built-in Raft. It connects the services that both backends share to the state in etcd
  * (state.ts) and to the session with etcd (session.ts). No server leads, so the first one by name
  * performs the tasks that only one may do.
+ *
+ * Three things hold data: `state` is the shared state in etcd, `store` is this server's copy of it
+ * with the revisions on disk, and `replica` keeps the changes made at run time in `storeFile`. A
+ * "vantage" is the probe results of one server. A "trouble" is a text for the operator; "" for none.
  */
 
 import type { RaftData } from "../../runtime/threads/messages.ts";
@@ -114,21 +118,29 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
   const isConnected = (): boolean => session.trouble() === "" && state.diskTrouble() === "";
   const clock = createClusterClock(client.time, post, log);
 
+  // The settings of the port for followers. Without them there is no `publishing` and no
+  // `followers`.
   const { publish } = cluster;
   const statuses = () => session.statuses;
   const publishingParts = buildPublishingParts(data, context, clock, statuses);
+  // Lets other live servers fetch signed zones and databases on that port.
   const servers = asBulkPort(context.bulk, (server) => session.statuses.has(server));
   const publishing =
     publish && (await publishByEtcd(publishingParts, publish, isConnected, servers));
   const followers = publishing && createFollowersForEtcd(publishing);
 
+  // Waits until this server has the latest changes made at run time, if its file is known to be the
+  // cluster's.
   const awaitRows = async () => (storeFile.isShared() ? replica.confirm() : undefined);
+  // With followers, announcements also pass through `publishing`, which sends them on.
   const notifier = createNotifier(store, publishing?.announce(post) ?? post, post, awaitRows);
+  // Runs actions one at a time, in the order of the calls.
   const inTurn = createTurns();
   const onFull = (error: Error): void => session.fail(error);
   const stateParts = { name, client, prefix, store, notifier, inTurn, log, statuses, onFull };
   const state = createEtcdState(stateParts);
 
+  // The revision that this server serves, as it was last reported.
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
   const ownStatus = (): Served => ({
     ...served,
@@ -144,6 +156,7 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
     decides: () => decidesRollouts(name, session, state),
   });
 
+  // A survey is a question to all servers. Its questions and replies travel as keys in etcd.
   const write = (octets: Uint8Array) => session.sendSurvey(octets);
   const surveys = createEtcdSurveys({ name, statuses, write, answer: context.surveys.branch });
 
@@ -261,6 +274,7 @@ function listServers(seen: ReadonlySet<string>, state: EtcdState): readonly stri
 
 /** The number of the latest revision, also if this server cannot save it. */
 function findLatestRevision(store: Store, state: EtcdState): number {
+  // After a disk error the local copy is behind, so the state in etcd is used.
   return currentRevisionNumber((state.diskTrouble() !== "" && state.latest()) || store.state);
 }
 
@@ -279,6 +293,7 @@ function describeCluster({
     session.trouble() || diskFailure || (wasRemoved(state, name) ? describeRemoval(name) : "");
 
   const members = listServers(session.servers, state).map((server) => {
+    // The status of a server that is down is null. `since` is when it last came up or went down.
     const status = server === name ? served : (session.statuses.get(server) ?? null);
     const since = server === name ? startedAtMs : (session.since.get(server) ?? null);
     return describeMember({ name: server, address: "" }, "member", status, since, revision);
@@ -299,6 +314,7 @@ async function changeServer(
   { state, session }: ClusterView,
 ): Promise<{ readonly kind: "done" }> {
   const servers = listServers(session.servers, state);
+  // `removed` is true to remove the server, and false to add it back.
   if (removed && !servers.includes(name)) {
     throw new Error(`there is no server ${name} in the cluster: it has ${servers.join(", ")}`);
   }

@@ -32,7 +32,10 @@ const LEASE_S = 10;
 /** How often the lease is renewed. */
 const RENEW_MS = 3000;
 const RETRY_MS = 1000;
-/** How often the status is written if only its latencies have changed. */
+/**
+ * How often the status is written if only its figures (latencies and those of a rollout) have
+ * changed.
+ */
 const LATENCIES_MS = 60_000;
 /** The same interval during a rollout, whose guards need fresh figures. */
 const STAGE_MS = 10_000;
@@ -55,6 +58,7 @@ export interface EtcdSession {
    * seconds.
    */
   sendNote(note: LoadNote): void;
+  /** Publishes a question or reply of a survey. Rejects if it cannot be written. */
   sendSurvey(octets: Uint8Array): Promise<void>;
   /** Restarts the session. `trouble` returns this error until the restart succeeds. */
   fail(error: Error): void;
@@ -66,8 +70,11 @@ export interface EtcdSessionOptions {
   readonly client: EtcdClient;
   readonly prefix: string;
   readonly state: EtcdState;
+  /** Returns the current status of this server. */
   readonly status: () => ServerStatus;
+  /** Called with each load note of another server. */
   readonly onNote: (from: string, note: unknown) => void;
+  /** Called with each question or reply of a survey that another server writes. */
   readonly onSurvey: (from: string, octets: Uint8Array) => void;
   /** Called with the reason when the session fails, and with "" when it works again. */
   readonly onTrouble: (text: string) => void;
@@ -77,6 +84,8 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
   const { name, client, prefix, onTrouble } = options;
   const shared = `${prefix}/shared/`;
   const board = createBoard(name, shared);
+  // Ends the current session, after which a new one starts. `stopped`, below, ends all sessions for
+  // good.
   let failed = new AbortController();
   const fail = (error: Error): void => failed.abort(error);
   const publisher = createPublisher(options, `${shared}alive/${name}`, fail);
@@ -104,6 +113,7 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
       } catch (error) {
         if (signal.aborted) break;
         publisher.end();
+        // A reason given to `fail` explains more than the abort error that it causes.
         setTrouble(((failed.signal.reason ?? error) as Error).message);
       }
 
@@ -133,6 +143,7 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
 interface SessionParts {
   readonly board: ReturnType<typeof createBoard>;
   readonly publisher: ReturnType<typeof createPublisher>;
+  /** Aborted when this server stops. */
   readonly signal: AbortSignal;
   /** Ends this session with a reason. */
   readonly failed: AbortController;
@@ -151,6 +162,7 @@ async function runSession(
 
   const lease = await client.grant(LEASE_S);
   const serverKey = `${shared}servers/${name}`;
+  // Register this server, unless its key exists already (`modified: 0`).
   await client.change({
     compare: { key: serverKey, modified: 0 },
     puts: [{ key: serverKey, value: NOTHING }],
@@ -166,7 +178,11 @@ async function runSession(
 
   const ended = new AbortController();
   const signal = AbortSignal.any([stopped, failed.signal, ended.signal]);
+  // The etcd revision of the state key that the watch reported last. Each renewal compares it with
+  // etcd (T2).
   const watched = { modified: stateEntry?.modified ?? 0 };
+  // Passes notes and surveys of other servers to their callbacks, the state key to `state`, and all
+  // other keys to the board.
   const onEvents = (events: readonly EtcdEvent[]): void => {
     for (const { isRemoved, ...key } of events) {
       const [kind, server = ""] = key.key.slice(shared.length).split("/");
@@ -209,6 +225,7 @@ async function keepRenewingLease(
     await pause(RENEW_MS, null, { signal });
     if (!(await client.keepAlive(lease))) throw new Error("etcd was unreachable for too long");
 
+    // `true` leaves out the value: only its revision is needed.
     const [stateEntry] = (await client.list(key, true)).keys;
     const isBehind = (stateEntry?.modified ?? 0) !== watched.modified;
     if (isBehind && wasBehind) throw new Error("etcd does not report changes");
@@ -222,8 +239,10 @@ function createBoard(name: string, shared: string) {
   const statuses = new Map<string, ServerStatus>();
   const since = new Map<string, number>();
 
+  // Records the status of another server; null means that it is down.
   const setStatus = (server: string, status: ServerStatus | null): void => {
     if (server === name) return;
+    // Note the time if the server has come up or gone down, or is seen for the first time.
     if (statuses.has(server) !== (status !== null) || !since.has(server))
       since.set(server, Date.now());
     if (status === null) statuses.delete(server);
@@ -236,6 +255,7 @@ function createBoard(name: string, shared: string) {
     if (kind === "alive") setStatus(server, isRemoved ? null : (decode(value) as ServerStatus));
   };
 
+  // Marks all other servers as down.
   const clear = (): void => {
     for (const server of [...statuses.keys()]) setStatus(server, null);
   };
@@ -246,6 +266,7 @@ function createBoard(name: string, shared: string) {
     since,
     take: applyKey,
     clear,
+    /** Adopts a complete listing of the keys. A server whose status is not in it is down. */
     replace(keys: readonly EtcdKey[]): void {
       const presentKeys = new Set(keys.map(({ key }) => key));
       for (const server of [...statuses.keys()])
@@ -261,6 +282,7 @@ function createPublisher(
   key: string,
   fail: (error: Error) => void,
 ) {
+  // The id of the lease; "" between sessions, when nothing is written.
   let lease = "";
   let lastStateText = "";
   let lastFiguresText = "";
@@ -272,14 +294,17 @@ function createPublisher(
     // A change of state is written at once. Figures change all the time, so they are only written
     // at intervals.
     const { vantage, stage = null, ...rest } = status();
+    // `vantage` holds the probe results, and `stage` the progress of a rollout. Each is split into
+    // state and figures. `atMs` is not compared at all.
     const { latencies = null, atMs: _, ...beliefs } = vantage ?? { atMs: 0 };
     const { figures = null, heldMs = 0, ...stageState } = stage ?? {};
     const stateText = JSON.stringify([lease, rest, beliefs, stageState]);
     const figuresText = JSON.stringify([latencies, figures, heldMs]);
     const everyMs = stage === null ? LATENCIES_MS : STAGE_MS;
-    const isDue = figuresText !== lastFiguresText && performance.now() - writtenAt > everyMs;
+    const areFiguresDue =
+      figuresText !== lastFiguresText && performance.now() - writtenAt > everyMs;
     // An unchanged status is not written again (T3).
-    if (stateText === lastStateText && !isDue) return;
+    if (stateText === lastStateText && !areFiguresDue) return;
 
     await client.change({ puts: [{ key, value: encode({ ...rest, vantage, stage }), lease }] });
     lastStateText = stateText;
@@ -295,6 +320,10 @@ function createPublisher(
     end(): void {
       lease = "";
     },
+    /**
+     * Writes the status if it has changed. A failure ends the session, unless a new one has begun
+     * meanwhile.
+     */
     poll(): void {
       if (lease === "" || isWriting) return;
 
@@ -307,6 +336,7 @@ function createPublisher(
           isWriting = false;
         });
     },
+    /** Writes a load note without waiting. It is dropped if it cannot be written. */
     put(noteKey: string, value: Uint8Array): void {
       if (lease === "" || notesInFlight >= PUTS_MAX) return;
 
@@ -318,6 +348,7 @@ function createPublisher(
           notesInFlight -= 1;
         });
     },
+    /** Writes a key under the lease, and rejects if that fails. */
     async putNow(otherKey: string, value: Uint8Array): Promise<void> {
       if (lease === "") throw new Error("etcd cannot be reached");
       await client.change({ puts: [{ key: otherKey, value, lease }] });

@@ -7,9 +7,11 @@
  *   PREFIX/shared/state            revisions, removed servers, forced states (SavedCluster)
  *   PREFIX/files/DIGEST/OFFSET     files of the revisions, in pieces
  *
- * A change reads the state, adds its files, and replaces the state in a transaction that compares it
- * with what was read. There is no log: the latest value is everything that a server needs, so it
- * does not matter what etcd has compacted.
+ * A change reads the state, adds its files, and replaces the state in a transaction that compares
+ * it with what was read. There is no log: the latest value is everything that a server needs, so it
+ * does not matter what etcd has compacted. Three numbers are easily confused: a revision is a
+ * version of the configuration; `index` counts all changes of the state, including drains; and
+ * `modified` is etcd's own counter at the last write of a key, 0 if the key is missing.
  *
  * Invariants
  *   S1  The pieces of a file are written from last to first, so a file is complete once its first
@@ -44,8 +46,9 @@ import { describeDiskRefusal, describeRevisionInUse } from "../thread/status.ts"
 import { forEachInBatches as eachOf, type Store } from "../thread/store.ts";
 import { type EtcdClient, EtcdError, type EtcdKey, type EtcdPut } from "./client.ts";
 
-/** How long a change waits for etcd before it is sent, and for its result afterwards. */
+/** How long a change waits for etcd before it is sent. */
 const WAIT_MS = 5000;
+/** How long it waits in all once it was sent. */
 const RESULT_WAIT_MS = 15_000;
 const RETRY_MS = 200;
 /**
@@ -79,7 +82,9 @@ export interface EtcdStateOptions {
   readonly name: string;
   readonly client: EtcdClient;
   readonly prefix: string;
+  /** This server's copy of the state, with the files of its revisions. */
   readonly store: Store;
+  /** Announces changes to the main thread. */
   readonly notifier: Notifier;
   /** Runs the actions one at a time, in the order of the calls. */
   readonly inTurn: <T>(act: () => Promise<T>) => Promise<T>;
@@ -104,13 +109,14 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
 
   /**
    * Uploads the new files and replaces the state in etcd. Returns false if another server has
-   * changed the state since revision `modified`.
+   * changed the state key since `modified`.
    */
   const replaceState = async (
     modified: number,
     next: ClusterState,
     newFiles: Iterable<FileDigest>,
   ): Promise<boolean> => {
+    // A tree lists the files of a revision, and is named by its digest.
     const trees = new Set(next.revisions.map(({ tree }) => tree));
     const dropsRevision = store.state.revisions.some(({ tree }) => !trees.has(tree));
     const removedPrefixes = await files.prepare(newFiles, next.revisions, dropsRevision);
@@ -118,6 +124,8 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
     return client.change({ compare: { key, modified }, puts, removedPrefixes });
   };
 
+  // Throws the error, extended by the revision that this server goes on serving. Also reports a
+  // full etcd.
   const refuse = (error: Error): never => {
     if (/space exceeded/.test(error.message)) options.onFull(error);
     throw new Error(`${error.message}${describeRevisionInUse(store.state)}`);
@@ -130,6 +138,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
     retry: replica.retry,
     async repair() {
       if (isRemoved(replica.latest() ?? NOTHING_SAVED, options.name)) return;
+      // null stands for the files of all revisions, and false removes none.
       await options
         .inTurn(() => files.prepare(null, store.state.revisions, false))
         .catch((error) => {
@@ -138,7 +147,11 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
     },
     confirmed: () => retryWhileUnreachable(replica.catchUp, () => WAIT_MS).catch(refuse),
     async submit(commands, request, base) {
+      // Once the transaction may have reached etcd, a failure no longer proves that nothing has
+      // changed.
       let isSent = false;
+      // Reads the state, applies the commands to a copy, and writes it back. It starts again if
+      // another server has written in between.
       const attempt = async (): Promise<Outcome> => {
         for (let tries = 0; tries < TRIES_MAX; tries += 1) {
           const modified = await replica.catchUp();
@@ -182,8 +195,11 @@ type EtcdFiles = ReturnType<typeof createEtcdFiles>;
 function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   const { name, client, prefix, store, notifier, inTurn } = options;
   let latest: SavedCluster | null = null;
+  // The forced states (such as drains) that were announced last. They are ahead of the store while
+  // a save fails.
   let announcedForced = store.state.forced;
 
+  // Fetches the files of a state from etcd, saves it on disk, and announces it.
   const save = async (saved: SavedCluster): Promise<void> => {
     latest = saved;
     // A server that was removed keeps what it has.
@@ -214,6 +230,8 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   const take = (entry: EtcdKey | undefined): Promise<boolean> =>
     inTurn(async () => {
       const stored = entry === undefined ? NOTHING_SAVED : (decode(entry.value) as SavedCluster);
+      // "stored": etcd has everything that this server has. "own": etcd has lost changes. "both":
+      // each has changes that the other lacks; a removed server then yields to etcd.
       const later = chooseLaterState(store.state, stored);
       if (later === "stored" || (later === "both" && isRemoved(stored, name))) {
         await install(stored);
@@ -226,6 +244,7 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
     });
 
   return {
+    /** Saves a state that this server has just written to etcd, unless the watch was faster. */
     install: (saved: SavedCluster) =>
       inTurn(async () => {
         if (saved.index > store.state.index) await install(saved);
@@ -236,7 +255,8 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
     latest: () => latest,
     /**
      * Adopts the current state of etcd, and returns the etcd revision at which it was last
-     * modified.
+     * modified. Throws if this server may make no change: it was removed, cannot save, or another
+     * server is ahead of etcd.
      */
     async catchUp(): Promise<number> {
       for (let tries = 0; tries < TRIES_MAX; tries += 1) {
@@ -263,6 +283,7 @@ function withDiskRetries(
   { inTurn, log }: EtcdStateOptions,
 ) {
   let trouble = "";
+  // Infinite while a retry is running, so that only one runs.
   let retryAt = Number.POSITIVE_INFINITY;
 
   const install = async (saved: SavedCluster): Promise<void> => {
@@ -312,6 +333,7 @@ async function writeBack(
   const change = { request: randomBytes(8).toString("hex"), atMs: Date.now() };
   const next = later === "own" ? localState : mergeStates(localState, stored, change);
   await files.fetch(next);
+  // Upload the files of all revisions (null), and remove none (false).
   await files.prepare(null, next.revisions, false);
 
   const puts = [{ key, value: encode(next) }];
@@ -383,11 +405,13 @@ function applyToCopy(
     return { outcome: isMade ? { kind: "done", request } : conflict, next: null };
   }
 
+  // `incoming` collects the file data that "part" commands bring ahead of a revision.
   const next = { ...state, incoming: new Map(), incomingFrom: 0 };
   let outcome: Outcome | null = null;
   for (const command of commands) {
     const index = next.index + 1;
     outcome = applyCommand(next, index, command);
+    // A command has changed the state if the state has taken its index.
     if (next.index === index && command.kind !== "part")
       next.marks = appendChangeMark(next, command);
   }
@@ -397,7 +421,10 @@ function applyToCopy(
   return { outcome, next: next.index === state.index ? null : next };
 }
 
-/** The files of all revisions in etcd. */
+/**
+ * The files of all revisions in etcd. Each piece holds the size of the whole file and up to
+ * PIECE_SIZE bytes of it.
+ */
 function createEtcdFiles(client: EtcdClient, prefix: string, store: Store) {
   const pieceKey = (digest: FileDigest, offset: number): string =>
     `${prefix}${digest}/${String(offset).padStart(9, "0")}`;
@@ -460,6 +487,7 @@ function createEtcdFiles(client: EtcdClient, prefix: string, store: Store) {
       const wanted = new Set(newFiles ?? (await listUsedFiles(revisions)));
       if (wanted.size === 0) return [];
 
+      // `true` lists the keys without their values.
       const { keys } = await client.list(prefix, true);
       const present = new Set(keys.map(({ key }) => key.slice(prefix.length)));
       await upload(
@@ -470,6 +498,7 @@ function createEtcdFiles(client: EtcdClient, prefix: string, store: Store) {
       const used = await listUsedFiles(revisions);
       const stored = new Set([...present].map((key) => key.slice(0, key.indexOf("/"))));
       const unused = [...stored].filter((digest) => !used.has(digest));
+      // One transaction can remove only so many. The rest goes when the next revision is dropped.
       return unused.slice(0, OPERATIONS_MAX).map((digest) => `${prefix}${digest}/`);
     },
   };
