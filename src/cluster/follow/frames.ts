@@ -37,6 +37,7 @@ export type FollowerFrame =
   /** A load note (../load/notes.ts). Earlier versions ignore it. */
   | { readonly kind: "load"; readonly note: LoadNote }
   | ({ readonly kind: "progress" } & ProgressReport)
+  /** A request. Its reply is the "answer" frame with the same `id`. */
   | { readonly kind: "ask"; readonly id: number; readonly question: FollowerQuestion };
 
 export type FollowerQuestion =
@@ -49,6 +50,7 @@ export type FollowerQuestion =
 
 /** How much of the store a follower serves. */
 export interface ProgressReport {
+  /** How far its threads have applied the store. */
   readonly progress: Progress;
   /** Why it cannot save changes; "" if it can. */
   readonly trouble: string;
@@ -98,12 +100,14 @@ export type PublisherFrame =
       readonly kind: "answer";
       readonly id: number;
       readonly value: unknown;
+      /** "" on success. */
       readonly error: string;
     };
 
 /** A message that a server of the cluster has signed. Relays forward it unchanged. */
 export interface Signed {
   readonly kind: "signed";
+  /** The name of the server that has signed. */
   readonly author: string;
   /** Its certificate, and those of intermediate authorities (DER). */
   readonly certificates: readonly Uint8Array[];
@@ -119,7 +123,12 @@ export type Published =
 
 /** The cluster's view of the health of all endpoints. */
 export interface StateTable {
+  /**
+   * Orders the tables: by revision, by the term of the publisher, and by a counter within that
+   * term.
+   */
   readonly generation: Generation;
+  /** The health status of each endpoint. */
   readonly beliefs: Beliefs;
   /** When it was published, by the clock of the cluster (clock.ts). Earlier versions omit it. */
   readonly atMs?: number;

@@ -2,7 +2,9 @@
 /**
  * Decides which messages from the cluster a follower accepts: health tables, revisions of the
  * configuration, and pages of the store. It saves the accepted ones, announces them to the rest of
- * this server, and forwards them to its own followers.
+ * this server, and forwards them to its own followers. The "marks" (saved.ts) are the positions of
+ * the newest accepted messages: a generation for health tables, and the index of the cluster state
+ * for revisions.
  *
  * Invariants
  *   R1  A message without a valid signature changes nothing (signatures.ts).
@@ -35,6 +37,7 @@ const DISK_RETRY_MS = 10_000;
 const LACK_MS = 5000;
 
 export interface Receiver {
+  /** Handles one frame from the followed server. */
   take(frame: Exclude<PublisherFrame, { kind: "answer" | "branch-survey" }>): void;
   /** Records why a page of the store was refused; "" means that one was accepted. */
   refusePage(reason: string): void;
@@ -62,10 +65,14 @@ export interface ReceiverOptions {
   readonly verify: (signed: Signed) => string;
   /** Installs a revision; rejects if that fails. */
   readonly install: (update: RevisionMessage) => Promise<void>;
+  /** Sends a report to the main thread. */
   readonly announce: (report: FollowedReport | LoadNews) => void;
   /** Sends a health table to the followers of this server. */
   readonly forward: (table: Signed) => void;
-  /** Reports that the followed server is delivering updates. */
+  /**
+   * Reports that the followed server is delivering updates. Without these calls it counts as
+   * silent, and is left.
+   */
   readonly alive: () => void;
   /** The number of the revision that this server has. */
   readonly revision?: () => number;
@@ -73,6 +80,7 @@ export interface ReceiverOptions {
   readonly rows?: Pick<StoreFollower, "take" | "isWithheld">;
   /** Called with the cluster's time at which a new table was published. */
   readonly onTime?: (atMs: number) => void;
+  /** Called with the reason of a refusal, but not again while one of the same kind lasts. */
   readonly onRefused: (reason: string) => void;
   /**
    * Called when the operator has removed the marks. Messages that were refused are acceptable
@@ -84,6 +92,7 @@ export interface ReceiverOptions {
 export interface RevisionMessage {
   readonly published: Extract<Published, { kind: "revision" }>;
   readonly signed: Signed;
+  /** The new files of the revision, if they were pushed ahead of it. Missing ones are fetched. */
   readonly files: readonly Uint8Array[];
 }
 
@@ -91,13 +100,12 @@ export function createReceiver(options: ReceiverOptions): Receiver {
   const { saved, announce } = options;
   const refusals = createRefusals(options.onRefused);
   const isNewer = createOrderCheck(options, refusals);
+  // The files of the last "files" frame. They belong to the signed frame that follows it.
   let pushedFiles: readonly Uint8Array[] = [];
   let lastBeliefs: StateTable["beliefs"] | null = null;
-  /**
-   * The revision that was sent last. If the cluster has a later one, its sender was merely behind.
-   */
+  /** The number of the revision that was sent last, whether or not it was accepted. */
   let offeredRevision = 0;
-  const isWithheld = createLackTimer(options);
+  const isRevisionWithheld = createLackTimer(options);
 
   const takeTable = (signed: Signed, table: StateTable): void => {
     const { generation, beliefs, atMs, storeVersion = 0 } = table;
@@ -116,7 +124,9 @@ export function createReceiver(options: ReceiverOptions): Receiver {
     saved.mark({ generation });
 
     const lacksRows = options.rows?.isWithheld(storeVersion) ?? false;
-    if (!isWithheld(generation.revision, offeredRevision) && !lacksRows) options.alive();
+    // A table is a sign of life only if its sender also delivers the revision and the rows that it
+    // refers to (R5).
+    if (!isRevisionWithheld(generation.revision, offeredRevision) && !lacksRows) options.alive();
 
     options.forward(signed);
     const { revision } = generation;
@@ -124,6 +134,8 @@ export function createReceiver(options: ReceiverOptions): Receiver {
     if (table.estimate !== undefined) announce({ kind: "load-news", estimate: table.estimate });
 
     refusals.clear("health", "signature");
+    // The cluster has a later revision than the one that was refused as older, so its sender was
+    // merely behind.
     if (revision > offeredRevision) refusals.clear("older");
   };
   const takeRevision = createRevisionTaker(options, refusals, isNewer);
@@ -134,6 +146,7 @@ export function createReceiver(options: ReceiverOptions): Receiver {
       reason === "" ? refusals.clear("changes") : refusals.add("changes", reason),
     take(frame) {
       if (frame.kind === "rows") {
+        // The operator may have removed the file of marks.
         if (saved.checkReset()) options.onReset();
         options.rows?.take({ ...frame.signed });
         return;
@@ -174,6 +187,10 @@ function announceSaved({ saved, announce, forward }: ReceiverOptions): void {
   forward(table);
 }
 
+/**
+ * Returns a predicate for the frames of one connection. It is true for a valid table that is newer
+ * than `generation`, provided that rows came before it or the cluster has none.
+ */
 function isNewerThan(
   generation: StateTable["generation"],
   { verify }: ReceiverOptions,
@@ -195,6 +212,8 @@ function isNewerThan(
 function createLackTimer({ revision }: ReceiverOptions) {
   let since: number | null = null;
   return (tableRevision: number, offered: number): boolean => {
+    // It is lacking if it is later than both the one that was sent last and the one that this
+    // server has.
     const isLacking = tableRevision > Math.max(offered, revision?.() ?? tableRevision);
     since = isLacking ? (since ?? performance.now()) : null;
     return since !== null && performance.now() - since >= LACK_MS;
@@ -206,7 +225,11 @@ export function isSystemCallError(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).errno !== undefined;
 }
 
-/** Returns a function that installs a revision if it is newer, and retries after a failure. */
+/**
+ * Returns a function that installs a revision if it is newer. After a disk error it retries later.
+ * After any other failure it tries the same revision from another server, if one has arrived
+ * meanwhile.
+ */
 function createRevisionTaker(
   options: ReceiverOptions,
   refusals: ReturnType<typeof createRefusals>,
@@ -242,6 +265,7 @@ function createRevisionTaker(
       saved.save();
       saved.mark({ index });
       refusals.clear("configuration", "signature");
+      // 0 means that no revision is left unwritten.
       refusals.notWritten(0);
     } catch (error) {
       failure = error;
@@ -272,7 +296,8 @@ type RefusalKey = Subject | "older";
 
 /**
  * Returns a check whether a message is newer than the last accepted one, which records an older one
- * as refused (R2). `compare` returns less than 0 for an older message.
+ * as refused (R2). `compare` returns less than 0 for an older message, and 0 for a duplicate.
+ * `received` and `accepted` are the two positions as text, for the reason.
  */
 function createOrderCheck(
   { saved, onReset }: ReceiverOptions,
@@ -294,7 +319,7 @@ function createOrderCheck(
 /** Counts refused messages, and keeps the reason of each kind of refusal until it is cleared. */
 function createRefusals(onRefused: (reason: string) => void) {
   let count = 0;
-  let revision = 0;
+  let unwrittenRevision = 0;
   const reasons = new Map<RefusalKey, string>();
   return {
     add(subject: Subject, detail: string, kind: RefusalKey = subject): void {
@@ -307,9 +332,14 @@ function createRefusals(onRefused: (reason: string) => void) {
     clear(...kinds: readonly RefusalKey[]): void {
       for (const kind of kinds) reasons.delete(kind);
     },
+    /** Records the revision that could not be written to disk; 0 for none. */
     notWritten(number: number): void {
-      revision = number;
+      unwrittenRevision = number;
     },
-    state: () => ({ count, reason: [...reasons.values()].at(-1) ?? "", revision }),
+    state: () => ({
+      count,
+      reason: [...reasons.values()].at(-1) ?? "",
+      revision: unwrittenRevision,
+    }),
   };
 }

@@ -5,7 +5,8 @@
  * from the state on its disk, and keeps serving it while no server can be reached.
  *
  * With `listen` it is also a relay: it forwards these messages, with the cluster's signatures, to
- * followers of its own.
+ * followers of its own. In this file, `store` holds the revisions of the configuration, `rows` the
+ * changes made at run time, and `saved` the last signed messages and their positions ("marks").
  */
 
 import { join } from "node:path";
@@ -146,18 +147,26 @@ async function openFollowedStore(stateFolder: string, log: Log): Promise<Store> 
 }
 
 interface Parts {
+  /** Decides which messages are accepted. */
   readonly receiver: Receiver;
+  /** The connection to the followed server, and the choice of that server. */
   readonly sources: Sources;
+  /** The followers of this server, if it is a relay. */
   readonly board: FollowerBoard;
   readonly rows: Rows;
+  /** Sends load notes to the followed server. */
   readonly load: LoadRelay;
+  /** Why no updates arrive; "" if they do. */
   readonly trouble: () => string;
+  /** The revision that the main thread serves, and its faults. */
   readonly served: () => Served;
   /**
    * The number of endpoint failures that the cluster reports and this server has not confirmed yet.
    */
   readonly doubted: () => number;
+  /** Sends the statuses of this server and its followers to the followed server. */
   report(): void;
+  /** Takes this server's own view of health from the main thread. */
   onBeliefs(report: BeliefsReport): void;
   onServed(report: ServedReport): void;
   close(): Promise<void>;
@@ -184,15 +193,22 @@ async function assembleParts(
   };
   const link = (): FollowLink | null => sources.link();
 
-  const onRefused = (reason: string): void => receiver.refusePage(reason);
-  const rows: Rows = openRows(data, { post, log }, { saved, link, onRefused, board: () => board });
+  const onPageRefused = (reason: string): void => receiver.refusePage(reason);
+  const rows: Rows = openRows(
+    data,
+    { post, log },
+    { saved, link, onRefused: onPageRefused, board: () => board },
+  );
 
+  // `bulk` fetches signed zones and databases. `passOn` sends any question to the followed server.
+  // `passing` forwards the changes that this server receives.
   const { bulk, passOn, passing } = openUpward(data, link);
   const load = createLoadRelay((note) => link()?.load(note));
   const relaying = { ...rows.relaying, bulk: bulk.answer, onReport: coalesce(report) };
   const surveys = openFollowerSurveys(data, (survey) => board.survey(survey), passOn);
   const upward = { onLoad: load.followed, passOn, survey: surveys.whole };
   const board: FollowerBoard = createFollowerBoard(data.name, store, { ...relaying, ...upward });
+  // Passes revisions and health tables on to the followers of this server.
   const offer = createRelayOffer(board, saved, () => currentRevisionNumber(store.state));
 
   let [trouble, doubted] = ["", 0];
@@ -218,6 +234,7 @@ async function assembleParts(
   const intake = { saved, install, rows, forward: offer.table, onRefused: onRefusal };
   const receiver = openReceiver(data.cluster, { store, post, log }, intake, () => sources);
 
+  // Provides the TLS context with this server's certificate.
   const context = createIdentity(data.cluster.files);
   await inTurn(notifier.begin);
   receiver.begin();
@@ -226,6 +243,7 @@ async function assembleParts(
 
   const sources = connect(data, { saved, receiver, surveys, context }, (text) => {
     trouble = text;
+    // If the cluster is unreachable, the revision on disk is the best that followers can get.
     if (text !== "") offer.release();
     logTrouble(log, store, text);
   });
@@ -281,6 +299,7 @@ function openUpward(data: Parameters<typeof runFollow>[0], link: () => FollowLin
   return { bulk, passOn: ask, passing: openPassing(stateFolder, ask) };
 }
 
+/** Connects to the relays and servers, and passes their frames to `surveys` or `receiver`. */
 function connect(
   { name, cluster }: Parameters<typeof runFollow>[0],
   {
@@ -298,6 +317,7 @@ function connect(
   return openSources({
     name,
     relays: cluster.relays,
+    /** A getter, because the list changes as voters join and leave. */
     get follow() {
       return cluster.follow;
     },
@@ -321,6 +341,7 @@ function openRows(
   const { roster } = cluster;
 
   const file = openStoreFile({ stateFolder, storeEntry, post, log });
+  // The roster, the list of the cluster's servers, is kept in the store.
   if (roster) file.onChange(coalesce(() => roster.read(file.reader)));
 
   return createRows({
@@ -344,6 +365,7 @@ function openReceiver(
     alive: () => sources().alive(),
     revision: () => currentRevisionNumber(store.state),
     onTime: followClock(post, log),
+    /** A new connection makes the server send everything again. */
     onReset: () => sources().link()?.close(),
   });
 }
@@ -353,6 +375,7 @@ function logTrouble(log: Log, store: Store, text: string): void {
   else log.warn(`${text}${describeRevisionInUse(store.state)}`);
 }
 
+/** Saves this server's own view of health, for its next start. */
 function keepBeliefs(saved: SavedState, { revision, beliefs }: BeliefsReport): void {
   // Before the first revision, the server has no view of health that is worth saving.
   if (revision === 0) return;
@@ -393,7 +416,9 @@ function buildStatus(
 
   const generation = generationText(saved.marks().generation);
   const { revision, sinceMs } = served;
+  // With 0 as the latest revision, no faults are hidden as those of an earlier one.
   const servedStatus = describeServed(served, 0);
+  // The number of the revision that could not be loaded or saved; 0 for none.
   const refused = Math.max(servedStatus.refused ?? 0, unsavedRevision);
   const followerFields = {
     refused,
@@ -471,11 +496,13 @@ function createRequestHandler(
       throw new Error(`${name} only follows the cluster: send changes to ${servers()}`);
     }
 
+    // "fleet" asks for the status of the cluster.
     if (request.kind === "fleet") {
       const description = document();
       return { ...description, following: { ...description.following, servers: names() } };
     }
 
+    // A follower has the files of the latest revision only.
     const isKept = (revision: number | null): boolean =>
       revision === currentRevisionNumber(store.state);
     if (request.kind === "files")
@@ -497,12 +524,15 @@ function describeCluster(
   const { table, tableMs } = saved.content;
   const { count: refused, reason: refusal } = receiver.refused();
   const refuses = refusal === "" ? "" : `${name} refuses ${refusal}`;
+  // A health table may name a revision that has not arrived yet.
   const revision = Math.max(currentRevisionNumber(store.state), generation.revision);
   const { reasons, report = NO_REPORT } = describeServed(
     served(),
     currentRevisionNumber(store.state),
   );
-  // If the connected server sends messages that are refused, that explains more than why the others were left.
+  // The first reason that applies: a refusal while a server is connected, the lack of updates, any
+  // refusal, a failure to save rows. The refusal comes first because it explains more than why
+  // other servers were left.
   const reason = (sources.link() !== null && refuses) || trouble() || refuses || rows.trouble();
 
   return {

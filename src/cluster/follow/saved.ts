@@ -27,12 +27,14 @@ import type { Signed } from "./frames.ts";
 export interface Marks {
   /** The index of the cluster state, which covers revisions and forced states. */
   readonly index: number;
+  /** The position of the newest health table. */
   readonly generation: Generation;
   /** Version of the store. */
   readonly store: number;
 }
 
 export interface SavedContent {
+  /** The last accepted revision and health table, as signed; null before the first. */
   readonly revision: Signed | null;
   readonly table: Signed | null;
   /** When the table came: UNIX time in milliseconds. */
@@ -93,6 +95,7 @@ export function openSavedState(
       hasMarks = existsSync(marksFile);
     },
     checkReset() {
+      // A reset is reported once: afterwards there are no marks to forget.
       if (marks === NO_MARKS || !hasMarks || existsSync(marksFile)) return false;
       marks = NO_MARKS;
       return true;
@@ -139,6 +142,7 @@ function writeInPlace(file: string, text: string): void {
   }
 }
 
+/** Reads "INDEX REVISION TERM TICK STORE". A missing or damaged file gives no marks. */
 function readMarks(file: string): Marks {
   if (!existsSync(file)) return NO_MARKS;
 
@@ -153,6 +157,7 @@ function readSaved(file: string): SavedContent {
   if (!existsSync(file)) return NO_CONTENT;
   try {
     const content = { ...NO_CONTENT, ...(decode(readFileSync(file)) as SavedContent) };
+    // `decode` throws if a payload is damaged.
     for (const signed of [content.table, content.revision])
       if (signed !== null) decode(signed.payload);
     return content;

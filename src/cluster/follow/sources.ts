@@ -32,7 +32,7 @@ export interface SourcesOptions
   extends Pick<FollowLinkOptions, "name" | "onFrame" | "ownTrouble" | "roster">,
     Pick<RelayCheckOptions, "newerThanNow"> {
   readonly relays: readonly NamedAddress[];
-  /** Read again for each connection: voters join and leave. */
+  /** The servers of the cluster. Read again for each connection: voters join and leave. */
   readonly follow: readonly NamedAddress[];
   /** The index of the cluster state that this server has. */
   readonly index: () => number;
@@ -45,8 +45,10 @@ export interface SourcesOptions
 export function openSources(options: SourcesOptions): Sources {
   let { follow } = options;
   let candidates = [...rotateRandomly(options.relays), ...rotateRandomly(follow)];
+  // The index in `candidates` of the server in use.
   let current = 0;
   let link: FollowLink | null = null;
+  // The timer of the next connection attempt.
   let timer: NodeJS.Timeout | null = null;
   let updatedAt = performance.now();
   let waits = shortestWaits();
@@ -78,6 +80,8 @@ export function openSources(options: SourcesOptions): Sources {
     switchTo(next, afterMs);
   };
 
+  // Leaves a server whose connection has failed. The pause varies by ±50 %, so that followers do
+  // not return all at once.
   const fail = (reason: string): void => {
     leave(reason, waits.againMs * (0.5 + Math.random()));
     waits.againMs = Math.min(waits.againMs * 2, RECONNECT_MS.max);
@@ -85,6 +89,7 @@ export function openSources(options: SourcesOptions): Sources {
 
   const openLink = createLinkOpener(options);
   const open = (): void => {
+    // The voters have changed. The relays keep their places at the start of the list.
     if (options.follow !== follow) {
       ({ follow } = options);
       candidates = [...candidates.slice(0, options.relays.length), ...rotateRandomly(follow)];
@@ -93,6 +98,7 @@ export function openSources(options: SourcesOptions): Sources {
 
     updatedAt = performance.now();
     try {
+      // The handlers ignore a link that has been replaced meanwhile.
       const opened: FollowLink = openLink(candidates[current]!, {
         onFrame: (frame) => void (link === opened && options.onFrame(frame)),
         onEnd: (reason) => void (link === opened && fail(reason || "it has ended the connection")),
@@ -103,6 +109,7 @@ export function openSources(options: SourcesOptions): Sources {
     }
   };
 
+  // Looks for a relay with newer health, and returns to it.
   const relayCheck = createRelayCheck({
     relays: candidates.slice(0, options.relays.length),
     open: openLink,
@@ -112,10 +119,12 @@ export function openSources(options: SourcesOptions): Sources {
 
   const isCatchingUp = watchStalls();
   const pollTimer = setInterval(() => {
+    // The argument is true if this follower has relays, but uses a server of the cluster.
     relayCheck.poll(options.relays.length > 0 && current >= options.relays.length);
     if (isCatchingUp(updatedAt)) return;
     if (link === null || performance.now() - updatedAt <= waits.silentMs) return;
 
+    // The last candidate is silent too, so the next round waits twice as long.
     if (current === candidates.length - 1)
       waits.silentMs = Math.min(waits.silentMs * 2, SILENT_MS.max);
     leave("it sends no updates", 0);
@@ -148,6 +157,7 @@ function watchStalls(): (updatedAt: number) => boolean {
   let resumedAt = Number.NEGATIVE_INFINITY;
   return (updatedAt) => {
     const now = performance.now();
+    // This poll is late, and no stall has been counted since the last update.
     if (now - polledAt > STALL_MS && resumedAt < updatedAt) resumedAt = now;
     polledAt = now;
     return now - resumedAt < STALL_MS;
@@ -168,6 +178,9 @@ function describeTrouble(
   return `no server of the cluster sends updates; ${parts.join("; ")}`;
 }
 
+/**
+ * `silentMs`: how long a server may send nothing. `againMs`: the pause after a failed connection.
+ */
 function shortestWaits(): { silentMs: number; againMs: number } {
   return { silentMs: SILENT_MS.min, againMs: RECONNECT_MS.min };
 }

@@ -5,7 +5,9 @@
  * missed some.
  *
  * A relay may withhold, repeat and reorder pages. The digest of a store would not reveal a
- * deliberate selection of them, so the signature of each page also covers its position.
+ * deliberate selection of them, so the signature of each page also covers its position. A page has
+ * the rows between the cursors `after` and `next`; `next` is null on the last page. Its `head` has
+ * the version and digest of the store that it was read from.
  *
  * Invariants
  *   F1  Only pages that a server of the cluster has signed are used.
@@ -51,6 +53,7 @@ export interface StoreFollower {
 
 export interface StoreFollowerOptions {
   readonly file: Pick<StoreFile, "head" | "check" | "copy" | "markComplete" | "close">;
+  /** Its mark `store` is the newest version that was accepted; 0 for none. */
   readonly saved: Pick<SavedState, "marks" | "mark">;
   /** Returns why the signature of a page is invalid; "" if it is valid. */
   readonly verify: (signed: Signed) => string;
@@ -68,9 +71,11 @@ class PageUnavailable extends Error {}
 
 export function createStoreFollower(options: StoreFollowerOptions): StoreFollower {
   const { file } = options;
-  const { floor, reach, trouble } = createUpdater(options);
+  const { floor: lowestAcceptedVersion, reach: catchUpTo, trouble } = createUpdater(options);
   const lackTimer = createLackTimer();
   let waiting: PlacedPage[] = [];
+  // The last page that was pushed, or that ended a fetch. `poll` applies it again, which does
+  // nothing if the file is up to date.
   let latest: PlacedPage | null = null;
   let isRunning = false;
   let currentUpdate: Promise<void> = Promise.resolve();
@@ -84,13 +89,14 @@ export function createStoreFollower(options: StoreFollowerOptions): StoreFollowe
     return page;
   };
 
+  // Applies the pages in order. A failure stops the loop until the retry timer fires.
   const applyWaitingPages = async (): Promise<void> => {
     if (isRunning || retryTimer !== null) return;
 
     isRunning = true;
     while (waiting.length > 0 && retryTimer === null && !isClosed) {
       const page = waiting.shift()!;
-      currentUpdate = reach(page, fetch).catch((error) => {
+      currentUpdate = catchUpTo(page, fetch).catch((error) => {
         // The newest page suffices for the retry, because missing rows are fetched.
         waiting = [waiting.at(-1) ?? page];
         const retry = (): void => {
@@ -110,14 +116,17 @@ export function createStoreFollower(options: StoreFollowerOptions): StoreFollowe
   return {
     take(signed) {
       const page = openPage(signed, options);
-      if (page === null || page.head.version < floor()) return;
+      if (page === null || page.head.version < lowestAcceptedVersion()) return;
 
       options.forward({ version: page.head.version, signed });
       latest = page;
+      // The oldest pages are dropped; their rows are fetched instead.
       waiting = [...waiting.slice(1 - WAITING_MAX), page];
       void applyWaitingPages();
     },
     async settled() {
+      // Wait until the page that is last now has left the queue, and then until it has been
+      // applied.
       const last = waiting.at(-1);
       do await currentUpdate;
       while (isRunning && last !== undefined && waiting.includes(last));
@@ -162,11 +171,13 @@ function createUpdater({ file, saved, onTrouble }: StoreFollowerOptions) {
     trouble: () => trouble,
     /**
      * Brings the file up to at least the version of `pushed`, and fetches the rows that this page
-     * lacks.
+     * lacks. `file.copy` calls `source` for one page after another. Each raises `atLeast`, so that
+     * no older page can follow it (F2).
      */
     async reach(pushed: PlacedPage, fetch: (question: PageQuestion) => Promise<Page>) {
       let atLeast = pushed.head.version;
       const source = async (after: Cursor): Promise<Page> => {
+        // A cursor that is a number stands for all changes up to that version.
         const isCovered = typeof after === "number" && covers(pushed, after, atLeast);
         const page = isCovered ? pushed : await fetch({ kind: "page", after, atLeast });
         atLeast = page.head.version;
@@ -227,6 +238,7 @@ async function fetchPage(
  * resets it, because a large store takes long to copy.
  */
 function createLackTimer() {
+  // The version that was first found missing, and when. Later versions do not restart the timer.
   let wanted: { readonly version: number; readonly since: number } | null = null;
   return {
     reset(): void {
