@@ -38,7 +38,7 @@ export interface EnrolmentContext extends VoterContext {
   /** "" if this server does not sign. */
   readonly signingSecretFile: string;
   readonly audit: (entry: AuditDocument) => void;
-  /** When a refusal was last recorded, by the id of its token. */
+  /** When a refusal was last recorded, by the id of its token, on the monotonic clock. */
   readonly refusedAtMs: Map<string, number>;
 }
 
@@ -74,6 +74,7 @@ export async function receiveEnrolment(
 
   receiveFrames(socket, QUESTION_SIZE_MAX, (frame) => {
     const { data } = enrolQuestion.safeParse(frame);
+    // A second question or a malformed one ends the connection.
     if (hasQuestion || data === undefined) socket.destroy();
     else
       answerEnrolment(context, data, socket.remoteAddress ?? "").then(
@@ -84,6 +85,10 @@ export async function receiveEnrolment(
   });
 }
 
+/**
+ * A new server asks for the certificate of the authority, then for the proof that this voter knows
+ * its token, and then to join. `from` is its address.
+ */
 async function answerEnrolment(
   context: EnrolmentContext,
   question: EnrolQuestion,
@@ -93,7 +98,7 @@ async function answerEnrolment(
   if (question.kind === "proof") return proveInvitation(context, question.invitation);
   if (question.kind === "join") return welcomeAndAudit(context, question, from);
 
-  // The remaining kind is a renewal.
+  // The remaining kind is a renewal. `false` accepts followers as well as voters.
   if (!context.roster.accepts(question.name, question.key, false))
     throw new Error("this server does not belong to the cluster: run `azimuth join` again");
   return certifyMember(context.stateFolder, context.roster.members.get(question.name)!);
@@ -104,6 +109,7 @@ async function proveInvitation(
   { name, replica, reader, roster }: EnrolmentContext,
   id: string,
 ): Promise<string> {
+  // Wait until this voter has all committed changes, so that it knows a new token.
   await replica.confirm().catch((error) => {
     throw new Error(`use another voter, because ${name} cannot answer: ${reasonOf(error)}`);
   });
@@ -177,6 +183,8 @@ function markUsed(context: EnrolmentContext, join: Join): Write[] {
 /** Admits a server. Every step that can fail comes before its row is written. */
 async function admitServer(context: EnrolmentContext, join: Join): Promise<Welcome> {
   context.roster.read(context.reader());
+  // This first result serves the checks and the certificate. It is built again for the write, since
+  // the rows may change meanwhile.
   let member = buildMember(context, join);
   // Throws if the key is malformed.
   createPublicKey({ key: Buffer.from(join.key, "base64"), type: "spki", format: "der" });
@@ -191,6 +199,7 @@ async function admitServer(context: EnrolmentContext, join: Join): Promise<Welco
   });
   context.log.info({ server: member.name, role: member.role }, "a server has used a join token");
 
+  // The new server gets the entries of all voters, and its own.
   const isNeeded = ({ name, role }: Member): boolean => role === "voter" || name === member.name;
   const members = [...context.roster.members.values()].filter(isNeeded);
   return { certificate, members, storeVersion: context.reader().head().version, ...secrets };
@@ -208,7 +217,11 @@ function readVoterSecrets({ name, stateFolder, signingSecretFile }: EnrolmentCon
   }
 }
 
-/** Builds the roster entry of a joining server. Throws the reason if it may not join. */
+/**
+ * Builds the roster entry of a joining server. Throws the reason if it may not join. `known` is the
+ * roster's entry of that name, and `voter` Raft's server of that name; either may be missing. An
+ * entry is "pending" while its voter has a certificate but has not connected yet.
+ */
 function buildMember(context: EnrolmentContext, join: Join): Member {
   const { roster, view } = context;
   const { name, key, secret } = join;
@@ -221,7 +234,8 @@ function buildMember(context: EnrolmentContext, join: Join): Member {
   const known = roster.members.get(name);
   const isOtherServer = known !== undefined && (known.key !== key || known.role !== role);
   const voter = servers.find((server) => server.name === name);
-  // A removed or pending entry may be replaced, unless Raft has a server of that name.
+  // The entry of a removed server, or the pending entry of another server, may be replaced, unless
+  // Raft has a server of that name. Any other entry keeps its name for the same key and role.
   const isReplaceable = known?.isRemoved || (known?.isPending && isOtherServer);
   const isNameTaken = isReplaceable ? voter !== undefined : isOtherServer;
   if (isNameTaken)
@@ -237,17 +251,22 @@ function buildMember(context: EnrolmentContext, join: Join): Member {
       `${rival.name} has the address ${join.address} already: give another one with --address`,
     );
 
+  // A removal of this name that an operator ordered earlier. The entry records its time in
+  // `afterMs`, so that it does not apply to this join.
   const removal = state.servers.find((server) => server.name === name && server.removed);
   const isRejoining = known && !voter && (known.isRemoved || wasRemoved(context, known));
   if (isRejoining) {
     if (known.key === key && known.invitation === invitation)
       throw new Error(`${name} was removed after it had used this token: ${REMEDY}`);
+    // `hasLog`: its state folder has belonged to a voter. `recoveredTerm` is set if the cluster was
+    // recovered after the loss of its majority.
     if (join.hasLog && state.recoveredTerm)
       throw new Error(
         `the cluster was recovered without ${name}: stop it, move the folder \`cluster\` out of its state folder, and repeat this command`,
       );
   }
 
+  // Each new entry of a name has a higher generation, and so replaces the older one on all servers.
   const generation = (known?.generation ?? 0) + 1;
   const address = voter ? listenText(voter.address) : join.address;
   const pending = role === "voter" && !voter ? ({ isPending: true } as const) : {};
@@ -288,6 +307,7 @@ async function checkReachable(
   { name }: EnrolmentContext,
   { address: text, isPending }: Member,
 ): Promise<void> {
+  // `every` is true for a wildcard address, and here also for a text that cannot be parsed.
   const { address: host = "", port = 0, every = true } = parseSingleAddress(text) ?? {};
   if (every || port === 0) throw new Error(`${text} is not an address that others can reach`);
 

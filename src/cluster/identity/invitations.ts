@@ -28,14 +28,17 @@ interface NewInvitation {
 /** A request on the socket of the cluster thread. Commands of version 0.4.0 send no author. */
 export type InviteQuestion = { readonly author?: string } & (
   | NewInvitation
+  /** Lists the tokens. */
   | { readonly kind: "invitations" }
   | { readonly kind: "revoke-invitation"; readonly invitation: string }
   | { readonly kind: "revoke-invitations" }
 );
 
 export interface Invited {
+  /** The short id by which the token is listed and revoked. */
   readonly id: string;
   readonly token: string;
+  /** The address of this voter, at which the new server joins. */
   readonly address: string;
   readonly expiresMs: number;
 }
@@ -76,6 +79,7 @@ export function answerInvite(
   }
 }
 
+/** Returns the write that stores an invitation, or deletes it for null. */
 export function putInvitation(key: string, invitation: Invitation | null): Write {
   return { kind: "put", scope: INVITATIONS_SCOPE, key, value: invitation && encodeRow(invitation) };
 }
@@ -91,6 +95,7 @@ async function createInvitation(
   { role, lifetimeMs, isSingleUse }: NewInvitation,
   author: string,
 ): Promise<Invited> {
+  // Why this voter's cluster port is not open, in which case no server could join.
   const { portTrouble } = voter.view();
   if (portTrouble) throw new Error(portTrouble);
 
@@ -101,6 +106,7 @@ async function createInvitation(
   // Version 0.4.0 reads only `expiresMs`, so it treats a single-use token as expired.
   const validity = isSingleUse ? { expiresMs: nowMs, singleUse: { expiresMs } } : { expiresMs };
 
+  // The same write deletes the invitations that expired long ago.
   await writeRows(voter, () => [
     ...readInvitations(voter)
       .filter(({ invitation }) => findExpiry(invitation) + KEPT_MS < nowMs)

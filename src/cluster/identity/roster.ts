@@ -19,9 +19,11 @@ import { identityPath, isIssued, readIdentity, writeIdentity } from "./files.ts"
 export interface Roster {
   /** By name, including removed servers. */
   readonly members: ReadonlyMap<string, Member>;
+  /** The voters, without the removed ones and those that have not connected yet. */
   voters(): readonly NamedAddress[];
   /** Whether that server is listed with this key. With `asVoter` it must also be a voter. */
   accepts(name: string, key: string, asVoter: boolean): boolean;
+  /** Adopts the entries of a higher generation, and saves the copy. */
   merge(members: Iterable<Member>): void;
   /** Merges the rows of the store. */
   read(reader: StoreReader): void;
@@ -54,6 +56,7 @@ export function openRoster(stateFolder: string): Roster {
   const members = new Map(readCopy(stateFolder).map((member) => [member.name, member]));
   let voters = listActiveVoters(members.values());
   let isSaved = true;
+  // The digest of the store at the last read. The rows are not read again while it is the same.
   let readDigest: number | undefined;
 
   const merge = (others: Iterable<Member>): void => {
@@ -85,6 +88,7 @@ export function openRoster(stateFolder: string): Roster {
       try {
         const head = reader.head();
         const rows = head.digest === readDigest ? [] : reader.list(MEMBERS_SCOPE);
+        // Called even without rows, because it retries a failed save.
         merge(rows.map(({ value }) => decodeRow<Member>(value)));
         ({ digest: readDigest } = head);
       } catch {
@@ -122,6 +126,7 @@ export function withRoster(
   cluster: ClusterConfig,
   { name, stateFolder }: { readonly name: string; readonly stateFolder: string },
 ): WithRoster<ClusterConfig> {
+  // Only certificates that the cluster itself has issued come with a roster.
   if ("etcd" in cluster || !isIssued(stateFolder, cluster.files)) return cluster;
 
   const roster = openRoster(stateFolder);
