@@ -3,14 +3,16 @@
  * Exchanges load notes (notes.ts) between the servers of a cluster, and elects the estimator: the
  * one server that estimates the demand for all. It is independent of the Raft leader, because etcd
  * has none, a leader may run an earlier version, and a Raft election is no reason to change it.
- * Notes are not part of the log, because they are outdated in seconds.
+ * Notes are not part of the log, because they are outdated in seconds. A note has up to four parts:
+ * `counted`, the counts of DNS answers; `pushed`, the loads that agents have sent to the API;
+ * `reports`, the latencies that browsers and agents have measured; and the `estimate`.
  *
  * Invariants
  *   E1  The estimator keeps its role as long as its estimates arrive. So a server that starts
  *       adopts the current estimate before it can become the estimator.
  *   E2  When the estimates stop, the others take over in the order of their names, with the next
- *       term. A server that has lost its leader or etcd does not, because its view would be the
- *       worse one when it returns.
+ *       term. A server that has lost its leader or etcd does not: on its return, its later term
+ *       would displace an estimator that has better data.
  *   E3  If two servers estimate, the later term wins, and then the first name.
  */
 import type { LoadNews, LoadUpdate } from "../../runtime/threads/messages.ts";
@@ -40,30 +42,37 @@ export interface LoadBoard {
 export interface LoadBoardOptions {
   readonly name: string;
   readonly now: () => number;
+  /** Whether this server has a Raft leader, or a session with etcd. */
   readonly isConnected: () => boolean;
   /** Other servers that can be reached. */
   readonly others: () => Iterable<string>;
   readonly sendAll: (note: LoadNote) => void;
   /** Sends an estimate to the followers of this server. */
   readonly publish: (estimate: Uint8Array) => void;
+  /** Sends news to the control thread of this server. */
   readonly notify: (news: LoadNews) => void;
 }
 
 export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
   const { name, now, notify } = options;
+  // What has arrived from this server's control thread, from its followers, and from the other
+  // servers.
   const local = createCollector(now);
   const followers = createCollector(now);
-  const servers = createCollector(now);
+  const otherServers = createCollector(now);
   const role = createRole(options);
   let hasNewCounts = false;
 
+  // Sends the other servers what this server and its followers have collected since the last note.
+  // The control thread gets the followers' loads and reports too.
   const send = (estimate?: LoadNote["estimate"]): void => {
     const followerLoads = followers.takePushed();
     if (followerLoads.length > 0) notify({ kind: "load-news", pushed: followerLoads });
     const followerReports = followers.takeReports();
     if (followerReports.length > 0) notify({ kind: "load-news", reports: followerReports });
 
-    // Failures are summed in the store, so they are removed here to be counted by only one server.
+    // `failed` lists the POPs that a browser could not reach. Those failures are summed in the
+    // store, so they are not passed on, or each server would count them again.
     const reports = [...local.takeReports(), ...followerReports].map(
       ({ failed: _, ...rest }) => rest,
     );
@@ -86,7 +95,7 @@ export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
     },
     take(from, rawNote) {
       const { counted, pushed = [], reports, estimate } = readNote(rawNote);
-      if (counted !== undefined) servers.take(from, { counted });
+      if (counted !== undefined) otherServers.take(from, { counted });
       if (pushed.length > 0) notify({ kind: "load-news", pushed });
       if (reports !== undefined) notify({ kind: "load-news", reports });
 
@@ -108,14 +117,17 @@ export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
       // Drop the counts of a lost server. With anycast its queries move to the others, and would
       // count twice.
       const others = [...options.others()];
-      for (const server of previousOthers) if (!others.includes(server)) servers.take(server, null);
+      for (const server of previousOthers)
+        if (!others.includes(server)) otherServers.take(server, null);
       previousOthers = others;
 
-      // A server without load reports counts nothing, and needs no estimate.
+      // Without recent counts of its own, this server does not balance by load reports, and takes
+      // no part in the estimate.
       if (local.counted().length === 0) return role.wait();
 
       role.poll(others);
-      const gathered = sumAnswers([...followers.counted(), ...servers.counted()]);
+      // The counts of everybody else. The control thread has those of this server.
+      const gathered = sumAnswers([...followers.counted(), ...otherServers.counted()]);
       notify({ kind: "load-news", gathered, isEstimating: role.isOwn() });
     },
   };
@@ -123,6 +135,7 @@ export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
 
 /** Tracks which server is the estimator. */
 function createRole({ name, now, isConnected }: LoadBoardOptions) {
+  // The name of the estimator ("" for none), and its term, which rises with each takeover.
   let [estimator, term] = ["", 0];
   let lastEstimateAt = now();
 
@@ -137,7 +150,11 @@ function createRole({ name, now, isConnected }: LoadBoardOptions) {
       lastEstimateAt = now();
       if (estimator === name) estimator = "";
     },
-    /** Whether to accept an estimate. The later term wins, and then the first name (E3). */
+    /**
+     * Adopts the sender as the estimator and returns true, if its estimate is to be used: it has a
+     * later term, or the same term and an earlier name (E3), or is the estimator already. Any
+     * sender is adopted if there is no estimator, or that one has been silent for a whole lease.
+     */
     accepts(from: string, senderTerm: number): boolean {
       const isSilent = estimator !== name && now() > lastEstimateAt + NOTE_LEASE_MS;
       const wins =
@@ -151,6 +168,7 @@ function createRole({ name, now, isConnected }: LoadBoardOptions) {
     poll(others: readonly string[]): void {
       if (estimator === name) return;
 
+      // Each reachable server with an earlier name gets one turn first.
       const serversAhead = others.filter((other) => other < name && other !== estimator).length;
       const leaseEndsAt = lastEstimateAt + NOTE_LEASE_MS;
       // While disconnected, keep half of the lease left, so that this server does not take over as

@@ -22,9 +22,11 @@ const PACKED_SIZE_MAX = 256 * 1024;
 const TEXT_SIZE_MAX = 16 * 1024 * 1024;
 
 export interface LoadExchange {
+  /** Takes what the cluster thread has received from other servers and followers. */
   take(news: LoadNews): void;
-  /** Readings of the prober, and those that were pushed to this server. */
+  /** Takes readings of the prober, and those that were pushed to this server. */
   reported(readings: readonly LoadReading[]): void;
+  /** Drops expired data of other servers, and sends what is new here to the cluster thread. */
   tick(): void;
   warnings(): readonly string[];
 }
@@ -39,17 +41,25 @@ export function createLoadExchange(options: Options): LoadExchange {
   const { core } = loop;
   const pushes = createPushes(options);
   const schema = sharedEstimateSchema();
+  // The core's answer counts at the last tick. Another object means new counts.
   let { answered } = core;
+  // When the counts of the other servers last arrived, and when the shared estimate was last set.
   let [gatheredAt, sharedAt] = [0, 0];
-  /** `observedAt` of the balance that was sent last; null: this server does not estimate for others. */
+  /**
+   * `observedAt` of the balance that was sent last. NaN: this server is the estimator, and has sent
+   * none yet. Null: it does not estimate for others.
+   */
   let lastSentAt: number | null = null;
   let trouble = "";
 
+  // Gives the core the estimate of another server; null makes it use its own.
   const applyEstimate = (estimate: SharedEstimate | null): void => {
     sharedAt = now();
     loop.feed({ kind: "estimate-shared", now: sharedAt, estimate });
   };
 
+  // Returns the compressed estimate, if this server is the estimator and has a new one; otherwise
+  // {}.
   const packEstimate = (): Pick<LoadUpdate, "estimate"> => {
     const { balance } = core.planned;
     if (lastSentAt === null || balance === null || balance.observedAt === lastSentAt) return {};
@@ -72,10 +82,13 @@ export function createLoadExchange(options: Options): LoadExchange {
         loop.feed({ kind: "answers-gathered", now: gatheredAt, gathered });
       }
 
+      // The estimator uses its own estimate. `isEstimating` is absent in news that is not about the
+      // role.
       if (isEstimating === true && core.sharedEstimate !== null) applyEstimate(null);
       if (isEstimating !== undefined) lastSentAt = isEstimating ? (lastSentAt ?? Number.NaN) : null;
 
       if (estimate === undefined) return;
+      // An estimate has arrived, so another server is the estimator.
       lastSentAt = null;
       try {
         const text = inflateRawSync(estimate, { maxOutputLength: TEXT_SIZE_MAX }).toString();
@@ -128,33 +141,39 @@ function createPushes({ loop: { core }, now, reportProbes }: Options) {
   const fromOtherServers = new WeakSet<LoadReading>();
   let { plan } = core.loadTable;
 
+  // Returns the target with this key, if its load is pushed rather than probed.
   const pushedTarget = (key: string) => {
     const target = core.loadTable.plan.targets.get(key);
     return target?.load?.format === "push" ? target : undefined;
   };
 
   return {
+    /** Queues the pushed loads among these readings for the other servers. */
     reported(readings: readonly LoadReading[]): void {
       for (const reading of readings) {
         if (reading.figures === null || pushedTarget(reading.key) === undefined) continue;
         const { latencies: _, latencyProblem: __, ...figures } = reading.figures;
         lastReadings.set(reading.key, { ...reading, figures });
         if (fromOtherServers.has(reading)) continue;
+        // Servers name a target by the first endpoint that uses it.
         unsent.push({ endpoint: core.loadTable.users.get(reading.key)![0]!, figures });
       }
     },
+    /** Turns the loads that other servers have passed on into readings of this one. */
     take(pushed: readonly PushedLoad[]): void {
       const readings = pushed.flatMap(({ endpoint, figures, follower }): readonly LoadReading[] => {
         const key = core.loadTable.plan.endpoints.get(endpoint)?.key ?? "";
         const [target, previous] = [pushedTarget(key), lastReadings.get(key)];
         if (target === undefined) return [];
 
+        // The same figures within half an interval are the same push, arriving by another way.
         const isRecent =
           previous !== undefined && now() < previous.at + target.probe.intervalMs / 2;
         if (isRecent && sameValue(previous.figures, figures)) return [];
 
         const reading = { key, at: now(), figures, reason: "" };
         const wasDraining = previous?.figures?.draining ?? core.loadTable.draining.has(endpoint);
+        // If a load from a follower begins or ends a drain, the reading names that follower.
         if (follower === undefined || figures.draining === wasDraining) return [reading];
         return [{ ...reading, passedDrain: { follower, endpoint } }];
       });
@@ -162,6 +181,10 @@ function createPushes({ loop: { core }, now, reportProbes }: Options) {
       for (const reading of readings) fromOtherServers.add(reading);
       if (readings.length > 0) reportProbes({ kind: "loads", readings });
     },
+    /**
+     * Returns the queued loads and empties the queue. It also forgets targets that are no longer
+     * configured.
+     */
     due(): Pick<LoadUpdate, "pushed"> {
       if (plan !== core.loadTable.plan) {
         ({ plan } = core.loadTable);

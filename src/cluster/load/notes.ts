@@ -13,6 +13,7 @@ import type { GatheredAnswers } from "../../steering/planning/state.ts";
 export interface LoadNote {
   /** The answers of the sender and its followers. The counts are 32-bit floats, little-endian. */
   readonly counted?: {
+    /** How many servers the counts cover. */
     readonly servers: number;
     readonly answers: readonly (readonly [policy: string, counts: Uint8Array])[];
   };
@@ -49,9 +50,11 @@ const COUNT_MAX = 1e10;
 export interface Collector {
   /** A null update means that the sender has disconnected. */
   take(from: string, update: Omit<LoadUpdate, "estimate"> | null): void;
+  /** Returns the latest counts of each sender, and forgets the expired ones. */
   counted(): readonly GatheredAnswers[];
   /** Returns the collected loads and forgets them. */
   takePushed(): readonly PushedLoad[];
+  /** Returns the collected latency reports and forgets them. */
   takeReports(): readonly LocatedReport[];
 }
 
@@ -66,6 +69,7 @@ export function createCollector(now: () => number): Collector {
       if (update === null) senders.delete(from);
       if (update?.counted) senders.set(from, { counted: update.counted, at: now() });
       for (const load of update?.pushed ?? []) {
+        // Only the latest load of each endpoint is kept.
         if (pushed.size < PUSHED_MAX || pushed.has(load.endpoint)) pushed.set(load.endpoint, load);
       }
     },
@@ -152,7 +156,9 @@ function readCounted(raw: unknown): GatheredAnswers {
   let room = COUNTS_MAX;
   for (const [policy, octets] of asList(rows).map(asList)) {
     if (!isName(policy) || !(octets instanceof Uint8Array)) continue;
+    // Each count has four octets.
     const length = octets.length >> 2;
+    // An empty list uses up room too, which limits the number of policies.
     room -= Math.max(1, length);
     if (room < 0) break;
 
