@@ -61,6 +61,7 @@ export function listUnservedFollowers(
   if (awaited !== null && checkChangeServed(awaited, change) === false) return null;
 
   return exceptions.flatMap(({ name, reason, isAbsent, progress }) => {
+    // True: it serves the change. False: not yet. A text: the reason why it will not.
     const serving = checkChangeServed(progress, change);
     if (serving === true) return [];
     return serving === false
@@ -75,13 +76,16 @@ export function absentFollower(name: string, reason: string): Exception {
 
 /**
  * Merges the reports into one summary. All changes up to the version `overdue` should be served by
- * now; a follower that lacks one of them is late.
+ * now; a follower that lacks one of them is late. `known` are exceptions that the caller has
+ * already. A follower can be in both lists: awaited for its recent changes, and an exception for a
+ * scope that has failed or is overdue.
  */
 export function summariseProgress(
   reporters: readonly Reporter[],
   known: readonly Exception[],
   overdue: number,
 ): FollowersProgress {
+  // A lag is worth waiting for if it has no reason to fail and is not overdue.
   const isAwaited = ({ reason, since }: Lag): boolean => reason === undefined && since > overdue;
   const awaited: Progress[] = [];
   const exceptions = [...known];
@@ -105,6 +109,7 @@ export function summariseProgress(
  * are merely absent.
  */
 function limitExceptions(exceptions: readonly Exception[]): readonly Exception[] {
+  // 0: it has a failure. 1: it is merely absent. 2: an entry that a relay has merged already.
   const rank = ({ name, isAbsent, progress }: Exception): number => {
     if (name === OTHERS) return 2;
     return isAbsent && progress.lagging.every(({ reason }) => reason === undefined) ? 1 : 0;
@@ -113,6 +118,8 @@ function limitExceptions(exceptions: readonly Exception[]): readonly Exception[]
   const sorted = exceptions.toSorted((a, b) => rank(a) - rank(b));
   const named = sorted.slice(0, NAMES_MAX).filter(({ name }) => name !== OTHERS);
 
+  // The rest becomes at most two entries: one for the failed followers, and one for the absent
+  // ones.
   const others = [false, true].flatMap((isAbsent) => {
     const rest = sorted.slice(named.length).filter((exception) => exception.isAbsent === isAbsent);
     if (rest.length === 0) return [];
@@ -126,6 +133,7 @@ function limitExceptions(exceptions: readonly Exception[]): readonly Exception[]
 function findLeastProgress(list: readonly Progress[]): Progress {
   const lags = new Map<string, Lag>();
   for (const lag of list.flatMap(({ lagging }) => lagging)) {
+    // Keep the earliest lag of each scope and kind: merely late, failed, or failed on a disk.
     const key = `${lag.reason === undefined} ${lag.isOfDisk} ${lag.scope}`;
     if (lag.since < (lags.get(key)?.since ?? Number.POSITIVE_INFINITY)) lags.set(key, lag);
   }
@@ -140,7 +148,8 @@ function findLeastProgress(list: readonly Progress[]): Progress {
 /**
  * Moves the start of each lag as late as the previous report `before` allows. A lag may give any
  * version since its scope was last served, and would then look late at once. But it cannot have
- * begun at a version that `before` already served.
+ * begun at a version that `before` already served. Example: `before` served everything up to
+ * version 90, so a new lag "since 12" becomes "since 91".
  */
 export function narrowLags(progress: Progress, before: Progress): Progress {
   if (progress.version < before.version) return progress;
@@ -183,6 +192,7 @@ export function readReport(raw: unknown): {
     trouble: readText(trouble),
     behind: {
       awaited: awaited === null ? null : readProgress(awaited),
+      /** The two extra entries are the merged ones of `limitExceptions`. */
       exceptions: takeFirst(exceptions, NAMES_MAX + 2).map(readException),
     },
   };

@@ -64,6 +64,7 @@ const TEXT_MAX = 1000;
 
 /** A revision as followers get it. */
 export interface RevisionBroadcast {
+  /** The index of the cluster state, which rises with revisions and drains. */
   readonly index: number;
   readonly signed: Signed;
   /** The small files that are new in this revision. Followers request the others. */
@@ -82,6 +83,9 @@ export interface FollowerBoard {
    * followers.
    */
   add(socket: Duplex, hello: FollowHello): ((frame: FollowerFrame) => void) | null;
+  /**
+   * Sends a health table to all followers. The next two send a revision, and a page of the store.
+   */
   table(signed: Signed): void;
   revision(update: RevisionBroadcast): void;
   rows(update: PageUpdate): void;
@@ -92,14 +96,18 @@ export interface FollowerBoard {
   /** The statuses of the connected followers, and of those behind relays. */
   statuses(): readonly FollowerStatus[];
   count(): number;
+  /** Puts a survey to each follower, and returns their pending answers. */
   survey(survey: BranchSurvey): readonly PendingAnswer[];
 }
 
 interface Follower extends Reporting {
   readonly socket: Duplex;
   readonly surveys: SurveyLink;
+  /** Its own status first, and then those of the followers behind it. */
   statuses: readonly FollowerStatus[];
+  /** Its latest progress with the store; null before the first. */
   report: Reporting["report"];
+  /** The number of its requests that are being answered. */
   questions: number;
   /**
    * `rows`, `revision` and `table` hold the latest frames that the socket has not taken yet (B1).
@@ -118,9 +126,16 @@ export interface BoardOptions {
   readonly onProgress?: () => void;
   /** Called with a follower's load note, or with null when that follower has disconnected. */
   readonly onLoad?: (name: string, note: unknown) => void;
+  /**
+   * This and the next three answer requests of followers, which are refused if the handler is
+   * absent. `page` reads a page of the store.
+   */
   readonly page?: (question: PageQuestion) => Promise<Signed>;
+  /** Provides signed zones and databases. */
   readonly bulk?: AskBulk;
+  /** Takes a change that a follower forwards. */
   readonly passOn?: PassOn;
+  /** Surveys the whole cluster. */
   readonly survey?: (survey: WholeSurvey) => Promise<Uint8Array>;
   /** After this time, a change no longer waits for a follower that does not serve it. */
   readonly lateMs?: number;
@@ -134,6 +149,7 @@ export function createFollowerBoard(
   const { onGone = () => {}, onProgress = () => {}, lateMs = LATE_MS.server } = options;
   const followers = new Set<Follower>();
   const progress = createProgressBoard(lateMs, onProgress);
+  // The latest frames of each kind, which a new follower gets at once.
   let table: Buffer | null = null;
   let rows: Buffer | null = null;
   let latestRevision: { readonly index: number; readonly frame: Buffer } | null = null;
@@ -233,11 +249,13 @@ function takeStatuses(
   const before = follower.statuses;
   const statuses = [{ ...own, name: follower.name, follows: server }, ...others];
   follower.statuses = statuses;
+  // The comparison ignores `generation`, which changes with every health table.
   if (sameValue(before, statuses, "generation")) return;
 
   const names = new Set(statuses.map((status) => status.name));
   options.onGone?.(before.filter((status) => !names.has(status.name)));
   options.onReport?.(statuses);
+  // A follower without a store sends no progress, so only its status can change the summary.
   if (!follower.hasStore) options.onProgress?.();
 }
 
@@ -289,6 +307,7 @@ function dispatchQuestion(
     return passOn?.(change) ?? refuse("the upstream server accepts no changes");
   }
 
+  // The remaining kind asks for a piece of a revision's file.
   if (!store.has(question.digest)) throw new Error(UNKNOWN_FILE);
   return store.piece(question.digest, question.at, PIECE_SIZE);
 }
@@ -347,6 +366,7 @@ function readReport(raw: unknown): ServerReport {
 
 function readSerial(raw: unknown): ZoneSerial {
   const { zone, serial } = asRecord(raw);
+  // A serial is an unsigned 32-bit number.
   return { zone: readText(zone), serial: readInteger(serial) >>> 0 };
 }
 

@@ -47,6 +47,7 @@ const IN_ETCD_RATE_MAX = 20_000;
 const IN_FULL_MAX = 10;
 
 export interface Publishing extends StatePublisher {
+  /** Takes over the connection of a follower. */
   readonly add: FollowerBoard["add"];
   /** Wraps `post`, so that followers get the same reports as the main thread. */
   announce(post: (report: RaftReport) => void): (report: RaftReport) => void;
@@ -54,6 +55,7 @@ export interface Publishing extends StatePublisher {
   estimate(octets: Uint8Array): void;
   /** The followers that are connected to this server. */
   followers(): readonly FollowerStatus[];
+  /** The followers that were seen lately and are not connected. */
   absent(): readonly AbsentFollower[];
   /** Makes the results of changes list this follower as absent, until it connects. */
   miss(name: string): void;
@@ -74,6 +76,7 @@ export interface PublishingOptions
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, readLeadership, tick, sendAll } = options;
   const absences = openAbsences(options, () => board.statuses());
+  // `board` holds the connections, and `feed` sends the changes of the store to them.
   const { board, feed, miss } = createStorePublishing(options, absences);
   const sign = createSigner(name, files);
   const sendRevision = createRevisionNotifier(store, sign, board);
@@ -83,6 +86,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
    * building the table.
    */
   let unsignedTable: StateTable | null = null;
+  // The estimate of demand that goes out with the next table.
   let estimate: Uint8Array | null = null;
   const signAndSend = (): void => {
     if (unsignedTable !== null) board.table(sign({ kind: "table", ...unsignedTable }));
@@ -110,6 +114,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
       absences.close();
     },
     add(socket, hello) {
+      // Without followers nothing was signed or sent, so the board is brought up to date first.
       feed.send();
       signAndSend();
       return board.add(socket, hello);
@@ -239,13 +244,15 @@ export function createFollowersForEtcd(publishing: Pick<Publishing, "followers" 
     null;
   return (): FollowerLists => {
     const lists = listFollowersForEtcd(publishing);
-    const key = JSON.stringify(lists, (name, value) =>
+    // The list without the fields that change with each write to the store.
+    const comparedText = JSON.stringify(lists, (name, value) =>
       name === "store" || name === "digest" ? undefined : value,
     );
 
-    if (key !== last?.key || performance.now() >= last.until) {
+    if (comparedText !== last?.key || performance.now() >= last.until) {
+      // A list of 100,000 octets is kept for 5 s, unless something else in it changes.
       const until = performance.now() + (JSON.stringify(lists).length / IN_ETCD_RATE_MAX) * 1000;
-      last = { lists, key, until };
+      last = { lists, key: comparedText, until };
     }
     return last.lists;
   };

@@ -89,6 +89,8 @@ export function createVerifier(
       if (leaf === undefined || !isCertificateFor(leaf, author)) {
         return `its certificate is not for ${author}`;
       }
+      // `true` requires a voter. Without a roster the result is undefined, and the check is
+      // skipped.
       if (roster?.accepts(author, readCertificateKey(leaf), true) === false)
         return `${author}: ${NOT_LISTED}`;
       if (!isValidNow(leaf)) return `the certificate of ${author} is not valid at this time`;
@@ -175,6 +177,7 @@ function createCachedParser<T>(files: readonly string[], make: (texts: string[])
   let last: { readonly texts: readonly string[]; readonly value: T } | null = null;
   return () => {
     const contents = files.map((file) => readRegular(file, PEM_SIZE_MAX));
+    // A string is the reason why a file cannot be read. That file counts as empty.
     const texts = contents.map((content) =>
       typeof content === "string" ? "" : new TextDecoder().decode(content),
     );
