@@ -117,11 +117,13 @@ export function createDriver(options: DriverOptions): Driver {
   const { raft, log, now, send, isPaused = () => false } = options;
   // Errors after a stop are ignored, because a write that waited for the disk fails then.
   const fail = (error: unknown): void => void (isStopped || options.fail(error));
+  // The reads that wait for a majority, by "context": a number that identifies each to the core.
   const pendingReads = new Map<number, (index: number | null) => void>();
   const applier = createApplier(raft.applied, options.apply, () => compactIfLarge(), fail);
   const countLeaders = createLeaderCount(raft);
   let hardState: HardState = { term: raft.term, vote: raft.vote };
   let timer: NodeJS.Timeout | null = null;
+  // When the timer is due.
   let timerAt = Number.POSITIVE_INFINITY;
   let isCompacting = false;
   let isStopped = false;
@@ -130,6 +132,7 @@ export function createDriver(options: DriverOptions): Driver {
   const processReady = (ready: Ready): void => {
     for (const message of ready.messages) send(message);
     hardState = ready.hardState ?? hardState;
+    // Tells the core that the write is on disk, and sends the messages that had to wait for it.
     const afterPersisted = (): void => {
       persisted(raft, ready.written, now());
       for (const message of ready.afterWrite) {
@@ -191,6 +194,7 @@ export function createDriver(options: DriverOptions): Driver {
   const runTick = (): void => {
     timer = null;
     if (isStopped) return;
+    // A paused server becomes a follower without a leader (""), and starts no election.
     if (isPaused()) becomeFollower(raft, raft.term, "", now());
     else tick(raft, now());
     drain();
@@ -271,6 +275,7 @@ function proposeAll(raft: Raft, data: readonly Uint8Array[], now: number): boole
 function findCompactionLimit({ log }: Raft, applied: number): number {
   let index = applied;
   let size = 0;
+  // Go back until KEPT_ENTRIES entries or KEPT_SIZE_MAX octets are passed, whichever comes first.
   while (index > applied - KEPT_ENTRIES && size < KEPT_SIZE_MAX) {
     const entry = log.entries[index - log.snapshot.index - 1];
     size += entry?.kind === "data" ? entry.data.length : 0;
@@ -284,6 +289,7 @@ async function compactLog(raft: Raft, log: LogFile, hardState: HardState, index:
   if (index <= raft.log.snapshot.index) return;
 
   const { entries, unwritten } = raft.log;
+  // Entries from `unwritten` on have not been handed to the log yet, and follow with a later write.
   const keptEntries = entries.filter((entry) => entry.index > index && entry.index < unwritten);
   await log.renew({ hardState, snapshot: snapshotAt(raft.log, index), entries: keptEntries });
   compact(raft, index);

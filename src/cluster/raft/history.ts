@@ -49,7 +49,8 @@ type Statuses = ReadonlyMap<string, { readonly history?: History }>;
 
 export function summariseHistory({ id, log, commit }: Raft, state: State): History {
   const { voters, learners } = currentMembersOf(log);
-  // After a restart only the saved state shows how much was committed.
+  // After a restart only the saved state shows how much was committed. Its index is used if the log
+  // has that entry.
   const index = state.index > commit && termAt(log, state.index) !== null ? state.index : commit;
   const ends = [...state.revisions.slice(0, 1), ...state.revisions.slice(-1)];
 
@@ -63,7 +64,8 @@ export function summariseHistory({ id, log, commit }: Raft, state: State): Histo
 }
 
 /**
- * True if `other` is the history of another cluster (H1). Ids and requests are random, so two
+ * True if `other` is the history of another cluster (H1): it has a revision of the same number from
+ * another request, or both have a log and share no member id. Ids and requests are random, so two
  * clusters have none in common.
  */
 export function isForeign(other: History | undefined, own: History, { revisions }: State): boolean {
@@ -76,14 +78,22 @@ export function isForeign(other: History | undefined, own: History, { revisions 
   return ids.length > 0 && own.ids.length > 0 && !ids.some((id) => own.ids.includes(id));
 }
 
+/** What this server knows when it judges an election. */
 interface Electorate {
   readonly raft: Raft;
+  /** The saved state, with the index of the last entry that changed it. */
   readonly state: Pick<State, "index">;
+  /** Those of the other reachable servers. */
   readonly statuses: Statuses;
+  /** This server's log may lack entries that it has acknowledged (H3). */
   readonly isSuspect: boolean;
 }
 
-/** Whether a request for votes, from this server or another, may pass (H2, H3, H4). */
+/**
+ * Whether a request for votes, from this server or another, may pass (H2, H3, H4). The candidate's
+ * log ends at `lastIndex` and `lastTerm`. It must reach the saved state, and the last committed
+ * entry of every reachable server.
+ */
 export function mayElect(
   { lastIndex, lastTerm }: Pick<Extract<Message, { kind: "vote" }>, "lastIndex" | "lastTerm">,
   view: Electorate,
@@ -110,9 +120,9 @@ export function findResumePoint(
   if (!isShort || raft.leader !== "" || mustWait(view)) return null;
 
   const { index, snapshot } = state;
-  const hasMissingEntries = ({ history }: { readonly history?: History }): boolean =>
+  const canSendLostEntries = ({ history }: { readonly history?: History }): boolean =>
     (history?.committed.index ?? 0) >= index;
-  if ([...statuses.values()].some(hasMissingEntries)) return null;
+  if ([...statuses.values()].some(canSendLostEntries)) return null;
 
   // Earlier versions saved only the index.
   return snapshot ?? { index, term: lastTermOf(log), members: currentMembersOf(log) };

@@ -60,12 +60,14 @@ const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
 
 export interface Link {
   readonly server: ClusterServer;
+  /** Sends a request and returns the reply. Rejects if there is no connection, or it ends first. */
   ask(question: unknown): Promise<unknown>;
   /**
    * Sends a request that needs no reply. Returns false if it was dropped. Otherwise it arrives, or
    * the connection ends.
    */
   tell(question: unknown): boolean;
+  /** Sends a Raft message. It is dropped without a connection, or if the socket is full. */
   send(message: Message): void;
   /**
    * Reconnects without waiting for the next attempt, because that server has just connected to this
@@ -84,10 +86,14 @@ export interface LinkOptions {
   /** Throws if the certificate of this server is unusable. */
   readonly context: () => SecureContext;
   readonly roster?: Roster | undefined;
+  /** Called with each new problem with a certificate or with TLS. */
   readonly onTrouble: (name: string, text: string) => void;
   /** Gets each answer to `statusQuestion`, and null when the server cannot be reached any more. */
   readonly onStatus: (name: string, status: unknown) => void;
-  /** Called when that server does not recognise this one as a member of its cluster. */
+  /**
+   * Called when that server does not recognise this one as a member of its cluster. `recoveredTerm`
+   * is the term of that cluster's last recovery; 0 for none.
+   */
   readonly onRefused: (name: string, recoveredTerm: number) => void;
 }
 
@@ -116,6 +122,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   let latestSocket: TLSSocket | null = null;
   /** The same socket once it is ready for frames. */
   let socket: TLSSocket | null = null;
+  // The timer of the next attempt; null while a connection is open or being opened.
   let timer: NodeJS.Timeout | null = null;
   let reconnectMs: number = RECONNECT_MS.min;
   let isClosed = false;
@@ -169,6 +176,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
     opened.setTimeout(SILENCE_MS, () => opened.destroy());
 
     opened.on("secureConnect", () => {
+      // With a roster, the other server must be listed with this key, and as a voter (`true`).
       if (
         options.roster?.accepts(name, readCertificateKey(opened.getPeerX509Certificate()), true) ===
         false
@@ -177,6 +185,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
         return void opened.destroy();
       }
 
+      // The timeout was for the handshake. From here on `watchSilence` takes over.
       opened.setTimeout(0);
       socket = opened;
       trouble = "";

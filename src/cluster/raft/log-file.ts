@@ -38,6 +38,10 @@ export interface LogContent {
   readonly entries: readonly Entry[];
 }
 
+/**
+ * `hardState` is null if it is unchanged. `restored` is a snapshot that replaces all earlier
+ * entries, or null.
+ */
 export type LogWrite = Pick<Ready, "hardState" | "restored" | "entries">;
 
 export interface LogFile {
@@ -81,11 +85,13 @@ export async function openLogFile(
 ): Promise<LogFile> {
   makeFolder(folder, 0o700);
   const numbers = listFileNumbers(folder);
+  // The file with the highest number is the log; 0 if there is none.
   const number = numbers.at(-1) ?? 0;
   const path = join(folder, formatFileName(number));
   const content = number === 0 ? emptyContent() : parseLog(readFileSync(path), path, onTorn);
 
-  // On a full disk the thread still starts, and later writes wait until this file is created.
+  // The content is copied to a new file (D3). On a full disk the thread still starts: `current` is
+  // then null, and later writes wait until this file is created.
   let current = await createFile(folder, number + 1, content).catch((error) => {
     if (isDiskError(error)) return null;
     throw error;
@@ -93,6 +99,7 @@ export async function openLogFile(
 
   const queue: Job[] = [];
   let failure: { readonly error: unknown } | null = null;
+  // The run of `processQueue`; null while nothing is queued.
   let running: Promise<void> | null = null;
 
   const processQueue = async (): Promise<void> => {
@@ -136,6 +143,7 @@ export async function openLogFile(
     content,
     size: () => current?.log.size ?? 0,
     write(write) {
+      // An empty write still waits for the earlier ones, so that messages stay in order.
       const isEmpty = !hasContent(write);
       if (isEmpty && running === null && failure === null) return null;
       return enqueue(isEmpty ? [] : [write], null);
@@ -148,6 +156,7 @@ export async function openLogFile(
   };
 }
 
+/** An item of the queue: writes to append, or with `renew` the content of a new file. */
 interface Job {
   readonly write: readonly LogWrite[];
   readonly renew: LogContent | null;
@@ -280,6 +289,7 @@ function readRecord(
 ): { readonly payload: Uint8Array; readonly sum: number } | "torn" | "damaged" {
   const isZeroFrom = (from: number): boolean => octets.subarray(from).every((octet) => octet === 0);
   if (offset + HEADER_SIZE > octets.length || isZeroFrom(offset)) return "torn";
+  // The checksum of the size is wrong, so the end of this record is unknown.
   if (octets.readUInt32BE(offset + 4) !== crc32(octets.subarray(offset, offset + 4), previousSum)) {
     return isZeroFrom(offset + HEADER_SIZE) ? "torn" : "damaged";
   }

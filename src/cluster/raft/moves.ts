@@ -50,7 +50,10 @@ interface Proposer {
 
 interface Move {
   readonly address: string;
-  /** The time of the change that it overrides. Any other change ends the move. */
+  /**
+   * The time of the committed change of that server which this move overrides; undefined if there
+   * is none. Any other change ends the move.
+   */
   readonly overridesMs: number | undefined;
   /** Whether the move is also in the file. */
   readonly isSaved: boolean;
@@ -68,11 +71,13 @@ export class Moves {
     for (const { name, address } of saved.value ?? []) this.add(name, address, true);
   }
 
+  /** Notes the new address of a server. An invalid address is ignored. */
   add(name: string, address: string, isSaved = this.#moves.get(name)?.isSaved ?? false): void {
     if (parsePeerAddress(address) === null) return;
     this.#moves.set(name, { address, overridesMs: this.#findChange(name)?.atMs, isSaved });
   }
 
+  /** The address that this server is moving to; undefined if it is not moving. */
   ownAddress(): string | undefined {
     return this.#moves.get(this.#options.name)?.address;
   }
@@ -103,6 +108,11 @@ export class Moves {
       .finally(() => void (this.#isProposing = false));
   }
 
+  /**
+   * Handles each move. This server's own is proposed, unless it is committed or the server was
+   * removed. That of another server is kept until the cluster has any new change of that server.
+   * All others are over, and are forgotten.
+   */
   async #settle({ confirm, changeServer }: Proposer): Promise<void> {
     await confirm();
 
@@ -119,7 +129,8 @@ export class Moves {
         });
       else if (isUncommitted && change?.atMs === overridesMs) continue;
 
-      // The command may have saved another address meanwhile.
+      // `azimuth move` may have saved another address for this server meanwhile. That one stays in
+      // the file.
       const { stateFolder } = this.#options;
       const saved = isSaved
         ? file.peek(stateFolder)?.find((move) => move.name === name)
@@ -130,6 +141,7 @@ export class Moves {
     }
   }
 
+  /** Returns the committed change of a server: its addition, new address or removal. */
   #findChange(name: string): ServerChange | undefined {
     return this.#options.state.servers.find((change) => change.name === name);
   }

@@ -50,10 +50,14 @@ export type PeerQuestion =
       /** Set for a batch of the store, which the leader may combine with others (gather.ts). */
       readonly isBatch?: boolean;
     }
+  /** Asks for the receiver's clock. */
   | { readonly kind: "time" }
+  /** Asks the leader for the index that a read must wait for. */
   | { readonly kind: "read" }
+  /** The sender's probe results. */
   | { readonly kind: "vantage"; readonly report: DatedVantage }
   | { readonly kind: "load"; readonly note: LoadNote }
+  /** Asks for the saved state, to install it as a snapshot. */
   | { readonly kind: "state" }
   /** The leader's health table, which the receiver forwards to its followers. */
   | { readonly kind: "table"; readonly table: StateTable }
@@ -61,6 +65,7 @@ export type PeerQuestion =
   | { readonly kind: "subscribers" }
   /** Lists the followers that the receiver has seen lately and that are not connected. */
   | { readonly kind: "absent-subscribers" }
+  /** Asks for the piece of a revision's file that begins at the offset `at`. */
   | { readonly kind: "piece"; readonly digest: string; readonly at: number };
 
 export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
@@ -68,14 +73,20 @@ export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
 /** The parts that answer questions of other servers. */
 export interface Answering {
   readonly driver: Driver;
+  /** Proposes a batch of the store, possibly together with others. */
   readonly gather: Gather;
+  /** Collects the parts of a batch that is too large for one request. */
   readonly takePart: TakePart;
   readonly store: Store;
+  /** The probe results of all servers. */
   readonly vantages: VantageBoard;
+  /** The encrypted private keys of zones. */
   readonly vault: RaftVault;
   readonly view: () => ClusterView;
+  /** The status of this server. */
   readonly own: () => ClusterView["own"];
   readonly replica: { answer(from: string, question: StoreQuestion): Promise<unknown> };
+  /** Provides signed zones, databases and copies of secondary zones. */
   readonly bulk: AskBulk;
   readonly surveys: { branch(survey: BranchSurvey): Promise<Uint8Array> };
   readonly onLoadNote: (from: string, note: unknown) => void;
@@ -103,6 +114,8 @@ export function createLeadership(
     read,
     leader() {
       const current = view();
+      // No leader is known, most servers have another history than this one, or its disk accepts no
+      // writes.
       const isCutOff = driver.raft.leader === "" || isOutsider(current) || current.diskTrouble;
       return isCutOff ? "" : serverOf(driver.raft.leader);
     },
@@ -137,6 +150,8 @@ function propose(
   data: readonly Uint8Array[],
   base: number | null = null,
 ): boolean {
+  // An entry that is not applied yet may still change the state, unless it is a "part", which only
+  // carries file data.
   const mayChange = (entry: Entry): boolean =>
     entry.index > driver.applied() &&
     entry.kind === "data" &&
@@ -168,6 +183,7 @@ export async function answerPeer(
 ): Promise<unknown> {
   switch (question.kind) {
     case "table":
+      // `foreign` lists the servers that have the history of another cluster.
       if (!view().foreign.includes(from)) publishing.take(question.table);
       return null;
     case "store-file":

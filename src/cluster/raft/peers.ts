@@ -117,11 +117,11 @@ export type ListenerOptions = Omit<PeersOptions, "cluster" | "statusQuestion" | 
 /** Rejects if the certificate cannot be used. */
 export async function openPeers(options: PeersOptions): Promise<Peers> {
   const { cluster, name } = options;
-  const authorities = createTlsContextCache();
+  const findTlsContext = createTlsContextCache();
   const { ca, certificate, key } = cluster.files;
 
   const context = () => {
-    const secureContext = authorities(ca, certificate, key);
+    const secureContext = findTlsContext(ca, certificate, key);
     if (typeof secureContext === "string") throw new Error(secureContext);
     return secureContext;
   };
@@ -145,6 +145,7 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     options.onCall?.(caller);
   };
 
+  // The latest incoming connection of each server (C2).
   const callers = new Map<string, TLSSocket>();
   const listenAt = (address: RaftCluster["listen"]): Promise<Listener> => {
     const listening = { ...options, onCall, cluster: { ...cluster, listen: address } };
@@ -163,6 +164,7 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     const movedTo = options.movedTo?.();
     return movedTo === undefined ? {} : { movedTo };
   };
+  // A server that cannot listen sends nothing but its requests for statuses (C4).
   const findLink = (to: string) => (ports.trouble() === "" ? links.get(to) : undefined);
 
   const dropLink = (link: Link): void => {
@@ -171,6 +173,8 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     board.forget(link.server.name);
   };
 
+  // Keeps a link to each of these servers except this one, and closes all other connections to
+  // servers.
   const follow = (servers: readonly ClusterServer[]): void => {
     const wanted = new Map(servers.map((server) => [server.name, server]));
     wanted.delete(name);
@@ -256,7 +260,10 @@ function isSameAddress({ address: a }: ClusterServer, { address: b }: ClusterSer
   return a.address === b.address && a.port === b.port;
 }
 
-/** Listens for connections of other servers, of followers, and of callers that want to enrol. */
+/**
+ * Listens for connections of other servers, of followers, and of callers that want to enrol.
+ * `isKnown` returns whether a name is that of a server of the cluster.
+ */
 export async function listenToPeers(
   context: () => SecureContext,
   options: ListenerOptions,
@@ -285,6 +292,7 @@ export async function listenToPeers(
       const isRemoved = receiveCalls(socket, options, callers, isKnown);
       sockets.set(socket, () => isSilent() || isRemoved());
     } else {
+      // A caller without a valid certificate may only enrol. `onEnrol` limits its time.
       sockets.set(socket, () => false);
       options.onEnrol!(socket);
     }
@@ -317,6 +325,7 @@ export async function listenToPeers(
   };
 }
 
+/** Tells a caller that it is no server of this cluster, and ends the connection. */
 function dismiss(socket: TLSSocket, { recoveredTerm }: ListenerOptions): void {
   sendFrame(socket, { kind: "stranger", recoveredTerm: recoveredTerm?.() ?? 0 } satisfies Frame);
   socket.end();
@@ -333,9 +342,12 @@ function receiveCalls(
   isKnown: (name: string) => boolean,
 ): () => boolean {
   const { roster } = options.cluster;
+  // Whether the roster accepts the caller. True before its first frame, and without a roster.
   let isListed = (): boolean => true;
   const { name, onMessage, onCall, onLeft, onQuestion, onFollower } = options;
+  // The name of the calling server, once its `hello` is accepted.
   let caller = "";
+  // Set once a follower is accepted. It then gets all further frames.
   let onFollowerFrame: ReturnType<FollowerBoard["add"]> = null;
 
   socket.setNoDelay(true);
@@ -345,6 +357,8 @@ function receiveCalls(
     onLeft(caller);
   });
 
+  // Handles the first frame: `follow` from a follower, or `hello` from a server. Either must have a
+  // certificate for its name.
   const greet = (frame: Extract<Frame, { kind: "hello" | "follow" }>): void => {
     const ownsName = checkMemberIdentity(frame.name, socket.getPeerCertificate()) === undefined;
     const key = readCertificateKey(socket.getPeerX509Certificate());
@@ -363,6 +377,7 @@ function receiveCalls(
     }
 
     if (!isKnown(frame.name) || !isListed()) {
+      // Listed but unknown to Raft: a voter that has just joined.
       if (isListed() && !frame.isDeaf) options.onNewVoter?.(frame.name);
       options.onRefusedCaller?.(refused);
       dismiss(socket, options);
@@ -370,6 +385,7 @@ function receiveCalls(
     }
 
     caller = frame.name;
+    // A caller that cannot listen gets answers, but does not replace another connection (C4).
     if (frame.isDeaf) return;
 
     // This connection replaces any older one from the same server (C2).

@@ -58,6 +58,7 @@ export interface RecoveryPlan {
   readonly followers?: readonly string[];
 }
 
+/** A plan with the order to carry it out, and this server's last Raft term. */
 export type Recovery = RecoveryPlan &
   NonNullable<RecoverQuestion["order"]> & { readonly term: number };
 
@@ -74,6 +75,7 @@ export function planRecovery(view: ClusterView, revisionMin: number): RecoveryPl
   return { name, lost, revision: chooseRecoveryRevision(state, revisionMin) };
 }
 
+/** Lists the names of the followers: from the roster, or without one, those seen lately. */
 export function listFollowers(
   roster: Roster | undefined,
   publishing: Publishing,
@@ -101,6 +103,7 @@ function findRecoveryObstacle(view: ClusterView): string {
   // those of the backup.
   if (servers.length === 1 && state.revisions.length === 0) return "";
 
+  // The reachable servers that have a Raft log, including this one.
   const members = [[name, own] as const, ...statuses].filter(([, status]) => status.isMember);
   if (raft.leader !== "" || members.length * 2 > servers.length) {
     const names = members.map(([memberName]) => memberName).sort();
@@ -141,10 +144,12 @@ export async function writeRecoveredCluster(
   rmSync(logFolder, { recursive: true, force: true });
 
   const version = continueStore(stateFolder, index, recovery.raises);
+  // The mark ties the file of the store to the new log (../store/mark.ts).
   await writeMark(stateFolder, { history: id, position: index, fence: index, version });
   await store.install(
     buildRecoveredState(store.state, { ...recovery, snapshot, atMs, request: incarnation }),
   );
+  // Puts the files of the revision in place.
   await store.show();
   await expectFollowers(stateFolder, recovery.followers ?? []);
 
@@ -159,9 +164,11 @@ export async function writeRecoveredCluster(
 /** Raises the version of the store and the serials of zones. Returns the new version. */
 function continueStore(folder: string, position: number, raises: readonly RaisedSerial[]): number {
   const reader = openStoreReader(folder);
+  // `true`: each change is on disk when its call returns.
   const writer = openStoreWriter(folder, true);
   try {
     const { version, digest } = reader.head();
+    // A merge without rows changes only the version and the position in the log.
     writer.merge([], { version: raisedVersion(version), digest }, position);
     raiseSerials(folder, raises);
     return reader.head().version;

@@ -100,6 +100,7 @@ export async function runRaft(
   post: Post,
   onCommand: OnCommand,
 ): Promise<void> {
+  // The command handler of the current backend; null before the first.
   let handle: ((command: RaftCommand) => void) | null = null;
   let isStopped = false;
 
@@ -118,6 +119,7 @@ export async function runRaft(
     });
   };
 
+  // Each round runs one backend. It ends with null after `stop`, or with a recovery to carry out.
   for (;;) {
     const recovery = await runBackend(data, post, onBackendCommand, (context) =>
       openBackend(data, context),
@@ -154,6 +156,7 @@ async function openBackend(data: RaftThreadData, context: ThreadContext): Promis
     isConnected: () => driver.raft.leader !== "",
     admission,
     async changeServer(change) {
+      // With a roster, `admission` makes the change, because the roster must change too.
       const done = await (admission?.changeServer(change) ??
         changeServer(change, services.changes, view()));
       if (change.removed && change.name !== data.name)
@@ -199,6 +202,7 @@ async function openBackend(data: RaftThreadData, context: ThreadContext): Promis
       );
       await driver.stop(successor ?? null, disk.close);
 
+      // `isForGood`: a recovery follows, which replaces this log.
       if (isForGood) await applyWholeLog(driver.raft, store, replica);
       await Promise.all([replica.close(), peers.close()]);
     },
@@ -216,8 +220,10 @@ async function applyWholeLog({ log }: Raft, store: Store, replica: RaftReplica):
 /**
  * Creates all parts. When it returns, the server takes part in the cluster.
  *
- * The parts depend on each other in circles, so some get functions that refer to parts created further down.
- * The connections come last, and `peers` is null until then.
+ * The parts depend on each other in circles, so some get functions that refer to parts created
+ * further down. The connections come last, and `peers` is null until then. `store` holds the
+ * revisions of the configuration. `replica` applies the changes made at run time to `storeFile`.
+ * `board` collects metrics. A "vantage" is the probe results of one server.
  */
 async function assemble(data: RaftThreadData, context: ThreadContext) {
   const { name, cluster } = data;
@@ -246,6 +252,8 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
     disk,
     present: readLiveState,
   });
+  // `view` returns the cluster as this server sees it, and `own` its status. `passes` filters Raft
+  // messages by the checks of history.ts.
   const { view, own, passes } = knowledge;
   const { files } = cluster;
   const peerTime = createPeerTime(name, view, () => peers);
@@ -264,7 +272,9 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
     peers: () => peers,
   });
   const notifier = createNotifier(store, publishing.announce(post), post, () => replica.settled());
+  // Runs actions one at a time, in the order of the calls.
   const inTurn = createTurns();
+  // `true`: the state is built from entries, so it is not announced if a catch-up was interrupted.
   await notifier.begin(true);
 
   // The driver runs the core: it writes the log, sends messages, and applies committed entries.
@@ -277,6 +287,9 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
     onLate: board.late,
     isPaused: () => disk.trouble() !== "",
     send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
+    /**
+     * The log may be compacted only as far as neither the revisions nor the store still need it.
+     */
     finished: (applied) => Math.min(findCompactableIndex(state, applied), replica.finished()),
     save: () => replica.save(),
     apply: (entry) =>
@@ -299,6 +312,8 @@ async function assemble(data: RaftThreadData, context: ThreadContext) {
     decides: () => leads(raft),
   });
 
+  // A snapshot message has no data. The state is fetched from its sender, and only then does the
+  // core get the message.
   const installSnapshot = async (message: Message): Promise<void> => {
     const askSender = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
     await inTurn(() =>
@@ -402,6 +417,7 @@ async function connect(
     onEnrol,
     onNewVoter: (voter) => admission?.called(voter),
     onRefusedCaller(caller) {
+      // Each such caller is reported once.
       if (!knowledge.shutOut.add(caller)) return;
       log.warn(
         { server: caller.name },
@@ -439,6 +455,8 @@ async function connect(
         ? [...(cluster.roster?.members.values() ?? [])]
         : answerPeer(from, question as PeerQuestion, answering),
     onFollower: (socket, hello) => {
+      // A follower is refused while this server is not in the cluster, has not announced its state,
+      // or is behind. It then tries another.
       const isCurrent = knowledge.belongs() && !notifier.isHeld() && !isBehind(knowledge.view());
       return isCurrent ? publishing.add(socket, hello) : null;
     },
@@ -466,6 +484,7 @@ async function openRaft(
   // Entries are written before they are applied, so a log that ends before the state has lost entries.
   // An empty log is harmless: it has a new id, under which nothing was confirmed.
   const hasLostEntries = lastIndex(raft.log) > 0 && lastIndex(raft.log) < applied;
+  // A suspect server is careful in elections until it has caught up (H3 of history.ts).
   if (hasLostEntries) origin.suspect();
   return { file, origin, raft };
 }
@@ -505,6 +524,7 @@ async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
   const outcome =
     command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
 
+  // True if no later committed entry is waiting.
   const isLast = catchUp.isLast(entry);
   if (isLast) replica.committed(entry.index);
   await disk.persist(() => notifier.after(outcome, isLast));

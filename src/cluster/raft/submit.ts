@@ -62,6 +62,7 @@ export function createSubmitter(
   leadership: Omit<Leadership, "read" | "proposeBatch">,
   disk: Pick<Disk, "trouble">,
 ): Submitter {
+  // The callbacks that wait for an outcome, by the id of their request.
   const waiting = new Map<string, (outcome: Outcome) => void>();
 
   /**
@@ -83,8 +84,12 @@ export function createSubmitter(
    */
   const submit: Agreement["submit"] = async (commands, request, base) => {
     const deadline = performance.now() + RESULT_WAIT_MS;
+    // Once a proposal may have reached a leader, a failure no longer proves that nothing has
+    // changed.
     let isSent = false;
     try {
+      // Each round proposes all commands again. Another follows if the leader refuses them, if no
+      // outcome comes in RESEND_MS, or if file data was lost on the way ("incomplete").
       while (performance.now() < deadline) {
         const outcome = new Promise<Outcome>((resolve) => waiting.set(request, resolve));
         const leader = await confirmed();
@@ -121,6 +126,7 @@ export function createSubmitter(
     confirmed,
     submit,
     settle(outcome: Outcome): void {
+      // An outcome with a revision has the request id in that revision.
       const { request } = "revision" in outcome ? outcome.revision : outcome;
       waiting.get(request)?.(outcome);
     },
