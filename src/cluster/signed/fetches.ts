@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Downloads the signed zones that another server offers, for a server without private keys. For
- * each offer, a job fetches the pieces of the zone that this server lacks, checks them, and hands
- * the zone to the reconciler's loop. A "stamp" (revision of the configuration and version of the
- * store) states how current a zone is.
+ * Downloads the signed zones that another server (the source) offers, for a server without private
+ * keys. For each offer, a job fetches the pieces of the zone that this server lacks, checks them,
+ * and hands the zone to the reconciler's loop. An offer's "outline" lists the digests of its
+ * pieces. A "stamp" is a revision of the configuration and a version of the store. Three are used:
+ * `own()` is what this server has loaded; `state.stamp` is what the source has signed and offered
+ * completely; and `job.since` is where a zone stays until its job is done. A "mark" identifies the
+ * last accepted offer of a zone.
  *
  * Invariants
  *   F1  A started download is finished before a later version is fetched, so even a zone that
@@ -48,6 +51,7 @@ export interface Fetches {
   busyAt(): number;
   /** Why the stamp does not advance. */
   obstacle(): string;
+  /** Retries waiting jobs if anything has changed. Call it periodically. */
   tick(): void;
   close(): void;
 }
@@ -94,6 +98,7 @@ interface Job {
 }
 
 interface FetchState extends FetchesOptions {
+  /** The current job of each zone, by apex. */
   readonly jobs: Map<string, Job>;
   /** The zones whose jobs can proceed, in the order of their turns (F2). */
   readonly ready: Set<string>;
@@ -102,14 +107,20 @@ interface FetchState extends FetchesOptions {
   /** Identifies the last accepted offer of each zone (order.ts). */
   readonly marks: Map<string, Mark>;
   /**
-   * The oldest acceptable revision for zones without a mark. `isTrusted` is false if the table
-   * dates from before the cluster was rebuilt.
+   * Stands in for the mark of zones that have none: `revision` is the oldest acceptable one.
+   * `isTrusted` is false if the table dates from before the cluster was rebuilt, so that offers are
+   * not compared with it.
    */
   floor: { readonly revision: number; readonly isTrusted: boolean };
+  /** The faults of each zone whose offer was accepted or refused. */
   readonly statuses: Map<string, OfferStatus>;
+  /**
+   * The source has offered all zones up to this stamp. Those with a job have not reached it here.
+   */
   stamp: Stamp;
   /** The revision and the run id of the latest page of offers. */
   page: Pick<OfferPage, "revision"> & { readonly life: string };
+  /** The run of `runJobs`; null while there is none. */
   running: Promise<void> | null;
   busyAt: number;
   isClosed: boolean;
@@ -139,6 +150,7 @@ export function createFetches(options: FetchesOptions): Fetches {
     isClosed: false,
   };
 
+  // Once the table has a zone, its pieces are dropped, unless a job may still need them (F4).
   loop.signing.onServed((apex) => state.jobs.has(apex) || state.pieces.delete(apex));
   const listWantedJobs = () => state.jobs.entries().filter(([apex]) => isWanted(state, apex));
   let lastOwnStamp = own();
@@ -148,6 +160,8 @@ export function createFetches(options: FetchesOptions): Fetches {
     take: (page) => takePage(state, page),
     want(apex) {
       if (state.jobs.has(apex)) void resumeJobs(state, [apex]);
+      // No new offer is needed if one is being handled, if none has come yet, or if the zone is
+      // still held as signed.
       return state.jobs.has(apex) || !state.statuses.has(apex) || loop.received.isSigned(apex);
     },
     stampOf(apex) {
@@ -193,17 +207,23 @@ export function createFetches(options: FetchesOptions): Fetches {
   };
 }
 
+/** Returns the lower of each number; without `b`, those of `a`. */
 const minStamp = (a: Stamp, b = a): Stamp => ({
   revision: Math.min(a.revision, b.revision),
   version: Math.min(a.version, b.version),
 });
 
+/** True if this server expects a signed copy of the zone, and the zone has not expired. */
 const isWanted = ({ loop }: FetchState, apex: string): boolean =>
   loop.received.has(apex) && loop.core.zones.get(apex)?.expired === false;
 
 const findServedZone = ({ loop }: FetchState, apex: string) =>
   createSignedTable(() => loop.publisher.image).zoneOf(apex);
 
+/**
+ * Creates a job for each offer. It waits behind a running download (F1), and replaces any other job
+ * of its zone.
+ */
 function takePage(
   state: FetchState,
   { offers, next, revision, settled }: OfferPage,
@@ -212,6 +232,8 @@ function takePage(
   for (const offer of offers) {
     const current = state.jobs.get(offer.apex);
     const isBegun = current?.download != null && current.obstacle === "";
+    // The new job inherits `since` from the one that it replaces: the queued offer behind a running
+    // download, or else the current job.
     const since = (isBegun ? current.next : current)?.since ?? state.stamp;
     const job = { offer, life, since, download: null, next: null, obstacle: "", isGone: false };
     if (isBegun) current.next = job;
@@ -226,6 +248,7 @@ function takePage(
   );
 }
 
+/** Queues the jobs of these zones, and starts the downloads if they are not running. */
 function resumeJobs(state: FetchState, apexes: Iterable<string>): Promise<void> {
   for (const apex of apexes) if (!state.jobs.get(apex)?.isGone) state.ready.add(apex);
   state.running ??= runJobs(state);
@@ -242,6 +265,8 @@ async function runJobs(state: FetchState): Promise<void> {
     const batch = collectBatch(state);
     state.onDone(hasFailed && state.ready.size > 0);
     try {
+      // An empty batch with jobs left means that `collectBatch` ran out of time, so other work gets
+      // a turn.
       if (batch.length > 0) await requestPieces(state, batch);
       else if (state.ready.size > 0) await turn();
       hasFailed = false;
@@ -277,7 +302,9 @@ function collectBatch(state: FetchState): Job[] {
 
 /**
  * Advances the job of a zone as far as it goes without a request. Returns the job if it needs
- * pieces.
+ * pieces; null if the zone has no job left, or its job must wait. A job that is done or refused
+ * gives way to the next offer, which is advanced in the same way. The recursion ends because at
+ * most one offer is queued.
  */
 function advanceJob(state: FetchState, apex: string): Job | null {
   const job = state.jobs.get(apex);
@@ -285,6 +312,7 @@ function advanceJob(state: FetchState, apex: string): Job | null {
   if (job.download !== null && job.obstacle === "" && job.download.lacking.size > 0) return job;
 
   try {
+    // An unfinished job either needs pieces (no obstacle) or must wait.
     if (!tryToFinish(state, job)) return job.obstacle === "" ? job : skipToNextOffer(state, job);
   } catch (error) {
     refuseOffer(state, apex, reasonOf(error));
@@ -303,14 +331,16 @@ function skipToNextOffer(state: FetchState, { offer: { apex }, next, since }: Jo
 }
 
 /**
- * Hands the zone to the loop if it is complete. Returns true if the job is done. Throws if the zone
- * must not be served.
+ * Hands the zone to the loop if it is complete. Returns true if the job is done. Returns false if
+ * it must wait, with `job.obstacle` set, or if it needs pieces, with `job.download` set. Throws if
+ * the zone must not be served.
  */
 function tryToFinish(state: FetchState, job: Job): boolean {
   const { apex, outline, sequence } = job.offer;
   const status = JSON.parse(job.offer.status) as OfferStatus;
 
-  // An offer with neither a zone nor a fault withdraws the zone.
+  // An offer with neither a zone nor a fault withdraws the zone. A zone that is still wanted keeps
+  // its mark, so that an older version is not accepted later.
   if (outline === null && status.faults.length === 0 && status.signingFault === undefined) {
     for (const byZone of [
       state.statuses,
@@ -324,6 +354,7 @@ function tryToFinish(state: FetchState, job: Job): boolean {
   if (!job.isGone) job.obstacle = findObstacle(state, job, status);
   if (job.obstacle !== "") return false;
 
+  // An offer without an outline brings only faults, and is passed on without a zone.
   const built = outline && assembleZone(state, job, outline);
   if (outline !== null && built === null) return false;
 
@@ -337,14 +368,16 @@ function tryToFinish(state: FetchState, job: Job): boolean {
 }
 
 /**
- * Assembles and verifies the zone; null while pieces are missing. It recomputes the missing ones,
- * because the table may have changed since the download began.
+ * Assembles and verifies the zone. While pieces are missing, it sets up `job.download` for them and
+ * returns null. It recomputes the missing ones, because the table may have changed since the
+ * download began.
  */
 function assembleZone(state: FetchState, job: Job, outline: Outline) {
   const { apex } = job.offer;
   const inForce = findServedZone(state, apex);
   const lacking = listLackingPieces(outline, inForce?.header ?? null);
   const downloaded = state.pieces.get(apex)?.entries() ?? [];
+  // Keep the downloaded pieces that this version needs, and strike them off `lacking`.
   const pieces = new Map([...downloaded].filter(([key]) => lacking.delete(key)));
   state.pieces.set(apex, pieces);
 
@@ -353,6 +386,7 @@ function assembleZone(state: FetchState, job: Job, outline: Outline) {
   if (lacking.size > 0) return null;
 
   const built = joinPieces(outline, pieces);
+  // If the table had every piece already, there is nothing new to verify.
   const trouble = pieces.size === 0 ? "" : verifyReceivedZone(built, inForce, state.specOf(apex));
   if (trouble !== "") throw new Error(trouble);
   return built;
@@ -365,7 +399,9 @@ function findObstacle(state: FetchState, { offer, life }: Job, { basis }: OfferS
     return "this server does not expect a signed copy of the zone, or the zone has expired";
   if (outline === null) return "";
 
+  // What the signer has recorded about this version, such as the step of its key rollover.
   const facts = decodeFacts(outline.facts);
+  // The revisions of the latest page say nothing about an offer from another source, which gets 0.
   const isOfCurrentSource = life === state.page.life;
   const offered = {
     ...facts,
@@ -377,6 +413,9 @@ function findObstacle(state: FetchState, { offer, life }: Job, { basis }: OfferS
     settled: isOfCurrentSource ? state.stamp.revision : 0,
   };
 
+  // `isOlder` compares the offer with the last accepted one, and with the version that is served.
+  // Without a mark, the floor stands in for the first, and the second counts only if the table is
+  // trusted.
   const mark = state.marks.get(apex);
   const header =
     mark !== undefined || state.floor.isTrusted ? findServedZone(state, apex)?.header : undefined;
@@ -396,11 +435,18 @@ function refuseOffer(state: FetchState, apex: string, reason: string): void {
   setStatus(state, apex, { faults, lag: detail });
 }
 
+/**
+ * Records the result of an offer, and reports it to the loop unless the caller does that itself.
+ */
 function setStatus(state: FetchState, apex: string, { faults, lag }: OfferStatus): void {
   state.statuses.set(apex, faults.length === 0 && lag === undefined ? NO_FAULTS : { faults, lag });
   if (!state.isAwaited(apex)) state.loop.received.settle(apex, faults);
 }
 
+/**
+ * Requests the next pieces of these jobs. The reply lists them in the same order, and may end
+ * early.
+ */
 async function requestPieces(state: FetchState, batch: readonly Job[]): Promise<void> {
   const requested = batch.map((job) => listNextPieces(job.download!));
   const zones = batch.map(({ offer: { apex, sequence } }, i) => {
@@ -419,6 +465,8 @@ async function requestPieces(state: FetchState, batch: readonly Job[]): Promise<
     nextPart += parts.length;
 
     const { apex } = job.offer;
+    // Three cases: the source no longer has a piece; a piece cannot be served; or the download goes
+    // on.
     if (!addReceivedParts(job.download!, requested[i]!, parts)) {
       job.obstacle = GONE;
       job.isGone = true;

@@ -67,18 +67,23 @@ const TIMES = {
 interface IntakeState extends IntakeOptions {
   readonly pause: (ms: number) => Promise<void>;
   readonly fetches: Fetches;
+  /** The position in the source's list of changes, after which offers are requested. */
   cursor: Cursor;
   /** The zones that the core has asked for, by apex (T1). */
   readonly awaited: Map<string, Awaited>;
   /** The stamp that all zones should reach next. */
   goal: Goal;
+  /** The current failure of each of the two kinds of request. */
   readonly failures: Map<"offers" | "pieces", Failure>;
   /** The trouble that the source has reported of itself, and the revision that it had then. */
   sourceTrouble: string;
   sourceRevision: number;
   /** The earliest time of the next switch to another source, and the pause before it (T3). */
   nextSwitch: { readonly at: number; readonly waitMs: number } | null;
-  /** By apex: the earliest time at which the basis of the zone is requested again. */
+  /**
+   * By apex: the earliest time at which the basis of the zone is requested again. The basis is the
+   * data against which changes of the zone are prepared.
+   */
   readonly basesAsked: Map<string, number>;
   /** The zone whose fault makes the core refuse the new steering (T2). */
   refusal: { readonly apex: string; readonly fault: Fault } | null;
@@ -92,12 +97,16 @@ interface Failure {
   readonly since: number;
 }
 
+/** A stamp to reach, and when it was set. */
 interface Goal extends Stamp {
   readonly since: number;
 }
 
 interface Awaited extends Goal {
-  /** The core does not wait for a zone of the saved table, but it must be offered too. */
+  /**
+   * True for a zone of the table that was saved by the last run. The core does not wait for it, but
+   * it must be offered too.
+   */
   readonly isSaved: boolean;
   /** When the source first reached the stamp of this goal. */
   reachedAt?: number;
@@ -149,10 +158,16 @@ export function createIntake(options: IntakeOptions): Intake {
         reason: "",
         hasCause: false,
       });
+      // The zone was dropped after its offer, so all offers are requested again.
       if (!fetches.want(apex)) state.cursor = FIRST_CURSOR;
     },
+    /**
+     * Returns why the zone's changes up to `version` are not served; null if they are, or are only
+     * late.
+     */
     lagOf(apex, version) {
       const trouble = findRowsTrouble(state, apex);
+      // `isOfDisk` puts the blame on this server rather than on the change.
       if (trouble !== "") return { reason: notReceived(trouble), isOfDisk: true };
       const { lag } = fetches.statusOf(apex);
       return lag !== undefined && fetches.stampOf(apex).version >= version ? { reason: lag } : null;
@@ -163,6 +178,8 @@ export function createIntake(options: IntakeOptions): Intake {
     warning: () => describeTrouble(state),
     tick() {
       fetches.tick();
+      // Set a new goal if the last one is over, or if this server's own stamp has gone back, as
+      // after a rebuild of the cluster.
       if (isGoalOver(state) || !reaches(own(), state.goal)) state.goal = createGoal();
       settleAwaited(state);
       refuseSteering(state);
@@ -189,6 +206,8 @@ async function readOffers(state: IntakeState): Promise<void> {
 
       // `want` may have reset the cursor meanwhile, to get all offers again.
       if (state.cursor === cursor) state.cursor = page.next;
+      // Only a page with news ends a failure. One without keeps its start time, in case the source
+      // fails again.
       if (!sameValue(page.next, cursor)) state.failures.delete("offers");
       else if (failure !== undefined) failure.reason = "";
 
@@ -326,7 +345,7 @@ function settleAwaited(state: IntakeState): void {
     const hasArrived = isReached && fetches.isOffered(apex);
 
     // The wait is over if the zone is no longer wanted, or has arrived with the stamp of its goal
-    // (T1).
+    // (T1). `settle` reports the result to the loop; if it returns false, the wait goes on.
     const isOver =
       !loop.received.has(apex) ||
       (hasArrived && (goal.isSaved || loop.received.settle(apex, faults)));
@@ -340,6 +359,7 @@ function settleAwaited(state: IntakeState): void {
     // stamp is reached, even without a source, and that proves nothing.
     const hasRevision = Math.min(goal.revision, ownStamp.revision) > 0;
     const isNotOffered = isReached && !hasArrived && hasRevision && trouble === "";
+    // `specOf` is null if the store has no keys for the zone.
     if (isNotOffered && state.specOf(apex) === null && !loop.received.isSigned(apex))
       loop.received.markUnsigned(apex);
 
@@ -368,6 +388,8 @@ function findFaultReason(
   trouble: string,
   now: number,
 ): string {
+  // A saved zone is still served, so its time runs only from when the source has reached the goal
+  // without offering it.
   if (isSaved) return now - (reachedAt ?? now) > TIMES.behind ? "no server has signed it" : "";
   return trouble || (now - since > TIMES.awaited ? NOT_ARRIVED : "");
 }
@@ -380,6 +402,8 @@ function refuseSteering(state: IntakeState): void {
   const { core, received } = state.loop;
   const trouble = findTrouble(state);
 
+  // An earlier refusal stays while the trouble lasts. Afterwards it is withdrawn, unless an offer
+  // has replaced it.
   if (state.refusal !== null) {
     const { apex, fault } = state.refusal;
     const isStillSet = core.signingFaults.get(apex) === fault;
@@ -388,6 +412,7 @@ function refuseSteering(state: IntakeState): void {
     state.refusal = null;
   }
 
+  // A new refusal needs a trouble, and new steering that is waiting and not refused already.
   const isRefused = core.steeringRefusal.length > 0;
   if (trouble === "" || !state.loop.serving.hasNewSteering() || isRefused) return;
   const apex = listUncoveredZones(core).find(received.has);
@@ -403,7 +428,9 @@ const NOWHERE = { file: "", line: 0, column: 0 } as const;
 /**
  * Returns why no change of the zone can be prepared: "" if one can, null if the caller must wait. A
  * change that is prepared against the zone file of an earlier revision would bring that file back,
- * so it waits for the current one.
+ * so it waits for the current one. `hasBasis`: an offer has brought the data against which changes
+ * are prepared; if not, it is requested. `isSameFile`: the zone file of that basis is still the
+ * current one.
  */
 function findChangeObstacle(
   state: IntakeState,

@@ -43,16 +43,25 @@ interface Piece {
   octets: Uint8Array;
   /** How many times it occurs in the zone in force. */
   count: number;
-  /** It belongs to the offers with sequence numbers above `from`, up to and including `to`. */
+  /**
+   * It belongs to the offers with sequence numbers above `from`, up to and including `to`. `to` is
+   * set when it leaves the table.
+   */
   readonly from: number;
   to: number;
 }
 
 interface KeptZone {
-  /** The table offset of the zone header from which `keys` was read. */
+  /**
+   * The table offset of the zone header from which `keys` was read; 0 if the table lacks the zone.
+   */
   header: number;
   /** The keys of the pieces in the table, by their offset (ref). */
   keys: Map<number, string>;
+  /**
+   * By key, which is the digest: the pieces in the table, and the copies of those that have left
+   * it.
+   */
   readonly pieces: Map<string, Piece>;
   /** Keys of the pieces that have left the table. */
   readonly left: Set<string>;
@@ -66,8 +75,10 @@ interface KeptZone {
 
 export function createKeptPieces(publisher: Publisher, now: () => number): KeptPieces {
   const zones = new Map<string, KeptZone>();
+  // While it is set, the memory of replaced segments is not reused (K1).
   let hold: Hold | null = null;
 
+  // Brings the zone up to date with the table, and extends the life of this offer.
   const touchOffer = (apex: string, sequence: number): KeptZone => {
     hold ??= takeHold(publisher);
     const zone = zones.get(apex) ?? newZone();
@@ -75,6 +86,7 @@ export function createKeptPieces(publisher: Publisher, now: () => number): KeptP
     syncWithTable(publisher, apex, zone);
 
     const { since = now() } = zone.offers.get(sequence) ?? {};
+    // An offer that has been in use for 2 s is kept for 4 + 4 × 2 s more (K2).
     const until = now() + Math.min(KEPT_MS.min + 4 * (now() - since), KEPT_MS.max);
     zone.offers.set(sequence, { since, until });
     zone.last = Math.max(zone.last, sequence);
@@ -122,6 +134,7 @@ function syncWithTable({ image }: Publisher, apex: string, zone: KeptZone): void
   for (const ref of header === 0 ? [] : pieceRefs(readZoneHeader(views, header))) {
     const key = previousKeys.get(ref) ?? pieceKey(views.u8, ref + SEGMENT_DIGEST);
     zone.keys.set(ref, key);
+    // The piece was there before. Deleting it leaves only the departed ones in `previousKeys`.
     if (previousKeys.delete(ref)) continue;
 
     const octets = views.u8.subarray(ref, ref + segmentLength(views, ref));
@@ -139,6 +152,7 @@ function syncWithTable({ image }: Publisher, apex: string, zone: KeptZone): void
     piece.to = zone.last;
     zone.size -= piece.octets.length;
 
+    // A piece that is still needed is copied, because this place in the table will be reused.
     if (piece.count === 0 && !isOffered(zone, piece)) pieces.delete(key);
     else piece.octets = piece.octets.slice();
     if (piece.count === 0 && pieces.has(key)) zone.left.add(key);
@@ -152,6 +166,7 @@ function isOffered({ offers }: KeptZone, { from, to }: Piece): boolean {
 /** Drops the copies that no offer needs, and then offers, until the copies fit the limit (K3). */
 function prune(zone: KeptZone): void {
   const { pieces, offers, left } = zone;
+  // Each round drops half of the offers. Without offers no copy is needed, so the loop ends.
   for (;;) {
     let size = 0;
     for (const key of left) {

@@ -54,6 +54,7 @@ const OFFER_SIZE = 600;
 interface OffersState extends OffersOptions {
   /** The run id of this control thread. */
   readonly life: string;
+  /** Rises with each change of a zone or of the status, and at each heartbeat. */
   sequence: number;
   /** By apex: the sequence of its last change. */
   readonly latest: Map<string, number>;
@@ -65,7 +66,9 @@ interface OffersState extends OffersOptions {
   last: SourceStatus;
   /** Requests for offers that have not been answered yet. */
   readonly waiting: Set<Waiting>;
+  /** Keeps the pieces of offered versions after the table has replaced them. */
   readonly kept: KeptPieces;
+  /** Schedules `answerNext`. */
   readonly answerSoon: () => void;
 }
 
@@ -94,6 +97,8 @@ export function createOffers(options: OffersOptions): Offers {
   for (const apex of openSignedTable(state).allSigned().keys()) recordChange(state, apex);
   recordTroubles(state);
   loop.signing.onServed((apex) => recordChange(state, apex));
+  // A signed zone is offered again when its basis, against which changes are prepared, has been
+  // computed.
   loop.rows.onBasis((apex) => state.latest.has(apex) && recordChange(state, apex));
 
   let nextHeartbeatAt = 0;
@@ -101,6 +106,7 @@ export function createOffers(options: OffersOptions): Offers {
     async answer(question) {
       if (question.kind === "zone-pieces") return readPieces(state, question);
       if (question.kind === "zone-basis") {
+        // This only starts the computation. The basis goes out with the zone's next offer.
         if (state.latest.has(question.apex)) void loop.rows.basisOf(question.apex);
         return null;
       }
@@ -188,6 +194,10 @@ function answerNext(state: OffersState): void {
   if (state.waiting.size > 0) setImmediate(state.answerSoon);
 }
 
+/**
+ * Builds the offers of the zones that have changed after the cursor, until the page has about
+ * PIECE_SIZE octets. A cursor of another run gets all zones.
+ */
 function buildPage(state: OffersState, after: Cursor): OfferPage {
   const from = after.life === state.life ? after.sequence : 0;
   const offers: Offer[] = [];
@@ -195,6 +205,7 @@ function buildPage(state: OffersState, after: Cursor): OfferPage {
   let i = state.changes.findLastIndex(([sequence]) => sequence <= from) + 1;
   for (; i < state.changes.length && size < PIECE_SIZE; i += 1) {
     const [sequence, apex] = state.changes[i]!;
+    // A later change of this zone follows.
     if (state.latest.get(apex) !== sequence) continue;
 
     const offer = buildOffer(state, apex, sequence);
@@ -215,6 +226,8 @@ function buildOffer(state: OffersState, apex: string, sequence: number): Offer {
   const record = core.zones.get(apex);
   const zone = openSignedTable(state).zoneOf(apex);
   const outline = zone && outlineSignedZone(zone.header, zone.policies);
+  // Without an outline the zone is not signed here. If it is not configured either, it is forgotten
+  // after this offer.
   if (outline !== null) state.kept.offer(apex, sequence);
   else if (record === undefined) state.latest.delete(apex);
 
@@ -229,6 +242,10 @@ function buildOffer(state: OffersState, apex: string, sequence: number): Offer {
   return { apex, sequence, outline, status: JSON.stringify(status) };
 }
 
+/**
+ * Returns the requested pieces in order, up to PIECE_SIZE octets in all; null for one that is gone.
+ * The first starts at the offset `at`.
+ */
 function readPieces(state: OffersState, { zones, at }: PiecesQuestion): PiecesAnswer {
   const parts: (Uint8Array | null)[] = [];
   let room = PIECE_SIZE;
@@ -243,6 +260,7 @@ function readPieces(state: OffersState, { zones, at }: PiecesQuestion): PiecesAn
       // Only the first piece may be split, so the header of a piece always arrives whole.
       if (parts.length > 0 && piece !== null && piece.length > room) return parts;
       parts.push(piece?.slice(from, from + room) ?? null);
+      // A missing piece uses up some room too, which limits the length of the reply.
       room -= parts.at(-1)?.length || DIGEST_SIZE;
     }
   }
