@@ -2,7 +2,9 @@
 /**
  * Keeps this server's store file equal to the store in etcd (etcd-keys.ts). It applies the entries
  * of the log in etcd, installs the snapshot if the file is too far behind, and handles an etcd that
- * has lost changes.
+ * has lost changes. A "position" identifies an entry of the log, and the "tip" is the log's end. A
+ * "history" is the random id of one store; the mark (mark.ts) records that of the file. The file is
+ * "shared" while it is known to be the store of the cluster.
  *
  * Invariants
  *   U1  An entry is applied only if the file is at the position that the entry names as its
@@ -37,6 +39,7 @@ const ETCD_HISTORY_PREFIX = "etcd ";
 export interface EtcdApplierOptions extends SnapshotOptions {
   readonly stateFolder: string;
   readonly log: Log;
+  /** Called with the results of each applied batch, by its id. */
   readonly onResults: (id: string, results: readonly Result[]) => void;
   /** Called when the file is replaced, so that it skips entries and their results are unknown. */
   readonly onReplaced: () => void;
@@ -62,13 +65,17 @@ export interface EtcdApplier {
 export function createEtcdApplier(options: EtcdApplierOptions): EtcdApplier {
   const { client, keys, file, stateFolder } = options;
   let history = readMark(stateFolder)?.history ?? "";
-  /** Where the file is in the log. Position 0 means that etcd has no store yet. */
+  /**
+   * Where the file is in the log; null if that is unknown. Position 0 means that etcd has no store
+   * yet.
+   */
   let tip: Tip | null = null;
   file.setShared(history.startsWith(ETCD_HISTORY_PREFIX) && file.head().position > 0);
 
   // Records that the file has reached this tip.
   const markReached = async (reached: Tip): Promise<void> => {
     if (reached.position > 0 && reached.history !== history) {
+      // With etcd only the history of the mark is used.
       await writeMark(stateFolder, { history: reached.history, position: 0, version: 0, fence: 0 });
       history = reached.history;
     }
@@ -95,7 +102,11 @@ export function createEtcdApplier(options: EtcdApplierOptions): EtcdApplier {
     return true;
   };
 
-  /** One attempt to catch up. Returns false if another is needed. */
+  /**
+   * One attempt to catch up. Returns false if another is needed. There are four cases: the file is
+   * at the tip; etcd is behind the file, which is written back; the later entries continue the
+   * file, and are applied; or they do not, and the file is replaced.
+   */
   const tryCatchUp = async (): Promise<boolean> => {
     const [tipKey] = (await client.get(keys.tip)).keys;
     const stored = tipKey === undefined ? null : (decode(tipKey.value) as Tip);
@@ -141,6 +152,7 @@ export function createEtcdApplier(options: EtcdApplierOptions): EtcdApplier {
 
 const newHistory = (): string => `${ETCD_HISTORY_PREFIX}${randomBytes(8).toString("hex")}`;
 
+/** Returns a comparison that holds while etcd has this tip; for null, while it has none. */
 function compareTip({ keys }: SnapshotOptions, tip: Tip | null) {
   return tip === null ? { key: keys.tip, modified: 0 } : { key: keys.tip, value: encodeTip(tip) };
 }
@@ -151,6 +163,7 @@ function compareTip({ keys }: SnapshotOptions, tip: Tip | null) {
  */
 async function readEntriesAfter({ client, keys }: SnapshotOptions, position: number) {
   const entries: LogEntry[] = [];
+  // A page that is not full is the last.
   for (let count = ENTRIES_AT_ONCE; count === ENTRIES_AT_ONCE; ) {
     const from = keys.entry((entries.at(-1)?.position ?? position) + 1);
     const page = await client.range(from, keyAfter(keys.log), ENTRIES_AT_ONCE);
@@ -168,6 +181,7 @@ async function applyAll(options: EtcdApplierOptions, entries: readonly LogEntry[
   const { client, keys, file } = options;
   const batches: (Batch & { readonly id: string })[] = [];
   for (const [i, { content, position }] of entries.entries()) {
+    // A "raise" entry changes no rows. It only lifts the version of the store.
     if (content.kind === "raise") {
       await file.renumber(Math.max(file.head().version, content.version), position);
       continue;
@@ -175,6 +189,7 @@ async function applyAll(options: EtcdApplierOptions, entries: readonly LogEntry[
 
     reportEarlierVersion(options, content);
     const { id, revision, data } = content;
+    // For a large batch, `data` is the position under which its pieces are stored.
     const pieces =
       typeof data === "number"
         ? await getPieces(client, keys.pieces(data))
@@ -182,6 +197,7 @@ async function applyAll(options: EtcdApplierOptions, entries: readonly LogEntry[
     if (pieces.length === 0) return false;
     batches.push({ id, revision, pieces });
 
+    // The last batch of a run writes the whole run.
     if (entries[i + 1]?.content.kind === "batch") continue;
     const results = await file.apply(batches, position);
     for (const [index, batch] of batches.splice(0).entries())
@@ -233,6 +249,9 @@ async function replaceFile(options: EtcdApplierOptions, history: string, stored:
 
   const { version, position } = file.head();
   const [next] = await readEntriesAfter(options, position);
+  // In the same store, the file has forked if the log still covers its position, but no entry
+  // follows that position. In another store, it has forked if it was part of a cluster and has a
+  // higher version than the snapshot. Otherwise it is merely behind.
   const isForked =
     stored.history === history
       ? position > 0 && position >= snapshot.removed && next?.previous !== position

@@ -3,7 +3,7 @@
  * Replicates the store through etcd (etcd-keys.ts); it implements `Replica`. A watch delivers the
  * entries of the log, and the reports on how much of the store the other servers serve. This file
  * connects that watch to the applier (etcd-applier.ts) and to the requests that add entries
- * (etcd-requests.ts).
+ * (etcd-requests.ts). The "tip" is the key with the position of the log's last entry.
  *
  * Invariants
  *   X1  A silent watch does not prove that nothing has changed, so it is compared with the tip
@@ -138,6 +138,7 @@ function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: Et
         await file.check();
         if (!(await applier.take(entries))) await applier.catchUp();
         const result = await act();
+        // The trouble is over once the file is at a known position again.
         if (applier.end() !== null) diskTrouble = "";
         return result;
       } catch (error) {
@@ -149,7 +150,8 @@ function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: Et
       }
     });
 
-  // A failure is repaired by the next periodic refresh.
+  // Takes an empty turn, which applies the entries that have arrived. A failure is repaired by the
+  // next periodic refresh.
   const drain = coalesce(() => inTurn(async () => {}).catch(() => {}));
 
   return {
@@ -161,6 +163,7 @@ function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: Et
     },
     close(): Promise<void> {
       isClosed = true;
+      // Resolves after all earlier turns.
       return enqueue(async () => {});
     },
   };
@@ -181,11 +184,15 @@ async function confirm(parts: Parts, applier: EtcdApplier, inTurn: InTurn): Prom
   const attempt = async (): Promise<void> => {
     const others = [...parts.others()];
     const before = file.head().position;
+    // `awaitUnless` gives null if its condition comes true first.
     const tip = await awaitUnless(readTipPosition(parts), () => elapsed() > REFUSAL_MS + 500);
     if (tip === null) throw new Error("etcd does not answer in time");
 
+    // The file has reached the tip. If it was beyond the tip even before the read, etcd has lost
+    // changes, which `catchUp` writes back.
     const isUpToDate = (): boolean =>
       applier.end() !== null && before <= tip.position && tip.position <= file.head().position;
+    // On a removed server, `inTurn` throws the reason.
     if (parts.removal() !== "" || !isUpToDate()) {
       const caughtUp = inTurn(async () => (isUpToDate() ? undefined : applier.catchUp()));
       if ((await awaitUnless(caughtUp, () => elapsed() > RESULT_MS)) === null) {
@@ -220,6 +227,7 @@ interface Watcher {
 async function keepWatching(parts: Parts, watcher: Watcher, stopped: AbortSignal): Promise<void> {
   const { client, keys, log } = parts;
   let loggedReason = "";
+  // The position of the tip that the watch reported last.
   let watchedPosition = 0;
 
   const takeReport = ({ key, value }: Pick<EtcdEvent, "key" | "value">): void =>

@@ -67,6 +67,7 @@ interface PendingBatch {
   isAgreed: boolean;
   /** No further attempt is to be made. */
   isOver: boolean;
+  /** Set when this server has applied the batch; null before. */
   results: readonly Result[] | null;
 }
 
@@ -75,6 +76,8 @@ export function createEtcdRequests(options: EtcdRequestsOptions) {
   const pendingById = new Map<string, PendingBatch>();
   const { attempt, append } = createAppender(options);
 
+  // Tries until the batch has results or is given up. A conflict is retried at once, and an
+  // unreachable etcd for REFUSAL_MS. A refusal by etcd is final.
   const appendWithRetries = async (pending: PendingBatch): Promise<void> => {
     const elapsed = stopwatch();
     while (pending.results === null && !pending.isOver) {
@@ -88,6 +91,10 @@ export function createEtcdRequests(options: EtcdRequestsOptions) {
   };
 
   return {
+    /**
+     * Appends a batch, and returns the result of each of its transactions. If it fails after the
+     * batch may have reached etcd, the error says so.
+     */
     async apply(batch: Uint8Array): Promise<readonly Result[]> {
       const id = randomBytes(8).toString("hex");
       const pending: PendingBatch = {
@@ -120,6 +127,7 @@ export function createEtcdRequests(options: EtcdRequestsOptions) {
      */
     raise: (version: number): Promise<boolean> =>
       inTurn(async () => {
+        // The entry has no data, and needs no comparison besides that of the tip.
         const entry = await append({ kind: "raise", version }, 0, []);
         return entry !== null && applier.take([entry]);
       }),
@@ -137,10 +145,13 @@ export function createEtcdRequests(options: EtcdRequestsOptions) {
 
 function createAppender(options: EtcdRequestsOptions) {
   const { client, keys, applier, stateKey } = options;
+  // The revision in force as last read, and a comparison that holds until the cluster state
+  // changes.
   let revisionState: { readonly revision: number; readonly unchanged: EtcdComparison } | null =
     null;
   /** The position of the tip at which the last attempt failed; -1 for none. */
   let failedAt = -1;
+  // The number of failed attempts in a row.
   let failures = 0;
 
   const readState = async () => {
@@ -173,14 +184,18 @@ function createAppender(options: EtcdRequestsOptions) {
 
   // Catches up with etcd if necessary, and uploads the pieces of a large batch.
   const prepare = async (pending: PendingBatch): Promise<void> => {
+    // An unknown position counts as that of the failure, which forces a catch-up.
     const position = applier.end()?.tip.position ?? failedAt;
     // After a conflict, the winning entry has usually arrived already. That may hide a change of
     // the revisions, so they are reread after every third failure.
     if (failures % 3 === 2) revisionState = await readState();
+    // Read etcd again at the first use, if the file has not moved since the last failure, or after
+    // a loss of contact.
     if (revisionState === null || position === failedAt || options.isInDoubt()) {
       [revisionState] = await Promise.all([readState(), applier.catchUp()]);
     }
 
+    // The rest is only for a batch that is too large for its entry.
     if (pending.results !== null || pending.batch.length <= PIECE_SIZE) return;
     const { unchanged } = await readSnapshot(options);
     if (JSON.stringify(unchanged) === JSON.stringify(pending.pieces?.unchanged)) return;
@@ -193,6 +208,7 @@ function createAppender(options: EtcdRequestsOptions) {
 
   return {
     append,
+    /** Tries once to append the batch. After a conflict it returns without results. */
     async attempt(pending: PendingBatch): Promise<void> {
       await prepare(pending);
       const { id, batch, pieces, mayBeMade } = pending;
@@ -205,6 +221,7 @@ function createAppender(options: EtcdRequestsOptions) {
       pending.mayBeMade = true;
       const comparisons = pieces === null ? [unchanged] : [unchanged, pieces.unchanged];
       const entry = await append(content, batch.length, comparisons).catch((error) => {
+        // etcd has refused this attempt, so only an earlier one may have succeeded.
         if (error instanceof EtcdError) pending.mayBeMade = mayBeMade;
         throw error;
       });
@@ -214,6 +231,8 @@ function createAppender(options: EtcdRequestsOptions) {
       pending.isAgreed = true;
       if (!(await applier.take([entry]))) await applier.catchUp();
 
+      // `total` is the size of the log so far. Report it if this entry has passed a multiple of
+      // SNAPSHOT_STEP.
       const steps = (total: number): number => Math.floor(total / SNAPSHOT_STEP);
       if (steps(entry.total) > steps(entry.total - batch.length - ENTRY_SIZE))
         options.onGrown(entry);

@@ -54,6 +54,7 @@ export async function installSnapshot(
   { client, keys, file, signal }: SnapshotOptions,
   { id, position, version, digest }: Snapshot,
 ): Promise<void> {
+  // If the file has the same rows already, only its position changes.
   const localHead = file.head();
   if (localHead.version === version && localHead.digest === digest)
     return file.renumber(version, position);
@@ -62,6 +63,7 @@ export async function installSnapshot(
   let pageNumber = 0;
   await file.replace(async () => {
     signal.throwIfAborted();
+    // Without a snapshot the store is empty.
     if (id === "") return { rows: [], head, next: null };
 
     const pieces = await getPieces(client, `${keys.pages}${id}/${pageNumber}/`);
@@ -76,6 +78,7 @@ export async function snapshotIfDue(options: SnapshotOptions, { total }: Tip): P
   const { snapshot: previous, unchanged } = await readSnapshot(options);
   if (total - previous.total < previous.size) return;
 
+  // The entries are removed only up to the previous snapshot (Z3).
   const snapshot = { ...(await uploadPages(options)), total, removed: previous.position };
   const change = buildReplacement(options.keys, snapshot, snapshot.removed);
   await options.client.change({ ...change, compare: unchanged });
@@ -94,6 +97,7 @@ export async function startFromFile(
   const { position, total } = tip;
   const { unchanged } = await readSnapshot(options);
   const snapshot = { ...(await uploadPages(options)), position, total, removed: position };
+  // The limit is above every position, so the whole log is removed.
   const change = buildReplacement(keys, snapshot, Number.MAX_SAFE_INTEGER - 1);
   const puts = [...change.puts, { key: keys.tip, value: encodeTip(tip) }];
   return client.change({ ...change, puts, compare: expected, alsoCompare: [unchanged] });
@@ -104,6 +108,10 @@ export function encodeTip({ history, position, total }: Tip): Uint8Array {
   return encode({ history, position, total });
 }
 
+/**
+ * Uploads the rows of the file under a new id, page by page. Returns the description of that
+ * snapshot.
+ */
 async function uploadPages({ client, keys, file, signal }: SnapshotOptions) {
   const id = randomBytes(8).toString("hex");
   const { resets } = file.head();
@@ -114,6 +122,8 @@ async function uploadPages({ client, keys, file, signal }: SnapshotOptions) {
     signal.throwIfAborted();
     const page = readCopyPage(file.reader, after);
     const { version, digest, position } = page.head;
+    // Changes during the upload do no harm, but a replacement of the whole file does. `resets`
+    // counts those.
     if (page.head.resets !== resets || version < file.head().version) {
       throw new Error("the store was replaced while it was sent to etcd");
     }
@@ -135,6 +145,7 @@ function buildReplacement(keys: StoreKeys, snapshot: Snapshot, removed: number):
   return {
     puts: [{ key: keys.snapshot, value: encode(snapshot) }],
     removedRanges: [
+      /** The pages before and after those of this snapshot, then the entries, then their pieces. */
       [keys.pages, pagesPrefix],
       [keyAfter(pagesPrefix), keyAfter(keys.pages)],
       [keys.log, keys.entry(removed + 1)],

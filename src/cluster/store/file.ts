@@ -51,6 +51,7 @@ const DAMAGE_CODES: ReadonlySet<number> = new Set([11, 26]);
 /** Calls of its writing methods must not overlap. */
 export interface StoreFile {
   readonly reader: StoreReader;
+  /** The version and digest of the rows, and the position in the cluster's log. */
   head(): LocalHead;
   /** True if the file is known to be the store of the cluster, as of some position in its log. */
   isShared(): boolean;
@@ -62,6 +63,7 @@ export interface StoreFile {
   markComplete(): void;
   /** The listener is called after each write, and when `isShared` changes. */
   onChange(listener: () => void): void;
+  /** Applies the batches, and records that the file has reached this position in the log. */
   apply(batches: readonly Batch[], position: number): Promise<Result[][]>;
   /** Reads a page of rows for another server. */
   page(after: Cursor): Promise<Page>;
@@ -96,6 +98,7 @@ export interface StoreFileOptions extends Pick<RaftData, "stateFolder" | "storeE
 
 export function openStoreFile(options: StoreFileOptions): StoreFile {
   const { stateFolder } = options;
+  // Calls a method in the thread that writes the file.
   const call = openWrites(stateFolder, options.storeEntry);
   const { write, guarded, ...state } = watchFile(options, call);
 
@@ -128,6 +131,7 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
     );
   };
 
+  // The file has rows, but no position in the log of any cluster.
   const isOfSingleServer = (): boolean => state.head().position === 0 && state.head().version > 0;
   const replace: StoreFile["replace"] = async (source) => {
     if (isOfSingleServer()) await setAside();
@@ -171,6 +175,8 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
   const readInode = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
 
   let head = EMPTY_HEAD;
+  // The inode of the open file; 0 while there is none. Another one means that the file was
+  // replaced.
   let inode = 0;
   let isRead = false;
   let isShared = false;
@@ -206,10 +212,13 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
     if (inode !== 0 && inode !== readInode()) await reopen("was removed or replaced", false);
   };
 
+  // Runs an access to the file. A damaged file is moved away, and a disk error gets its system
+  // code. The error is thrown in any case.
   const guarded = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
       return await work();
     } catch (error) {
+      // The low byte of an extended result code of SQLite is the primary code.
       const errcode = ((error as { errcode?: number }).errcode ?? 0) & 0xff;
       if (DAMAGE_CODES.has(errcode)) await reopen(`is damaged (${reasonOf(error)})`, true);
       if (errcode in DISK_CODES) Object.assign(error as Error, { code: DISK_CODES[errcode] });
@@ -217,6 +226,7 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
     }
   };
 
+  // Runs a write, then reads the new head and announces the change.
   const write = <T>(work: () => Promise<T>): Promise<T> =>
     guarded(async () => {
       const result = await work();

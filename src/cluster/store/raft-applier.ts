@@ -3,6 +3,9 @@
  * Applies the store's entries of the Raft log to the store file. It has its own applied index, so
  * revisions and drains never wait for the store, and entries that arrive during a write are
  * combined in the next one. The file is "shared" while it is known to be the store of the cluster.
+ * A `Place` has the index of the last entry that was read (`position`), and of the last one that
+ * may have changed the revision (`fence`). A `begin` entry names the file with which the cluster's
+ * store starts.
  *
  * Invariants
  *   A1  A shared file has exactly the entries up to the position. If the log no longer has the next
@@ -53,6 +56,8 @@ export function createApplier(options: ApplierOptions): Applier {
   const start = (): Place => ({ position: log.snapshot.index, fence: log.snapshot.index });
   const marked = readMarkedPlace(options);
   let place = marked ?? start();
+  // What the applier last knew. It differs from `file.isShared()` after the file was damaged or
+  // replaced.
   let wasShared = marked !== null;
   let isNew = !wasShared;
   let hadChanges = (readMark(stateFolder)?.version ?? 0) > 0;
@@ -86,6 +91,7 @@ export function createApplier(options: ApplierOptions): Applier {
     const isDescribed =
       localHead.digest === head.digest && [head.version, version].includes(localHead.version);
     if (!isDescribed) return unshare();
+    // An empty store needs no file, so none is created for it.
     if (version > 0 || localHead.position > 0)
       await persist(() => file.renumber(version, reached.position));
     await share(reached);
@@ -106,6 +112,7 @@ export function createApplier(options: ApplierOptions): Applier {
     hadChanges ||= reading.batches.length > 0 || file.head().version > 0;
     const term = termAt(log, position) ?? 0;
 
+    // After a restart the file may be ahead of the place, and has some of these entries already.
     const isMissing = (index: number): boolean => index > file.head().position;
     const batches = wasShared ? reading.batches.filter(({ index }) => isMissing(index)) : [];
     if (batches.length > 0) {
@@ -114,6 +121,7 @@ export function createApplier(options: ApplierOptions): Applier {
       for (const [i, { id }] of batches.entries()) options.onResults(id, results[i]!);
     }
 
+    // A shared file that is past the `begin` entry has applied it before.
     if (reading.begin !== null && (!wasShared || isMissing(position))) {
       await applyBegin(reading.begin, { position, fence });
     }
@@ -142,6 +150,7 @@ export function createApplier(options: ApplierOptions): Applier {
 function readMarkedPlace({ stateFolder, file, log, history }: ApplierOptions): Place | null {
   const mark = readMark(stateFolder);
   const { version, position } = file.head();
+  // The mark is missing or belongs to another log, or the file is older than the mark.
   if (mark?.history !== history || version < mark.version) return null;
 
   // The server has run without a cluster in between.

@@ -59,6 +59,10 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     leadership,
     hasDiskTrouble: () => Boolean(view().diskTrouble),
     reach: (index) => loop.reach(index),
+    /**
+     * What this server has seen when it sends a batch, by which the applier checks the batch
+     * (raft-entries.ts).
+     */
     origin() {
       const state = leadership.state();
       const seen = Math.max(driver.applied(), state.index);
@@ -72,6 +76,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
   const push = createPusher(options, serving);
   const warnOfFewCopies = createCopiesWarning(options);
   serving.onChange(push);
+  // If the file stops being shared, the requests that wait for it are notified.
   file.onChange(() => file.isShared() || requests.onLost());
 
   const readPlacedPage = async (after: Cursor): Promise<PlacedPage> => {
@@ -115,6 +120,7 @@ function listOtherServers({ name, servers, statuses }: ClusterView): ReadonlyMap
   );
 }
 
+/** Returns a check that logs once if too few servers keep a copy of the store. */
 function createCopiesWarning({ view, log }: RaftReplicaOptions): () => void {
   let isLogged = false;
   return () => {
@@ -142,6 +148,8 @@ function createLoop(
   let failure = "";
   let searchTimer: NodeJS.Timeout | undefined;
 
+  // Applies the committed entries. If the file is not shared, it seeks the cluster's store, and
+  // then applies the entries after that.
   const catchUp = async (): Promise<void> => {
     if (isClosed) return;
     await file.check();
@@ -162,6 +170,8 @@ function createLoop(
     for (const check of waiters) check();
     clearTimeout(searchTimer);
 
+    // While the file is not shared, search again soon. Without a leader, after a failure, or if an
+    // operator must act, the next poll is enough.
     const isSeeking = !file.isShared() && driver.raft.leader !== "" && failure === "";
     if (isSeeking && !isClosed && seeker.trouble() === "") searchTimer = setTimeout(run, SEARCH_MS);
   });
@@ -172,6 +182,10 @@ function createLoop(
       void run();
     },
     poll: (): void => void run(),
+    /**
+     * Resolves when the file is shared and has the entries up to `index`. Rejects after a timeout,
+     * which is shorter if there is a known obstacle.
+     */
     async reach(index = committed): Promise<void> {
       const isReached = (): boolean => file.isShared() && applier.place().position >= index;
       if (isReached()) return;

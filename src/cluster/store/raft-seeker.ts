@@ -29,8 +29,11 @@ const BEGIN_MS = 1000;
 
 /** Earlier versions reply to each with null. */
 export type StoreQuestion =
+  /** Asks for the state of the receiver's file. */
   | { readonly kind: "store-file" }
+  /** Asks for a page of its rows. */
   | { readonly kind: "store-page"; readonly after: Cursor }
+  /** Tells it how much of the store the sender serves. */
   | { readonly kind: "store-report"; readonly report: Report };
 
 export interface SeekerOptions {
@@ -42,6 +45,7 @@ export interface SeekerOptions {
   readonly log: Log;
 }
 
+/** A page of rows, with the place in the log that its file had reached. */
 export type PlacedPage = Page & { readonly place: Place };
 
 export function describeStoreFile(file: StoreFile, applier: Applier): FileState {
@@ -54,6 +58,8 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
   let trouble = "";
   let begunAt = Number.NEGATIVE_INFINITY;
 
+  // Asks a server about its file. Instead of a state, the result may be "earlier" (its version has
+  // no store), "away" (unreachable for AWAY_MS) or "silent" (no answer yet).
   const askFileState = async (name: string, { statuses, since }: ClusterView): Promise<Other> => {
     const elapsed = stopwatch();
     const request = statuses.has(name) ? ask(name, { kind: "store-file" }) : Promise.reject();
@@ -73,6 +79,7 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
       return page;
     };
 
+    // The cursor 0 asks for the first page.
     const isEmpty = file.head().version === 0 && (await source(0)).head.version === 0;
     // An empty store needs no file.
     if (!isEmpty || file.head().position > 0) await persist(() => file.copy(source));
@@ -80,6 +87,8 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
     if (!isEmpty) log.info({ from, version: file.head().version }, "the store was copied");
   };
 
+  // Proposes this server's file as the store of the cluster. `seen` is the last index that it has
+  // read.
   const proposeBegin = async (leader: string, seen: number): Promise<void> => {
     const { version, digest, position } = file.head();
     if (performance.now() < begunAt + BEGIN_MS) return;
@@ -110,6 +119,7 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
         view(),
         describeStoreFile(file, applier),
       ];
+      // There is no leader, or no entry has been read yet.
       if (leader === "" || ownFile.position === 0) return false;
 
       const names = cluster.servers.map(({ name }) => name).filter((name) => name !== cluster.name);
@@ -129,6 +139,10 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
   };
 }
 
+/**
+ * Returns what an operator has to do; "" for nothing. `isDamaged`: the file is empty, because a
+ * damaged one was moved away.
+ */
 function describeTrouble(source: Source, others: readonly Other[], isDamaged: boolean): string {
   if (source.kind === "begin" && isDamaged) {
     return `it was damaged, and no other server has a copy. Restore a backup, or remove ${DAMAGED_FILE} from the state folder to continue without the changes`;

@@ -51,6 +51,7 @@ export interface Serving {
   progressed(progress: Progress): void;
   /** Takes the progress of this server's followers. */
   followed(followers: FollowersProgress): void;
+  /** Takes the report of another server. */
   take(name: string, report: Report): void;
   /** Waits for a change, and returns the other servers and the followers that do not serve it. */
   served(change: StoredChange): Promise<readonly Unserved[]>;
@@ -88,6 +89,8 @@ function createFollowerJudge() {
       return ms < FOLLOWED_MS ? null : [allFollowers];
     }
 
+    // A late follower gets TAKEN_MS for this change, unless it still lacks a change that it missed
+    // before (G1).
     const newlyLate = unserved.filter(({ name, isLate }) => {
       const earlier = missed.get(`${server} ${name}`);
       const { progress } = followers.exceptions.find((follower) => follower.name === name)!;
@@ -114,17 +117,22 @@ function createServerJudge() {
     change: StoredChange,
     ms: number,
   ): Unserved[] | null => {
+    // True: it serves the change. False: not yet. A text: the reason why it will not. `ms` is the
+    // time since the change.
     const serving = checkChangeServed(progress, change);
     if (serving === true) return [];
     if (serving !== false)
       return [{ name, reason: serving, isAbsent: failsOnlyByDisk(progress, change) }];
 
+    // It has applied the change, and is compiling it.
     if (progress.version >= change.version) {
       return ms < compileMsOf(change)
         ? null
         : [{ name, reason: "it is still being compiled", isAbsent: false }];
     }
 
+    // It has not applied the change. It gets TAKEN_MS, unless it still lacks a version that it
+    // missed before (G1).
     if (progress.version >= (missed.get(name) ?? 0)) {
       if (ms < TAKEN_MS) return null;
       missed.set(name, change.version);
@@ -145,18 +153,22 @@ function createJudges(reports: ReadonlyMap<string, Report>, readOwn: () => Repor
     /** By server: when it was first seen to be done with the change. */
     const doneAtMs = new Map<string, number>();
 
+    // The time of the followers starts when their server serves the change, has refused it, or has
+    // used up its own time.
     const listFollowers = (server: string, { progress, followers = NO_FOLLOWERS }: Report) => {
       const ms = elapsed();
       const isDone = checkChangeServed(progress, change) !== false || ms >= compileMsOf(change);
       const since = isDone ? getOrCompute(doneAtMs, server, () => ms) : ms;
       return judgeFollowers(server, followers, change, ms - since);
     };
+    // The followers of a server are examined only if that server serves the change.
     const listUnserved = (name: string) => {
       const report = reports.get(name) ?? { progress: NO_PROGRESS };
       const unserved = judgeServer(name, report.progress, change, elapsed());
       return unserved?.length === 0 ? listFollowers(name, report) : unserved;
     };
 
+    // `servers` maps each other server to the reason why it is not waited for, or to "".
     return (servers: ReadonlyMap<string, string>): readonly Unserved[] | null => {
       const verdicts = [...servers].map(([name, reason]) =>
         reason === "" ? listUnserved(name) : [{ name, reason, isAbsent: true }],
@@ -195,11 +207,13 @@ export function createServing({ file, others }: ServingOptions): Serving {
   const createJudge = createJudges(reports, () => own);
   const waiters = new Set<(servers: ReadonlyMap<string, string>) => boolean>();
   const listeners: (() => void)[] = [];
+  // The progress that the control thread reported last.
   let reported = NO_PROGRESS;
   let own: Report = { progress: NO_PROGRESS };
 
   const update = (): void => {
-    // Otherwise the progress refers to a different store, and does not count.
+    // With a file that is not shared, or is behind the report, the progress refers to a different
+    // store and does not count.
     const isValid = file.isShared() && reported.version <= file.head().version;
     const progress = isValid ? reported : NO_PROGRESS;
     if (progress === own.progress) return;
@@ -242,6 +256,7 @@ export function createServing({ file, others }: ServingOptions): Serving {
       };
 
       waiters.add(check);
+      // Each new report runs the check. It is also polled, because timeouts pass without a report.
       if (!check(others())) await awaitUnless(promise, () => check(others()));
       return promise;
     },

@@ -50,6 +50,8 @@ export function createWrites(stateFolder: string) {
       );
 
       const valid = lists.flat().filter((transaction) => transaction !== null);
+      // One result for each valid transaction, in order. They are handed back to their batches
+      // below.
       const results = writer.apply(valid, position).values();
       return lists.map((list) =>
         list.map((transaction) =>
@@ -57,6 +59,10 @@ export function createWrites(stateFolder: string) {
         ),
       );
     },
+    /**
+     * Adds rows from another server, and sets the head. The next three replace all rows by a copy,
+     * in steps.
+     */
     merge: (rows: readonly Row[], head: Head, position?: number): boolean =>
       writer.merge(rows, head, position),
     beginCopy(): void {
@@ -119,6 +125,7 @@ export function openWrites(stateFolder: string, entry: string | undefined): Call
 function openThread(stateFolder: string, entry: URL): (call: WriteCall) => Promise<WriteReply> {
   let thread: ReturnType<typeof startThread> | null = null;
   let idleTimer: NodeJS.Timeout | undefined;
+  // Resolves when the thread that was closed for being idle has finished.
   let closed: Promise<WriteReply> | undefined;
   /**
    * The state of a copy is in the thread, so the thread must stay however long the next rows take.
@@ -152,6 +159,7 @@ function startThread(stateFolder: string, entry: URL) {
     name: "store",
     resourceLimits: sizeHeap("light"),
   });
+  // The callbacks of the unanswered calls. The thread replies in order.
   const waiting: ((reply: WriteReply) => void)[] = [];
   let isOpen = true;
   let message = "the thread that writes the store has ended";
