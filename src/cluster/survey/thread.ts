@@ -76,6 +76,7 @@ type AskFollowers = (survey: BranchSurvey) => readonly PendingAnswer[];
 
 export interface MemberParts {
   readonly others: OtherServers;
+  /** The followers of this server; null if it has no port for them. */
   readonly publishing: {
     readonly survey: AskFollowers;
     absent(): readonly AbsentFollower[];
@@ -83,10 +84,16 @@ export interface MemberParts {
   document(): Pick<ClusterDocument, "members">;
 }
 
+/**
+ * Runs surveys on a server of the cluster. A survey of the whole cluster starts from its control
+ * thread or from a follower, and adds the branches of the other servers to its own.
+ */
 export function openMemberSurveys(
   server: Server,
   { others, publishing, document }: MemberParts,
 ): Surveys {
+  // The callbacks ask the followers, handle a survey that the control thread starts, and list the
+  // absent followers. They run only later, when `surveyCluster` exists.
   const ownBranch = openBranch(
     server,
     (survey) => publishing?.survey(survey) ?? [],
@@ -103,8 +110,8 @@ export function openMemberSurveys(
       gatherAnswers(others.ask(reached, survey), WAIT_MS),
     ]);
 
-    // Merge in this direction, so that another server's reason for its own follower wins over "not
-    // connected here".
+    // `mergeTally` keeps the reason that its first argument has for a missing name. So another
+    // server's reason for its own follower wins over "not connected here".
     mergeTally(ofOthers.tally, ownTally);
     for (const { name } of members)
       if (!reached.includes(name)) ofOthers.tally.missing.set(name, UNREACHABLE);
@@ -154,11 +161,14 @@ export interface FollowerSurveys extends Omit<Surveys, "branch"> {
   answer(survey: BranchSurvey & { readonly id: number }): void;
 }
 
+/** Runs surveys on a follower. `upward` sends a message to the server that it follows. */
 export function openFollowerSurveys(
   server: Server,
   followers: AskFollowers,
   upward: (message: WholeSurvey | SurveyReply) => Promise<unknown>,
 ): FollowerSurveys {
+  // A survey that the control thread starts is passed upward. The callback runs only later, so it
+  // can use `ownBranch`.
   const ownBranch = openBranch(server, followers, async (question) => {
     try {
       const tally = decodeTally(await withTimeout(UPWARD_MS, upward({ kind: "survey", question })));
@@ -188,20 +198,25 @@ export function openFollowerSurveys(
 }
 
 /**
- * Surveys this server and the followers behind it. `whole` handles the surveys that its control
- * thread starts.
+ * Surveys this server and the followers behind it. `gather` returns their tally, and `branch` the
+ * same in encoded form, for another server. `surveyAll` handles the surveys of the whole cluster
+ * that this server's control thread starts.
  */
 function openBranch(
   { name, stateFolder }: Server,
   followers: AskFollowers,
-  whole: (question: SurveyQuestion) => Promise<Surveyed>,
+  surveyAll: (question: SurveyQuestion) => Promise<Surveyed>,
   absent: () => readonly AbsentFollower[] = () => [],
 ) {
-  const line = openLine<SurveyQuestion, SurveyQuestion>(stateFolder, whole, SURVEY_LINE);
+  // The channel to the control thread. It brings that thread's surveys, and `line.ask` gets this
+  // server's own answer.
+  const line = openLine<SurveyQuestion, SurveyQuestion>(stateFolder, surveyAll, SURVEY_LINE);
 
   const gatherBranch = async ({ question, waitMs: askerWaitMs }: BranchSurvey): Promise<Tally> => {
     const waitMs = WAIT_RATIO * Math.min(askerWaitMs, WAIT_MS);
     const ownAnswer = line.ask(question).then((part) => {
+      // The control thread does not know the question. It is reported like a server of an earlier
+      // version.
       if (part === null) throw new Error(EARLIER);
       return encodeTally(tallyFromPart(name, part as SurveyPart));
     });
@@ -230,6 +245,7 @@ async function gatherAnswers(pending: readonly PendingAnswer[], waitMs: number) 
   const tally = createTally();
   let octets = 0;
 
+  // `behind` names the followers that this answer would cover.
   const take = async ({ name, tally: answer, behind = [] }: PendingAnswer): Promise<void> => {
     try {
       const encoded = await withTimeout(waitMs, answer);
