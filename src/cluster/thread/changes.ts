@@ -71,10 +71,12 @@ export function createChangeService(
     ).catch(rewordRefusal);
 
     if (outcome.kind === "conflict") return { kind: "conflict", current: outcome.current };
+    // "busy": another revision is still being rolled out.
     if (outcome.kind === "busy") {
       const { number, rollout } = outcome.rolledOut;
       return { kind: "busy", revision: number, percent: rollout.percent };
     }
+    // "repeated": this request was carried out before, and has been sent again.
     assert(outcome.kind === "accepted" || outcome.kind === "repeated");
     return { kind: "accepted", revision: outcome.revision };
   };
@@ -93,6 +95,7 @@ export function createChangeService(
         case "history":
           return store.state.revisions;
         case "files":
+          // Null asks for the latest revision, so this server catches up first.
           if (question.revision === null) await confirmed();
           return listRevisionFiles(store, question.revision);
         case "content":
@@ -134,6 +137,7 @@ async function orderRevision(store: Store, { files, contents }: ChangeRequest): 
   );
 
   let uploadedSize = 0;
+  // A piece of length 0 reads only the size of the file.
   for (const digest of uploaded) uploadedSize += (await store.piece(digest, 0, 0)).size;
   const size = Math.max(
     uploadedSize,
@@ -144,6 +148,7 @@ async function orderRevision(store: Store, { files, contents }: ChangeRequest): 
   return { name, stage: "intake", need: estimateRevision(size), waitMsMax: REQUEST_WAIT_MS };
 }
 
+/** Rethrows the error. A refusal by the memory budget gets a note that nothing was changed. */
 function rewordRefusal(error: Error): never {
   throw findRefusal(error)
     ? new Error(`the revision was not made, because ${error.message}`)
@@ -167,6 +172,7 @@ async function buildCommands(
   const contentByDigest = new Map(
     [...options.contents, treeOctets].map((octets) => [digestOf(octets), octets]),
   );
+  // Every server has the files of the revision in force, so those are not sent.
   const present = new Set(store.state.tree.values());
 
   const commands: Command[] = [];
@@ -192,7 +198,8 @@ function buildRolloutPlan(
   defaults: RolloutPlan | null,
   { base, staged, force }: ChangeRequest,
 ): RolloutPlan | undefined {
-  // The encoding turns undefined into null.
+  // Without `staged`, all clients get the change at once. It may be undefined or null, because the
+  // encoding turns undefined into null.
   if (defaults === null || (staged ?? null) === null) return undefined;
   if (base === 0)
     throw new Error(
@@ -204,6 +211,7 @@ function buildRolloutPlan(
   const trouble = checkRolloutStages(stages);
   if (trouble !== "") throw new Error(trouble);
 
+  // `staged.force` accepts losses in the staged revision. `force` is that of the change itself.
   const limits: RolloutPlan["limits"] = {
     ...defaults.limits,
     ...(staged?.force && { allowsLoss: true }),
@@ -214,6 +222,7 @@ function buildRolloutPlan(
 
 function splitIntoParts(digest: FileDigest, octets: Uint8Array): readonly Command[] {
   const size = octets.length;
+  // An empty file has one part too.
   const count = Math.max(1, Math.ceil(size / PART_OCTETS));
   return Array.from({ length: count }, (_, i) => {
     const offset = i * PART_OCTETS;

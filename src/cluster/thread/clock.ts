@@ -40,6 +40,7 @@ export function createClusterClock(
   post: (report: RaftReport) => void,
   log: Log,
 ): ClusterClock {
+  // How far the cluster's clock is ahead of this one; null before the first measurement.
   let offsetMs: number | null = null;
   return {
     now: () => Date.now() + (offsetMs ?? 0),
@@ -48,10 +49,11 @@ export function createClusterClock(
       if (time === null) return;
 
       const measured = Math.round(time - Date.now());
-      // Ignore small changes (C1). The limit is lower after the first time, because a measurement
-      // may waver around the tolerance.
+      // Ignore small changes (C1).
       if (offsetMs !== null && Math.abs(measured - offsetMs) < CLOCK_TOLERANCE_MS) return;
 
+      // A small difference counts as none. After the first time the limit is lower, because a
+      // measurement may waver around the tolerance.
       const limit = offsetMs === null ? CLOCK_TOLERANCE_MS : CLOCK_TOLERANCE_MS / 2;
       offsetMs = Math.abs(measured) < limit ? 0 : measured;
       post({ kind: "cluster-clock", offsetMs });
@@ -80,6 +82,7 @@ export function createPeerTime(
     const sentAt = performance.now();
     askedAt.set(other, sentAt);
     const time = await peers()!.ask(other, { kind: "time" });
+    // A slow reply is discarded, and that server is asked again at the next call.
     if (performance.now() - sentAt > PROMPT_MS) askedAt.delete(other);
     // Earlier versions do not know the question.
     else if (typeof time === "number") offsets.set(other, time - sentAt);
@@ -107,6 +110,7 @@ export function createPeerTime(
  */
 export function findMajorityClock(clocks: readonly (number | null)[]): number | null {
   const known = clocks.filter((clock) => clock !== null);
+  // For each clock, how many agree with it, including itself.
   const counts = known.map(
     (clock) => known.filter((other) => Math.abs(clock - other) < CLOCK_TOLERANCE_MS).length,
   );
@@ -138,8 +142,10 @@ export function createTableTime(): { take(time: number): void; readonly now: Tim
   return {
     take(time) {
       const receivedAt = performance.now();
+      // Tables that arrive in a burst prove nothing.
       if (last !== null && receivedAt - last.at < PROMPT_MS / 2) return;
 
+      // How much longer this table was on its way than the previous one.
       const delayMs = last === null ? Infinity : receivedAt - last.at - (time - last.time);
       if (Math.abs(delayMs) < PROMPT_MS / 4) offsetMs = time - receivedAt;
       last = { time, at: receivedAt };

@@ -60,9 +60,14 @@ export interface EarlierServers {
   take(cluster: ClusterDocument): void;
   /** Records a sign that such a server has run with this revision. */
   ranWith(revision: number): void;
+  /**
+   * Updates the list from `cluster` and returns it. Once the list has been complete, it waits only
+   * WAIT_MS for `cluster`.
+   */
   ask(cluster: Promise<ClusterDocument>): Promise<Earlier>;
 }
 
+/** Creates the file which shows that a current release has run in this state folder. */
 export function markUpgraded(stateFolder: string): void {
   const path = join(stateFolder, UPGRADED_FILE);
   try {
@@ -86,6 +91,7 @@ export function openEarlierServers(
   logReadProblem(log, FILE_NAME, saved);
 
   const latestRevision = (): number => state.revisions.at(-1)?.number ?? 0;
+  // This server has just been upgraded: it has revisions, but no such marker file.
   const wasEarlier = latestRevision() > 0 && !existsSync(join(stateFolder, UPGRADED_FILE));
   if (!wasEarlier) markUpgraded(stateFolder);
 
@@ -95,7 +101,8 @@ export function openEarlierServers(
     ? latestRevision()
     : Math.min(saved.value?.revision ?? 0, latestRevision());
   /**
-   * The servers seen with a current release. Null once the list of servers has been seen complete.
+   * The servers seen with a current release. It is needed only until a healthy cluster has listed
+   * all servers once, and is null from then on, as it is after a start with a saved list.
    */
   let upgraded = wasEarlier || !saved.value ? new Set<string>() : null;
 
@@ -114,14 +121,19 @@ export function openEarlierServers(
   const take = (cluster: ClusterDocument): void => {
     const servers = listAllServers(cluster, inEtcd);
     const listed = new Set(servers.map(({ name }) => name));
+    // A server that is not listed is forgotten only if the cluster is healthy.
     const next = new Set(
       [...earlierNames].filter((name) => cluster.trouble !== "" || listed.has(name)),
     );
 
+    // Whether a server whose version has not been seen counts as earlier.
     const countsUnseen =
       wasEarlier || (latestRevision() > 0 && findLastMixedRevision() === latestRevision());
     for (const { name, report } of servers) {
       const version = report?.version ?? report?.digest?.version;
+      // This server, and any with a current version, is upgraded. One with an old version is
+      // earlier. One without a version keeps its state, unless it counts as earlier for never
+      // having been seen.
       if (name === cluster.name || (version && !EARLIER_VERSION.test(version))) {
         next.delete(name);
         upgraded?.add(name);

@@ -37,6 +37,7 @@ export interface Files {
 export const treeDigest = (tree: Tree): FileDigest => digestOf(Buffer.from(treeText(tree)));
 
 export interface Piece {
+  /** The size of the whole file. */
   readonly size: number;
   readonly data: Uint8Array;
 }
@@ -72,6 +73,7 @@ export function openFiles(folder: string): Files {
       if (!(await hasDigest(octets, digest))) throw new Error("the file does not match its digest");
       await keep(digest, octets);
     },
+    /** Pieces are not verified, since that needs the whole file. */
     piece: (digest, at, size) => readPiece(join(folder, digest), at, size),
     retain(isUsed) {
       for (const digest of known) {

@@ -61,7 +61,7 @@ export function createForcedAgreement(
   const { state } = store;
   // Shared states on this server's disk, although it has no cluster state (N1).
   let orphans = state.index === 0 ? peekForced(stateFolder).filter((forced) => forced.shared) : [];
-  let isAdopting = false;
+  let isSubmittingOrphans = false;
 
   const { raft } = options;
   const hadLog = raft !== undefined && lastIndex(raft.log) > 0;
@@ -74,6 +74,10 @@ export function createForcedAgreement(
 
   const readList = () => ({ index: state.index, list: state.forced });
   return {
+    /**
+     * "forced" changes one state, or several with `more`. "forced-list" returns the agreed list,
+     * and the states that other servers have forced only for themselves.
+     */
     async answer(question) {
       if (question.kind === "forced") {
         const { more = [], base } = question;
@@ -100,9 +104,9 @@ export function createForcedAgreement(
     },
     poll(isConnected) {
       clock.poll();
-      if (orphans.length === 0 || !isConnected || isAdopting) return;
+      if (orphans.length === 0 || !isConnected || isSubmittingOrphans) return;
 
-      isAdopting = true;
+      isSubmittingOrphans = true;
       void submitOrphans(agreement, options, orphans, hasFounded)
         .then(() => {
           orphans = [];
@@ -113,7 +117,7 @@ export function createForcedAgreement(
           ),
         )
         .finally(() => {
-          isAdopting = false;
+          isSubmittingOrphans = false;
         });
     },
   };
@@ -129,10 +133,12 @@ async function submitOrphans(
   await agreement.confirmed();
   const { index, forced } = store.state;
   const isNew = index === 0 || hasFounded();
+  // The orphans that have not expired, and whose subject has no state in the cluster yet.
   const lost = expireForced(isNew ? orphans : [], Date.now()).filter(
     (orphan) => !forced.some(({ subject }) => subject === subjectText(orphan)),
   );
 
+  // Their times are converted from this server's clock to that of the cluster.
   const commands = shiftForced(lost, clock.now() - Date.now()).map(({ shared: _, ...orphan }) =>
     buildForcedCommand(subjectText(orphan), orphan, clock),
   );

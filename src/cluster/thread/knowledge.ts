@@ -45,6 +45,10 @@ export interface KnowledgeOptions {
   readonly cluster: WithRoster<RaftCluster>;
   readonly state: ClusterState;
   readonly raft: Raft;
+  /**
+   * Knows whether the log is "suspect": copied or truncated, so that it may lack acknowledged
+   * entries.
+   */
   readonly origin: LogOrigin;
   readonly log: Log;
   readonly disk: Pick<Disk, "trouble">;
@@ -58,8 +62,11 @@ export interface KnowledgeOptions {
 export function createKnowledge(options: KnowledgeOptions) {
   const { name, cluster, state, raft, origin, log } = options;
   const startedAtMs = Date.now();
+  // Remembers whether the cluster was recovered without this server.
   const succession = openSuccession(options.stateFolder, raft.log);
+  // New addresses of voters that are not committed yet.
   const moves = new Moves(options);
+  // The callers that a recovery has left out.
   const shutOut = createShutOut(state, cluster.roster);
 
   let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
@@ -99,7 +106,9 @@ export function createKnowledge(options: KnowledgeOptions) {
     };
   };
 
-  const belongs = (current: ClusterView): boolean => {
+  // True once this server has reached a majority of its own cluster, and is no outsider to it. The
+  // call also records that majority.
+  const checkBelonging = (current: ClusterView): boolean => {
     hasMetMajority ||= 2 * (current.statuses.size + 1) > current.servers.length;
     // A recovered server is its own majority until others have joined.
     hasMetMajority ||= state.recoveredTerm !== undefined && raft.role === "leader";
@@ -117,6 +126,7 @@ export function createKnowledge(options: KnowledgeOptions) {
       moves.redirect(listConnectedServers(cluster.servers, findLatestServers(current), raft)),
     /** Whether a Raft message may be sent or processed. */
     passes(message: Message): boolean {
+      // After a recovery without this server, its cluster must not go on.
       if (succession.successor() !== "") return false;
       if (message.kind !== "prevote" && message.kind !== "vote") return true;
       const current = view();
@@ -126,19 +136,21 @@ export function createKnowledge(options: KnowledgeOptions) {
      * True if this server's state is known to be that of its cluster, and so may be sent to
      * followers.
      */
-    belongs: (): boolean => belongs(view()),
+    belongs: (): boolean => checkBelonging(view()),
     /**
      * Clears the suspicion on the log once it has caught up, and logs conflicts of history. Call it
      * periodically.
      */
     checkHistory(current: ClusterView): void {
-      belongs(current);
+      // Called only to record a majority, which may be gone again when a follower connects.
+      checkBelonging(current);
       if (current.isSuspect && hasCaughtUp(raft, current.statuses)) origin.accept();
 
       const trouble = describeHistoryTrouble(current);
       if (trouble !== "" && trouble !== loggedTrouble) log.error(trouble);
       loggedTrouble = trouble;
     },
+    /** Takes a report on the revision that this server serves. */
     take(update: ServedReport): void {
       served = applyServedReport(served, update);
     },
@@ -184,6 +196,7 @@ function findLatestServers({ own, state, statuses }: ClusterView): ClusterState[
     own,
   );
 
+  // Only additions and new addresses are adopted. A removal counts once this server has applied it.
   const newer = (latest.servers ?? []).filter(({ removed }) => !removed);
   return [
     ...state.servers.filter(({ name }) => !newer.some((change) => change.name === name)),

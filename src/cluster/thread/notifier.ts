@@ -2,8 +2,8 @@
 /**
  * Notifies the main thread when the state of the cluster has changed: a new revision of the
  * configuration, a staged rollout, or forced states. It first puts the files of a revision in
- * place, where the server loads them. While a server catches up, it announces only the latest
- * state.
+ * place, where the server loads them ("shows" it). While a server catches up, it announces only the
+ * latest state. `store` holds the revisions; "rows" are the changes made at run time.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { RaftReport, RevisionLoaded, StagedRevision } from "../../runtime/threads/messages.ts";
@@ -70,6 +70,7 @@ export function createNotifier(
   postHere = post,
   rows?: UpToDate,
 ): Notifier {
+  // The number of the revision that was announced last.
   let announced = 0;
   const announceRevision = (): void => {
     announced = currentRevisionNumber(store.state);
@@ -105,6 +106,8 @@ export function createNotifier(
     all,
     isHeld: () => pending.has("all"),
     async after(outcome: Outcome | null, isLast: boolean): Promise<void> {
+      // "accepted" is a new revision, and "moved" a step of its rollout. "done" is any other
+      // change, such as a drain.
       if (outcome?.kind === "accepted" || outcome?.kind === "moved") pending.add("revision");
       if (outcome?.kind === "done") pending.add("forced");
 
@@ -121,6 +124,7 @@ export function createNotifier(
     },
     async begin(isByEntries = false): Promise<void> {
       const [current, shown] = [currentRevisionNumber(store.state), store.shown()];
+      // The whole state is pending until `all` has succeeded.
       pending.add("all");
       const wasCatchingUp = isByEntries && current > 0 && shown !== current;
       if (!wasCatchingUp) await all().catch(ignoreDiskError);
@@ -132,12 +136,14 @@ export function createNotifier(
     },
     async loaded({ revision: number, inForce }: RevisionLoaded): Promise<void> {
       stages.loaded(number);
+      // Nothing is done while a later revision is still to be announced.
       if (pending.has("all") || pending.has("revision")) return;
 
       try {
         if (stages.isNotified()) await stages.poll();
         // Once the latest revision is in force, the files that only older ones had can be removed.
         const isLatest = inForce && number === currentRevisionNumber(store.state);
+        // Removing files may change what a path means, so the revision is loaded once more.
         if (isLatest && store.tidy()) announceRevision();
       } catch (error) {
         // Leftover files are not served, and are removed with the next revision.
@@ -153,7 +159,9 @@ function ignoreDiskError(error: unknown): void {
 
 /** Announces the revision that is being rolled out in stages. */
 function createStageNotifier(store: Store, post: Post) {
+  // The staged revision that was announced last; null for none.
   let notified: StagedRevision | null = null;
+  // The number of the revision that the server has loaded last for all clients.
   let loadedLast = 0;
   const notify = (staged: StagedRevision | null): void => {
     notified = staged;

@@ -87,6 +87,7 @@ export interface RolloutOptions {
   readonly confirmed: () => Promise<unknown>;
   /** Resolves when the move is committed; with false if another move came first. */
   readonly submit: (move: RolloutMove) => Promise<boolean>;
+  /** Checks whether giving the staged revision to all clients would do harm. */
   readonly review: () => Promise<PromotionDocument>;
   readonly notify: (moved: RolloutMoved) => void;
 }
@@ -95,10 +96,14 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   const { name, state, log, now } = options;
   const ownStage = createOwnStage(state);
   const announcer = createMoveAnnouncer(state, options);
+  // What `decideStage` carries from one poll to the next; null while this server does not decide.
   let watch: StageWatch | null = null;
+  // The move that the last poll has decided on, if any.
   let latestDecision: MoveDecision | null = null;
+  // The move that was started last.
   let lastAttempt: MoveDecision | null = null;
   let polledAt = now();
+  // No move starts before this time. It is infinite while one is running.
   let busyUntil = Number.NEGATIVE_INFINITY;
   /** Why the last move failed; it is logged once. */
   let trouble = "";
@@ -117,6 +122,8 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
     const { number } = revision;
     lastAttempt = move;
     busyUntil = Number.POSITIVE_INFINITY;
+    // The callback gives null if this server has stopped deciding meanwhile, which cancels the
+    // move.
     moveByServer(options, revision, move, () => (watch === null ? null : latestDecision)).then(
       () => {
         busyUntil = Number.NEGATIVE_INFINITY;
@@ -187,6 +194,7 @@ async function moveByServer(
   if (readLatestDecision()?.percent !== decided.percent) return;
 
   const move = refusals.length > 0 ? { percent: 0, reason: describeRefusals(refusals) } : decided;
+  // An empty author means that no operator has made the move.
   const origin = { author: "", atMs: Date.now() };
   const isMade = await submit({ revision: number, step: rollout.step, ...move, ...origin });
   if (isMade && warnings.length > 0)
@@ -229,7 +237,8 @@ function resolvePercent(
   { percent, after, revision }: MoveRequest,
 ): number {
   const { percent: current } = rollout;
-  // The encoding turns undefined into null.
+  // `revision` and `after` are what the operator expects: the number of the revision, and its
+  // current percentage. Each may be null, because the encoding turns undefined into null.
   if ((revision ?? number) !== number) {
     throw new Error(`revision ${number} is being rolled out, not ${revision}: nothing was changed`);
   }
@@ -239,6 +248,7 @@ function resolvePercent(
     );
   }
 
+  // Without a percentage the next stage begins. 0 withdraws the revision.
   const wanted = percent ?? nextStage(rollout) ?? 100;
   if (wanted === 0 || (wanted > current && wanted <= 100)) return wanted;
   throw new Error(
@@ -254,8 +264,8 @@ function createOwnStage(state: Pick<ClusterState, "revisions">) {
   let loaded: Extract<ClusterReport, { readonly kind: "stage-loaded" }> | null = null;
   let figures: StageFigures | null = null;
   /**
-   * How long the current stage has been served. It includes the revision, because each rollout
-   * begins with the same `step`.
+   * How long the current stage has been served. `step` counts the moves of a rollout. It includes
+   * the revision, because each rollout begins with the same `step`.
    */
   let held = { revision: 0, step: 0, ms: 0 };
 
@@ -293,6 +303,7 @@ function createOwnStage(state: Pick<ClusterState, "revisions">) {
       const { step, percent } = rollout;
       if (held.revision !== number) figures = null;
       const isSameStage = held.revision === number && held.step === step;
+      // Time counts only while this server really serves the stage's share of clients.
       const isServed = loaded?.revision === number && servedPercent() === percent;
       held = {
         revision: number,
@@ -377,6 +388,7 @@ function describeLastRollout(revisions: readonly Revision[], prefix: string): st
     : `${prefix}${describeRolloutState(last.number, last.rollout.percent)}`;
 }
 
+/** Describes the latest rollout for operators, whether it is running or has ended. */
 function describeRollout(
   revisions: readonly Revision[],
   servers: readonly StageServer[],

@@ -82,9 +82,12 @@ export interface ThreadContext {
   /** Handles the changes that followers forward. */
   readonly passOn: PassOn;
   readonly surveys: Omit<Surveys, "close">;
+  /** Has the control thread prepare new revisions and review promotions. */
   readonly proposals: Proposals;
+  /** Records that a release before 0.4.0 has run with this revision. */
   readonly onEarlier: EarlierServers["ranWith"];
   readonly log: Log;
+  /** The metrics of this thread. */
   readonly board: ReturnType<typeof createFigureBoard>;
   readonly post: Post;
 }
@@ -98,11 +101,18 @@ export interface Services {
 
 /** Raft or etcd, connected to the other servers. */
 export interface Backend extends Services {
+  /** The probe results of all servers. */
   readonly vantages: VantageBoard;
+  /** Replicates the changes made at run time. */
   readonly replica: Replica;
+  /** The encrypted private keys of zones. */
   readonly vault: Vault;
   /** Null if this server has no port for followers. */
   readonly publishing: Publishing | null;
+  /**
+   * The statuses of the other reachable servers, and a way to ask them for signed zones and other
+   * large data.
+   */
   readonly signers: Signers;
   /** Sends the question of a survey to the other servers. */
   readonly others: OtherServers;
@@ -118,9 +128,11 @@ export interface Backend extends Services {
   readonly lacksPort?: () => boolean;
   /** There is a leader, or etcd answers. */
   isConnected(): boolean;
+  /** Adds or removes a server. */
   changeServer(options: ServerOptions): Promise<unknown>;
   /** Rejects with the reason if this server must not be recovered. Absent with etcd. */
   planRecovery?(revisionMin: number): Promise<RecoveryPlan>;
+  /** Takes a report on the revision that this server serves. */
   onServed(report: ServedReport): void;
   /** Calls `poll` at the pace of this backend. Returns the function that stops it. */
   startTimer(poll: () => void): () => void;
@@ -154,6 +166,7 @@ export async function runBackend(
   const { withLoadBoard, ...loadHandlers } = openLoadBoard(data.name, opened.promise, post);
   const proposals = createProposals(store, post);
   const context = { store, storeFile, proposals, onFollowersProgress, bulk, log, board, post };
+  // Hands the changes that followers forward to the thread that handles them.
   const passing = openPassing(stateFolder);
   const surveys = deferSurveys(opened.promise.then((ready) => openMemberSurveys(data, ready)));
 
@@ -192,11 +205,13 @@ export async function runBackend(
   return recovery;
 }
 
+/** Runs `act` as soon as the load board exists. */
 type WithLoadBoard = (act: (board: LoadBoard) => void) => void;
 
 /** Opens the exchange of signed zones, copies of secondary zones and databases with other servers. */
 function openMemberBulkPost(data: RaftData, backend: Backend) {
   const zones = openMemberPost(data, backend.signers);
+  // This server reaches no other, although it is not the only member.
   const isCutOff = (): boolean =>
     backend.signers.statuses().size === 0 && backend.document().members.length !== 1;
   const copies = openMemberCopies(data, askInTurn(backend.signers), isCutOff);
@@ -299,6 +314,7 @@ async function addRollbackFiles(
   changes: ChangeService,
   question: OperatorQuestion,
 ): Promise<OperatorQuestion> {
+  // `filesOf` is the number of the revision to return to.
   if (question.kind !== "change" || !question.filesOf) return question;
 
   const revisionFiles = await changes.answer({ kind: "files", revision: question.filesOf });
@@ -357,6 +373,7 @@ async function answerOperator(
     }
     case "change": {
       const { names } = await earlier.ask(describeCluster());
+      // The revision records whether all servers had release 0.4.0 or later.
       return backend.changes.answer({ ...question, isUpgraded: names.length === 0 });
     }
     case "rollout":

@@ -34,16 +34,17 @@ import type { ClusterServer } from "../raft/servers.ts";
 export interface Served {
   /** The last revision that was served completely; 0 for none. */
   readonly revision: number;
+  /** Since when that revision is served. UNIX time in milliseconds. */
   readonly sinceMs: number;
   /** The faults of the revision that was loaded last. */
   readonly reasons: readonly string[];
   /** The number of the revision that was loaded last. Earlier versions omit it. */
   readonly loaded?: number;
-  /** Earlier versions omit it. */
+  /** Digests and warnings about what the server serves. Earlier versions omit it. */
   readonly report?: ServerReport;
   /** Why the server cannot save changes; "" or absent if it can. */
   readonly diskTrouble?: string;
-  /** Earlier versions omit it. */
+  /** The version and digest of its changes made at run time. Earlier versions omit it. */
   readonly store?: StoreSyncStatus;
 }
 
@@ -55,6 +56,7 @@ export function applyServedReport(served: Served, update: ServedReport): Served 
 
   const { revision, inForce, reasons } = update;
   const next = { ...served, reasons, loaded: revision };
+  // A revision counts as served only if it is in force without faults.
   const isNew = inForce && reasons.length === 0 && revision !== served.revision;
   return isNew ? { ...next, revision, sinceMs: Date.now() } : next;
 }
@@ -68,6 +70,7 @@ export function describeServed(
   // The faults of an earlier revision are hidden, or they would look like a refusal of the one that
   // corrects them.
   const reasons = loaded < latest ? [] : served.reasons;
+  // `refused` is the number of the revision that it could not load or save; 0 for none.
   const refusal =
     diskTrouble === ""
       ? { reasons, refused: reasons.length === 0 ? 0 : loaded }
@@ -84,8 +87,9 @@ export function withDifferences(cluster: ClusterDocument): ClusterDocument {
     server: T,
   ): T => {
     const marked = { ...server, differs: differencesOf(server) };
-    // Such a server keeps a revision of an earlier cluster, whose number may by chance equal the
-    // latest one.
+    // A server with faults keeps a revision of an earlier cluster if its number is above the latest
+    // one. The numbers may also be equal by chance; then it serves other data, and reports a
+    // refusal.
     const isAhead = server.revision > cluster.revision && server.reasons.length > 0;
     const refusesSameNumber =
       server.revision === cluster.revision &&
@@ -171,6 +175,7 @@ export function clusterDocument(view: ClusterView): ClusterDocument {
 
   const revision = findLatestRevisionNumber(state, view.statuses);
   const rollout = summariseRollout(state);
+  // The callers that any server has shut out after a recovery, unless they are back.
   const refused = [view.own, ...view.statuses.values()].flatMap((status) => status.shutOut ?? []);
   const shutOut = [...new Set(refused)].filter((caller) => !view.statuses.has(caller)).sort();
 
@@ -230,6 +235,7 @@ function describeRaftMember(
   const identity = { name: server.name, address: listenText(server.address) };
 
   const isVoter = status !== null && currentMembersOf(raft.log).voters.includes(status.id);
+  // "follower" is Raft's word here: a voter that does not lead.
   const membership = isVoter ? "follower" : "learner";
   const role = raft.leader === status?.id ? "leader" : membership;
   const member = describeMember(identity, role, status, sinceMs, currentRevisionNumber(state));
@@ -270,6 +276,7 @@ export function describeRevisionInUse(state: Pick<ClusterState, "revisions">): s
 
 /**
  * True if most servers have another history than this one, or the cluster was recovered without it.
+ * Servers left over from before this cluster's own recovery (`outdated`) do not count.
  */
 export function isOutsider({ foreign, servers, outdated = 0, successor }: ClusterView): boolean {
   return Boolean(successor) || (foreign.length - outdated) * 2 > servers.length;
@@ -323,6 +330,8 @@ export function describeClusterTrouble(view: ClusterView): string {
     .map((other) => (troubles.has(other) ? `${other} (${troubles.get(other)})` : other))
     .join(", ");
 
+  // Without voters there is no log. With a saved state the log was lost; without one, the cluster
+  // has not begun.
   if (currentMembersOf(raft.log).voters.length === 0 && state.index > 0 && list !== "") {
     return `${name} has no Raft log, and does not reach ${list}${stays}. If the others are lost for good, run \`azimuth fleet recover\``;
   }

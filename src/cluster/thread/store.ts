@@ -75,7 +75,12 @@ import { type Files, openFiles, writeDurable } from "./files.ts";
 
 export interface Store extends Omit<Files, "retain"> {
   readonly state: ClusterState;
-  /** Applies a log entry, and resolves when the result is on disk. Calls must not overlap. */
+  /**
+   * Applies a log entry, and resolves when the result is on disk. Calls must not overlap.
+   * `snapshot` describes the Raft log at this entry, and is saved with the state. `persist` wraps
+   * each write, and may retry it. The result is null for a command without an outcome, such as a
+   * part of a file.
+   */
   apply(
     index: number,
     command: Command,
@@ -119,6 +124,7 @@ export async function openStore(stateFolder: string): Promise<Store> {
     return await readStore(stateFolder);
   } catch (error) {
     const { errno, code, message } = error as NodeJS.ErrnoException;
+    // Anything but an error of a system call means damage, and so does a missing file.
     if (errno !== undefined && code !== "ENOENT") throw error;
     const folder = join(stateFolder, "cluster");
     throw new StoreDamaged(
@@ -178,6 +184,8 @@ async function readStore(stateFolder: string): Promise<Store> {
       const outcome = applyCommand(state, index, command);
       if (state.index === index) state.snapshot = snapshot;
 
+      // "done" and "moved" change only the list. "accepted" is a new revision, which brings files
+      // too.
       if (outcome?.kind === "done" || outcome?.kind === "moved") await persist(async () => save());
       if (outcome?.kind !== "accepted") return outcome;
 
@@ -259,6 +267,7 @@ async function showInForce(
   // A server that has lost its list of revisions keeps serving its files.
   if (latest === undefined) return false;
 
+  // The content of the file `loaded`. If it is there already, config/ is up to date.
   const wantedText = formatRevisionStamp(
     latest.number,
     treeText(tree),
@@ -288,6 +297,7 @@ async function showInForce(
   return isOutdated;
 }
 
+/** Creates the file which shows that this server has had a revision of a cluster. */
 function noteJoined(stateFolder: string): void {
   const file = join(stateFolder, JOINED_FILE);
   try {
@@ -395,6 +405,7 @@ function makeWay(folder: string, path: string): void {
   for (let count = 1; count <= parts.length; count += 1) {
     const prefix = join(folder, ...parts.slice(0, count));
     const isFolder = statSync(prefix, { throwIfNoEntry: false })?.isDirectory();
+    // A parent of `path` is in the way if it is a file, and `path` itself if it is a folder.
     if (isFolder === (count === parts.length)) rmSync(prefix, { recursive: true });
   }
 }
