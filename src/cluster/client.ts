@@ -76,6 +76,7 @@ export function askCluster(
 
     socket.on("connect", () => sendFrame(socket, question));
     receiveFrames(socket, 2 * CHANGE_SIZE_MAX, (reply) => {
+      // `error` is "" on success.
       const { value, error, lacksPort } = reply as {
         value: unknown;
         error: string;
@@ -98,11 +99,18 @@ function explainMissingSocket(folder: string): string {
     : "no server with node.cluster runs there; start the server, or turn a single server into a cluster with `azimuth invite`";
 }
 
-/** Reads the configuration without its section `node`, and the zone files and geofeeds that it names. */
+/**
+ * Reads the configuration without its section `node`, and the zone files and geofeeds that it
+ * names. `distrust` is set if the file may come from somebody other than the operator, as in a pull
+ * request.
+ */
 export function collectSharedFiles(config: string, distrust?: Distrust): SharedFiles | Refusal {
   const file = resolve(config);
   const folder = dirname(file);
+  // The result is for other servers, so this machine's location is not applied (`anywhere`), and
+  // secrets may be missing (`isCheckout`).
   const options = { defaultCountryFile: defaultCountryFile(), anywhere: true, isCheckout: true };
+  // The limits on which files may be read; undefined if the configuration is the operator's own.
   const checkoutBounds = findCheckoutBounds(file, distrust);
   const loaded = loadConfig(file, { ...options, bounds: checkoutBounds });
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };
@@ -128,6 +136,7 @@ export function collectSharedFiles(config: string, distrust?: Distrust): SharedF
       };
     }
 
+    // The bytes of the file, or a text that explains why it is not read.
     const content = refuseFile(bounds, named) ?? readRegular(named);
     if (typeof content === "string") return { error: `${named}: ${content}` };
     totalSize += content.length;
@@ -137,6 +146,8 @@ export function collectSharedFiles(config: string, distrust?: Distrust): SharedF
       };
 
     contents.set(path, content);
+    // This call only finds the included files. Their sizes, which the callback returns, are not
+    // needed.
     estimateDirectiveOutput(content, (included) => {
       queue.push(resolve(dirname(named), included));
       return 0;
@@ -160,6 +171,7 @@ function addKeyFiles(bounds: FileBounds | undefined, loaded: Loaded, folder: str
     findRealPath(join(loaded.node.stateFolder, name)),
   );
   const secrets = [...(bounds?.secrets ?? []), ...secretFolders, ...listKeyFiles(loaded)];
+  // Without `bounds`, files outside the folder may still be read.
   return { folder, kind: "checkout", readsOutside: true, ...bounds, secrets };
 }
 
