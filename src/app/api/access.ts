@@ -77,9 +77,11 @@ export const SOCKET_OWNER: Caller = { name: "", role: "admin" };
 
 /** The options of access, apart from the roles. */
 export interface AccessRules {
-  /** Of requests without credentials to a loopback address; null if they are refused. */
+  /** The role of requests without credentials to a loopback address; null if they are refused. */
   readonly loopbackRole: Role | null;
-  /** Revoked and expired ones count, so that their clients are refused. */
+  /**
+   * Whether any token exists. Revoked and expired ones count, so that their clients are refused.
+   */
   readonly hasTokens: boolean;
   /**
    * Whether any caller has the role `report`. Until then, the role `read` is enough for reports,
@@ -101,13 +103,17 @@ export const DEFAULT_RULES: AccessRules = {
 
 /**
  * Returns the caller, or why it has no role. `local` has the rules of a loopback address, and is
- * null for any other address.
+ * null for any other address. A valid token wins, then a session, then a certificate, then the role
+ * for loopback. A wrong token is refused. But on loopback, one that may be a proxy's password does
+ * not stand in the way of a session or of the role for loopback. Without a session, no wrong token
+ * does while the server has no tokens.
  */
 export function identifyCaller(
   proof: Proof,
   credentials: Credentials,
   local: Pick<AccessRules, "loopbackRole" | "hasTokens"> | null,
 ): Caller | UnidentifiedCaller {
+  // A result with `role` is a caller. One without it is a refusal.
   const authenticated = authenticate(proof, credentials);
   const hasApiKey = proof.expectsApiKey === true && proof.apiKey !== undefined;
 
@@ -118,6 +124,7 @@ export function identifyCaller(
 
   if ("role" in authenticated || local === null || local.loopbackRole === null)
     return authenticated;
+  // A wrong token that is clearly meant for this server gets no loopback role (A2).
   if (local.hasTokens && (isBearer(proof) || hasApiKey)) return authenticated;
   return { name: "", role: local.loopbackRole };
 }
@@ -135,6 +142,10 @@ export function findRequestToken(proof: Proof, credentials: Credentials): string
   return token !== undefined && credentials.ofToken(token) !== null ? token : proof.apiKey;
 }
 
+/**
+ * Checks the token if there is a header for one, and otherwise the client certificate. It ignores
+ * sessions.
+ */
 function authenticate(proof: Proof, credentials: Credentials): Caller | UnidentifiedCaller {
   const { authorization, apiKey, tls } = proof;
   if (authorization !== undefined || apiKey !== undefined) {

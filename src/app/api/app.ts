@@ -69,7 +69,7 @@ import { createOidcSignIn } from "./sign-in-oidc.ts";
 
 /** The access rights and the encryption of the API over TCP. */
 export interface Access extends Credentials {
-  /** Certificate, key and authorities; the same record until one of them changes. */
+  /** Returns certificate, key and authorities. It is the same object until one of them changes. */
   tls(): TlsOptions;
   requestsPerSecond(): number;
   /** Whether routes of this kind need no credentials. */
@@ -77,6 +77,7 @@ export interface Access extends Credentials {
   rules(): AccessRules;
 }
 
+/** A `Passer` has what handlers need, and on a follower passes requests on to the cluster. */
 export interface AppOptions extends Passer {
   /** The address that the API listens on, to check the Host header; null on a Unix socket. */
   readonly address: string | null;
@@ -151,6 +152,8 @@ export function createApp(options: AppOptions): FastifyInstance {
   boundConnections(app.server, CONNECTIONS_MAX);
   app.removeAllContentTypeParsers();
 
+  // The caller of each admitted request. A request on the control socket has none, and counts as
+  // its owner.
   const callers = new WeakMap<FastifyRequest, Caller>();
   const withoutBody = servedRoutes.filter(
     ({ body, upload }) => body === null && upload === undefined,
@@ -175,6 +178,7 @@ export function createApp(options: AppOptions): FastifyInstance {
       if (row.upload !== undefined) addRoute(inner, row, options, callers);
   });
 
+  // `rights: "own"` opens a route to callers that are limited to zones.
   app.get(OPENAPI_PATH, { config: { role: "read", rights: "own" } }, (_, reply) =>
     send(reply, replyWithOpenApi()),
   );
@@ -191,6 +195,7 @@ export function createApp(options: AppOptions): FastifyInstance {
 
 function addOidcSignIn(app: FastifyInstance, options: AppOptions): void {
   const answer = createOidcSignIn(options);
+  // `openAs` lets clients without credentials in, while sign-in is configured.
   const config = { role: "read", rights: "own", openAs: "sign-in" };
   for (const path of [OIDC_PATH, CALLBACK_PATH]) {
     app.get(path, { config }, async (request, reply) => {
@@ -258,6 +263,7 @@ function admitCallers(
 ): void {
   const admit = createAdmission(address, options);
   const { access = null } = options;
+  // The port takes TLS, and on loopback plain HTTP too. Connections with HTTP/2 go to gRPC.
   if (access !== null) {
     const grpc = openGrpc(options, admit);
     const close = acceptTls(app.server, {
@@ -279,6 +285,7 @@ function admitCallers(
     const tls = "encrypted" in request.raw.socket ? (request.raw.socket as TLSSocket) : null;
     const sender = { headers, method, peer: peerOf(request), tls };
     const admitted = admit(sender, configOf(request), request.params as Params);
+    // A result with `role` is a caller. One without it is a refusal.
     if ("role" in admitted) {
       callers.set(request, admitted);
       done();
@@ -322,9 +329,12 @@ export function createAdmission(
   });
 
   return (sender, row, params = {}) => {
+    // `otherwise` gives advice to a caller that lacks the role. `openAs` marks a route that the
+    // operator may open to all.
     const { role = null, otherwise, body = null, upload, openAs, rights } = row;
     const { headers, peer, follower } = sender;
     const authorization = headers["authorization"] as string | undefined;
+    // A file may have any size.
     const bodyMax = upload !== undefined ? Infinity : body === null ? 0 : jsonMaxOf(row);
     const admitted = gate({
       ...sender,
@@ -341,6 +351,7 @@ export function createAdmission(
 
     const { why, caller } = admitted;
     onRefused?.(why);
+    // A change that was refused for lack of rights is audited. Only that refusal has a caller.
     if (caller !== undefined && row.id !== undefined && row.method !== "GET") {
       const user = headers[USER_HEADER]?.toString();
       const request = { operation: row.id, params, query: {}, user, caller, peer, follower };
@@ -348,6 +359,7 @@ export function createAdmission(
       if (entry !== null) onChange?.(entry);
     }
 
+    // A wait of 0 means that this network may cause another log line.
     if (logPace.wait(peer) === 0) {
       logPace.take(peer);
       const { host, origin } = headers;
@@ -395,6 +407,10 @@ function handleErrors(app: FastifyInstance, { log, onBreach = throwLater }: AppO
   });
 }
 
+/**
+ * Registers one route. `onRequest` makes a large body wait for memory, the handler queues the
+ * request, and `serve` runs it.
+ */
 function addRoute(
   app: FastifyInstance,
   row: RouteRow,
@@ -402,6 +418,8 @@ function addRoute(
   callers: WeakMap<FastifyRequest, Caller>,
 ): void {
   const { body, upload } = row;
+  // `refusal` is set if a large body was refused unread. The request still goes through `carryOut`,
+  // so that it is audited.
   const serve = (request: FastifyRequest, reply: FastifyReply, refusal?: Reply): void => {
     const { headers } = request;
     const document = body === null ? {} : readJson(request.body);
@@ -426,6 +444,8 @@ function addRoute(
       ...(refusal && { refusal }),
     };
 
+    // A turn is the memory that was reserved for a large body. This takes over the duty to release
+    // it.
     const endTurn = takeTurn(request.raw);
     const onFailure = (error: unknown): void => {
       endTurn();
@@ -433,6 +453,7 @@ function addRoute(
     };
     const onBrokenReply = (err: unknown): void =>
       recorder.log.error({ err, path: request.url }, "API request failed");
+    // A proxy may add a prefix to the path, so the link to the next page is then made relative.
     const hasProxy = Boolean(recorder.access?.rules().publicOrigin);
     const onReply = (outcome: Reply): void => {
       endTurn();
@@ -479,6 +500,7 @@ function addRoute(
   });
 }
 
+/** Returns the body as a stream. A file may take longer to arrive than the usual limit. */
 function openUpload({ body }: FastifyRequest, reply: FastifyReply): Readable {
   liftTimeLimit(reply.raw);
   return (body as Readable | undefined) ?? Readable.from([]);
@@ -505,10 +527,12 @@ function send(
 ): FastifyReply {
   const { raw } = reply.hijack();
   if (raw.headersSent || raw.destroyed) {
+    // The reply will not be sent, so what it holds is freed.
     outcome.release?.();
     return reply;
   }
 
+  // This changes only errors below the paths of PowerDNS. A reply with `pieces` is streamed.
   const { status, media, body, headers, pieces } = toPowerDnsError(reply.request.url, outcome);
   // Fastify also sets this header when it stops reading a body.
   const closing = reply.hasHeader("connection") ? { connection: "close" } : {};
@@ -558,6 +582,7 @@ function answerUnknown(request: FastifyRequest, reply: FastifyReply): FastifyRep
   return send(reply, { ...refusal, headers: { allow } });
 }
 
+/** Each parameter, such as `:zone`, matches one segment of the path. */
 function pathToRegExp(path: string): RegExp {
   const escaped = path.replaceAll(/[.]/g, "\\$&").replaceAll(/:\w+/g, "[^/]+");
   return new RegExp(`^${escaped}$`);
@@ -585,6 +610,7 @@ function errorToRefusal(error: unknown, row: Partial<RouteRow>): Reply | null {
  * to the socket.
  */
 function answerGarbage(error: Error & { code?: string }, socket: Socket): void {
+  // A large body that waits for memory, or a file, is not bound by the usual time limit.
   if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isExemptFromTimeout(socket)) return;
   if (error.code === "ECONNRESET" || !socket.writable) {
     socket.destroy();

@@ -66,6 +66,7 @@ export function carryOut(
   }
 }
 
+/** A recorder that may also pass requests on from a follower to its cluster. */
 export interface Passer extends Recorder {
   readonly access?: Credentials | null;
   /**
@@ -75,7 +76,10 @@ export interface Passer extends Recorder {
   readonly passOn?: (row: RouteRow, request: ApiRequest, token: string) => Promise<Reply | null>;
 }
 
-/** As `carryOut`, unless a follower can pass the request on with the token in its `headers`. */
+/**
+ * Works as `carryOut`. But a follower passes the request on to its cluster if the route allows
+ * that, and `headers` has a valid token. If no reply comes back, it runs the request itself.
+ */
 export function passOnOrCarryOut(
   row: RouteRow,
   passer: Passer,
@@ -106,6 +110,10 @@ function findValidToken(headers: Readonly<Record<string, unknown>>, access: Cred
   return token !== undefined && access.ofToken(token) !== null ? token : undefined;
 }
 
+/**
+ * Checks the caller's rights, and runs the handler under the conditions of If-Match and
+ * If-None-Match. A thrown refusal of the memory budget becomes a reply.
+ */
 function runHandler(
   row: RouteRow,
   { view }: Recorder,
@@ -135,6 +143,7 @@ export function refuseCaller(
   { name, rights }: Caller,
   params: ApiRequest["params"],
 ): Reply | null {
+  // With "own", the handler checks the rights itself.
   const refuse = { read: refuseRead, manage: refuseManage, own: null }[row.rights ?? "own"];
   return refuse?.({ caller: name, rights }, params["zone"] ?? "") ?? null;
 }
@@ -147,8 +156,10 @@ async function runAndAuditChange(
   const { log, onChange } = recorder;
   const at = new Date();
   const outcome = await runHandler(row, recorder, request);
+  // A routine request is frequent and has changed nothing, so it is neither logged nor audited.
   if (outcome.isRoutine) return outcome;
 
+  // REPORTS are periodic reports, such as those of load, which would flood the log.
   if (!REPORTS.has(row.id)) log.info({ operation: row.id, status: outcome.status }, "API request");
   const entry = buildAuditEntry({ ...request, row, operation: row.id }, outcome, at);
   if (entry !== null) onChange?.(entry);

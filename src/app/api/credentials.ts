@@ -74,6 +74,7 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
   let tokens: readonly { readonly hash: Uint8Array; readonly caller: Caller }[] = [];
 
   const readCertificate = (): void => {
+    // Null if no certificate is configured, and a string if the configured one cannot be used.
     const loaded = access.files === null ? null : loadTls(access.files);
     const { names = [] } = access;
     let next: ServerCertificate | null = null;
@@ -96,6 +97,7 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
   };
 
   const readAuthorities = (): void => {
+    // Null if no client CA is configured. A string is a read error, which changes nothing (R1).
     const content = access.clientCa === "" ? null : readRegular(access.clientCa, PEM_SIZE_MAX);
     if (typeof content !== "string") authorities = content;
   };
@@ -117,6 +119,7 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
         tls = buildTlsOptions(certificate!.loaded, authorities);
       }
 
+      // A configured token is given either in a file or as its hash.
       tokens = access.tokens.flatMap(({ id, role, rights, sha256, file }) => {
         const token = file === "" ? null : readTokenFile(file);
         if (token instanceof Error) return [];
@@ -125,10 +128,12 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       });
     },
     tls: () => tls!,
+    /** The tokens in the store count too. */
     rules: () => (stored?.rows().size ? { ...rules, hasTokens: true } : rules),
     requestsPerSecond: () => access.requestsPerSecond,
     isOpen(what) {
       if (what === "sign-in") return access.oidc !== undefined;
+      // Opening the metrics also opens the health checks.
       return access.withoutToken === "metrics" || access.withoutToken === what;
     },
     ofSession: (request) => (sessions ? findSessionCaller(sessions, request) : null),

@@ -102,10 +102,14 @@ const LONG_TOKEN = 20;
 export function createGate(options: GateOptions): Gate {
   const { address, socketPath, credentials, requestsPerSecond, isOpen = () => false } = options;
   const isLocal = isLoopbackAddress(address);
+  // Token buckets by client network. `wait` returns the seconds until a request is allowed, and
+  // `take` uses one up.
   const requests = createPace({ rate: requestsPerSecond, size: () => 2 * requestsPerSecond() });
   const guesses = createPace({ rate: () => 1 / GUESSES.secs, size: () => GUESSES.atOnce });
   const listener: Listener = { credentials, isLocal, isOpen, guesses };
 
+  // A listener on loopback refuses web pages of other origins, and requests that are meant for
+  // another server.
   const refuseLocalOrigin = (request: GateRequest, { publicOrigin }: AccessRules): Reply | null =>
     refuseForeignPage(request, address, publicOrigin) ?? refuseMisdirected(request, socketPath);
 
@@ -147,10 +151,13 @@ function admitCaller(
   const { peer } = request;
   const signedIn = credentials.ofSession?.(request);
   const proof = signedIn ? { ...request, signedIn } : request;
+  // A result with `role` is a caller. One without it says why the client has none.
   const caller = identifyCaller(proof, credentials, isLocal ? rules : null);
   const hasToken = (request.authorization ?? request.apiKey) !== undefined;
   const isPublic = request.openAs !== undefined && isOpen(request.openAs);
 
+  // A network that has sent too many wrong tokens must wait, unless this token is valid and long
+  // (T1).
   if (!isLocal && hasToken) {
     const wait = guesses.wait(peer);
     const isLongValidToken =
@@ -162,6 +169,7 @@ function admitCaller(
   if (!("role" in caller)) {
     // A local proxy may send a password of its own with each request.
     const mayIgnoreToken = isLocal && request.openAs === "sign-in";
+    // An open route admits a client without credentials, but not one with a wrong token.
     if (isPublic && (!hasToken || mayIgnoreToken)) return ANONYMOUS_CALLER;
     if (caller.isGuess) guesses.take(peer);
     const reply = askForCredentials(request, caller.detail, rules);
@@ -184,6 +192,8 @@ function authorize(
     return isPublic ? ANONYMOUS_CALLER : { ...refuse("rights", problemReply(403, detail)), caller };
   }
 
+  // As long as no caller has the role `report`, a configured token or certificate may report with
+  // the role `read`. Callers without a name, sessions and stored tokens may not.
   const mayReaderReport = !rules.hasReporter && caller.name !== "" && caller.stored === undefined;
   const neededRole = request.role === "report" && mayReaderReport ? "read" : request.role;
   if (neededRole === null || includesRole(caller.role, neededRole)) return caller;

@@ -47,13 +47,14 @@ export function openApiDocument(): Json {
 }
 
 function describeOperation(row: RouteRow): Json {
-  const condition = row.replies.some(({ status }) => status === 412) ? [IF_MATCH] : [];
-  const creation = row.canCreateOnly ? [IF_NONE_MATCH] : [];
+  // A route that can answer 412 (Precondition Failed) takes If-Match.
+  const ifMatch = row.replies.some(({ status }) => status === 412) ? [IF_MATCH] : [];
+  const ifNoneMatch = row.canCreateOnly ? [IF_NONE_MATCH] : [];
   const parameters = [
     ...listPathParameters(row),
     ...listQueryParameters(row),
-    ...condition,
-    ...creation,
+    ...ifMatch,
+    ...ifNoneMatch,
   ];
 
   const problems: readonly ReplyRow[] = [
@@ -72,8 +73,8 @@ function describeOperation(row: RouteRow): Json {
     operationId: row.id,
     summary: row.doc,
     tags: [row.service ?? "server"],
-    // Each list names the role that is needed. On a loopback address, roles up to `operate` need no
-    // credentials.
+    // Each list names the role that is needed. The empty object means no credentials: on a loopback
+    // address, roles up to `operate` need none.
     security: [
       ...(row.role === "admin" ? [] : [{}]),
       { token: [row.role] },
@@ -107,6 +108,7 @@ const IF_NONE_MATCH: Json = {
 
 function describeRequestBody(body: z.ZodObject): Json {
   const { $schema: _, ...schema } = z.toJSONSchema(body, { io: "input" });
+  // The body may be left out if an empty object is valid.
   const required = !body.safeParse({}).success;
   return { required, content: { "application/json": { schema } } };
 }
@@ -133,6 +135,7 @@ function listQueryParameters(row: RouteRow): readonly Json[] {
   });
 }
 
+/** A body is a media type for text, or names a schema: `one` document of it, or a `list`. */
 function describeResponse(row: ReplyRow): Json {
   const { body, doc } = row;
   if (typeof body === "string") {
@@ -145,6 +148,7 @@ function describeResponse(row: ReplyRow): Json {
       : { type: "array", items: schemaReference(body.list) };
   const media = "one" in body && body.one === "Problem" ? PROBLEM_MEDIA : "application/json";
   const content: Record<string, Json> = { [media.split(";")[0]!]: { schema } };
+  // A condition, such as the result of a health check, is also offered as plain text.
   if ("one" in body && body.one === "Condition" && row.status !== 422) {
     content[PLAIN_MEDIA] = { schema: { type: "string" } };
   }

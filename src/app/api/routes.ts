@@ -18,7 +18,7 @@ import { includesRole } from "../../state/documents/roles.ts";
 /** The default number of entries: two screens. */
 const TRANSITIONS_DEFAULT = 100;
 
-/** As many as the ring of transitions keeps. */
+/** As many as the server keeps in memory. */
 const TRANSITIONS_MAX = 4096;
 
 const limitQuery = deferStrictObject(() => ({
@@ -78,7 +78,10 @@ export const routes: readonly RouteRow[] = [
     query: noQuery,
     replies: [one("Caller", "Name and role.")],
     handle: (view, _, { caller, role, rights, session }): Reply => {
+      // A caller with rights is limited to zones, and may use only routes that check them.
       const isLimited = rights !== undefined;
+      // `follows` names the servers that this one follows. A follower does not offer the routes
+      // that need a voter (`needsMember`).
       const [server, follows] = [view.name(), view.follows()];
       const operations = routes
         .filter((row) => includesRole(role, row.role) && (!isLimited || row.rights !== undefined))
@@ -115,8 +118,9 @@ export const routes: readonly RouteRow[] = [
     method: "POST",
     role: "admin",
     path: "/api/v1/stop",
-    // A user of the socket may send signals too, whereas loopback is open to every user. If the
-    // state folder cannot be written there is no socket, and only a signal works.
+    // The advice for a caller that lacks the role. A user of the socket may send signals too,
+    // whereas loopback is open to every user. If the state folder cannot be written there is no
+    // socket, and only a signal works.
     otherwise: () =>
       `The server can also be stopped over its control socket, or by SIGTERM to process ${process.pid}.`,
     doc: "Stops the server. It sends the answers in progress and saves its table.",

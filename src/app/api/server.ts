@@ -51,7 +51,10 @@ export interface ApiOptions {
   readonly onBreach?: (error: Breach) => void;
 }
 
-/** Returns the function to call when a retry has opened the listener. */
+/**
+ * Gets the reason why a listener could not be opened. Returns the function to call when a retry has
+ * opened it.
+ */
 export type MissingListener = (reason: string) => () => void;
 
 export interface Api {
@@ -86,6 +89,7 @@ export async function startApi(options: ApiOptions): Promise<Api> {
   };
 
   const { listen, socketPath, onMissing } = options;
+  // Tries once to open a listener. After a failure it closes the app, and throws.
   const attempt = async (opener: Opener): Promise<void> => {
     const created: FastifyInstance[] = [];
     try {
@@ -97,6 +101,7 @@ export async function startApi(options: ApiOptions): Promise<Api> {
     }
   };
 
+  // Tries again and again, until the listener is open or the API is closed.
   const retry = async (opener: Opener, onOpen: () => void): Promise<void> => {
     while (!closing.signal.aborted) {
       try {
@@ -109,6 +114,7 @@ export async function startApi(options: ApiOptions): Promise<Api> {
     }
   };
 
+  // The first try. A failure ends the start, unless `onMissing` is set.
   const open = (opener: Opener): Promise<void> =>
     attempt(opener).catch((error) => {
       if (onMissing === undefined) throw error;

@@ -94,6 +94,7 @@ export function createApiService(options: ApiServiceOptions): ApiService {
   let addresses: readonly string[] = [];
 
   const audit = openAuditFile(stateFolder);
+  // `failure` returns why the last entry could not be written, or null.
   const { append: onChange, failure } = createAuditQueue(audit, log);
   const warnOfAuditFailure = (): readonly string[] =>
     failure() === null
@@ -142,6 +143,10 @@ export function createApiService(options: ApiServiceOptions): ApiService {
       return api;
     },
     configured: () => credentials?.read(access()),
+    /**
+     * This and the next two handlers audit changes that did not come through this API: by the
+     * cluster, by DNS UPDATE, and by load reports.
+     */
     onCommand(command) {
       if (command.kind === "cluster-audited") onChange(command.entry);
     },
@@ -184,6 +189,7 @@ function warnIfClosed({
 
   const access = configuration.state.loaded.node.apiAccess ?? NO_ACCESS;
   const { tokens, clients, withoutToken = "nothing", loopbackRole, oidc } = access;
+  // `withoutToken` names what is open to all: health, metrics, or nothing.
   const needsNoToken = (isLoopback(api) && loopbackRole !== "none") || withoutToken !== "nothing";
   const allowsSignIn = oidc !== undefined && oidc.groups.length > 0;
   const hasConfiguredCallers = tokens.length + clients.length > 0;
@@ -207,6 +213,7 @@ async function openForwarding(
   return "follow" in cluster ? { passOn } : {};
 }
 
+/** Returns the audit entry for a DNS UPDATE. `denial` is null if it was allowed. */
 function describeUpdate(
   report: Extract<TransferReport, { kind: "update-audited" }>,
 ): AuditDocument {

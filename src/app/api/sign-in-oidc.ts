@@ -22,6 +22,7 @@ import { PAGE_POLICY } from "./page.ts";
 import { describeCaller, readCookie, writeCookie } from "./session-cookie.ts";
 import { CALLBACK_PATH, OIDC_PATH, resolveInConsole, SIGN_IN_PATH } from "./sign-in.ts";
 
+/** A browser's request to one of the two paths. */
 export interface Visit extends Pick<GuardedRequest, "headers"> {
   readonly query: URLSearchParams;
   readonly peer: string;
@@ -99,7 +100,9 @@ async function leaveForProvider(context: Context, { query }: Visit): Promise<Sig
   const seed = randomBytes(SEED_OCTETS).toString("base64url");
   const location = await (await loadProvider()).beginFlow(describeFlow(context, seed));
 
+  // The view is the part of the console's URL after "#", to which the browser returns.
   const view = Buffer.from(query.get("view") ?? "");
+  // The cookie is "seed.view". A view that is too long is left out.
   const value = `${seed}.${view.length > VIEW_MAX ? "" : view.toString("base64url")}`;
   return redirect(location, [writeCookie(context.config, "flow", value, FLOW_SECS)]);
 }
@@ -113,6 +116,7 @@ async function returnFromProvider(context: Context, visit: Visit): Promise<SignI
   }
 
   const person = await (await loadProvider()).finishFlow(describeFlow(context, seed), visit.query);
+  // The person's groups were read under `config`, and may mean something else after a reload.
   if (!hasSameMeaning(config, sessions.config())) {
     throw new SignInFailure(409, "The configuration has changed during the sign-in.");
   }
@@ -122,6 +126,7 @@ async function returnFromProvider(context: Context, visit: Visit): Promise<SignI
 
   const target = new URL(config.consoleUrl);
   target.hash = Buffer.from(view, "base64url").toString();
+  // A lifetime of 0 deletes the cookie of the flow.
   const reply = redirect(target.href, [
     writeCookie(config, "flow", "", 0),
     writeCookie(config, "session", started.secret, config.sessionSecs),

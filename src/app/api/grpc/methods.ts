@@ -39,6 +39,7 @@ export function createMethods(options: GrpcOptions): ReadonlyMap<string, GrpcMet
   });
 
   const isReady = (): boolean => options.view.ready().ok;
+  // The health methods have no REST route. This row gives the access check what it needs.
   const row = { role: "read", openAs: "health" } as const;
   methods.set(`/${HEALTH}/Check`, { row, handle: checkHealth(isReady) });
   methods.set(`/${HEALTH}/Watch`, { row, handle: watchHealth(isReady) });
@@ -48,6 +49,7 @@ export function createMethods(options: GrpcOptions): ReadonlyMap<string, GrpcMet
   return methods;
 }
 
+/** Returns the handler of Watch, which streams the changes of state. */
 function watchMethod({ view }: GrpcOptions, { input, output }: ProtoMethod): GrpcMethod["handle"] {
   const watches = createWatches(view, (transition) => encodeMessage(output, { ...transition }));
   return (call, octets) => {
@@ -57,6 +59,7 @@ function watchMethod({ view }: GrpcOptions, { input, output }: ProtoMethod): Grp
 
     call.begin();
     const after = (request["after"] as number | undefined) ?? null;
+    // The last argument lets the stream end when the caller's session or stored token does.
     watches.start(call.replies, after, call.caller.stored?.isValid);
   };
 }
@@ -147,6 +150,8 @@ function sendReply(call: Call, { output }: ProtoMethod, reply: Reply): void {
     return;
   }
 
+  // A reply without a document is text, and becomes the message Text. A list gets the cursor of its
+  // next part.
   const { document = { text: reply.body } } = reply;
   const fields = Array.isArray(document) ? { items: document, next: reply.next } : document;
   const message = encodeMessage(output, fields as Readonly<Record<string, unknown>>);

@@ -14,7 +14,7 @@ import {
 } from "./proto.ts";
 import { encodeMessage } from "./protobuf.ts";
 
-/** A message from rows `name: [number, type, label]`. */
+/** Builds a message from rows `name: [field number, type, label]`. */
 export function protoMessage(
   name: string,
   rows: Readonly<Record<string, readonly [number, ProtoField["type"], "repeated"?]>>,
@@ -26,6 +26,7 @@ export function protoMessage(
   return { name, fields };
 }
 
+/** The messages of descriptor.proto, with only the fields that are needed here. */
 const enumValue = protoMessage("EnumValueDescriptorProto", {
   name: [1, "string"],
   number: [2, "int32"],
@@ -44,7 +45,7 @@ const field = protoMessage("FieldDescriptorProto", {
   jsonName: [10, "string"],
   proto3Optional: [17, "bool"],
 });
-const entry = protoMessage("DescriptorProto", {
+const mapEntry = protoMessage("DescriptorProto", {
   name: [1, "string"],
   field: [2, field, "repeated"],
   options: [7, protoMessage("MessageOptions", { mapEntry: [7, "bool"] })],
@@ -52,7 +53,7 @@ const entry = protoMessage("DescriptorProto", {
 const messageType = protoMessage("DescriptorProto", {
   name: [1, "string"],
   field: [2, field, "repeated"],
-  nestedType: [3, entry, "repeated"],
+  nestedType: [3, mapEntry, "repeated"],
   enumType: [4, enumType, "repeated"],
   oneofDecl: [8, protoMessage("OneofDescriptorProto", { name: [1, "string"] }), "repeated"],
 });
@@ -103,6 +104,10 @@ export function encodeProtoDescriptor({ messages, methods, watch }: ProtoFile): 
   });
 }
 
+/**
+ * A descriptor has no maps: a map is a repeated field of a nested message with `key` and `value`.
+ * And each `optional` field is the only member of a oneof of its own.
+ */
 function describeMessage({ name, fields }: ProtoMessage): object {
   const maps = fields.filter(({ label }) => label === "map");
   const optional = fields.filter(({ label }) => label === "optional");

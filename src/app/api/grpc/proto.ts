@@ -71,13 +71,15 @@ const AFTER_DOC =
   "First send the changes with a larger `sequence` than this, as far as they are kept.";
 
 /**
- * Builds all messages and methods. `splitListColumns` returns the field names of a message in the order of
- * their numbers.
+ * Builds all messages and methods. `fieldsOf` returns the field names of a message in the order of
+ * their numbers. It gets the names that the schema has now.
  */
 export function buildProtoFile(
   fieldsOf: (message: string, names: readonly string[]) => readonly string[] = listRecordedFields,
 ): ProtoFile {
   const messages = new Map<string, ProtoMessage>();
+  // Returns the message of that name, and defines it at the first call. A nested object becomes a
+  // message that is named by parent and key: `zone` in `Foo` gives `FooZone`.
   const defineMessage = (name: string, schema: Schema, isInput = false): ProtoMessage => {
     const existing = messages.get(name);
     if (existing !== undefined) return existing;
@@ -94,6 +96,7 @@ export function buildProtoFile(
       const type = isJson
         ? "string"
         : (findScalarType(valueSchema) ?? defineMessage(name + capitalize(key), valueSchema));
+      // In a request, a scalar that is not set must differ from zero.
       const isOptional = isInput && label === "plain" && typeof type === "string";
       const number = order.indexOf(key) + 1;
       const doc = property.description ?? "";
@@ -125,6 +128,8 @@ export function buildProtoFile(
   const callable = routes.filter(({ upload }) => upload === undefined);
   const methods = callable.map((row) => {
     const name = capitalize(row.id);
+    // The first reply is that of success. Its body is a media type for text, or names a schema as
+    // `one` or `list`.
     const { body } = row.replies[0]!;
     const findSingleOutput = (): ProtoMessage =>
       typeof body === "string" ? text : messages.get((body as { one: string }).one)!;
@@ -190,6 +195,7 @@ function zodToSchema(shape: z.ZodType): Schema {
 /** Returns the label of a field, and in `of` the schema of its single value. */
 function chooseLabel(schema: Schema): { readonly label: ProtoField["label"]; readonly of: Schema } {
   const { type, anyOf, items, additionalProperties: values, properties } = schema;
+  // A list of types, or `anyOf`, is how zod writes a value that may be null.
   if (Array.isArray(type)) {
     return { label: "optional", of: { type: type.find((name) => name !== "null") } };
   }

@@ -41,6 +41,7 @@ export interface SocketEnds {
   readonly remotePort?: number | undefined;
 }
 
+/** Finds the socket of a connection by its addresses, for its client certificate. */
 type SocketFinder = (ends: SocketEnds) => Socket | undefined;
 type OneRequest = ServerWritableStream<Buffer, Buffer>;
 type ManyRequests = ServerDuplexStream<Buffer, Buffer>;
@@ -81,6 +82,7 @@ export function createGrpcService(options: GrpcOptions, findSocket: SocketFinder
     server.register(path, handler, passThrough, passThrough, kind);
   }
 
+  // "Insecure" only means that the library adds no TLS of its own.
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   return { serve: (socket) => injector.injectConnection(socket) };
 }
@@ -98,6 +100,8 @@ function interceptCall(
   refuseCompression(call);
   ignoreDeadline(call);
 
+  // Limits the wait for the request: for the first message of a stream, and otherwise for the end
+  // of the client's sending.
   let timer: NodeJS.Timeout | undefined;
   const onReceiveMetadata = (metadata: Metadata, pass: (metadata: Metadata) => void): void => {
     const ends = call.getConnectionInfo();
@@ -107,6 +111,7 @@ function interceptCall(
     const tls = socket instanceof TLSSocket ? socket : null;
 
     const caller = admit({ headers, method: "POST", peer, tls }, row);
+    // A result without `role` is a refusal.
     if (!("role" in caller)) call.sendStatus(replyToGrpcStatus(caller.reply));
     else {
       admitted.set(metadata, { caller, peer });
@@ -155,6 +160,7 @@ function serveCall(
   stream: OneRequest | ManyRequests,
 ): void {
   const call = createCall(options, stream);
+  // Queues one message. The method calls `next` when it wants the following one.
   const handle = (message: Buffer, next: () => void): void => {
     const isQueued = queueWork(method.row.id ?? stream.getPath(), () => {
       try {
@@ -166,6 +172,7 @@ function serveCall(
     if (!isQueued) call.refuse(BUSY);
   };
 
+  // A call with a single request. The rest of the function is for a stream of requests.
   if ("request" in stream) {
     handle(stream.request, () => {});
     return;

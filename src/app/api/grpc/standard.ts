@@ -20,6 +20,7 @@ export const REFLECTIONS = [
 
 const SERVICE = `${PROTO_PACKAGE}.${PROTO_SERVICE}`;
 
+/** The rows are `name: [field number, type]`. */
 const healthRequest = protoMessage("HealthCheckRequest", { service: [1, "string"] });
 const healthResponse = protoMessage("HealthCheckResponse", { status: [1, "int32"] });
 const SERVING = 1;
@@ -40,6 +41,7 @@ function createStatusReader(octets: Buffer, isReady: () => boolean): (() => numb
   const request = decodeMessage(healthRequest, octets);
   if (request === null) return null;
   const { service = "" } = request;
+  // "" asks about the server as a whole.
   if (service !== "" && service !== SERVICE) return () => SERVICE_UNKNOWN;
   return () => (isReady() ? SERVING : NOT_SERVING);
 }
@@ -117,6 +119,7 @@ const reflectionResponse = protoMessage("ServerReflectionResponse", {
     protoMessage("ErrorResponse", { errorCode: [1, "int32"], errorMessage: [2, "string"] }),
   ],
 });
+/** The gRPC status code. */
 const NOT_FOUND = 5;
 
 /**
@@ -137,7 +140,8 @@ export function createReflection(proto: ProtoFile): (octets: Buffer) => Buffer |
     if (request === null) return null;
     const echo = { validHost: request["host"], originalRequest: request };
     if ("listServices" in request) {
-      // Clients ask for the descriptor of each listed service, and reflection has none here.
+      // The reflection service is not listed: clients ask for the descriptor of each listed
+      // service, and there is none for it.
       const service = [SERVICE, HEALTH].map((name) => ({ name }));
       return encodeMessage(reflectionResponse, { ...echo, services: { service } });
     }
