@@ -32,6 +32,9 @@ interface CompletionPoint {
   readonly options: readonly OptionRow[];
 }
 
+/**
+ * A verb is a command. A group is the common first word of commands with two words, such as `zone`.
+ */
 function listCompletionPoints({ verbs, groups }: Table): readonly CompletionPoint[] {
   const rows = verbs.map(({ name, summary, arguments: args, options }) => ({
     name,
@@ -66,6 +69,8 @@ function listCompletionPoints({ verbs, groups }: Table): readonly CompletionPoin
 
 /** Splits flags such as `-c, --config <file>` into their parts. */
 function parseFlags({ flags }: OptionRow) {
+  // `<file>` is a required value, and `[id]` an optional one. Only the former counts as
+  // `takesValue`.
   const [names = "", value = null] = flags.split(/ (?=[<[])/);
   const all = names.split(", ");
   return {

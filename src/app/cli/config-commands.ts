@@ -42,6 +42,10 @@ export type ConfigActions = typeof handlers;
 
 type CheckCall = Call<{ readonly checkout?: true }, ConfigActions>;
 
+/**
+ * `negative` says when a command ends with exit code 1. `handlers` reach a command as
+ * `call.actions`.
+ */
 const verbs: readonly Verb<ConfigActions>[] = [
   {
     name: "check",
@@ -109,12 +113,15 @@ async function runCheck(context: CheckCall, config: string): Promise<number> {
   // secrets.
   const isCheckout =
     context.options.checkout ?? (await context.actions.isCheckout(config, hasServerVariable));
+  // The files of a checkout, or of a run in CI, may come from anybody, and are checked as
+  // untrusted.
   const distrust = isCheckout
     ? { isCheckout, tokenFile: findTokenFile(terminal, {}) }
     : findDistrust(terminal);
 
   const report = await context.actions.check(config, isCheckout, distrust);
   if (context.json) {
+    // `coarseMaps` names the maps with one point for each country. It is only for the hint below.
     const { faults, coarseMaps: _, ...details } = report;
     terminal.out(jsonText({ ...faultsDocument(faults), ...details }));
   } else {

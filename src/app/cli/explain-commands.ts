@@ -30,7 +30,10 @@ import { parsePrefix } from "../../steering/geo/prefix.ts";
 import { parseMoment } from "../../steering/resource/moment.ts";
 import { explainText } from "./explain-text.ts";
 
-/** Imported on first use. */
+/**
+ * Imported on first use. They reach the command as `call.actions`. `explainPast` serves any --at,
+ * also one in the future.
+ */
 const handlers = {
   explainOffline: lazy(
     async () => (await import("../../reconciler/offline/offline.ts")).explainConfig,
@@ -88,6 +91,7 @@ const verbs: readonly Verb<ExplainActions>[] = [
       },
       ...ofServer,
     ],
+    /** When the command ends with exit code 1. */
     negative: "the query is not valid, or the configuration has an error",
     examples: [
       { line: "azimuth explain www.example.org", doc: "the answer for a client on this machine" },
@@ -109,6 +113,9 @@ export const explainCommands: Commands = {
   verbs: withActions(handlers, verbs),
 };
 
+/**
+ * There are three sources: --at wins, then --offline, and otherwise the running server is asked.
+ */
 async function explain(call: Call<ExplainOptions, ExplainActions>): Promise<Outcome> {
   const { actions, args, options } = call;
   const query: ExplainQuery = {
@@ -149,6 +156,7 @@ function explainLocally(
 function runExplain(context: ServerContext, query: ExplainQuery): Promise<number> {
   return ask(context, {
     path: `/api/v1/explain?${new URLSearchParams({ ...query } as Record<string, string>)}`,
+    /** Picks the function that checks the server's reply. */
     read: ({ explain }) => explain,
     print: explainText,
   });

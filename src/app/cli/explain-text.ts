@@ -16,8 +16,10 @@ import {
 } from "../../runtime/terminal/table.ts";
 import type { ExplainDocument } from "../../state/documents/documents.ts";
 
+/** How a policy chose the answer. It is null in an explanation of a name that is not steered. */
 type Steering = NonNullable<ExplainDocument["steering"]>;
 type Candidate = Steering["candidates"][number];
+/** A POP to which the client may be sent, with one of its pools. */
 type Site = Steering["sites"][number];
 
 const REFLECTED_ROWS = [
@@ -28,6 +30,8 @@ const PROHIBITED_ROWS = [
 ] as const;
 
 export function explainText(explanation: ExplainDocument, colour: boolean): string {
+  // `hints` are steered addresses that are filled into a record, such as `ipv4hint` of HTTPS. Each
+  // has a pick of its own.
   const { steering, hints } = explanation;
   const sourceRows = listSourceRows(explanation);
   const [question, ...request] = listRequestRows(explanation);
@@ -50,6 +54,7 @@ export function explainText(explanation: ExplainDocument, colour: boolean): stri
 /** Lists where the answer comes from. An answer with hints has such rows for each hint instead. */
 function listSourceRows(explanation: ExplainDocument): readonly (readonly [string, Cell])[] {
   const { steering, hints } = explanation;
+  // An empty reply means that this server sends no answer from its table.
   const isAnsweredHere = explanation.zone !== null && explanation.replyBase64 !== "";
   if (hints.length > 0 || !isAnsweredHere) return [];
   if (explanation.prohibited) return PROHIBITED_ROWS;
@@ -58,11 +63,12 @@ function listSourceRows(explanation: ExplainDocument): readonly (readonly [strin
 
 /** Formats the tables of one plan: its shares, POPs, candidates and dropped endpoints. */
 function formatPlanTables(steering: Steering, colour: boolean): string[] {
-  // The fixed addresses of an ALIAS are all in the reply.
+  // An ALIAS has no map, or its addresses have no POP. They are all in the reply, and need no
+  // tables.
   if (steering.map === "" || steering.candidates.some(({ pop }) => pop === "")) return [];
 
   const parts = [formatCandidateTable(steering, colour)];
-  // A table of the past has the answer, but not its reasons.
+  // An explanation from a past table (--at) has the answer, but not the POPs that led to it.
   if (steering.sites.length > 0) parts.unshift(formatPopTable(steering, colour));
   if (steering.shares?.length) parts.unshift(formatSharesTable(steering.shares, colour));
   if (steering.dropped.length > 0) parts.push(formatDroppedTable(steering, colour));
@@ -79,6 +85,7 @@ function listRequestRows(explanation: ExplainDocument): (readonly [string, Cell]
     ["question", cell(`${question.name} ${question.type}`, "bold")],
     ["client", cell(from)],
     ["zone", cell(where)],
+    /** The version of the table. */
     ["epoch", cell(explanation.epoch)],
   ];
 }
@@ -124,6 +131,7 @@ function listDetourRows({ destination }: Steering): (readonly [string, Cell])[] 
   return [["why", cell(detail || "a recovered POP gets its clients back gradually", "warn")]];
 }
 
+/** The picker is the method that chooses among the candidates. */
 function pickerText({ picker, machines, bundled }: Steering): string {
   const used =
     machines === undefined ? "" : `, each name uses ${machines} of the endpoints of a POP`;
@@ -142,6 +150,7 @@ function formatSharesTable(shares: NonNullable<Steering["shares"]>, colour: bool
     ["OTHER", "partOther"],
   ] as const;
   const used = families.filter(([, key]) => shares.some((share) => share[key] > 0));
+  // Whether each branch has the same share in all families that are used.
   const isAlike = used.every(([, key]) =>
     shares.every((share) => share[key] === share[used[0]![1]]),
   );
@@ -169,6 +178,9 @@ function formatSharesTable(shares: NonNullable<Steering["shares"]>, colour: bool
   );
 }
 
+/**
+ * Describes how a region's clients are shared among POPs, such as "fra 70 %, ams 30 %, by load".
+ */
 function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
   const parts = pops.map(({ pop, part }) => `${pop} ${Math.round(100 * part)} %`);
   const notes = pops.flatMap(({ pop, fullRatio = 0, resource, doubted }) => [
@@ -188,6 +200,7 @@ function formatCandidateTable(steering: Steering, colour: boolean): string {
   if (steering.candidates.length === 0)
     return "The policy has no endpoint to choose from for this query.\n";
 
+  // `picked` is in the answer. `kept` was available to be picked.
   const sortRank = (candidate: Candidate): number =>
     candidate.picked ? 0 : candidate.kept ? 1 : 2;
   const sorted = steering.candidates.toSorted((a, b) => sortRank(a) - sortRank(b));
@@ -278,6 +291,8 @@ function formatPopTable({ sites }: Steering, colour: boolean): string {
 }
 
 function buildPopRow(site: Site, hasLatency: boolean): Cell[] {
+  // `living` counts the endpoints that take clients. The mark is "*" if the POP serves, and "-" if
+  // it cannot.
   const { living, distanceKm, serves } = site;
   const idleMark = living === 0 ? "-" : " ";
   return [

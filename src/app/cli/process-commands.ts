@@ -27,7 +27,10 @@ const END_WAIT_MS = 60_000;
 
 const loadSystemd = () => import("../../features/setup/systemd.ts");
 
-/** The actions that these commands use. Tests replace them. */
+/**
+ * The actions that these commands use. They reach a command as `call.actions`, so that tests can
+ * replace them.
+ */
 const handlers = {
   agent: async (file: string | undefined) => {
     guardThread("main");
@@ -35,11 +38,13 @@ const handlers = {
   },
   checkAgent: lazy(async () => (await import("../../steering/agent/main.ts")).checkAgent),
   installService: lazy(async () => (await loadSystemd()).installService),
+  /** Waits until the lock of the state folder is free. Resolves with false if the time runs out. */
   hasEnded: (socketPath: string) => untilReleased(dirname(socketPath), END_WAIT_MS),
 };
 
 export type ProcessActions = typeof handlers;
 
+/** `negative` says when a command ends with exit code 1. */
 const verbs: readonly Verb<ProcessActions>[] = [
   {
     name: "serve",
@@ -138,6 +143,7 @@ async function runStop(context: ServerContext<ProcessActions>): Promise<number> 
   const isService = pid !== null && isServiceProcess(pid);
 
   const reply = await fetchDocument(context, "/api/v1/stop", "POST");
+  // The request has failed, and `code` is the exit code.
   if ("code" in reply) return reply.code;
   if (remote !== null) {
     // Its end cannot be seen from here: another server may answer at the same address.
@@ -146,6 +152,7 @@ async function runStop(context: ServerContext<ProcessActions>): Promise<number> 
   }
 
   const ended = await actions.hasEnded(socketPath);
+  // systemd may restart a server that has ended, so the service is stopped too.
   if (ended && isService && !keepServiceStopped()) {
     if (context.json) terminal.out(jsonText({ ended: false }));
     terminal.err(

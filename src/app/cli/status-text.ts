@@ -20,13 +20,14 @@ import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import type { EndpointCounts } from "../../steering/planning/report-shapes.ts";
 
 const MIB = 1024 * 1024;
-/** Stale zones that the status names. */
+/** The most stale zones that the status names. */
 const STALE_NAMED_MAX = 5;
 
 export function statusText(status: StatusDocument, colour: boolean): string {
   const usedShare = Math.ceil((100 * status.tableOctetsUsed) / status.tableOctetsMax);
   const memory = `${formatMiB(status.tableOctetsUsed)} of ${formatMiB(status.tableOctetsMax)} MiB, ${usedShare} %`;
   const table = `revision ${status.revision}, epoch ${status.epoch}, ${status.source}`;
+  // The kernel is the code that answers queries, not that of the operating system.
   const program = `version ${status.version}, pid ${status.pid}, kernel ${status.kernel}`;
 
   const head = listText(
@@ -86,6 +87,8 @@ function overloadRows(overload: OverloadStatus | null): (readonly [string, Cell]
   if (overload === null) return [];
   const { refusal, regularNetworks, last } = overload;
   const networks = `${regularNetworks} regular ${regularNetworks === 1 ? "network" : "networks"}`;
+  // The queries that come first in an overload: those of regular resolvers, and those with valid
+  // cookies.
   const priority = refusal === null ? `${networks}, valid cookies` : `not in force: ${refusal}`;
   if (last === null) return [["priority", cell(priority)]];
 
@@ -121,6 +124,7 @@ function upstreamRow(status: UpstreamStatus): readonly [string, Cell] {
   const { upstream, state: breakerState, answered, failed, error } = status;
   const reason = error === null ? "" : `: ${error}`;
   const text = `${breakerState}, answered ${answered}, failed ${failed}${reason}`;
+  // The state is that of a circuit breaker: "closed" means that the resolver is in use.
   return [`resolver ${upstream}`, cell(text, breakerState === "closed" ? "good" : "warn")];
 }
 
@@ -151,6 +155,7 @@ function xdpRows(xdp: XdpDocument | null): readonly (readonly [string, Cell])[] 
       : cell(`not in use: ${xdpInterface.refusal}`, "bad"),
   ]);
 
+  // The fraction of recent UDP queries that XDP has answered, if that is known.
   if (typeof xdp.recentPart !== "number") return rows;
   return [
     ...rows,
@@ -169,6 +174,7 @@ function outcomesText({ answers, passed }: Pick<XdpDocument, "answers" | "passed
 function endpointsCell(counts: EndpointCounts): Cell {
   if (counts.total === 0) return cell("none");
   const { text, style } = countsCell(counts.total, (status) => counts[status]);
+  // `forced` counts the states that an operator has set.
   const { forced, waiting = 0 } = counts;
   const more = [
     ...(forced === 0 ? [] : [`; ${forced} forced`]),

@@ -14,7 +14,10 @@ import { fullHelp, helpFooter, shortHelp } from "./help.ts";
 import { processCommands } from "./process-commands.ts";
 import { statusCommands } from "./status-commands.ts";
 
-/** The commands about the program itself. */
+/**
+ * The commands about the program itself. `negative: null` means that a command never ends with exit
+ * code 1.
+ */
 const helpVerbs: readonly Verb[] = [
   {
     name: "completion",
@@ -109,8 +112,10 @@ export const verbs: readonly (Verb & Pick<Commands, "heading">)[] = sortForHelp(
   commandSets.flatMap(({ heading, verbs }) => verbs.map((verb) => ({ ...verb, heading }))),
 );
 
+/** The groups of commands with two words, such as `zone`. */
 export const verbGroups = sortForHelp(commandSets.flatMap(({ groups = [] }) => groups));
 
+/** The general meaning of each exit code. */
 export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.GOOD, "Success."],
   [
