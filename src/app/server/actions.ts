@@ -5,7 +5,9 @@
  * configuration and starts the threads.
  *
  * Modules that a starting server does not need are imported only by the commands that use them,
- * because every import delays the first answer.
+ * because every import delays the first answer. For the same reason some work begins before this
+ * file is loaded: `early` has its results and its threads. A `predecessor` is the running server
+ * that has started this one in an upgrade.
  */
 import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
@@ -47,6 +49,8 @@ export type StartOptions = Pick<DaemonOptions, "early" | "predecessor" | "onUpgr
 /** Starts the server of `configFile`. Throws with a message for the operator. */
 export async function start(configFile: string, startOptions: StartOptions = {}): Promise<Daemon> {
   const file = resolve(configFile);
+  // The configuration that was last in force, if the file has not changed since. It spares the
+  // parsing.
   const cached = startOptions.early?.unchanged(file) ?? null;
   const pendingConfig: StartConfiguration | Promise<StartConfiguration> =
     cached === null
@@ -65,12 +69,14 @@ export async function start(configFile: string, startOptions: StartOptions = {})
     checkTakeover(file, isGood ? lastGood : null, stateFolder, config.faults);
   }
 
+  // Without any valid configuration, the settings that can still be read from the file are used.
   const node = config.node ?? (await salvageNodeConfig(file, configFile));
   makeFolder(node.stateFolder, 0o700);
   boundLogFile(node.stateFolder);
   log.level = node.logLevel;
 
   for (const line of repairs) log.warn(line);
+  // The file has errors. The last good configuration is served, or else only the saved table.
   if (!isGood && lastGood !== null) {
     log.error({ file }, "the configuration has errors; the last good one is used");
   } else if (!isGood) {
@@ -126,14 +132,18 @@ interface StartConfiguration {
   readonly repairs?: readonly string[];
 }
 
-/** Returns the configuration in the file, or the last good one if the file has errors. */
+/**
+ * Returns the configuration in the file, or the last good one if the file has errors. There are
+ * three ways, of which the first that applies is taken: the control thread has read it early; or it
+ * is read here without its folders of zone files; or it is read here in full.
+ */
 async function readConfiguration(
   file: string,
   early: Early | null = null,
 ): Promise<StartConfiguration> {
   const earlyReading = early?.read(file);
-  // Both calls are slow at their first use, so they are warmed up while the other thread reads.
-  // Listening needs the first.
+  // The two calls below are slow at their first use, so they are warmed up while the other thread
+  // reads. Listening needs `isIPv6`.
   isIPv6("::1");
   loadCurrentNative();
   const earlyResult = await earlyReading;
@@ -154,12 +164,16 @@ async function readConfiguration(
 
   const { value, faults } = loadConfig(file, options);
   if (value === null) return readLastGoodConfiguration(file, faults);
-  // The control thread gets this result, and need not read the file again.
+  // The control thread gets this result, and need not read the file again. `placeOf` is left out,
+  // because a function cannot be sent to a thread.
   const { placeOf: _, ...rest } = value;
   return { node: rest.node, lastGood: { ...rest, faults }, isGood: true, faults };
 }
 
-/** A wrong guess only decides which thread lists the folders. */
+/**
+ * Guesses whether there is a saved table, and the folders of zone files were large at the last run.
+ * A wrong guess only decides which thread lists the folders.
+ */
 function hasLargeSavedTable(file: string): boolean {
   const guess = guessNode([file]);
   return guess?.hasTable === true && hadLargeFolders(guess.folder);
@@ -238,6 +252,7 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
     return exitCodes.NEGATIVE;
   }
 
+  // These three return memory that only the start needed, and keep the process small afterwards.
   collectAfterStart(trimSoon);
   trimRegularly();
   void daemon.serving.then(limitHeapGrowth).then(trimMemory);
@@ -245,7 +260,8 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
   if (isReloadPending) daemon.reload();
 
   manager = await connectToSystemd();
-  // Without its upgrader, for example for a lack of descriptors, the server still answers and can be stopped.
+  // Without its upgrader, for example for a lack of descriptors, the server still answers and can
+  // be stopped. `handedOver` then never resolves.
   const handedOver = announceAndAwaitHandover(daemon, manager, predecessor !== null).catch(
     (error) => {
       writeStderr(logLine("error", { reason: reasonOf(error) }, "this server cannot be upgraded"));
@@ -272,6 +288,7 @@ async function announceAndAwaitHandover(
   await serving;
   await manager?.ready(udp, isTakingOver);
   const { relieve, handedOver } = await upgrader;
+  // Lets the previous server end, if there is one.
   void relieve();
   await handedOver;
 }

@@ -29,7 +29,9 @@ import { listMachineAddresses, type MachineAddress } from "./machine-addresses.t
 import type { AddressesByRole } from "./threads/readers.ts";
 import type { Inheritance } from "./upgrade/inheritance.ts";
 
-/** DNS over UDP and TCP, over TLS, over HTTPS, and behind balancers. */
+/**
+ * The roles of an address: DNS over UDP and TCP, over TLS, over HTTPS, and behind load balancers.
+ */
 const ROLES = ["udp", "tls", "https", "proxy"] as const;
 type Role = (typeof ROLES)[number];
 type Configured = NodeConfig["listen"][number];
@@ -55,14 +57,20 @@ export interface ListenerOptions {
   readonly node: Pick<NodeConfig, "listen" | "tls" | "proxy">;
   /** The server has never run, here or on the machine of its backup. */
   readonly isFirst: boolean;
+  /**
+   * The sockets of a previous server, if any. `isRelief` is true in an upgrade, while it still
+   * answers.
+   */
   readonly inheritance: Pick<Inheritance, "unbound" | "isRelief"> | null;
 }
 
 /** One address of one entry of the configuration. */
 interface Candidate {
+  /** Identifies it from one update to the next. */
   readonly key: string;
   readonly role: Role;
   readonly address: ListenAddress;
+  /** It comes from a wildcard entry such as `*:53`. */
   readonly isWildcard: boolean;
   /** The machine has the address on an interface that is known to work. */
   readonly isActive: boolean;
@@ -79,6 +87,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
   /** The port of each candidate that was ever served. Threads keep its sockets. */
   const ports = new Map<string, number>();
   let served: readonly Candidate[] = [];
+  // Why the other candidates are not served.
   let refusals: readonly Error[] = [];
 
   const listAddresses = (role: Role, candidates = served): readonly ListenAddress[] =>
@@ -86,6 +95,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
       .filter((candidate) => candidate.role === role)
       .map((candidate) => ({ ...candidate.address, port: ports.get(candidate.key)! }));
 
+  // Tries each candidate, and sets `served` and `refusals`. A port is claimed only the first time.
   const selectServed = async (
     machine: readonly MachineAddress[],
     isStart: boolean,
@@ -104,7 +114,8 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     }
 
     refusals = errors;
-    // A thread needs a socket. Without any address it fails, and is started again.
+    // A thread needs a socket, and would fail without one. So if no address is left, the former
+    // list stays.
     if (next.some(({ role }) => role === "udp")) served = next;
   };
 
@@ -191,6 +202,7 @@ function listCandidates(
   // Link-local addresses are left out: they mean nothing without an interface.
   const global = machine.filter(({ host }) => !host.startsWith("fe80:"));
   const listHosts = (entry: Configured): readonly string[] => {
+    // `every` marks a wildcard.
     if (!entry.every) return isAbsent(entry, machine) ? [] : [entry.address];
     return global.filter(({ family }) => family === entry.family).map(({ host }) => host);
   };
@@ -224,6 +236,7 @@ function listCandidates(
 const transportsOf = (role: Role) =>
   role === "tls" || role === "https" ? (["TCP"] as const) : (["UDP", "TCP"] as const);
 
+/** Throws, with the reason as its cause, if the machine does not have the address. */
 async function requireAddress({ address, role }: Candidate): Promise<void> {
   const error = await findMissingAddressError(address);
   if (error !== null) refuseAddress(address, transportsOf(role)[0], error);
@@ -238,10 +251,13 @@ async function claimPort(
   isStart: boolean,
   { inheritance }: ListenerOptions,
 ): Promise<number> {
+  // An address with an inherited socket is in use by this server itself, and is not tested.
   const free = isStart ? (inheritance?.unbound(role, [address]) ?? [address]) : [address];
   await claimAddresses(free, transportsOf(role));
   if (isStart || address.port !== 0) return address.port;
 
+  // An address that comes later and has port 0 gets a free port now, so that all threads bind the
+  // same.
   const { addresses, releaseUdp, releaseTcp } = await reservePorts([address]);
   releaseUdp();
   releaseTcp();
@@ -249,8 +265,10 @@ async function claimPort(
 }
 
 /**
- * Whether this error must fail the start (A3). A bridge without a carrier often has a resolver of
- * its own, which must not prevent a start.
+ * Whether this error must fail the start (A3). For a configured address it must, unless the address
+ * is only missing and this is not the first start. For an address of a wildcard it must only if the
+ * address is there, its interface works, and this is no upgrade: a bridge without a carrier often
+ * has a resolver of its own, which must not prevent a start.
  */
 function isFatalAtStart(
   { isWildcard, isActive }: Candidate,
@@ -283,6 +301,7 @@ export function isAbsent(
   { address, family }: Pick<Configured, "address" | "family">,
   machine: readonly Pick<MachineAddress, "host" | "family">[],
 ): boolean {
+  // An empty list says nothing about the machine.
   if (machine.length === 0) return false;
   if (address === "::1") return !machine.some(({ host }) => host === address);
   return !machine.some((address) => address.family === family);

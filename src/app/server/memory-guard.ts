@@ -2,9 +2,11 @@
 /**
  * Measures the available memory for all threads, and acts before the kernel would kill the process.
  *
- * When less than the reserve is available, it stops all work that can be stopped. If that does not
- * help, it terminates the threads that take input, which the supervisor restarts. The threads that
- * answer go on in both cases.
+ * The reserve is the memory that should always stay available. When less is available, it stops all
+ * work that can be stopped. If that does not help, it terminates the threads that take input, which
+ * the supervisor restarts. The threads that answer go on in both cases. The ledger is a table that
+ * all threads share: it has the measurements, and a slot for each piece of running work. A job is
+ * such work that runs in a thread of its own.
  *
  * Invariant
  *   own-growth   It acts only if this process has grown lately. If another program has taken the memory, or the
@@ -24,16 +26,22 @@ const INPUT_THREADS = ["control", "transfer", "raft"];
 /** A terminated thread keeps growing for about this long. */
 const TERMINATION_MS = 200;
 /**
- * The fraction of the reserve that is left when threads are terminated. It is lower while a job
- * runs, so that stopping the job can take effect first.
+ * The bounds of the threshold below which threads are terminated, as fractions of the reserve. The
+ * upper bound is lower while a job runs, so that stopping the job can take effect first.
  */
 const LAST_SHARE = { min: 0.3, maxBesideJob: 0.4, max: 1 } as const;
 /** The growth rate is measured over at least this time. */
 const RATE_WINDOW_MS = 50;
 
-/** Octets that the process could fill in a millisecond. The next measurement comes before it could fill the room. */
+/**
+ * Octets that the process could fill in a millisecond. The next measurement comes before it could
+ * use up the memory above the reserve.
+ */
 const FILL_RATE = 2 * MIB;
-/** The time between two measurements, while the process grows and while it does not. */
+/**
+ * The shortest time between two measurements, while the process grows and while it does not, and
+ * the longest.
+ */
 const INTERVAL_MS = { growing: 4, resting: 25, max: 2000 } as const;
 /** Stopped threads need this long to return their memory. */
 const EFFECT_MS = 250;
@@ -70,7 +78,10 @@ export function startMemoryGuard(): void {
   guard.watch();
 }
 
-/** The work of a thread that has failed counts like that of a process that was killed. */
+/**
+ * Frees the slots of a thread that has ended. If it has failed, that is counted against its work,
+ * as if the process had been killed.
+ */
 function releaseSlots(ledger: Ledger, threadId: number, hasFailed: boolean): void {
   const slots = [SlotState.RUNNING, SlotState.CLAIMED].flatMap((state) => ledger.listSlots(state));
   for (const slot of slots.filter((candidate) => ledger.readThread(candidate) === threadId)) {
@@ -87,10 +98,15 @@ class MemoryGuard {
   #smallest: [number, number] = [Infinity, Infinity];
   #periodEndsAt = 0;
   #lastResident = 0;
+  /**
+   * The times are those of `performance.now()`. A time that equals `now` means "in this very
+   * check".
+   */
   #grewAt = 0;
   #stoppedAt = -Infinity;
   #jobSeenAt = -Infinity;
   #jobStoppedAt = -Infinity;
+  /** The measurement from which the next growth rate is computed. */
   #sample = { resident: 0, at: 0 };
   /** Growth in octets per millisecond. */
   #rate = 0;
@@ -119,13 +135,17 @@ class MemoryGuard {
     setTimeout(() => this.watch(), intervalMs).unref();
   }
 
-  /** Returns the time until the next measurement. */
+  /**
+   * Stops work or terminates threads if memory is short. Returns the time until the next
+   * measurement.
+   */
   #check({ available, resident }: { available: number; resident: number }): number {
     const now = performance.now();
     const reserve = measureReserve(this.#ledger);
     const growth = this.#trackGrowth(resident, now);
     const terminationThreshold = this.#findTerminationThreshold(reserve, now);
 
+    // Termination is the harder step, so it needs twice the growth.
     if (growth > reserve && available < terminationThreshold) this.#terminateThreads(now);
     else if (available < reserve && growth > reserve / 2) this.#stopWork(now);
 
@@ -138,11 +158,14 @@ class MemoryGuard {
    * the higher it is.
    */
   #findTerminationThreshold(reserve: number, now: number): number {
-    // The thread of a stopped job grows for a moment after its slot is free.
+    // The slots of jobs come last. The thread of a stopped job grows for a moment after its slot is
+    // free, so a job counts a little longer.
     if (this.#ledger.listSlots(SlotState.RUNNING).some((slot) => slot >= SLOTS.job[0]))
       this.#jobSeenAt = now;
     const hasJob = now < Math.max(this.#jobSeenAt + EFFECT_MS, this.#jobStoppedAt + JOB_STOP_MS);
     const thresholdMax = reserve * (hasJob ? LAST_SHARE.maxBesideJob : LAST_SHARE.max);
+    // The memory that the process would fill at its present rate until a termination takes effect,
+    // within the bounds.
     return Math.max(reserve * LAST_SHARE.min, Math.min(thresholdMax, this.#rate * TERMINATION_MS));
   }
 
@@ -167,11 +190,14 @@ class MemoryGuard {
   }
 
   #stopWork(now: number): void {
-    // Growth that is over needs no stop, and small work that follows it must get its chance.
+    // The last stop gets time to take effect. And nothing is stopped unless the process has grown
+    // in this very check: growth that is over needs no stop, and small work that follows it must
+    // get its chance.
     if (now < this.#stoppedAt + EFFECT_MS || this.#grewAt !== now) return;
 
     this.#stoppedAt = now;
     if (this.#jobSeenAt === now) this.#jobStoppedAt = now;
+    // All threads stop what they can, and then collect their garbage.
     sendSignal("stop");
     sendSignal("collect");
   }
@@ -186,6 +212,7 @@ class MemoryGuard {
       "memory has run out; the threads that take input are restarted",
     );
 
+    // Growth is counted anew from here, so that the next check does not terminate them again.
     const resident = measureResident() ?? this.#lastResident;
     this.#smallest = [resident, resident];
   }

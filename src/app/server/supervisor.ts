@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The main thread: owns the shared memories, starts and restarts the other threads, and passes
- * signals on.
+ * signals on. A reader is a thread that answers from the table. The saved table is the one that the
+ * last run wrote to the state folder.
  *
  * Invariants
  *   M1  The threads that answer start first, from the saved table if there is one, before any zone
@@ -81,14 +82,21 @@ export async function startDaemon(requested: DaemonOptions): Promise<Daemon> {
   const options = { ...requested, node: withApiPort(requested.node, requested.predecessor) };
   const { node, log } = options;
 
-  const claim = createStateFolderLock(options);
-  await claim.take();
+  const folderLock = createStateFolderLock(options);
+  await folderLock.take();
   try {
     const native = loadCurrentNative();
     const choice = chooseDataPlane(node, native, process.env);
+    // The socket settings as text, to compare with those of the sockets that systemd has kept.
     const tuning = describeTuning(node, choice.dataPlane.pump);
-    const store = connectDescriptorStore(process.env, (text) => log.warn(text), native.addon);
-    const stored = await adoptStored(node, tuning, store);
+    const descriptorStore = connectDescriptorStore(
+      process.env,
+      (text) => log.warn(text),
+      native.addon,
+    );
+    const stored = await adoptStored(node, tuning, descriptorStore);
+    // The sockets come from the previous server in an upgrade, or from systemd after a restart. A
+    // fresh start has none.
     const inheritance = handedOver ?? (stored && createInheritance(stored.sockets, null));
     const inheritedLinks = (requested.predecessor?.offer ?? stored)?.links ?? [];
 
@@ -98,11 +106,20 @@ export async function startDaemon(requested: DaemonOptions): Promise<Daemon> {
     // In an upgrade the previous server may still be using its scratch folders.
     if (handedOver === null) sweepScratchFolders(node.stateFolder);
 
-    const ground = { claim, listeners, inheritance, inheritedLinks, store, tuning, native, choice };
-    const server = wireServer(options, ground);
+    const resources = {
+      claim: folderLock,
+      listeners,
+      inheritance,
+      inheritedLinks,
+      store: descriptorStore,
+      tuning,
+      native,
+      choice,
+    };
+    const server = wireServer(options, resources);
     return createDaemon(options, server, await startThreads(options, server));
   } catch (error) {
-    claim.giveBack();
+    folderLock.giveBack();
     throw error;
   }
 }
@@ -115,38 +132,48 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
   const { node, lastGood, early } = options;
   const { threads, listeners, loading, inheritance } = server;
   const { control, raft, readers, supervised, transfer, xdp, links } = threads;
+  // True in an upgrade, where the previous server still answers.
   const isTakingOver = inheritance?.isRelief ?? false;
   try {
+    // The first threads are starting or up. `others` resolves with the addresses of the stream
+    // (TCP) listeners when all the remaining ones are up.
     const { udp, others } = await startReaders(options, listeners, loading, threads, isTakingOver);
+    // The transfer thread and XDP read the table too, so each gets the number of a reader.
     const transferReader = readers.reserve("transfer");
     const xdpReader = node.xdp.interfaces.length === 0 ? null : readers.reserve("xdp");
     // In an upgrade systemd's descriptor store belongs to the previous server until this one
     // answers.
     if (!isTakingOver) void readers.receiving().then(server.storeDescriptors);
 
+    // Inherited links mean that the previous server's XDP program still answers (M6).
     const isXdpAnswering = xdpReader !== null && links.list().length > 0;
     if (isXdpAnswering) await xdp.start(xdpReader, udp);
 
-    // These start side by side, but no transfer begins before TCP listens.
+    // The transfer and control threads start side by side. `need` asks for the transfer thread, and
+    // `begin` lets it start, but no transfer begins before TCP listens.
     if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
     transfer.begin(transferReader, others);
     const data = { ...buildControlData(options, server), transferReader, xdpReader };
+    // `early.spare` is a thread that was started in advance, if there is one.
     const controlStarted = control.start(data, lastGood, early?.spare("control"));
     const [apiAddresses, streams] = await Promise.all([controlStarted, others]);
     // At a first start only the control thread knows whether the transfer thread is needed.
     await transfer.started();
     server.api.addresses = apiAddresses;
+    // Closes the inherited sockets that no thread has taken.
     inheritance?.closeRest();
 
     // XDP passes some queries on to the sockets, so it starts after them.
     if (xdpReader !== null && !isXdpAnswering) void xdp.start(xdpReader, udp);
     raft.start();
+    // Follows the addresses of the machine as they come and go.
     server.watch.start(readers, () => {
       server.sendAddresses();
       xdp.setAddresses(listeners.addresses().udp);
     });
     return { udp, ...streams };
   } catch (error) {
+    // `loading.reader` is the thread that reads the saved table. It may not be supervised yet.
     await Promise.all([loading.reader.terminate(), supervised.terminate()]);
     throw error;
   }
@@ -154,7 +181,8 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
 
 /** The threads that answer are the last to end. */
 async function stopThreads({ threads, memory, watch, upgrader, store }: Wiring): Promise<void> {
-  // The systemd unit may have gained a descriptor store since the start.
+  // `store` is systemd's descriptor store, which the unit may have gained since the start. It is
+  // filled once more, and then left as it is for the next server.
   store.update();
   store.leave();
   watch.close();
@@ -164,15 +192,17 @@ async function stopThreads({ threads, memory, watch, upgrader, store }: Wiring):
   // The transfer thread ends first, because its running requests need the others: an update is
   // confirmed when it is served.
   await threads.supervised.stopFirst("transfer");
+  // Sets the stop flag that all threads see. `>> 2` turns the offset in octets into an index.
   Atomics.store(memory.control, CONTROL_BLOCK_STOP >> 2, 1);
-  // The XDP program goes on reading the table, so its thread ends when nothing is published any more.
+  // Raft and control stop first, and then all the others. The XDP program goes on reading the
+  // table, so its thread must not end while tables are still published.
   await threads.supervised.stop(["raft", "control"]);
   threads.links.close();
 }
 
 /**
- * Checkpoints the store, and unlocks the folder. After a handover there is no checkpoint, because
- * the store belongs to the next program.
+ * Checkpoints the store (the database in the state folder), and unlocks the folder. After a
+ * handover there is no checkpoint, because the store belongs to the next program.
  */
 function releaseFolder({ node, log }: DaemonOptions, { claim }: Wiring): void {
   try {
@@ -189,6 +219,7 @@ function releaseFolder({ node, log }: DaemonOptions, { claim }: Wiring): void {
 function createDaemon(options: DaemonOptions, server: Wiring, bound: Bound): Daemon {
   const { control, serving, supervised } = server.threads;
   let ended: Promise<void> | null = null;
+  // Frees the empty buckets of the rate limiter.
   const sweep = (): void => sweepBuckets(server.memory.limits, monotonicMs());
   const sweeper = setInterval(sweep, BUCKET_SWEEP_MS).unref();
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Creates the memories and the threads of a server, and connects the threads with each other.
- * supervisor.ts starts them.
+ * supervisor.ts starts them. The threads refer to each other, so many callbacks here use constants
+ * that are declared further down. They run only later.
  */
 
 import { lowerEnginePriority } from "../../base/system/priority.ts";
@@ -35,15 +36,19 @@ import type { Upgrader } from "./upgrade/upgrade.ts";
 
 /** The resources that exist before the first thread runs. */
 export interface StartResources {
+  /** The lock of the state folder. */
   readonly claim: StateFolderLock;
   readonly listeners: Listeners;
   /** Null without a previous server that has left its sockets. */
   readonly inheritance: Inheritance | null;
+  /** The previous server's attachments of its XDP program to the interfaces. */
   readonly inheritedLinks: readonly XdpLink[];
+  /** systemd's store of descriptors, not the database. */
   readonly store: DescriptorStore;
   /** The socket settings as text, which are stored with the descriptors. */
   readonly tuning: string;
   readonly native: LoadedNative;
+  /** Which implementation answers queries, with notes for the log. */
   readonly choice: DataPlaneChoice;
 }
 
@@ -57,6 +62,8 @@ export function wireServer(options: DaemonOptions, resources: StartResources) {
   const startedAtMs = Date.now();
 
   const xdpPrerequisites = prepareXdp(node, native);
+  // The reading of the saved table may have begun before the configuration was read (`early`). That
+  // is used if it guessed the folder and the size right.
   const loading =
     early?.take(stateFolder, limits.tableMiB) ??
     beginLoading(
@@ -69,15 +76,18 @@ export function wireServer(options: DaemonOptions, resources: StartResources) {
   const memory = withReaders(loading.memory, node.workers + node.streamWorkers + 2);
 
   const cookieSecret = inheritCookieSecret(predecessor) ?? createRandomCookieSecret();
+  // Writes the settings of `node` into shared memory for the answering threads.
   const refusal = createNodeSettings(memory.settings, cookieSecret).apply(node);
   if (refusal !== null) log.error(refusal);
 
+  // Follows the addresses of the machine as they come and go.
   const watch = createListenerWatch(listeners, log);
   const sendAddresses = (): void => threads.control.send({ kind: "listening", ...watch.report() });
   const limited = limitTcpConnections(options, listeners);
   const lateBound = { upgrader: (): Promise<Upgrader> => upgrader, sendAddresses };
   const threads = createThreads(limited, memory, resources, xdpPrerequisites, lateBound);
 
+  // From this call on, systemd's store is kept in step with the sockets and links.
   const storeDescriptors = (): void =>
     store.follow(() => ({
       sockets: threads.readers.sockets(),
@@ -120,13 +130,14 @@ function createThreads(
   for (const { level, text } of notes) log[level](text);
 
   const { promise: serving, resolve: onServing } = Promise.withResolvers<void>();
-  // The engine's helper threads get a lower priority once the start is over, or at once if another
-  // program answers meanwhile.
+  // The helper threads of V8 and libuv get a lower priority once the start is over, or at once if
+  // another program answers meanwhile (`isRelief`).
   void (inheritance?.isRelief ? Promise.resolve() : serving).then(lowerEnginePriority);
 
   const supervised = createSupervisedThreads(log, (threads) =>
     control.send({ kind: "threads", threads }),
   );
+  // Lets the memory guard terminate these threads.
   guardThreads(supervised.threads, log);
 
   const transfer = createTransferThread(entries.transfer, node, memory, supervised);

@@ -20,7 +20,7 @@ import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts"
 import { createNotifier, type Environment } from "../notify.ts";
 
 const NAME = "azimuth";
-/** sd_listen_fds(3). */
+/** The first descriptor that systemd passes (sd_listen_fds(3)). */
 const FIRST_DESCRIPTOR = 3;
 /** Linux takes 253 in one message. */
 const DESCRIPTORS_PER_MESSAGE = 250;
@@ -46,9 +46,15 @@ export interface DescriptorStore {
   /** Stores the descriptors that `list` returns, at once and at each `update`. */
   follow(list: () => Stored): void;
   update(): void;
-  /** Leaves the store as it is for the next server: the threads are about to close their copies. */
+  /**
+   * Stops the updates, and leaves the store as it is for the next server: the threads are about to
+   * close their copies.
+   */
   leave(): void;
-  /** Stores exactly these; null empties the store. Without the addon it is always emptied. */
+  /**
+   * Stores exactly these descriptors; null empties the store. Without the native addon it is always
+   * emptied.
+   */
   replace(stored: Stored | null): Promise<void>;
 }
 
@@ -70,6 +76,7 @@ export function connectDescriptorStore(
       const descriptors = [file, ...listDescriptorNumbers(stored)];
       for (let offset = 0; offset < descriptors.length; offset += DESCRIPTORS_PER_MESSAGE) {
         const part = descriptors.slice(offset, offset + DESCRIPTORS_PER_MESSAGE);
+        // FDPOLL=0 keeps systemd from watching them, and from dropping one that reports an error.
         void notify(["FDSTORE=1", `FDNAME=${NAME}`, "FDPOLL=0"], part);
       }
     } catch (error) {
@@ -110,7 +117,10 @@ export function takeStored(
   if (passed.length === 0) return null;
 
   const byIdentity = new Map(passed.map((descriptor) => [identify(descriptor), descriptor]));
+  // The manifest is the only descriptor that is neither a socket nor a link.
   const manifest = readManifest(byIdentity.get("file"));
+  // The manifest has the numbers of the previous process. Each is mapped by its identity to the
+  // number in this one, and an entry whose descriptor was not passed is dropped.
   const renumber = <T extends OpenSocket | XdpLink>(entries: readonly T[] = []): T[] =>
     entries.flatMap((entry) => {
       const descriptor = byIdentity.get(manifest?.identities[entry.descriptor] ?? "");

@@ -5,7 +5,8 @@
  *
  * The cluster thread writes revisions of the shared configuration into the state folder, and the
  * control thread loads them. Each can restart without the other, and the latest revision is then
- * announced again.
+ * announced again. A `ClusterReport` goes from the control thread to the cluster thread; a
+ * `RaftReport` goes the other way, and arrives as a `ControlCommand`.
  */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -34,8 +35,12 @@ import { STORE_USED_FILE } from "../../../state/store/database.ts";
 
 export interface RaftThread {
   start(): void;
-  /** Call it when the control thread is ready for commands. It gets the cached ones again. */
+  /**
+   * Call it when the control thread is ready for commands. That thread then gets the cached
+   * commands again.
+   */
   controlIsUp(): void;
+  /** Passes a report of the control thread to the cluster thread. */
   send(report: ClusterReport): void;
 }
 
@@ -79,7 +84,7 @@ export function createRaftThread(
       else if (report.kind === "forced") sendAndCache({ ...report, kind: "shared-forced" });
       else if (report.kind === "cluster-clock") sendAndCache(report);
       else {
-        // The thread is ready.
+        // The only other report is that the thread is ready. An earlier failure is then cleared.
         supervised.running(thread!);
         noteFailure(stateFolder, null);
         for (const cached of lastReports.values()) worker.postMessage(cached satisfies RaftCommand);
@@ -88,7 +93,8 @@ export function createRaftThread(
     });
 
     worker.on("error", (error) => noteFailure(stateFolder, error));
-    // The health reports of the other servers become outdated without this thread.
+    // Vantages are the probe results of the other servers. They become outdated without this
+    // thread, so they are withdrawn.
     worker.on("exit", () => sendAndCache({ kind: "vantages", vantages: null }));
     return worker;
   };
@@ -128,6 +134,7 @@ function forgetCluster(stateFolder: string): void {
  */
 function noteFailure(stateFolder: string, error: NodeJS.ErrnoException | null): void {
   const file = join(stateFolder, CLUSTER_FAILURE_NAME);
+  // An empty file that says that the failure is the cluster's port.
   const mark = join(stateFolder, CLUSTER_NO_PORT_NAME);
   try {
     if (error?.code === NO_CLUSTER_PORT) writeFileSync(mark, "");

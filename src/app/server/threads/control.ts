@@ -6,7 +6,8 @@
  *
  * The first of the two to start creates the channel, and the other end is kept here until the
  * second one starts. The main thread keeps the last good configuration for the next control thread
- * (messages.ts).
+ * (messages.ts). A third thread, the failover thread, can take over health and plans from the
+ * control thread, and hands them back to each new one.
  */
 
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
@@ -99,13 +100,17 @@ export function createControlThread(
   supervised: SupervisedThreads,
   log: Log,
   handlers: ControlHandlers,
+  /** Returns how long a thread has waited for a processor in all. */
   waitedMs = readStarvedMs,
 ): ControlThread {
   let control: SupervisedThread | null = null;
   // The end of the channel that is kept for the thread that starts second.
   let portForControl: MessagePort | null = null;
   let portForProber: MessagePort | null = null;
-  /** Counted by checks, not by the clock: no thread can respond while the machine is paused. */
+  /**
+   * The time since the control thread's last message. It is counted by checks, not by the clock: no
+   * thread can respond while the machine is paused.
+   */
   let silentMs = 0;
   // The system's id of the control thread.
   let systemThreadId = 0;
@@ -115,15 +120,18 @@ export function createControlThread(
   let closed = false;
   let unsaved: string | null = null;
   /**
-   * Doubled after each restart, so that a configuration that takes long to load is loaded in the
-   * end.
+   * The silence after which the thread is restarted. It is doubled each time, so that a
+   * configuration that takes long to load is loaded in the end.
    */
   let silenceLimitMs = SILENCE_MS_MAX;
 
   const send = (command: ControlCommand, transfer: readonly MessagePort[] = []): void => {
+    // The health news from the cluster goes to the failover thread too.
     if (command.kind === "vantages" || command.kind === "followed") failover.send(command);
     control?.worker?.postMessage(command, [...transfer]);
   };
+  // The first callback gives the control thread its channel to the failover thread. The second gets
+  // that thread's reports: "probes" means that there is something to probe.
   const failover = createFailoverThread(
     entries.failover,
     supervised,
@@ -131,12 +139,16 @@ export function createControlThread(
     (report) => (report.kind === "probes" ? needProber() : handlers.toCluster?.(report)),
   );
 
+  // Uses the end that a control thread has left. Otherwise it creates a channel, whose other end is
+  // kept if no control thread runs, and else goes to the thread that runs health and plans.
   const startProber = (node: NodeConfig): Worker => {
     let port = portForProber;
     portForProber = null;
     if (port === null) {
       const channel = new MessageChannel();
       port = channel.port2;
+      // `takesProber` hands the port to the failover thread, or returns false if the control thread
+      // must get it.
       if (control === null || control.worker === null) portForControl = channel.port1;
       else if (!failover.takesProber(channel.port1))
         send({ kind: "prober", port: channel.port1 }, [channel.port1]);
@@ -148,8 +160,11 @@ export function createControlThread(
   };
 
   let prober: SupervisedThread | null = null;
+  // Starts the prober unless it runs. `addControl` sets this, because it has the settings.
   let needProber = (): void => {};
 
+  // Registers the control thread. The function given to `supervised.add` runs at every start and
+  // restart.
   const addControl = (
     baseData: Omit<ControlData, "prober" | "lastGood">,
     initialConfig: LastGood | null,
@@ -174,14 +189,20 @@ export function createControlThread(
         portForProber = channel.port2;
       }
 
+      // The port on which the failover thread hands its work back; undefined if that thread does
+      // not run.
       const handBack = failover.controlStarts();
       const data: ControlData = { ...baseData, ...saved, node, prober: port, handBack };
+      // A root of 0 means that no table is in force yet.
       const isServing = currentRoot(new Int32Array(data.memory.control)) !== 0;
-      // Failover waits for the first steps of the control thread, which therefore starts at normal
-      // priority, and lowers it by itself.
-      const isAwaited = handBack !== undefined || (initialConfig?.state.probes.length ?? 0) > 0;
-      const worker = startWorker(entries.control, data, spare, isServing && !isAwaited);
-      if (isServing && isAwaited) failover.start();
+      // A control thread that starts while a table is served usually gets a low priority at once.
+      // But if there is a failover thread, or probes that need one, failover waits for its first
+      // steps. It then starts at normal priority, and lowers that by itself.
+      const isAwaitedByFailover =
+        handBack !== undefined || (initialConfig?.state.probes.length ?? 0) > 0;
+      const worker = startWorker(entries.control, data, spare, isServing && !isAwaitedByFailover);
+      if (isServing && isAwaitedByFailover) failover.start();
+      // This holds until the thread reports "stopped".
       unsaved = "the control thread did not stop cleanly";
       silentMs = 0;
 
@@ -210,8 +231,10 @@ export function createControlThread(
     return thread;
   };
 
+  // Runs every POLL_MS. It ends the thread if its silence, less the excused waiting, exceeds the
+  // limit. The supervisor then restarts it.
   const checkAlive = (): void => {
-    // A thread that is not running sends no sign of life.
+    // During an upgrade the thread is stopped on purpose, and sends no sign of life.
     silentMs = supervised.isHolding ? 0 : silentMs + POLL_MS;
     if (silentMs === LATE_MS) waitedBeforeMs = waitedMs(systemThreadId);
     if (silentMs <= silenceLimitMs) return;
@@ -250,6 +273,7 @@ export function createControlThread(
 /** The state that a control thread has reported for its successor after a restart. */
 interface SavedForNext {
   lastGood: ControlData["lastGood"];
+  /** The states that operators have forced, such as drains. */
   forced?: ControlData["forced"];
 }
 
@@ -321,6 +345,7 @@ function isClusterReport(report: ControlReport): report is ClusterReport {
   return report.kind in clusterReports;
 }
 
+/** `pieces` is the serialised configuration. Null keeps the previous one. */
 function keepLastGood(saved: SavedForNext, pieces: Packed | null): void {
   saved.lastGood = pieces ?? saved.lastGood;
   // A single piece is a whole configuration, which has turned the previous one into garbage.
@@ -337,5 +362,6 @@ function readApiAddresses(message: unknown): readonly string[] | null {
 function withApiPort(node: NodeConfig, bound: readonly string[]): NodeConfig {
   const url = bound.find((address) => /^https?:/.test(address));
   if (node.api === null || url === undefined) return node;
+  // A URL omits the default port of HTTPS.
   return { ...node, api: { ...node.api, port: Number(new URL(url).port) || 443 } };
 }

@@ -60,8 +60,8 @@ export interface ReaderThreads {
   /**
    * Starts the next reader. Resolves with the addresses that it bound, or rejects with the reason.
    * `listen` is called at each restart. `stream` is the thread's index among those of its kind,
-   * `streams` has what it serves besides TCP, and `spare` is a thread that was started in advance
-   * (entries.ts).
+   * also for a UDP thread. `streams` returns what it serves besides TCP, and `spare` is a thread
+   * that was started in advance (entries.ts).
    */
   start(
     name: string,
@@ -85,6 +85,10 @@ export interface ReaderThreads {
   count(thread: string, words: Float64Array): void;
 }
 
+/**
+ * `inheritance` has the sockets and counters of a previous server. `onTls` gets the result of
+ * reloading the certificate, and `onSockets` is called whenever a thread's sockets change.
+ */
 export function createReaderThreads(
   node: NodeConfig,
   memory: Memory,
@@ -96,7 +100,9 @@ export function createReaderThreads(
   onSockets: () => void = () => {},
 ): ReaderThreads {
   const socketRegistry = createSocketRegistry(onSockets);
+  // The counts of open TCP connections, which the stream threads share for their limits.
   const admitted = createAdmissionTables(node.limits.tcpConnections, node.streamWorkers);
+  // The keys of TLS session tickets. All threads have the same, so a session can resume on any.
   let ticketKeys = newTicketKeys();
   const { infos, counting, reserve, numberOf } = createReaderNumbers(memory, inheritance);
   const sendTo = (name: string, order: ReaderOrder): void =>
@@ -126,6 +132,7 @@ export function createReaderThreads(
     start(name, entry, listen, { stream = 0, spare = null, streams = () => NO_STREAMS } = {}) {
       const reader = numberOf(name);
       const socketRecord = socketRegistry.open(name);
+      // The spare serves only the first start. A restart makes a new thread.
       let unusedSpare = spare !== null && isAlive(spare) ? spare : null;
 
       const start = (): Worker => {
@@ -148,6 +155,7 @@ export function createReaderThreads(
 
         worker.on("message", (message: ReaderMessage | ReadReply) => {
           if (message.kind === "tls") onTls(name, message);
+          // A request waits for the transfer thread, which may not have been started.
           if (message.kind === "slow") transfer?.need();
           if (message.kind === "sockets") socketRecord.write(message.sockets);
           if (message.kind !== "ready") return;
@@ -157,6 +165,7 @@ export function createReaderThreads(
         return worker;
       };
 
+      // The callback runs when the thread has ended. Going offline lets old tables be freed.
       const thread = supervised.add(name, start, () => {
         socketRecord.write([]);
         goOffline(memory.control, reader);
@@ -187,6 +196,7 @@ function createReaderNumbers(
     counting,
     infos,
     reserve,
+    /** Returns the number of a UDP or stream thread, and assigns one at the first call. */
     numberOf(name) {
       const existing = infos.find((info) => info.name === name);
       if (existing !== undefined) return existing.reader;
@@ -216,6 +226,7 @@ function createSocketRegistry(onChange: () => void): Pick<
     sockets: () => [...opened.values()].flat().filter(({ descriptor }) => descriptor >= 0),
     receiving: async () => void (await Promise.all(receiving)),
     of: (thread) => opened.get(thread) ?? [],
+    /** Registers a thread. `receiving` then waits for its first sockets. */
     open(thread) {
       const { promise, resolve } = Promise.withResolvers<void>();
       receiving.push(promise);
@@ -240,6 +251,7 @@ function lacksSocket(
 ): boolean {
   if (sockets.length === 0) return false;
   const isUdp = sockets[0]!.role === "udp";
+  // The roles that this kind of thread has sockets for. TCP listens on the addresses of UDP.
   const wanted = isUdp ? { udp } : { tcp: udp, tls, https, proxy, "proxy-udp": proxy };
   return Object.entries<readonly ListenAddress[] | undefined>(wanted).some(
     ([role, addresses = []]) => {
@@ -271,6 +283,7 @@ function assignSockets(
 }
 
 function setState(memory: Memory, reader: number, state: number): void {
+  // The readers' records follow the control block. `>> 2` turns the offset in octets into an index.
   const index = (CONTROL_BLOCK_SIZE + reader * READER_SIZE + READER_STATE) >> 2;
   Atomics.store(memory.control, index, state);
 }

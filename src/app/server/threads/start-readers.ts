@@ -43,7 +43,8 @@ export interface StartedReaders {
  * Starts the data plane, from the saved table if there is one. Resolves when the first thread
  * answers, and that table is verified or withdrawn. Without a saved table it resolves as soon as
  * the ports are known. `isTakingOver` is true in an upgrade, where the previous server answers
- * meanwhile.
+ * meanwhile. The order is: publish the saved table, start stream-0 and udp-0, and then verify the
+ * table while the other threads start.
  */
 export async function startReaders(
   options: DaemonOptions,
@@ -57,25 +58,31 @@ export async function startReaders(
   readers.expect(names);
   const start = createStarter(options, listeners, readers);
 
-  // The ports are chosen once for all threads, including those that are restarted.
+  // The ports are chosen once for all threads, including those that are restarted. Placeholder
+  // sockets hold them until the first thread of each kind has bound its own.
   const reserved = isTakingOver ? null : await reservePorts(listeners.addresses().udp);
   if (reserved !== null) listeners.usePorts("udp", reserved.addresses);
 
   const firstStream = takeSpareThread(options, "stream-0");
-  const read = await loading.read;
-  if (read.header !== null) publishTable(loading.memory, read.header);
+  const savedTable = await loading.read;
+  // The header is null if there is no usable saved table.
+  if (savedTable.header !== null) publishTable(loading.memory, savedTable.header);
   // While another program answers, there is time to verify the table first.
-  if (isTakingOver) await verifyOrWithdraw(loading, read, options);
+  if (isTakingOver) await verifyOrWithdraw(loading, savedTable, options);
 
+  // The thread that has read the saved table becomes udp-0.
   const firstThreadsUp = start("stream-0", firstStream)
     .finally(reserved?.releaseTcp)
     .then(supervised.throwIfStopping)
     .then(() => start("udp-0", loading.reader))
     .finally(reserved?.releaseUdp);
-  const hasNothingToServe = read.header === null && !isTakingOver;
+  const hasNothingToServe = savedTable.header === null && !isTakingOver;
+  // Once queries are answered, the helper threads of V8 and libuv get a lower priority.
   if (!hasNothingToServe) await firstThreadsUp.then(lowerEnginePriority);
 
-  const verified = isTakingOver ? Promise.resolve() : verifyOrWithdraw(loading, read, options);
+  const verified = isTakingOver
+    ? Promise.resolve()
+    : verifyOrWithdraw(loading, savedTable, options);
   const othersMayStart = hasNothingToServe
     ? firstThreadsUp.then(() => Promise.race([serving, pause(OTHERS_AFTER_MS)]))
     : nextTurn();
@@ -95,7 +102,8 @@ export async function startReaders(
       proxy: listBound("proxy"),
     };
   });
-  // The caller gets their failure when it awaits them, which may be later.
+  // This prevents an unhandled rejection. The caller gets the failure when it awaits `others`,
+  // which may be later.
   others.catch(() => {});
 
   await verified;
@@ -115,11 +123,11 @@ function createStarter(
 ): ThreadStarter {
   const listen = () => listeners.addresses().udp;
   return async (name, spare) => {
-    const stream = Number(name.split("-")[1]);
+    const index = Number(name.split("-")[1]);
     const { addresses, streams } = name.startsWith("udp")
-      ? await readers.start(name, entries.udp, listen, { stream, spare })
+      ? await readers.start(name, entries.udp, listen, { stream: index, spare })
       : await readers.start(name, entries.stream, listen, {
-          stream,
+          stream: index,
           spare,
           streams: listeners.streams,
         });

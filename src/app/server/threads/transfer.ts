@@ -7,7 +7,8 @@
  * The ends are passed on only when both threads run, so a channel always has a thread at the other
  * end. When a thread ends, its ports close, which the other thread notices.
  *
- * The thread starts only when it is needed (src/runtime/dataplane/transfer-link.ts).
+ * The thread starts only when it is needed (src/runtime/dataplane/transfer-link.ts): after `begin`,
+ * and once `need` was called, in either order.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -37,7 +38,10 @@ export interface TransferThread {
    * `listening` settles, because its first NOTIFY makes secondaries connect.
    */
   begin(reader: number, listening?: Promise<unknown>): void;
-  /** If it has been needed so far, resolves when it takes requests, and rejects if it cannot start. */
+  /**
+   * Resolves when the thread takes requests, and rejects if it cannot start. It resolves at once if
+   * the thread has not been needed so far.
+   */
   started(): Promise<unknown>;
   /** Starts the thread if there is none yet. */
   need(): void;
@@ -61,7 +65,7 @@ export function createTransferThread(
   let whenListening: Promise<unknown> = Promise.resolve();
   const channels = createChannels(supervised, () => (isUp ? (thread?.worker ?? null) : null));
 
-  /** Null before `begin` and after the thread was started. */
+  /** Starts the thread. Null before `begin` and after the thread was started. */
   let run: (() => Worker) | null = null;
   let started: Promise<unknown> = Promise.resolve();
   const start = (): void => {
@@ -117,7 +121,8 @@ export function createTransferThread(
       if (!supervised.isHolding) start();
     },
     readerIsUp: channels.readerIsUp,
-    // A failure to listen ends the start, and is reported there.
+    // The channel waits until TCP listens. A failure to listen ends the start, and is reported
+    // there.
     controlIsUp: (send) =>
       void Promise.allSettled([whenListening]).then(() => channels.controlIsUp(send)),
   };
@@ -153,6 +158,7 @@ function createChannels(
     const [readerWorker, transferWorker] = [threads.get(name), transfer()];
     if (transferWorker === null || readerWorker === undefined) return;
     const { port1, port2 } = new MessageChannel();
+    // "slow" names the channel for requests that a reader cannot answer itself, such as transfers.
     const link: ReaderOrder = { kind: "slow", port: port1 };
     readerWorker.postMessage(link, [port1]);
     transferWorker.postMessage({ kind: "slow", name, port: port2 } satisfies TransferCommand, [
@@ -177,6 +183,7 @@ function createChannels(
       toControl = send;
       linkControl();
     },
+    /** Creates all channels, when the transfer thread has become ready. */
     connect() {
       for (const name of readers) linkReader(name);
       linkControl();

@@ -63,8 +63,9 @@ export function prepareXdp(
 const CAP_SYS_ADMIN = 21;
 
 /**
- * This is checked first, because Linux would only report EPERM, or without CAP_PERFMON an obscure
- * error of its verifier.
+ * Lists the capabilities that XDP needs and the process lacks, from the text of /proc/self/status.
+ * CAP_SYS_ADMIN includes them all. This is checked first, because Linux would only report EPERM, or
+ * without CAP_PERFMON an obscure error of its verifier.
  */
 export function listMissingCapabilities(processStatus: string): string[] {
   const effective = parseCapabilities(processStatus, "CapEff");
@@ -90,7 +91,10 @@ export interface XdpThread {
   controlIsUp(): void;
 }
 
-/** `sendStatus` sends to the control thread. */
+/**
+ * `links` are the attachments of a program to the interfaces. They outlive the thread, and may come
+ * from a previous server. `sendStatus` sends to the control thread.
+ */
 export function createXdpThread(
   entry: URL,
   { xdp, udpPayloadSizeMax }: Pick<NodeConfig, "xdp" | "udpPayloadSizeMax">,
@@ -102,11 +106,12 @@ export function createXdpThread(
   sendStatus: (status: XdpStatus) => void,
 ): XdpThread {
   const isPossible = xdp.interfaces.length > 0 && refusal === null;
+  // Inherited links that this server cannot use are closed.
   links.keepOnly(links.list().filter(({ mode }) => isPossible && mode === xdp.mode));
 
   let addresses: readonly BoundAddress[] = [];
   let status: XdpStatus | null = null;
-  // The counters are kept here, so that they survive a restart of the thread.
+  // The counters, of 8 octets each, are kept here, so that they survive a restart of the thread.
   const outcomes = new Float64Array(new SharedArrayBuffer(XDP_OUTCOME_WORDS * 8));
   const setStatus = (next: XdpStatus): void => {
     status = next;

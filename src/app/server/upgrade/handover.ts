@@ -25,7 +25,8 @@ import { EARLIER_LAYOUTS } from "../../../serving/table/migrate.ts";
 
 /**
  * In the environment of the new program: how many descriptors it gets, from LINK_DESCRIPTOR on.
- * bin/azimuth.mjs hands them on as well.
+ * bin/azimuth.mjs hands them on as well. ("Link" is the socket between the programs; an XDP link is
+ * the attachment of a program to an interface.)
  */
 export const HANDOVER_VARIABLE = "AZIMUTH_HANDOVER";
 /**
@@ -44,7 +45,7 @@ export interface Offer {
   readonly version: string;
   readonly stateFolder: string;
   readonly sockets: readonly OpenSocket[];
-  /** Not given up to release 0.5.0. */
+  /** The XDP links. Not given up to release 0.5.0. */
   readonly links?: readonly XdpLink[];
   /** Port that the API listens on; 0 without one. */
   readonly apiPort: number;
@@ -61,7 +62,7 @@ export type ToSuccessor =
 export interface Prepared {
   readonly kind: "prepared";
   readonly version: string;
-  /** Release 0.3.0 hands signed zones over only with this. */
+  /** The program can sign zones. Release 0.3.0 hands signed zones over only with this. */
   readonly canSign?: boolean;
   /** See src/runtime/threads/abilities.ts. Not given up to release 0.3.0. */
   readonly abilities?: readonly string[];
@@ -94,10 +95,12 @@ export interface Link<Out, In> {
 export function createLink<Out extends object, In extends { readonly kind: string }>(
   stream: Duplex,
 ): Link<Out, In> {
+  // Messages that came before `next` asked for them, by kind.
   const received = new Map<string, In>();
+  // Calls of `next` that wait for their message, by kind.
   const waiting = new Map<string, (message: In | null) => void>();
   const { promise: whenEnded, resolve: resolveEnded } = Promise.withResolvers<void>();
-  let [text, ended] = ["", false];
+  let [unfinishedLine, ended] = ["", false];
 
   const receiveLine = (line: string): void => {
     const message = JSON.parse(line) as In;
@@ -116,8 +119,8 @@ export function createLink<Out extends object, In extends { readonly kind: strin
 
   stream.setEncoding("utf8");
   stream.on("data", (part: string) => {
-    const lines = (text + part).split("\n");
-    text = lines.pop()!;
+    const lines = (unfinishedLine + part).split("\n");
+    unfinishedLine = lines.pop()!;
     lines.forEach(receiveLine);
   });
   // The connection is reset if the other process is killed.

@@ -32,6 +32,7 @@ export function renumberDescriptors({ sockets, links }: Descriptors): Descriptor
 }
 
 export interface Successor {
+  /** The socket to the new program. */
   readonly link: Link<ToSuccessor, ToPredecessor>;
   /**
    * Waits for the new program's next message of that kind. Rejects if it gives up, ends or takes
@@ -41,8 +42,8 @@ export interface Successor {
     kind: K,
   ): Promise<Extract<ToPredecessor, { readonly kind: K }>>;
   /**
-   * Compiles the files in another process of the new program, and returns what it would lose of
-   * them.
+   * Compiles the configuration and zone files in another process of the new program, and returns
+   * what that program would not serve.
    */
   tryFiles(stateFolder: string): Promise<readonly string[]>;
   kill(): void;
@@ -51,9 +52,9 @@ export interface Successor {
 }
 
 /**
- * A shell script that starts a program and ends, so that the program belongs to process 1 at once.
- * systemd follows the main process of a service only if that is its own child. Otherwise it would
- * kill the process at a stop instead of ending it cleanly.
+ * A shell script that starts a program (`$0`, with the arguments `$@`) and ends, so that the
+ * program belongs to process 1 at once. systemd follows the main process of a service only if that
+ * is its own child. Otherwise it would kill the process at a stop instead of ending it cleanly.
  */
 const ORPHAN = '"$0" "$@" &';
 
@@ -64,7 +65,7 @@ export function startSuccessor(
   descriptors: readonly number[],
 ): Successor {
   const env: NodeJS.ProcessEnv = { ...process.env };
-  // It names this process, and would keep the new one from resetting the watchdog.
+  // WATCHDOG_PID names this process, and would keep the new one from resetting systemd's watchdog.
   delete env["WATCHDOG_PID"];
   // The launcher keeps the compile cache beside this program (bin/azimuth.mjs). Another program has
   // its own.
@@ -74,6 +75,7 @@ export function startSuccessor(
   const script = program ?? process.argv[1]!;
   const words = [chooseNodeBinary(script, node), ...process.execArgv, script];
   const command = ["/bin/sh", "-c", ORPHAN, ...words, "serve", configFile];
+  // The count in the environment includes the link.
   const { pid, stream, failure } = launch(
     command,
     { ...env, [HANDOVER_VARIABLE]: String(1 + descriptors.length) },
@@ -160,6 +162,7 @@ function launch(
   if (addon !== null) {
     const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
     const started = addon.startProgram(command, variables, Int32Array.from(descriptors));
+    // A number is a negative errno.
     if (typeof started === "number")
       throw new Error(`cannot start it: ${getSystemErrorName(-started)}`);
     const [pid, fd] = started;

@@ -2,7 +2,8 @@
 /**
  * Runs an upgrade without losing a query. In the running server, `upgrade` starts the new program
  * and hands over to it. In the new one, `relieve` completes the handover. handover.ts has the
- * messages between them.
+ * messages between them. An ability is a feature that a program declares; a loss is something that
+ * this server serves, and the new program would not.
  *
  * Invariants
  *   U1  Queries are answered all the time: the old threads stop when the new program answers.
@@ -73,11 +74,14 @@ export interface ServerResources {
   readonly control: ControlThread;
   readonly readers: ReaderThreads;
   readonly xdp: XdpThread;
+  /** The attachments of the XDP program to the interfaces. */
   readonly links: XdpLinks;
+  /** systemd's store of descriptors, not the database. */
   readonly store: DescriptorStore;
   /** Keeps systemd's descriptor store in step with the sockets and links of this server. */
   readonly storeDescriptors: () => void;
   readonly memory: Memory;
+  /** The lock of the state folder. */
   readonly claim: StateFolderLock;
   readonly cookieSecret: Uint8Array;
   /** Addresses of the API. */
@@ -112,6 +116,7 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
   // one.
   let isOnTrial = predecessor !== null;
 
+  // With missing abilities, this also asks the control thread for the losses.
   const sendStatus = (): void =>
     control.send({ kind: "upgrade", status, isOnTrial, missing: losses.missing() });
   const losses = createLosses(sendStatus);
@@ -143,6 +148,10 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
       // Until its end the previous server could hold an interface, or put its own program back.
       resources.xdp.retry();
     },
+    /**
+     * The steps: start the new program, wait until it is prepared, check for losses, hand over, and
+     * let the old threads finish their connections.
+     */
     async upgrade(order = createDefaultOrder()) {
       if (successor !== null || status.state === "running") return;
       setStatus({ state: "running", id: order.id, from: version, to: "", reason: "" });
@@ -159,12 +168,15 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
         const prepared = await offerAndAwaitPrepared(successor, offer);
         setStatus({ to: prepared.version });
 
+        // Two sources of losses: abilities that the new program lacks, and, if it cannot read the
+        // saved table, files that it cannot compile.
         const lossLists = await Promise.all([
           losses.ask(listMissingAbilities(prepared), order.waitMs),
           canReadSavedTable(prepared, resources.memory)
             ? []
             : successor.tryFiles(offer.stateFolder),
         ]);
+        // Throws if there are any (U5).
         refuseLosses(lossLists.flat());
         await handOver(successor, prepared, offer, resources, counts, losses);
       } catch (error) {
@@ -182,6 +194,8 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
       status = { ...status, state: "done" };
       onUpgrade?.(status);
 
+      // The threads take requests on open connections for DRAIN_MS_MAX, and then get the time limit
+      // of a TCP connection to finish. Two seconds later they are terminated.
       const finishMs = options.node.limits.tcpTotalSecs * 1000;
       const drain = { kind: "drain", ms: DRAIN_MS_MAX, finishMs };
       await resources.supervised.finish(drain, DRAIN_MS_MAX + finishMs + 2000);
@@ -197,11 +211,13 @@ function createDefaultOrder(): UpgradeOrder {
 }
 
 /**
- * Without memory for both programs, Linux would kill the larger one, which is the one that answers.
+ * Waits until there is memory for both programs, or throws. Without it, Linux would kill the larger
+ * one, which is the one that answers.
  */
 async function requireMemory(stateFolder: string, { waitMs }: UpgradeOrder): Promise<void> {
   const need = estimateSuccessor(sizeOf(join(stateFolder, SAVED_TABLE_NAME)));
   try {
+    // The work is empty: only the wait for the memory matters.
     await withWork({ stage: "change", need, waitMsMax: waitMs }, async () => {});
   } catch (error) {
     throw new Error(`the new program cannot start beside this one: ${reasonOf(error)}`);
@@ -210,11 +226,14 @@ async function requireMemory(stateFolder: string, { waitMs }: UpgradeOrder): Pro
 
 /** The control thread's list of what the new program would not serve. */
 interface Losses {
+  /** The abilities that the new program lacks; none outside an upgrade. */
   missing(): readonly Ability[];
   /** Rejects if the control thread does not answer in time. */
   ask(missing: readonly Ability[], waitMs: number): Promise<readonly string[]>;
+  /** Receives a list from the control thread, which may send newer ones later. */
   take(losses: readonly string[]): void;
   latest(): readonly string[];
+  /** Ends the question after a failed upgrade. */
   forget(): void;
 }
 
@@ -255,13 +274,17 @@ async function offerAndAwaitPrepared(
   try {
     return await receive("prepared");
   } catch (error) {
-    // Release 0.3.0 does not name the errors.
+    // Release 0.3.0 refuses a configuration without naming its errors. A trial compilation finds
+    // them.
     if (isUnexplainedRefusal(reasonOf(error))) refuseLosses(await tryFiles(offer.stateFolder));
     throw error;
   }
 }
 
-/** Resolves when the new program answers; rejects with a reason. */
+/**
+ * Ends the threads that write, and gives the state folder to the new program. Resolves when that
+ * program answers; rejects with a reason.
+ */
 async function handOver(
   { link, receive }: Successor,
   { keepsDescriptors = false }: Prepared,
@@ -273,7 +296,9 @@ async function handOver(
   if (!claim.isTaken()) throw new Error("the state folder cannot be written");
   // With a full folder no thread is ended, because it would forget what it cannot save (U4).
   requireRoom(offer.stateFolder);
+  // `hold` stops these threads, and does not restart them until `release`.
   await supervised.hold(keepsDescriptors ? WRITERS : [...WRITERS, "xdp"]);
+  // systemd's store is no longer updated by this server.
   store.leave();
   if (!keepsDescriptors) {
     // A program that cannot take over the XDP links and stored descriptors must find none (U6).
@@ -283,6 +308,7 @@ async function handOver(
 
   const unsaved = control.unsaved();
   if (unsaved !== null) throw new Error(`the table cannot be handed over: ${unsaved}`);
+  // Nothing can change any more, so this check is final (U5).
   refuseLosses(losses.latest());
   claim.giveBack();
   await link.send({ kind: "yours", counts: counts() });
@@ -298,13 +324,14 @@ async function resumeAfterFailure(
   resources: ServerResources,
 ): Promise<void> {
   const { claim, supervised } = resources;
+  // The upgrade failed before any thread was ended.
   if (!supervised.isHolding) return;
   if (!supervised.isStopping) resources.storeDescriptors();
 
   try {
     // The new program closes its end of the link a moment before the system has ended it.
-    const isHeld = !claim.isTaken() && findServerPid(node.stateFolder) !== null;
-    if (isHeld) await untilReleased(node.stateFolder, END_MS_MAX);
+    const isLockedByNewProgram = !claim.isTaken() && findServerPid(node.stateFolder) !== null;
+    if (isLockedByNewProgram) await untilReleased(node.stateFolder, END_MS_MAX);
     if (!claim.isTaken()) await claim.take();
 
     // Threads of another version would interpret the shared memory differently.
@@ -333,11 +360,13 @@ function buildOffer(
     version,
     stateFolder: node.stateFolder,
     ...renumberDescriptors(handed),
+    /** A URL omits the default port of HTTPS. */
     apiPort: url === undefined ? 0 : Number(new URL(url).port) || 443,
     cookieSecret: Buffer.from(resources.cookieSecret).toString("hex"),
   };
 }
 
+/** Adds what the previous server has counted between the handover and its end. */
 function addLastCounts({ readers, xdp }: ServerResources, last: Counts): void {
   for (const [thread, counts] of Object.entries(last)) {
     const words = new Float64Array(COUNTER_BLOCK_WORDS);
