@@ -4,7 +4,8 @@
  *
  * A sample is weighted by the number of queries that it represents, and the threads' counters give
  * the total. While no client requests the list, only a few samples are read, so that the first
- * request has a rough answer at once.
+ * request has a rough answer at once. The margin of an estimate is its likely error: two standard
+ * deviations.
  *
  * Invariants
  *   U1  The samples that are read in a second are limited, and a finished period keeps only its
@@ -43,6 +44,7 @@ interface Estimate {
 interface Period {
   readonly since: number;
   until: number;
+  /** Totals of all samples of the period, including those whose entries were dropped. */
   queries: number;
   variance: number;
   samples: number;
@@ -53,13 +55,19 @@ interface Period {
 
 /** Times are milliseconds of the monotonic clock. */
 export interface Busiest {
+  /** Reads new samples if they are due. Call it regularly. */
   tick(now: number): void;
-  /** Returns the `limit` busiest zones, names and networks. */
+  /**
+   * Returns the `limit` busiest zones, names and networks. It also raises the sampling to WATCHED.
+   */
   list(now: number, limit: number): BusiestDocument;
   /** Returns the number of entries in memory. */
   size(): number;
 }
 
+/**
+ * `readers` are the numbers of the answering threads, which select their blocks in shared memory.
+ */
 export function watchBusiest(
   memory: Memory,
   readers: readonly number[],
@@ -68,16 +76,20 @@ export function watchBusiest(
   const threads = readers.map((reader) => followThread(memory, reader));
   const periods: Period[] = [];
   let readAt = startedAt;
-  // Periods leave the window as a whole, so it may begin later than WINDOW_MS ago.
+  // The start of the time that `periods` covers. Periods leave the window as a whole, so this may
+  // be later than WINDOW_MS ago.
   let knownSince = startedAt;
   let requestedAt = Number.NEGATIVE_INFINITY;
 
+  // Drops the periods that began before the window, begins a new period if the last one is over,
+  // and adds the new samples to the latest period.
   const readSamples = (now: number, samplesMax: number): void => {
     const since = readAt;
     readAt = now;
 
     while (periods.length > 0 && periods[0]!.since < now - WINDOW_MS)
       knownSince = periods.shift()!.until;
+    // Time without queries makes no period, so the start must also advance when none has left.
     knownSince = Math.max(knownSince, Math.min(since, now - WINDOW_MS));
 
     const busyThreads = threads.filter((thread) => thread.unsampled() > 0);
@@ -100,6 +112,7 @@ export function watchBusiest(
       if (now >= readAt + everyMs) readSamples(now, samples);
     },
     list(now, limit) {
+      // The list was not watched until now, so the last read may be seconds old.
       if (now >= requestedAt + WINDOW_MS) readSamples(now, WATCHED.samples);
       requestedAt = now;
       return buildBusiestDocument(periods, Math.max(readAt - knownSince, 1) / 1000, limit);
@@ -132,11 +145,11 @@ function followThread(memory: Memory, reader: number) {
   const readNewSamples = followSamples(memory.overload, reader);
   const countQueries = (): number =>
     countReaderQueries(memory, reader) + counters[COUNTER_DROPPED_LATE]!;
-  let sampled = countQueries();
+  let representedQueries = countQueries();
 
   return {
     /** Returns the number of queries that no sample represents yet. */
-    unsampled: (): number => countQueries() - sampled,
+    unsampled: (): number => countQueries() - representedQueries,
     /**
      * Returns at most `limit` new samples, weighted so that together they represent the unsampled
      * queries.
@@ -144,8 +157,9 @@ function followThread(memory: Memory, reader: number) {
     take(limit: number) {
       const samples = readNewSamples(limit).filter(({ queries }) => queries > 0);
       const sum = samples.reduce((total, { queries }) => total + queries, 0);
-      const queries = sum === 0 ? 0 : countQueries() - sampled;
-      sampled += queries;
+      // Without a sample, the queries stay unsampled until the next call.
+      const queries = sum === 0 ? 0 : countQueries() - representedQueries;
+      representedQueries += queries;
       return samples.map((sample) => ({ ...sample, queries: (sample.queries * queries) / sum }));
     },
   };
@@ -217,6 +231,8 @@ function buildBusiestDocument(
     const sums = new Map<Key, Estimate>();
     for (const map of maps) for (const [key, estimate] of map) addEstimate(sums, key, estimate);
 
+    // OTHER stands for all that have no entry by name. An estimate within its margin may be chance
+    // (U2).
     const significant = sums
       .entries()
       .filter(([key, estimate]) => key !== OTHER && estimate.queries > marginOf(estimate));

@@ -94,8 +94,8 @@ export function trimRegulars({ members }: Regulars, networksMax: number): void {
 function sortLeastActiveFirst(
   members: (readonly [Network, Regular])[],
 ): (readonly [Network, Regular])[] {
-  const merit = ({ activeSecs, idleSecs }: Regular): number => activeSecs - idleSecs;
-  return members.sort(([, a], [, b]) => merit(a) - merit(b));
+  const activeMinusIdleSecs = ({ activeSecs, idleSecs }: Regular): number => activeSecs - idleSecs;
+  return members.sort(([, a], [, b]) => activeMinusIdleSecs(a) - activeMinusIdleSecs(b));
 }
 
 function ageMembers({ members, seen }: Regulars, { learnSecs, forgetSecs }: LearnLimits): void {
@@ -125,12 +125,14 @@ function promoteCandidates(regulars: Regulars, { learnSecs, networksMax }: Learn
     else regulars.candidates.set(network, periods + 1);
   });
 
+  // Room is made only by removing members that were silent for longer than they were active (R3).
   const excess = members.size + qualified.length - networksMax;
   if (excess > 0) {
     const silent = [...members].filter(([, member]) => member.idleSecs > member.activeSecs);
     for (const [network] of sortLeastActiveFirst(silent).slice(0, excess)) members.delete(network);
   }
 
+  // A qualified network that finds no room is dropped, and starts again as a candidate.
   for (const network of qualified.slice(0, Math.max(0, networksMax - members.size))) {
     members.set(network, { activeSecs: learnSecs, idleSecs: 0 });
   }

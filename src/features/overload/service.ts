@@ -39,6 +39,10 @@ export const service = defineService("overload", (host) => {
   const local = createOverloadService(host);
   return {
     ...local,
+    /**
+     * A survey asks every server of the cluster, and adds up the answers. This is this server's
+     * answer.
+     */
     surveyPart: ({ topic }) =>
       topic === "busiest" ? { sums: busiestToSums(local.busiest(SHARED_MAX)) } : null,
     async busiestIn(scope: Scope, limit: number): Promise<BusiestDocument> {
@@ -62,8 +66,9 @@ export function createOverloadService(host: OverloadHost): OverloadService {
   );
 
   // Returns why regular resolvers get no priority, or null if they do.
-  const refusal = (): string | null => {
+  const explainNoPriority = (): string | null => {
     if (!regularList.config().priority) return "node.overload.priority is false";
+    // The pump is the loop that receives and sends the packets.
     return data.dataPlane.pump === "native" ? null : "it needs the native pump";
   };
 
@@ -81,7 +86,7 @@ export function createOverloadService(host: OverloadHost): OverloadService {
     },
     statusPart: () => ({
       overload: {
-        refusal: refusal(),
+        refusal: explainNoPriority(),
         regularNetworks: regularList.size(),
         last: describeLastOverload(watch, host),
       },
@@ -103,14 +108,18 @@ function createRegularList({ data, memory, stateFolder, log, now }: OverloadHost
   const regulars = createRegulars(saved.rows);
 
   let config = overloadOf(data.node);
+  // The number of regular networks in shared memory, learned and configured.
   let size = 0;
   let isUnsaved = false;
 
   const publish = (): void => {
     trimRegulars(regulars, config.networksMax);
+    // A configured prefix counts as the /24 or /48 networks in it, and is ignored if they are more
+    // than 256.
     const networks = new Set(config.regular.flatMap((text) => listCoveredNetworks(text, 256)));
     for (const network of regulars.members.keys()) networks.add(network);
     size = networks.size;
+    // The random number becomes the key of the filter's hash, at the first call only.
     writeRegulars(memory.overload, networks, randomInt(2 ** 32));
     writePriority(memory.overload, config.priority, config.xdpQueriesPerSecond);
   };
@@ -142,13 +151,14 @@ function createRegularList({ data, memory, stateFolder, log, now }: OverloadHost
       isUnsaved ||= regulars.members.size < sizeBefore;
     },
     /**
-     * `calm` has the samples since the last tick. It is null during an overload, when nothing is
-     * learned.
+     * `calm` has the samples since the last tick, and the seconds that they cover. It is null
+     * during an overload, when nothing is learned.
      */
     tick(calm: ReturnType<OverloadWatch["tick"]>): void {
       const sizeBefore = regulars.members.size;
       const hasPeriodEnded =
         calm && config.priority && learnRegulars(regulars, calm.samples, calm.secs, config);
+      // A list that was empty and still is need not be written.
       if (hasPeriodEnded && sizeBefore + regulars.members.size > 0) {
         publish();
         isUnsaved = true;
@@ -165,6 +175,7 @@ function describeLastOverload(
 ): OverloadStatus["last"] {
   const last = watch.last();
   if (last === null) return null;
+  // Null while the overload lasts.
   const until = watch.isActive() ? null : timeText(last.lastDropAt);
   return { since: timeText(last.since), until, dropped: last.dropped, ...watch.causes() };
 }
