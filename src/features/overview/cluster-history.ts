@@ -5,8 +5,8 @@
  * with UNIX time. Nothing is saved, so the history of an unreachable server is missing from the
  * sum.
  *
- * Past steps do not change, so only the last few are requested again while the same servers
- * respond.
+ * A survey puts one question to all servers, and adds up their answers by key and step. Past steps
+ * do not change, so only the last few are requested again while the same servers respond.
  */
 
 import {
@@ -37,11 +37,13 @@ import { SAMPLE_MS } from "./overview.ts";
 const POPS_MAX = 32;
 /** A cached history is dropped when it has not been requested for this long. */
 const KEPT_MS = 300_000;
+/** The most histories in the cache. Each pair of span and POP has one. */
 const KEPT_MAX = 16;
 
 /**
- * Keys of the sums, besides those of a breakdown. RUNNING counts the servers that ran in a step.
- * P50 and P99 are weighted by TIMED, the rate of the queries whose time was measured.
+ * Keys of the sums, besides those of a breakdown (the rates by POP, response code and query type).
+ * RUNNING counts the servers that ran in a step. P50 and P99 are weighted by TIMED, the rate of the
+ * queries whose time was measured.
  */
 const [RUNNING, QUERIES, TIMED, P50, P99] = ["running", "queries", "timed", "p50", "p99"];
 
@@ -49,7 +51,9 @@ const stepMsOf = (span: HistorySpan): number => SPAN_MS[span] / POINTS_MAX;
 
 /**
  * Returns this server's rates in the common steps of the requested period. The index of a step is
- * its start ÷ its length.
+ * its start ÷ its length. A point of this server adds to each step in proportion to their overlap:
+ * with steps of 10 s, a point of 100 queries/s from second 7 to 17 adds 30 to step 0, and 70 to
+ * step 1.
  */
 export function historyToSums(history: Pick<History, "steps">, question: HistoryQuestion): Sums {
   const { span, toMs, pop } = question;
@@ -59,16 +63,18 @@ export function historyToSums(history: Pick<History, "steps">, question: History
   const columns = selectSharedColumns(breakdown, pop);
 
   const sums: Sums = new Map();
-  let lastMs = Number.NEGATIVE_INFINITY;
+  let previousEndMs = Number.NEGATIVE_INFINITY;
   points.forEach(({ at, queriesPerSecond, p50Micros, p99Micros }, i) => {
+    // The time of a point is its end.
     const atMs = Date.parse(at);
     const isLast = i === points.length - 1;
     // A point starts where the previous one ended. After a gap it starts one step before its end.
-    const defaultStartMs = atMs - lastMs > stepMs + LATE_MS ? atMs - stepMs : lastMs;
+    // An unfinished last point starts at `openSinceMs`.
+    const defaultStartMs = atMs - previousEndMs > stepMs + LATE_MS ? atMs - stepMs : previousEndMs;
     const startMs = Math.max(fromMs, isLast ? (openSinceMs ?? defaultStartMs) : defaultStartMs);
     // The last sample is some seconds old, and its rates count until now.
     const endMs = isLast && toMs < atMs + SAMPLE_MS + LATE_MS ? toMs : Math.min(atMs, toMs);
-    lastMs = Math.max(lastMs, atMs);
+    previousEndMs = Math.max(previousEndMs, atMs);
 
     for (
       let step = Math.floor(startMs / stepMs);
@@ -84,6 +90,8 @@ export function historyToSums(history: Pick<History, "steps">, question: History
       add(TIMED, timed);
       add(P50, timed * (p50Micros ?? 0));
       add(P99, timed * (p99Micros ?? 0));
+      // A point without a row in the breakdown reads index -1, which gives undefined and adds
+      // nothing.
       for (const [key, column] of columns) add(key, column[rowByTime.get(atMs) ?? -1]);
     }
   });
@@ -91,6 +99,10 @@ export function historyToSums(history: Pick<History, "steps">, question: History
   return sums;
 }
 
+/**
+ * Returns the columns that go into the survey: all response codes and query types, the largest POPs
+ * and `wantedPop`, and the sum of the other POPs.
+ */
 function selectSharedColumns(
   breakdown: Steps["breakdown"],
   wantedPop: string,
@@ -102,10 +114,13 @@ function selectSharedColumns(
 }
 
 export interface ClusterSteps extends Steps {
+  /** Tells how many servers are in the sums, and which are missing. */
   readonly coverage: Coverage;
 }
 
+/** `counted` has the names of the servers whose rates are in `sums`. */
 interface CachedHistory extends Pick<Survey, "sums" | "counted" | "coverage"> {
+  /** UNIX time at which the history ends. */
   readonly toMs: number;
   /** UNIX time after which the servers are queried again. */
   readonly staleAtMs: number;
@@ -116,6 +131,8 @@ export function createClusterHistory(
 ) {
   const cache = new Map<string, { known: Promise<CachedHistory>; timer: NodeJS.Timeout }>();
 
+  // Returns `cached` while it is fresh and the clock was not set back. Otherwise it fetches the
+  // last steps, and keeps the older ones. With `cached` null, it fetches all steps.
   const refresh = async (
     span: HistorySpan,
     pop: string,
@@ -141,6 +158,7 @@ export function createClusterHistory(
       pop,
     });
     const { counted, coverage, freshMs } = survey;
+    // The cached steps are sums over other servers, so all steps are fetched again.
     if (cached !== null && !isSameSet(counted, cached.counted)) return refresh(span, pop, null);
 
     const sums: Sums = new Map();
@@ -166,6 +184,7 @@ export function createClusterHistory(
   };
 
   return {
+    /** The POP "" asks for none besides the largest. */
     steps: async (span: HistorySpan): Promise<ClusterSteps> =>
       buildClusterSteps(await readCached(span, ""), span),
     /**
@@ -174,6 +193,7 @@ export function createClusterHistory(
     async finest(span: HistorySpan, pop: string): Promise<ClusterSteps> {
       const wanted = await readCached(span, pop);
       const oldestMs = Math.min(...(wanted.sums.get(RUNNING)?.keys() ?? [])) * stepMsOf(span);
+      // The spans are listed from the shortest to the longest.
       const finer =
         historySpans.find((candidate) => oldestMs > wanted.toMs - SPAN_MS[candidate]) ?? span;
       return SPAN_MS[finer] < SPAN_MS[span]
@@ -186,6 +206,7 @@ export function createClusterHistory(
 const isSameSet = (a: ReadonlySet<string>, b: ReadonlySet<string>): boolean =>
   a.size === b.size && a.values().every((name) => b.has(name));
 
+/** Copies the steps from `first` up to, but not including, `end`. */
 function copySteps(into: Sums, sums: Sums, first: number, end: number): void {
   for (const [key, list] of sums) {
     for (const [step, rate] of list) if (step >= first && step < end) addSum(into, key, rate, step);
@@ -198,7 +219,7 @@ function buildClusterSteps(
 ): ClusterSteps {
   const stepMs = stepMsOf(span);
   const breakdown = createBreakdown(POINTS_MAX);
-  const keys = [...sums.keys()].filter((key) => key.includes(":") || key === OTHER_POPS);
+  const breakdownKeys = [...sums.keys()].filter((key) => key.includes(":") || key === OTHER_POPS);
   const steps = [...(sums.get(RUNNING)?.keys() ?? [])].sort((a, b) => a - b);
 
   const points = steps.map((step): HistoryPoint => {
@@ -206,7 +227,7 @@ function buildClusterSteps(
     const sumInStep = (key: string): number => sumOf(sums, key, step);
     const micros = (key: string) =>
       sumInStep(TIMED) === 0 ? null : Math.round(sumInStep(key) / sumInStep(TIMED));
-    addRow(breakdown, atMs, new Map(keys.map((key) => [key, sumInStep(key)])));
+    addRow(breakdown, atMs, new Map(breakdownKeys.map((key) => [key, sumInStep(key)])));
     return {
       at: new Date(atMs).toISOString(),
       queriesPerSecond: Math.round(100 * sumInStep(QUERIES)) / 100,

@@ -55,8 +55,10 @@ export interface Overview extends Pick<History, "breakdowns" | "busyAtMs" | "ste
   pops(): readonly PopStatus[];
   /** `traffic` replaces this server's own traffic, for example with that of the cluster. */
   policies(traffic?: Traffic): readonly PolicyStatus[];
+  /** Where the regions of a policy are sent, with their traffic. */
   destinations(policy: string, traffic?: Traffic): readonly Destination[] | null;
   history(span: HistorySpan): readonly HistoryPoint[];
+  /** The history as columns of rates, for the charts. */
   columns(query: TrafficQuery): TrafficDocument;
 }
 
@@ -71,6 +73,8 @@ function createDestinations(core: CoreView, traffic: () => Traffic): Overview["d
   let lastInputs: readonly unknown[] = [];
   let groups: RegionGroups | null = null;
   return (policy, otherTraffic) => {
+    // The policy, and the two parts of the plan that the groups depend on. They are compared by
+    // identity.
     const inputs = [core.policies.get(policy), core.planned.strengths, core.planned.balance?.moved];
     if (inputs.some((input, i) => input !== lastInputs[i]))
       groups = groupRegionsByDestination(core, policy);
@@ -84,6 +88,8 @@ export function createOverview(input: OverviewInput): Overview {
   const history = createHistory(points, Date.now(), breakdowns);
   const { traffic = () => createTrafficReader(core, new Map()) } = input;
   const destinations = createDestinations(core, traffic);
+  // Answers since the start, by the breakdown key of their POP. It is kept while `answers` returns
+  // null.
   let byPop = new Map<string, number>();
   let sampledAt = Number.NEGATIVE_INFINITY;
 
@@ -97,6 +103,7 @@ export function createOverview(input: OverviewInput): Overview {
       if (counted !== null) byPop = new Map();
       for (const count of counted ?? []) {
         const key = breakdownKey("pop", count.pop);
+        // A hidden POP exists only for ALIAS records.
         if (!isHidden(count.pop)) byPop.set(key, (byPop.get(key) ?? 0) + count.answers);
       }
 
@@ -118,6 +125,10 @@ export function createOverview(input: OverviewInput): Overview {
   };
 }
 
+/**
+ * Leaves out the policies that are made internally: the branches of a policy with shares, and the
+ * hidden ones of ALIAS records.
+ */
 function listPolicyStatuses(core: CoreView, traffic: Traffic): readonly PolicyStatus[] {
   return [...core.policies]
     .filter(([id]) => !isBranch(id) && !isHidden(id))
@@ -127,6 +138,7 @@ function listPolicyStatuses(core: CoreView, traffic: Traffic): readonly PolicySt
         policy,
         map: structure.policy.map,
         regions: structure.regions.length,
+        /** An unknown rate stays unknown. */
         queriesPerSecond: rate && roundRate(rate),
       };
     });
@@ -135,6 +147,7 @@ function listPolicyStatuses(core: CoreView, traffic: Traffic): readonly PolicySt
 function listPopStatuses(core: CoreView): readonly Omit<PopStatus, "answersPerSecond">[] {
   const { endpoints: index } = servingConfiguration(core);
   const byPop = Map.groupBy(index.endpoints.keys(), (i) => index.endpoints[i]!.pop.id);
+  // The positions of each POP's endpoints in `index.endpoints`.
   return index.pops
     .filter(({ id }) => !isHidden(id))
     .map(({ id, latitude, longitude, country }) => {

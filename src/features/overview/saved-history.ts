@@ -28,7 +28,9 @@ interface HistoryOwner {
 }
 
 export interface EarlierHistory {
+  /** The query rates. Null if no history was saved. */
   readonly points: HistoryPoints | null;
+  /** The changes of state that the console lists, oldest first. */
   readonly transitions: readonly Transition[];
   /**
    * The entry for this start, to be recorded first. Null if no history was saved, or if only the
@@ -95,6 +97,7 @@ export function createSavedHistory(options: SavedHistoryOptions): SavedHistory {
     log: asWarnings(log),
     now: () => performance.now(),
     intervalMs: () => WRITE_MS,
+    /** The first write waits for one interval too. */
     delaysFirst: true,
     write: () =>
       writeRecent(stateFolder, {
