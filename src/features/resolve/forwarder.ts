@@ -10,8 +10,8 @@
  *   F2  Identical questions share one upstream query.
  *   F3  At most WAITING_MAX clients wait. Further ones get a stale answer, or SERVFAIL. Dead
  *       upstreams soon fill all these slots, so there is a reserve for zones with other upstreams.
- *   F4  A zone that changes loses its access list in the cache. So its next query comes here, and
- *       empties the cache if the upstreams have changed.
+ *   F4  A zone that changes loses its access list in the cache. So the answering threads pass its
+ *       next query on to this thread, which empties the cache if the upstreams have changed.
  */
 
 import { randomInt } from "node:crypto";
@@ -41,9 +41,11 @@ import {
 import { type CachedAnswer, packAnswerForCache, writeAnswer } from "../../serving/forward/reply.ts";
 import { createUpstreams } from "./upstreams.ts";
 
+/** Interval between sweeps of the cache. */
 const SWEEP_MS = 3_600_000;
 /**
- * Fewer than an answering thread may pass on, so that there is always room for NOTIFY and UPDATE.
+ * The most clients that wait for upstreams. It is fewer than an answering thread may pass on, so
+ * that there is always room for NOTIFY and UPDATE.
  */
 const WAITING_MAX = 800;
 /**
@@ -86,7 +88,8 @@ export function createForwarder(context: TransferContext, next: Handler): Forwar
   setInterval(() => cache.sweep(monotonicMs()), SWEEP_MS).unref();
 
   const inFlight: QueriesInFlight = new Map();
-  const upstreams = createUpstreams(context, () => {
+  // The callback runs when the configured upstreams or forwarded zones have changed.
+  const findUpstreams = createUpstreams(context, () => {
     cache.clear();
     inFlight.clear();
   });
@@ -107,8 +110,9 @@ export function createForwarder(context: TransferContext, next: Handler): Forwar
   };
 
   const forward = async (request: Asked, zone: ForwardedZone): Promise<void> => {
+    // `room` is the most octets that the reply may have.
     const { message, room } = request;
-    const servers = upstreams(zone.forward);
+    const servers = findUpstreams(zone.forward);
     // A query that this server sent itself has come back: a forwarding loop.
     if (servers.some((server) => server.hasSent(message))) {
       await request.refuse(Rcode.SERVFAIL);
@@ -140,6 +144,7 @@ export function createForwarder(context: TransferContext, next: Handler): Forwar
     },
     wanted() {
       for (const [zone, apex] of sharedZones) {
+        // A zone that has changed is a new object.
         if (context.zoneOf(zone.apex) === zone) continue;
         cache.forbid(apex);
         sharedZones.delete(zone);
@@ -173,6 +178,7 @@ function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
       if (!isCurrent) return answer;
 
       const now = monotonicMs();
+      // A SERVFAIL must not replace a cached answer that is no failure, even a stale one.
       const isWorse = isFailure(answer) && !isFailure(cache.find(query, now)?.answer ?? answer);
       // A new answer replaces the cached one, even if it cannot be cached itself (RFC 8767 §4).
       if (answer.ttlSecs === 0) cache.remove(query);
@@ -188,12 +194,14 @@ function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
     const cached = cache.find(query, monotonicMs());
     if (cached?.isFresh === true) return { cached, counter: COUNTER_FORWARD_CACHED };
 
-    const counter = cached === null ? COUNTER_FORWARD_FAILED : COUNTER_FORWARD_STALE;
+    // Counts the query if no upstream gives a usable answer: it then gets the stale entry, or
+    // fails.
+    const fallbackCounter = cached === null ? COUNTER_FORWARD_FAILED : COUNTER_FORWARD_STALE;
     const firstUpstream = upstreams[0]!;
     const waitingForUpstream = waitingFor.get(firstUpstream) ?? 0;
     const waitingLimit =
       waitingForUpstream < RESERVE_SHARE ? WAITING_MAX + RESERVE_MAX : WAITING_MAX;
-    if (waiting >= waitingLimit) return { cached, counter };
+    if (waiting >= waitingLimit) return { cached, counter: fallbackCounter };
 
     waiting += 1;
     waitingFor.set(firstUpstream, waitingForUpstream + 1);
@@ -201,7 +209,9 @@ function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
       const pending = queryUpstreams(query, upstreams);
       // If there is a stale answer, the client waits only briefly.
       const answer = await (cached === null ? pending : withTimeout(pending, STALE_WAIT_MS));
-      if (answer === null || (cached !== null && isFailure(answer))) return { cached, counter };
+      // A stale entry is preferred to a SERVFAIL from upstream.
+      if (answer === null || (cached !== null && isFailure(answer)))
+        return { cached, counter: fallbackCounter };
       return { cached: { answer, ageSecs: 0, isFresh: true }, counter: COUNTER_FORWARD_ASKED };
     } finally {
       waiting -= 1;
@@ -223,7 +233,7 @@ function findForwardedZone(context: TransferContext, { questions }: Message): Fo
 
   const name = lowerName(question.name);
   // The DS record of a zone belongs to its parent, if this server has the parent too (RFC 4035
-  // §3.1.4.1).
+  // §3.1.4.1). So the first label is skipped: `name[0]` is its length, and 0 for the root.
   const startOffset = question.type === Type.DS && name[0] !== 0 ? 1 + name[0]! : 0;
   const zone = findEnclosingZone(context, name, startOffset) ?? findEnclosingZone(context, name, 0);
   return zone?.forward === undefined ? null : (zone as ForwardedZone);
@@ -231,6 +241,7 @@ function findForwardedZone(context: TransferContext, { questions }: Message): Fo
 
 /** Returns the closest enclosing zone of the part of `name` that begins at offset `from`. */
 function findEnclosingZone({ zoneOf }: TransferContext, name: Uint8Array, from: number) {
+  // Each turn removes one label. The loop ends at the root, whose length octet is 0.
   for (let offset = from; ; offset += 1 + name[offset]!) {
     const zone = zoneOf(nameToText(name, offset));
     if (zone !== undefined || name[offset] === 0) return zone;
