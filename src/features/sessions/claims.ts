@@ -12,6 +12,7 @@ import { isPlainText } from "../../steering/planning/forced-order.ts";
 import { NAME_MAX, type Person } from "./person.ts";
 
 export type Claims = Readonly<Record<string, unknown>>;
+/** `sub` is the provider's permanent id of the person. */
 export type TokenClaims = Claims & { readonly sub: string };
 
 type ClaimConfig = Pick<OidcConfig, "issuer" | "groupsClaim">;
@@ -21,6 +22,11 @@ const GMAIL_ADDRESS = /@(gmail|googlemail)\.com$/i;
 /** Levels that are searched for a claim; Keycloak's `resource_access.CLIENT.roles` has three. */
 const DEPTH_MAX = 4;
 
+/**
+ * The groups come from the claim that `groupsClaim` names; with "email", the verified address is
+ * the only group. The name is the first of: verified address, user name, `sub`. The aliases are all
+ * names by which an admin may end the person's sessions.
+ */
 export function readPerson(config: ClaimConfig, token: TokenClaims, userInfo: Claims = {}): Person {
   const sources = [token, userInfo];
   const address = readAddress(config, token, userInfo);
@@ -30,14 +36,20 @@ export function readPerson(config: ClaimConfig, token: TokenClaims, userInfo: Cl
     groupsClaim === "email"
       ? address.verified
       : sources.map((claims) => findClaim(claims, groupsClaim)).find(isGroupList);
+  // The claim is one string or a list. Null means that it is missing.
   const groups = claim === undefined ? null : [claim].flat().filter((g) => typeof g === "string");
 
   // If the token is enough to sign in, the name must not depend on whether UserInfo answers.
   const tokenName = hasGroups(config, token) ? findName(config, token, {}) : undefined;
   const name = tokenName ?? findName(config, token, userInfo) ?? [token.sub].find(isName) ?? "?";
 
-  const others = sources.flatMap((claims) => [claims["email"], claims["preferred_username"]]);
-  const aliases = [name, token.sub, ...others].filter(isName).map((text) => text.toLowerCase());
+  const addressesAndUserNames = sources.flatMap((claims) => [
+    claims["email"],
+    claims["preferred_username"],
+  ]);
+  const aliases = [name, token.sub, ...addressesAndUserNames]
+    .filter(isName)
+    .map((text) => text.toLowerCase());
 
   const person = { subject: token.sub, name, aliases: [...new Set(aliases)], groups };
   if (groups !== null) return person;
@@ -70,6 +82,8 @@ function readAddress(
   token: Claims,
   userInfo: Claims,
 ): { readonly verified?: string; readonly doubt?: string } {
+  // The token decides if it has both an address and `email_verified`, or if UserInfo has no
+  // address. Otherwise both come from UserInfo.
   const isSettled = isName(token["email"]) && token["email_verified"] !== undefined;
   const claims = isSettled || !isName(userInfo["email"]) ? token : userInfo;
   const address = claims["email"];
@@ -80,7 +94,8 @@ function readAddress(
     return { doubt: `the provider has not verified the address ${address}. Verify it there` };
   }
 
-  // Google checks the address of a private account once, and the mailbox may have a new owner since.
+  // Google checks the address of a private account once, and the mailbox may have a new owner
+  // since. The claim `hd` (hosted domain) marks an account of Google Workspace.
   const isManaged = isName(claims["hd"]) || GMAIL_ADDRESS.test(address);
   if (new URL(issuer).hostname === GOOGLE_HOST && !isManaged) {
     return {
@@ -90,7 +105,10 @@ function readAddress(
   return { verified: address };
 }
 
-/** A key may itself have dots, as Auth0's URLs do, so the path is not simply split. */
+/**
+ * Returns the claim at a path with dots, such as `realm_access.roles`. A key may itself have dots,
+ * as Auth0's URLs do, so each key that begins the path is tried.
+ */
 function findClaim(claims: unknown, path: string): unknown {
   if (!isMapping(claims)) return undefined;
   if (Object.hasOwn(claims, path)) return claims[path];
@@ -113,6 +131,7 @@ function explainMissingClaim(groupsClaim: string, sources: readonly Claims[]): s
   }
 
   const missing = `the provider sent no claim "${groupsClaim}"`;
+  // Looks for the claim that was probably meant: for "roles", `realm_access.roles` or `roles.app`.
   const nested = sources
     .flatMap((claims) => listPaths(claims, DEPTH_MAX))
     .find((path) => path.endsWith(`.${groupsClaim}`) || path.startsWith(`${groupsClaim}.`));

@@ -18,27 +18,32 @@ import { hasAllNames, hasGroups, readPerson } from "./claims.ts";
 import type { Person } from "./person.ts";
 import { createUnreachableFailure, explainFailure, SignInFailure } from "./provider-failure.ts";
 
+/** One sign-in, from the redirect to the provider until the browser returns. */
 export interface Flow {
   readonly config: OidcConfig;
   readonly clientSecret: string;
   readonly redirectUri: string;
-  /** Random, and known only to the browser that signs in. State, nonce and verifier follow from it. */
+  /**
+   * Random, and known only to the browser that signs in. The state, the nonce and PKCE's code
+   * verifier are derived from it, so the server stores nothing during a sign-in.
+   */
   readonly seed: string;
 }
 
 /** For each request to the provider. */
 const TIMEOUT_SECS = 10;
 const NO_ANSWER = `no answer within ${TIMEOUT_SECS} seconds`;
-/** Octets. Sets of keys and tokens with hundreds of groups have some ten thousand. */
+/** Octets. A set of keys, or a token with hundreds of groups, has some tens of thousands. */
 const REPLY_SIZE_MAX = 256 * 1024;
 
+/** Returns the TLS context that trusts a `ca` file, or a string if the file cannot be used. */
 const findAuthorities = createTlsContextCache();
 
 /** Returns the provider's URL to which the browser is sent. Rejects with a `SignInFailure`. */
 export function beginFlow(flow: Flow): Promise<string> {
   return withMetadata(flow, async (metadata) => {
     const { state, nonce, verifier } = deriveValues(flow);
-    const provider = connect(flow, metadata, listMethods(flow.config, metadata)[0]);
+    const provider = configureClient(flow, metadata, listMethods(flow.config, metadata)[0]);
     return client.buildAuthorizationUrl(provider, {
       redirect_uri: flow.redirectUri,
       scope: [...new Set(["openid", ...flow.config.scopes])].join(" "),
@@ -67,18 +72,20 @@ export async function finishFlow(flow: Flow, query: URLSearchParams): Promise<Pe
     // With a nonce the library insists on an ID token.
     const token = tokens.claims()!;
 
-    const isEnough = hasGroups(config, token);
-    const hasGaps = !isEnough || !hasAllNames(token);
+    const tokenHasGroups = hasGroups(config, token);
+    const hasGaps = !tokenHasGroups || !hasAllNames(token);
     if (!hasGaps || metadata.userinfo_endpoint === undefined) return readPerson(config, token);
 
-    // A provider may keep the claims of scopes out of the ID token (Core §5.4).
+    // A provider may keep the claims of scopes out of the ID token (Core §5.4). If the token has
+    // the groups, the sign-in succeeds even if this request fails.
     const userInfo = await client
       .fetchUserInfo(provider, tokens.access_token, token.sub)
-      .catch((error) => (isEnough ? {} : Promise.reject(error)));
+      .catch((error) => (tokenHasGroups ? {} : Promise.reject(error)));
     return readPerson(config, token, userInfo);
   });
 }
 
+/** The ways to send the client secret: in the Authorization header, or in the form. */
 const METHODS = ["client_secret_basic", "client_secret_post"] as const;
 type Method = (typeof METHODS)[number];
 
@@ -94,13 +101,14 @@ function listMethods(config: OidcConfig, metadata: client.ServerMetadata): [Meth
 }
 
 /**
- * The metadata lists the methods of all clients, but this one may be registered for only one. So the other is
- * tried after a refusal. Both send the secret to the same endpoint, and neither puts it into the URL.
+ * Exchanges the authorization code for the tokens. The provider's metadata lists the methods of all
+ * its clients, but this client may be registered for only one method. So the other method is tried
+ * after a refusal. Both send the secret to the same endpoint, and neither puts it into the URL.
  */
 async function redeemCode(flow: Flow, metadata: client.ServerMetadata, query: URLSearchParams) {
   const { state, nonce, verifier } = deriveValues(flow);
   const redeem = async (method: Method) => {
-    const provider = connect(flow, metadata, method);
+    const provider = configureClient(flow, metadata, method);
     const tokens = await client.authorizationCodeGrant(
       provider,
       new URL(`${flow.redirectUri}?${query}`),
@@ -124,7 +132,10 @@ async function redeemCode(flow: Flow, metadata: client.ServerMetadata, query: UR
   });
 }
 
-/** RFC 6749 §5.2. Some providers send the status with another code. */
+/**
+ * Whether the provider has refused the client's id or secret (RFC 6749 §5.2). Some providers send
+ * status 401 with another error code.
+ */
 function isClientRefused(error: unknown): boolean {
   if (!(error instanceof client.ResponseBodyError)) return false;
   return ["invalid_client", "unauthorized_client"].includes(error.error) || error.status === 401;
@@ -135,6 +146,9 @@ function deriveValues({ seed }: Flow) {
   return { state: derive("state"), nonce: derive("nonce"), verifier: derive("verifier") };
 }
 
+/**
+ * Fetches the provider's metadata, and runs `work` with it. Any error becomes a `SignInFailure`.
+ */
 async function withMetadata<T>(
   flow: Flow,
   work: (metadata: client.ServerMetadata) => Promise<T>,
@@ -148,7 +162,8 @@ async function withMetadata<T>(
   }
 }
 
-function connect(
+/** Configures the library's client. It opens no connection. */
+function configureClient(
   { config, clientSecret }: Flow,
   metadata: client.ServerMetadata,
   method: Method,
@@ -167,7 +182,10 @@ function connect(
   return provider;
 }
 
-/** Requests under way. Anybody can begin a sign-in, and lookups would pile up while DNS is down. */
+/**
+ * The requests for metadata that are under way. Sign-ins share one, because anybody can begin a
+ * sign-in, and lookups would pile up while DNS is down.
+ */
 const discoveries = new WeakMap<OidcConfig, Promise<client.ServerMetadata>>();
 
 function discover(config: OidcConfig): Promise<client.ServerMetadata> {
@@ -189,7 +207,10 @@ function discover(config: OidcConfig): Promise<client.ServerMetadata> {
 /** The configuration allows plain HTTP only on loopback. */
 const isPlainHttp = ({ issuer }: OidcConfig): boolean => new URL(issuer).protocol === "http:";
 
-/** RFC 6749 §2.3.1. The library also escapes `-`, `_` and `.`, which fails with providers that decode nothing. */
+/**
+ * Sends the client's id and secret by HTTP Basic authentication (RFC 6749 §2.3.1). The library's
+ * own function also escapes `-`, `_` and `.`, which fails with providers that decode nothing.
+ */
 function sendAsBasic(secret: string): client.ClientAuth {
   return (_server, { client_id: id }, _body, headers) => {
     const pair = `${encodeURIComponent(id)}:${encodeURIComponent(secret)}`;

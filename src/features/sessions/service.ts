@@ -3,10 +3,10 @@
  * Keeps the sessions in step with the configuration, and with orders to end all sessions of a user.
  *
  * Such an order reaches the cluster as a row of the store: a random value, the mark, stored under
- * the user's name. A session remembers the marks of its user's aliases at the sign-in, and each
- * server ends it when one of them changes. No clocks are compared, and a server that was cut off
- * follows the order when it returns. A survey of the servers then counts the sessions that this
- * mark has ended.
+ * the user's name. A session remembers the marks of its user's aliases (id, addresses and user
+ * names) at the sign-in, and each server ends it when one of them changes. No clocks are compared,
+ * and a server that was cut off follows the order when it returns. A survey, which is a question to
+ * all servers, then counts the sessions that this mark has ended.
  */
 
 import { randomUUID } from "node:crypto";
@@ -26,6 +26,7 @@ export interface SessionService extends Service, Pick<SessionTable, "find" | "li
   config(): OidcConfig | null;
   /** Returns the last valid content of the secret's file. */
   clientSecret(config: OidcConfig): string | Error;
+  /** `from` is the address of the client. */
   start(person: Person, from: string): ReturnType<SessionTable["start"]>;
   /**
    * Ends all sessions of a user. Those on this server end even if the cluster cannot be reached.
@@ -50,10 +51,12 @@ export const service = defineService("sessions", (host): SessionService => {
   const table = createSessionTable();
   const readSecret = createTokenCache(readClientSecret);
   let config: OidcConfig | null = null;
+  // How many sessions each order has ended on this server, oldest order first.
   const endedByMark = new Map<string, number>();
 
-  // This also runs at each use, because a server that waits for its first revision has an API, but
-  // gets no `configured` call.
+  // Passes the present sign-in configuration to the table, and returns it. This also runs at each
+  // use, because a server that waits for its first revision has an API, but gets no `configured`
+  // call.
   const followConfig = (): OidcConfig | null => {
     const next = host.configuration.state.loaded.node.apiAccess?.oidc ?? null;
     if (next !== config) table.configure(next);
@@ -80,6 +83,7 @@ export const service = defineService("sessions", (host): SessionService => {
     end: table.end,
     start: (person, from) => table.start({ person, from, signOutMarks: readMarks(host, person) }),
     onStore(changes) {
+      // Null means that any row may have changed.
       if (changes !== null && !changes.some(({ scope }) => scope === SIGN_OUT_SCOPE)) return;
 
       for (const session of table.list()) {
@@ -110,6 +114,9 @@ export const service = defineService("sessions", (host): SessionService => {
   };
 });
 
+/**
+ * Commits the order to the store, and then counts the sessions that it has ended on all servers.
+ */
 async function shareOrder({ store, services }: Host, alias: string, mark: string) {
   const writes = [putText(SIGN_OUT_SCOPE, alias, mark)];
   const shared = await store.commit<never>(() => ({ transaction: { reads: [], writes } }));
@@ -120,20 +127,25 @@ async function shareOrder({ store, services }: Host, alias: string, mark: string
   return { shared, ended: sumOf(survey.sums, ENDED_SUM), coverage: survey.coverage };
 }
 
-/** A server that was not counted may run release 0.5.0, which knows a user only by the name that it shows. */
+/**
+ * Repeats the order under the displayed name of each ended session. A server that the survey has
+ * not counted may run release 0.5.0, which knows a user only by that name.
+ */
 async function orderByNames({ store }: Host, ended: readonly Session[], mark: string) {
   const names = new Set(ended.map(({ person }) => person.name.toLowerCase()));
   const writes = Array.from(names, (name) => putText(SIGN_OUT_SCOPE, name, mark));
   if (writes.length > 0) await store.commit<never>(() => ({ transaction: { reads: [], writes } }));
 }
 
+/** Returns the mark of each alias, in their order; "" for an alias that never had an order. */
 function readMarks({ store }: Host, { aliases }: Person): string[] {
   return aliases.map((key) => {
     try {
       const value = store.reader.get({ scope: SIGN_OUT_SCOPE, key })?.value;
       return value ? new TextDecoder().decode(value) : "";
     } catch {
-      // It equals no other mark, so the session ends rather than miss an order.
+      // The store cannot be read. A random mark equals no other, so the session ends rather than
+      // miss an order.
       return randomUUID();
     }
   });
