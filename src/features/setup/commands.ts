@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Defines the commands that set up a server or a cluster: init, invite, join, move, xdp and
- * install-agent. They act on the local machine. Each handler is loaded when its command runs.
+ * install-agent. They act on the local machine. Each of the `handlers` is loaded when its command
+ * runs, and reaches it as `call.actions`.
  */
 
 import { SERVER_NAME } from "../../cluster/identity/token.ts";
@@ -87,6 +88,11 @@ const newServerOptions: readonly OptionRow[] = [
   },
 ];
 
+/**
+ * `negative` says when a command ends with the exit code for a negative outcome. `withConfig` finds
+ * the configuration file, and passes its path on; its second argument is a file that the command
+ * names itself.
+ */
 const verbs: readonly Verb<SetupActions>[] = [
   {
     name: "init",
@@ -298,6 +304,7 @@ const verbs: readonly Verb<SetupActions>[] = [
 
 export const commands: Commands = { heading: "Run", verbs: withActions(handlers, verbs) };
 
+/** Advice that is appended to the message of a system error, by its code. */
 const REMEDIES: Readonly<Record<string, string>> = {
   EACCES: ". Run this as root, or as the user of the server",
   ENOSPC: ". Free some space for the configuration and the state folder, and repeat this command",

@@ -33,8 +33,9 @@ import { reportXdp } from "./xdp/report.ts";
 const INVITATION_LIFETIME_MS = 3_600_000;
 
 /**
- * The default expire time is longer than signatures may last, and Zonemaster asks for a refresh of four hours.
- * `join` does not write this, since the cluster has its own.
+ * The SOA timers that `init` writes. The default expire time is longer than signatures may last,
+ * and Zonemaster (a checker of zones) asks for a refresh of four hours. `join` does not write this,
+ * since the cluster has its own.
  */
 const ZONE_TEMPLATE = `
 # The SOA of zones that are added by command or API.
@@ -55,11 +56,13 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
 
   const text = site.text + ZONE_TEMPLATE;
   site = { ...site, text, loaded: loadText(site.file, text) };
+  // The last argument tells whether this server becomes a voter.
   site = await withPublicNames(call, site, options.cluster === true);
   if (options.xdp) site = await withXdp(call, site);
 
   await prepareInstallation(call, site);
   if (options.cluster) site = await foundCluster(site, options.address);
+  // This writes the configuration, and starts the server unless `site.start` is "no".
   await bringUpServer(call, site);
   terminal.out(await formatSetupSummary(call, site));
   if (site.start === "no") return exitCodes.GOOD;
@@ -88,6 +91,7 @@ export async function formatSetupSummary(
 ): Promise<string> {
   const { name, listen, api } = site.loaded.node;
   const { address } = call.options;
+  // The address at which other servers of the cluster connect to this one. Only a voter has one.
   const advertised = findOwnAddress(site.loaded.node)?.address;
   if (address !== undefined && advertised === undefined && hasPort(address))
     warn(
@@ -98,6 +102,7 @@ export async function formatSetupSummary(
   const lines = [`Configuration  ${site.file}`];
   if (site.start === "no") lines.push(`Start it       azimuth serve ${site.file}`);
   else {
+    // `every` marks a wildcard listener.
     const addresses = new Set(
       listen.map((listener) => (listener.every ? `*:${listener.port}` : listenText(listener))),
     );
@@ -120,7 +125,11 @@ export async function formatSetupSummary(
   return lines.map((line) => `${printable(line)}\n`).join("");
 }
 
-/** `host`: where other machines reach this one, if that is known. */
+/**
+ * Returns the console's URLs. An API on loopback gets one, with a hint for an SSH tunnel. Otherwise
+ * there is one for the address, and one for each host name. `host` is where other machines reach
+ * this one, if that is known.
+ */
 async function listConsoleLinks(
   site: Installation,
   api: ListenAddress,
@@ -134,8 +143,9 @@ async function listConsoleLinks(
     ];
   }
 
-  const isPublic = host !== undefined && isIP(host) !== 0 && !(await isOwnAddress(host));
-  const first = api.every || isPublic ? (host ?? (await findDefaultAddress())) : api.address;
+  const isBehindNat = host !== undefined && isIP(host) !== 0 && !(await isOwnAddress(host));
+  // The API's own address is of no use to a browser if it is a wildcard, or behind NAT.
+  const first = api.every || isBehindNat ? (host ?? (await findDefaultAddress())) : api.address;
   return Array.from(
     new Set([first, ...names]),
     (address) => `https://${listenText({ address, port: api.port })}/`,

@@ -28,12 +28,13 @@ export interface AgentSetupOptions {
 
 /** The characters of a bearer token (RFC 6750 §2.1). */
 const TOKEN = /^[\w.~+/=-]{16,512}$/;
+/** The name of the token's file in the folder `keys`. */
 const KEY_NAME = "load";
 const START_WAIT_MS = 30_000;
 const REQUEST_MS = 2000;
 /** Programs of Docker and Podman that hold a published port, as `ss -p` names them. */
 const FORWARDERS = /\("(docker-proxy|conmon|rootlesskit|rootlessport)"/;
-const CONTAINERS = "docs/latency.md#edges-in-containers";
+const CONTAINERS_MANUAL = "docs/latency.md#edges-in-containers";
 
 export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<number> {
   const { terminal, options, args } = call;
@@ -55,7 +56,7 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
     options,
     start === "service" ? findAgentKeyPath(KEY_NAME) : `keys/${KEY_NAME}`,
   );
-  const agent = readOptions(file, text);
+  const agentOptions = readOptions(file, text);
   refuseDifferentFile(file, text, "edit it and reload the agent");
   refuseDifferentFile(keyFile, `${token}\n`, "use the token in it");
   // A running agent would answer in place of the new one, whose settings would then seem to be in
@@ -63,9 +64,9 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
   if (
     start === "background" &&
     !existsSync(file) &&
-    (await fetchAgentReport(agent, token)) !== null
+    (await fetchAgentReport(agentOptions, token)) !== null
   )
-    throw new Error(`another agent still runs on port ${agent.listen.port}: stop it first`);
+    throw new Error(`another agent still runs on port ${agentOptions.listen.port}: stop it first`);
 
   makeFolder(dirname(file), 0o755);
   makeFolder(dirname(keyFile), 0o700);
@@ -75,15 +76,16 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
   if (start === "no") return exitCodes.GOOD;
 
   if (start === "service") startAgentService(call.actions.program, keyFile);
-  const report = await bringUpAgent(call, file, start, () => fetchAgentReport(agent, token));
-  terminal.out(describeNextStep(agent, report));
+  const report = await bringUpAgent(call, file, start, () => fetchAgentReport(agentOptions, token));
+  terminal.out(describeNextStep(agentOptions, report));
   // The web server may be started later, so these are no errors.
-  for (const warning of await listWarnings(agent, report))
+  for (const warning of await listWarnings(agentOptions, report))
     terminal.err(`azimuth: warning: ${printable(warning)}\n`);
   return exitCodes.GOOD;
 }
 
 function composeConfig({ listen, ports }: AgentSetupOptions, tokenFile: string): string {
+  // `ss` is the Linux tool from which the agent reads the round-trip times of connections.
   const entries = Object.entries({ tokenFile, listen, ports, latencies: "ss" });
   return entries.map(([key, value]) => (value ? `${key}: ${value}\n` : "")).join("");
 }
@@ -112,6 +114,7 @@ async function bringUpAgent(
   let report = start === "service" ? null : await fetchReport();
   const child = start === "service" || report !== null ? null : startInBackground(call, file, log);
 
+  // "" ends the wait: a report has come, or the process that was just started has ended.
   await waitFor(
     async () => {
       report = await fetchReport();
@@ -135,14 +138,17 @@ async function bringUpAgent(
 /** Lists the problems that keep a running agent from being useful. */
 async function listWarnings(agent: AgentOptions, { latencyProblem }: Report): Promise<string[]> {
   const warnings: string[] = [];
+  // A problem that may only mean that no client is connected is worth no warning.
   if (latencyProblem?.mayBeIdle === false)
-    warnings.push(`the agent measures nothing, because ${latencyProblem.reason} (${CONTAINERS})`);
+    warnings.push(
+      `the agent measures nothing, because ${latencyProblem.reason} (${CONTAINERS_MANUAL})`,
+    );
 
   const listeners = await listListeners(agent.ports, true).catch(() => "");
   const forwarder = FORWARDERS.exec(listeners)?.[1];
   if (forwarder !== undefined)
     warnings.push(
-      `${forwarder} passes the clients on to a container, where the agent cannot see their connections (${CONTAINERS})`,
+      `${forwarder} passes the clients on to a container, where the agent cannot see their connections (${CONTAINERS_MANUAL})`,
     );
 
   if (/^(127\.|::1$)/.test(agent.listen.host))

@@ -56,7 +56,10 @@ import {
 export async function runInvite(call: Call<SetupOptions>, file: string): Promise<number> {
   const { terminal, options, json } = call;
   const role = (call.args[0] ?? "voter") as Role;
+  // `site` is the installation on this machine: its configuration and its state folder.
   let site = await findSite(call, file);
+  // From here on, `cluster` is the state before this command: it stays unset when a cluster is
+  // founded below.
   const { cluster, stateFolder } = site.loaded.node;
   if (cluster && "follow" in cluster)
     throw new Error("this server is a follower: run this command on a voter");
@@ -77,6 +80,7 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   }
 
   if (!cluster) {
+    // Only a check that the files can become the cluster's first revision.
     const shared = collectSharedFiles(file);
     if ("error" in shared) throw new Error(shared.error);
     await prepareInstallation(call, site);
@@ -149,9 +153,11 @@ export async function foundCluster(
 
   const address = normalizeVoterAddress(requestedAddress ?? (await findDefaultAddress()));
   const { host, port } = splitAddress(address);
+  // An address in front of NAT cannot be bound, so the port is then tested on all addresses.
   await requireFree("--address", (await isOwnAddress(host)) ? host : "0.0.0.0", port);
 
   const [authority, key] = [await makeAuthority(), makeKey()];
+  // The generation is the version of a member's entry.
   const member: Member = { name, role: "voter", key: derivePublicKey(key), address, generation: 1 };
   const founder = await withCluster(site, member, [member]);
   saveIdentity(site, {
@@ -181,6 +187,8 @@ export async function createJoinInvitation(
   lifetimeMs: number,
 ): Promise<Invited> {
   let revision = 0;
+  // Waits until the server answers. Without a revision it must also report no trouble, as one is
+  // applied next. `waitFor` returns "" on success, and otherwise the last obstacle.
   const trouble = await waitFor(async () => {
     const fleet = await readFleet(site);
     if (typeof fleet === "string") return fleet;
@@ -202,7 +210,8 @@ export async function createJoinInvitation(
     );
 
   const isSingleUse = call.options.once === true;
-  // An older server would ignore the option, and make a token for any number of servers.
+  // An older server would ignore --once, and make a token for any number of servers. It does not
+  // know the request for the list either, so this call throws there.
   if (isSingleUse) await askAboutInvitations(call, site, { kind: "invitations" });
   const question = { kind: "invite", role, lifetimeMs, isSingleUse } as const;
   return (await askAboutInvitations(call, site, question)) as Invited;

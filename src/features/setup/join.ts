@@ -64,6 +64,11 @@ import {
 } from "./start.ts";
 import { withXdp } from "./xdp/command.ts";
 
+/**
+ * The steps: check this installation, verify the voter, ask it to admit this server, save the
+ * identity that it returns, start the server, and wait. A voter is a server that takes part in
+ * Raft; a follower only receives its data.
+ */
 export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const { terminal, options } = call;
   const [voterLocation, tokenText] = call.args as [string, string];
@@ -73,12 +78,14 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
       "the join token is incomplete or mistyped: `azimuth invite` on a voter prints one",
     );
 
+  // The installation on this machine before it joins. `site`, below, is the one with the cluster.
   let original = await withPublicNames(call, await findSite(call), token.role === "voter");
   const name = options.name ?? original.loaded.node.name;
   requireJoinableSite(original, token, name, options);
   refuseConflictingOptions(call, original);
   if (options.xdp) original = await withXdp(call, original);
 
+  // `ownHost` is this machine's address on the connection to the voter.
   const { ownHost, ...voter } = await verifyVoter(voterLocation, token);
   await prepareInstallation(call, original);
 
@@ -87,11 +94,13 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const privateKey = readIdentity(stateFolder, "key");
   const key = derivePublicKey(privateKey);
 
+  // The address at which the others will connect. A follower needs none, and sends "".
   const address =
     token.role === "voter"
       ? normalizeVoterAddress(options.address ?? findConfiguredAddress(original) ?? ownHost)
       : "";
-  // The voter tests the address of a new voter by connecting to it.
+  // The voter tests the address of a new voter by connecting to it. So a temporary listener is
+  // opened, unless this server runs in the cluster already, and listens itself.
   const closeListener =
     address === "" || (cluster && isRunning(original)) ? null : await listenAt(address);
   const { value: welcome } = await askVoter(voter, {
@@ -101,6 +110,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     address,
     secret: token.secret,
     signature: signJoin(token.secret, privateKey),
+    /** Whether this server has a Raft log from an earlier membership. */
     hasLog: existsSync(join(stateFolder, "cluster/log")),
   })
     .catch((error) => throwConnectionError(voterLocation, error))
@@ -129,7 +139,9 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   if (site.start !== "no" && terminal.errIsTerminal)
     terminal.err("Waiting until it is up to date…\n");
 
+  // Extends the wait, with a notice, as long as the server is only slow.
   const goesOn = async (): Promise<boolean> => announceDelay(call, await isCatchingUp(site));
+  // Why the server has not caught up in time; "" if it has, or was not started.
   const obstacle =
     site.start === "no"
       ? ""
@@ -160,6 +172,8 @@ async function requireReachableVoter(
   members: readonly Member[],
 ): Promise<void> {
   const contactedAddress = listenText({ address: contacted.host, port: contacted.port });
+  // `contacted.key` is the public key that the voter has shown. If it advertises the address that
+  // was just used, there is nothing to check.
   const voter = members.find(({ key }) => key === contacted.key);
   if (voter === undefined || voter.address === contactedAddress) return;
 
@@ -175,6 +189,7 @@ async function requireReachableVoter(
   else throw new Error(text);
 }
 
+/** Whether the server answers, and does not judge its cluster to be unsound. */
 async function isCatchingUp(site: Installation): Promise<boolean> {
   const fleet = await readFleet(site);
   return typeof fleet !== "string" && assessClusterCondition(fleet) !== "unsound";
@@ -204,16 +219,22 @@ function requireJoinableSite(
     throw new Error(`${name} is not a valid server name: give a host name such as ns1 with --name`);
   requireJoinTokenSupport(site);
 
+  // `cluster` is set if the configuration has one. `hasCa` is true if the state folder has a
+  // cluster's identity.
   if (cluster && hasCa && !isSameCluster)
     throw new Error(`this server belongs to another cluster; ${startOver}`);
+  // A Raft folder may stay only if it is of the token's cluster, or of a configured cluster without
+  // a saved CA.
   if (!isSameCluster && (hasCa || !cluster)) requireNoCluster(stateFolder);
-  if (cluster && "follow" in cluster !== (token.role === "follower"))
+  const isFollower = cluster && "follow" in cluster;
+  if (cluster && isFollower !== (token.role === "follower"))
     throw new Error(
       `the token is for a ${token.role}, but this server is set up with another role; ${startOver}`,
     );
   if (cluster && name !== loaded.node.name)
     throw new Error(`this server is already named ${loaded.node.name}; ${startOver}`);
 
+  // The remaining checks are for a single server with a configuration of its own.
   if (cluster || isNew) return;
   if (token.role === "voter" && signing?.secretFile)
     throw new Error(
@@ -251,6 +272,8 @@ async function verifyVoter(
       `the token is not for the cluster at ${voterLocation}: check the address, or run \`azimuth invite\` there`,
     );
 
+  // The cluster stores an invitation under the hash of its secret. The voter proves that it has
+  // this hash, and the proof covers the voter's own key.
   const rowKey = secretHash(token.secret);
   const question = { kind: "proof", invitation: invitationId(rowKey) } as const;
   const { value: proof, key } = await askVoter({ ...voter, ca }, question).catch((error) =>
@@ -279,6 +302,7 @@ function throwConnectionError(voterLocation: string, error: unknown): never {
  */
 async function listenAt(address: string): Promise<() => Promise<unknown>> {
   const { host: advertisedHost, port } = splitAddress(address);
+  // An address in front of NAT cannot be bound, so the wildcard of its family is used.
   const host = (await isOwnAddress(advertisedHost))
     ? advertisedHost
     : advertisedHost.includes(":")
@@ -304,6 +328,8 @@ async function explainNotCaughtUp(
   const { name, members, revision, trouble, following } = fleet;
   if (trouble !== "") return trouble;
 
+  // Only a voter is among `members`; a follower server reports in `following`. In `member.role`,
+  // "follower" is Raft's word: a voter that is not the leader.
   const member = members.find((candidate) => candidate.name === name);
   if (role === "voter" && member?.role !== "leader" && member?.role !== "follower")
     return "it is not a voting member yet";
@@ -311,6 +337,7 @@ async function explainNotCaughtUp(
   const serves = member
     ? assessRevisionProgress(member, revision) === "serves"
     : following?.inForce === revision;
+  // Revision 0 means that the cluster has no configuration yet.
   if (revision === 0 || !serves)
     return [
       `it does not serve revision ${revision}`,

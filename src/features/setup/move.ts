@@ -53,10 +53,12 @@ type Print = (line: string) => void;
 
 /** How long followers may take to learn the new address, or to turn to another server. Milliseconds. */
 const FOLLOWERS_MS = 10_000;
+/** The most followers that a message names. */
 const NAMED_MAX = 10;
 const EFFECTIVE_AT_START = "This takes effect when the server starts.";
 
 export async function runMove(call: Call<SetupOptions>, file: string): Promise<number> {
+  // `site` is the installation on this machine: its configuration and its state folder.
   const site = await findSite(call, file);
   const print: Print = (line) => call.terminal.out(`${printable(line)}\n`);
   const { of: name = site.loaded.node.name } = call.options;
@@ -66,6 +68,11 @@ export async function runMove(call: Call<SetupOptions>, file: string): Promise<n
   return exitCodes.GOOD;
 }
 
+/**
+ * Moves this server. After the restart it waits for three things in turn, each with its own advice:
+ * the cluster, the followers that were sent the new address, and the followers that could not be.
+ * `waitFor` returns "" on success, and otherwise what is still missing.
+ */
 async function moveServer(
   call: Call<SetupOptions>,
   site: Installation,
@@ -84,6 +91,8 @@ async function moveServer(
   for (const line of lines) print(line);
   for (const text of await warnOfMissingAddresses(plan.text, name)) warn(call, text);
   warnOfOwnCertificate(call, node, plan);
+  // `saveRenumbering` adds a line to those of the plan only if it has removed the API's
+  // certificate.
   const hasNewCertificate = lines.length > plan.lines.length;
   if (plan.text === site.text && !hasNewCertificate && !plan.isVoter)
     return print(
@@ -114,6 +123,7 @@ async function moveServer(
     );
 
   print(`${name} has moved to ${plan.isVoter ? address : plan.address.address}.`);
+  // Only a server that accepts connections from others can be known to them by its address.
   if (cluster && ("etcd" in cluster ? cluster.publish : cluster.listen))
     print(`If another server still uses the old address, run this there: ${redirect}`);
 }
@@ -141,16 +151,21 @@ async function requireListening(
   { name, listen, api, cluster }: NodeConfig,
   { address }: Renumbering,
 ): Promise<void> {
-  const forServers = cluster && ("etcd" in cluster ? cluster.publish?.listen : cluster.listen);
-  const isBound = [...listen, api, forServers].some((bound) => bound?.address === address.address);
-  const isCovered = listen.some(({ every, family }) => every && family === address.family);
-  if (isBound || isCovered || !(await isOwnAddress(address.address))) return;
+  const clusterListener = cluster && ("etcd" in cluster ? cluster.publish?.listen : cluster.listen);
+  const isBound = [...listen, api, clusterListener].some(
+    (bound) => bound?.address === address.address,
+  );
+  const isCoveredByWildcard = listen.some(
+    ({ every, family }) => every && family === address.family,
+  );
+  if (isBound || isCoveredByWildcard || !(await isOwnAddress(address.address))) return;
 
   throw new Error(
     `${name} would not listen on ${address.address}: name the address to replace with --from`,
   );
 }
 
+/** Warns if the API has a certificate from the operator, which this command cannot renew. */
 function warnOfOwnCertificate(
   call: Call,
   { api, apiAccess }: NodeConfig,
@@ -170,9 +185,11 @@ function warnOfOwnCertificate(
  */
 async function listUnnotifiedFollowers(site: Installation): Promise<string[]> {
   const { cluster, stateFolder } = site.loaded.node;
+  // `isIssued`: Azimuth made the certificates itself, and such a cluster has a roster.
   if (!cluster || ("files" in cluster && isIssued(stateFolder, cluster.files))) return [];
 
   const fleet = await readFleet(site);
+  // `subscribers` are the followers that are connected to this server.
   return typeof fleet === "string" ? [] : (fleet.subscribers ?? []).map(({ name }) => name);
 }
 
@@ -187,7 +204,8 @@ async function requireUnused(site: Installation, { address }: Renumbering): Prom
       `the server ${holder.name} already has the address ${holder.address}: choose another`,
     );
 
-  // This server may be the one that uses the port.
+  // The running server may itself be the one that uses the port. A `holder` can only be this server
+  // here.
   if (isRunning(site) && (holder || findOwnAddress(node)?.port === address.port)) return;
   const host = (await isOwnAddress(address.address)) ? address.address : "0.0.0.0";
   await requireFree("`azimuth move`", host, address.port);
@@ -210,6 +228,7 @@ async function notifyFollowers(
     !fleetBefore.subscribers?.length
   )
     return [];
+  // The address travels in the roster, which only a cluster with certificates from Azimuth has.
   if (!cluster || "etcd" in cluster || !isIssued(stateFolder, cluster.files)) return [];
 
   await askCluster(controlSocketPath(site), {
@@ -220,6 +239,7 @@ async function notifyFollowers(
     author: terminal.user(),
   });
 
+  // Waits until every follower has the change. After the timeout the move goes on anyway.
   await waitFor(
     async () => {
       if (openRoster(stateFolder).members.get(name)?.address !== address) return "it is not listed";
@@ -264,6 +284,7 @@ async function redirectToServer(
     throw new Error(`--of cannot be used on ${ownName}, because it has no cluster or uses etcd`);
 
   const editor = new NodeEditor(site.text);
+  // The places in the configuration that have the other server's address.
   const paths = ["servers", "follow", "relays"]
     .map((key) => ["cluster", key, name])
     .filter((path) => editor.get(path) !== undefined);
@@ -287,9 +308,11 @@ async function redirectToServer(
   for (const path of paths) editor.set(path, address);
   loadText(site.file, editor.text());
   if (editor.lines.length > 0) writeConfig(site.file, Buffer.from(editor.text()), true);
+  // A voter (it has `servers`) saves the move for Raft. A follower corrects its copy of the roster.
   if ("servers" in cluster) actAsOwner(stateFolder, () => saveMove(stateFolder, name, address));
   else if (roster && member?.role === "voter") {
-    // With the same generation, so that the next row of the cluster replaces it.
+    // The entry keeps its generation (its version number), so the next entry from the cluster
+    // replaces it.
     const members = new Map(roster.members).set(name, { ...member, address });
     saveIdentity(site, { members: membersToJson(members.values()) });
   }

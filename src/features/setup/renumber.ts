@@ -27,9 +27,13 @@ import { NodeEditor, type Path } from "./node-editor.ts";
 import { actAsOwner, loadText } from "./site.ts";
 import { writeConfig } from "./start.ts";
 
-/** Linux lets a socket bind these, so they would pass for addresses of the machine. */
+/**
+ * Multicast, broadcast and link-local addresses. Linux lets a socket bind these, so they would pass
+ * for addresses of the machine.
+ */
 const UNREACHABLE = /^((22[4-9]|23\d|255)\.|(ff\w\w|fe80):)/;
 
+/** The key of the further names and addresses in the API's self-signed certificate. */
 const API_NAMES = ["apiAccess", "names"];
 const CLUSTER_LISTEN = ["cluster", "listen"];
 /** The keys below `node` with addresses that the server binds. */
@@ -49,6 +53,7 @@ export interface Renumbering {
   readonly text: string;
   /** A description of each change, for the operator. */
   readonly lines: readonly string[];
+  /** The new address, with the cluster's port. */
   readonly address: ListenAddress;
   readonly isVoter: boolean;
   /** A former address that the machine does not have. */
@@ -57,7 +62,8 @@ export interface Renumbering {
 
 /**
  * Computes the new configuration without writing it. `from` is the former address, if the operator
- * has named it.
+ * has named it. It edits, in this order: the listeners, the names in the API's certificate, a
+ * voter's entry in `cluster.servers`, and `cluster.listen`.
  */
 export async function planRenumbering(
   text: string,
@@ -66,8 +72,10 @@ export async function planRenumbering(
   from?: string,
 ): Promise<Renumbering> {
   const editor = new NodeEditor(text);
-  const entry = ["cluster", "servers", name];
-  const [advertised] = editor.list(entry);
+  const ownEntryPath = ["cluster", "servers", name];
+  // `advertised` is where other servers connect to this voter. `bound` is `cluster.listen`, which
+  // may differ, or be unset.
+  const [advertised] = editor.list(ownEntryPath);
   const [bound] = editor.list(CLUSTER_LISTEN);
   const isVoter = advertised !== undefined;
   const former = advertised ?? bound;
@@ -79,15 +87,21 @@ export async function planRenumbering(
       `This machine does not have ${address.address}, so it is taken to be a public address in front of NAT.`,
     );
 
+  // The address to replace in the listeners, if there is one.
   const formerHost = await findFormerHost(editor, address, former, from);
+  // The former address stays beside the new one if the machine still has it, and --from has not
+  // named it.
   const isKept = formerHost !== undefined && from === undefined && (await isOwnAddress(formerHost));
+  // Behind NAT the listeners change only if their address is not kept. They then get the address
+  // that the machine sends from.
   if (formerHost !== undefined && (isOwn || !isKept)) {
     const host = isOwn ? address.address : await findDefaultAddress();
     for (const path of [...LISTENERS, ["anycast", "sites", name]])
       replaceHost(editor, path, formerHost, host, isKept);
   }
 
-  // An address that the machine has lost is removed from the names of the API's certificate.
+  // `previousHost` is the address by which others knew the server; behind NAT it differs from
+  // `formerHost`. If the machine lacks it, it is removed from the names of the API's certificate.
   const previousHost = parseSingleAddress(advertised ?? "")?.address ?? formerHost;
   const isAbandoned =
     previousHost !== undefined &&
@@ -95,10 +109,12 @@ export async function planRenumbering(
     !(await isOwnAddress(previousHost));
   if (isAbandoned) removeApiName(editor, previousHost);
 
-  if (isVoter) editor.set(entry, listenText(address));
+  if (isVoter) editor.set(ownEntryPath, listenText(address));
   else if (!isOwn && hasPublicCertificate(editor)) editor.add(API_NAMES, [address.address]);
 
-  // An operator who has written the wildcard may have followers that call other addresses of the machine.
+  // A wildcard in `cluster.listen` that served NAT is removed when the voter gets an address of its
+  // own. One that the operator has written stays, unless --from is given: followers may call other
+  // addresses of the machine.
   const isForNat = bound === `*:${formerPort}` && (isSetUpByCommand(editor) || from !== undefined);
   if (isVoter && isOwn && isAbandoned && isForNat) editor.set(CLUSTER_LISTEN, undefined);
 
@@ -195,9 +211,10 @@ async function listMissingHosts(addresses: readonly ListenAddress[]): Promise<st
   return hosts.filter((_, i) => !areOwn[i]);
 }
 
-/** A warning for each address that the server would bind, and the machine lacks. */
+/** Returns a warning for each address that the server would bind, and the machine lacks. */
 export async function warnOfMissingAddresses(text: string, name: string): Promise<string[]> {
   const editor = new NodeEditor(text);
+  // Without `cluster.listen`, a voter binds the address of its own entry.
   const entry = editor.get(CLUSTER_LISTEN) === undefined ? [["cluster", "servers", name]] : [];
   const missing = await listMissingHosts(listBoundAddresses(editor, [...LISTENERS, ...entry]));
   return missing.map(
@@ -207,8 +224,8 @@ export async function warnOfMissingAddresses(text: string, name: string): Promis
 }
 
 /**
- * Chooses the address to replace: the one in `from`, else the server's former cluster address, else
- * the one that the machine no longer has.
+ * Chooses the address to replace: the one in `from`, else the server's former cluster address if a
+ * listener has it, else the one that the machine no longer has. Returns undefined if there is none.
  */
 async function findFormerHost(
   editor: NodeEditor,
@@ -217,12 +234,12 @@ async function findFormerHost(
   from?: string,
 ): Promise<string | undefined> {
   const bound = listBoundAddresses(editor);
-  const voter = parseSingleAddress(former);
+  const clusterAddress = parseSingleAddress(former);
   const isBound = (host: string): boolean => bound.some(({ address }) => address === host);
 
   if (from !== undefined) {
     const { host } = splitAddress(normalizeVoterAddress(from));
-    if (isBound(host) || host === voter?.address || editor.list(API_NAMES).includes(host))
+    if (isBound(host) || host === clusterAddress?.address || editor.list(API_NAMES).includes(host))
       return host;
     throw new Error(
       `the configuration does not name ${host} as an address to listen on: omit --from`,
@@ -231,8 +248,10 @@ async function findFormerHost(
 
   // A listener on loopback must not become public.
   const isMoved =
-    voter !== null && voter.address !== next.address && isLoopback(voter) === isLoopback(next);
-  if (isMoved && isBound(voter.address)) return voter.address;
+    clusterAddress !== null &&
+    clusterAddress.address !== next.address &&
+    isLoopback(clusterAddress) === isLoopback(next);
+  if (isMoved && isBound(clusterAddress.address)) return clusterAddress.address;
 
   const missing = await listMissingHosts(bound.filter(({ family }) => family === next.family));
   if (missing.length > 1)
@@ -242,7 +261,11 @@ async function findFormerHost(
   return missing[0];
 }
 
-/** `isKept`: the machine still has the old address, and resolvers may use it until its records expire. */
+/**
+ * Replaces `formerHost` by `host` in the addresses at `path`, with the same ports. With `isKept`, a
+ * list keeps the old address too: the machine still has it, and resolvers may use it until its
+ * records expire. A single value always gets the new one.
+ */
 function replaceHost(
   editor: NodeEditor,
   path: Path,

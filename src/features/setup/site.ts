@@ -32,6 +32,7 @@ import { chooseListen, isOwnAddress, splitAddress } from "./addresses.ts";
 import { NodeEditor } from "./node-editor.ts";
 import { canUseSystemd, ensureServiceUser, SYSTEM_CONFIG, SYSTEM_STATE } from "./systemd.ts";
 
+/** The command-line options of all setup commands. commands.ts describes them. */
 export interface SetupOptions {
   readonly name?: string;
   readonly listen?: string;
@@ -46,7 +47,7 @@ export interface SetupOptions {
   readonly xdp?: true;
   readonly force?: true;
   readonly expires?: string;
-  /** True: all tokens. */
+  /** The join token to revoke, or its id. True revokes all tokens. */
   readonly revoke?: true | string;
   readonly list?: true;
   readonly once?: true;
@@ -54,6 +55,7 @@ export interface SetupOptions {
 }
 
 export interface Installation {
+  /** The path of the configuration file. */
   readonly file: string;
   /** The present content of the file; null if there is none. */
   readonly before: Uint8Array | null;
@@ -63,10 +65,14 @@ export interface Installation {
   readonly text: string;
   /** `text`, parsed and checked. */
   readonly loaded: Loaded;
+  /** How the server is started: by systemd, as a detached process, or not at all. */
   readonly start: "service" | "background" | "no";
   /** The server is to get the capabilities for XDP. */
   readonly grantsXdp?: true;
-  /** The running service lacks them, so it cannot hand over to a process that has them. */
+  /**
+   * The running service lacks those capabilities. A handover cannot add them, so it must be
+   * restarted.
+   */
   readonly mustRestart?: true;
 }
 
@@ -82,8 +88,9 @@ const PACKAGE_CONFIG = {
 const isRoot = (): boolean => process.geteuid?.() === 0;
 
 /**
- * Reads the installation, or composes a new one in memory. `file` names a configuration that has to
- * exist.
+ * Reads the installation, or composes a new one in memory. If `file` is given, it must exist, and
+ * is never replaced. Otherwise the path is --config, or ./azimuth.yaml; root uses the system's file
+ * if there is no local one.
  */
 export async function findSite(call: Call<SetupOptions>, file?: string): Promise<Installation> {
   const { options, terminal } = call;
@@ -110,14 +117,14 @@ export async function findSite(call: Call<SetupOptions>, file?: string): Promise
 async function composeNewConfig(call: Call<SetupOptions>, file: string): Promise<string> {
   const { name = hostname().split(".")[0]!.toLowerCase(), listen, state, api } = call.options;
   const defaultState = dirname(file) === dirname(SYSTEM_CONFIG) ? SYSTEM_STATE : "state";
-  const scalar = (text: string): string => stringify(text, { lineWidth: 0 }).trim();
+  const toYamlScalar = (text: string): string => stringify(text, { lineWidth: 0 }).trim();
   const addresses = listen?.split(",").map((address) => address.trim()) ?? [await chooseListen()];
 
   return `# \`azimuth check\` finds errors. All options: docs/reference/gen/config.md
 node:
-  name: ${scalar(name)}
+  name: ${toYamlScalar(name)}
   listen: ${JSON.stringify(addresses)}
-  state: ${scalar(state === undefined ? defaultState : resolveArgumentPath(call, state))}
+  state: ${toYamlScalar(state === undefined ? defaultState : resolveArgumentPath(call, state))}
   api: ${JSON.stringify(api ?? "127.0.0.1:8443")}
   # Changes by API or in the console need a token.
   apiAccess: { loopbackRole: read }
@@ -182,6 +189,7 @@ export async function withCluster(
     ...(isVoter
       ? { servers: { ...voters, [self.name]: self.address }, profile: "wan" }
       : { follow: voters }),
+    /** An address in front of NAT cannot be bound, so the voter listens on all addresses. */
     ...(isVoter && !(await isOwnAddress(host)) && { listen: `*:${port}` }),
     certificate: pathTo("certificate"),
     key: pathTo("key"),
@@ -193,7 +201,7 @@ export async function withCluster(
   };
   const next = { ...node, name: self.name, cluster, ...(isVoter && { signing }) };
 
-  // A server that joins gets the other sections from its cluster.
+  // A new server that joins keeps only `node`. It gets the other sections from its cluster.
   const isJoining = site.isNew && members.length > 1;
   const text = editYaml(site.text, raw, { ...(!isJoining && raw), node: next });
   return { ...site, text, loaded: loadText(site.file, text) };
@@ -224,6 +232,7 @@ export async function withPublicNames(
 ): Promise<Installation> {
   const names = options.hostNames?.split(",").map((name) => name.trim()) ?? [];
   const { host } = splitAddress(options.address ?? "");
+  // A host name counts as not on this machine.
   if (!isVoter && host !== "" && !(isIP(host) && (await isOwnAddress(host)))) names.push(host);
   if (names.length === 0) return site;
 
@@ -241,6 +250,7 @@ export function warn({ terminal }: Pick<Call, "terminal">, text: string): void {
   terminal.err(`azimuth: warning: ${printable(text)}\n`);
 }
 
+/** Writes files of the server's identity in the cluster, such as its key and certificate. */
 export function saveIdentity(
   { loaded }: Installation,
   texts: Parameters<typeof writeIdentity>[1],

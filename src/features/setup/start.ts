@@ -37,12 +37,13 @@ import {
 } from "./systemd.ts";
 import { XDP_CAPABILITIES, XDP_DROP_IN } from "./xdp/permissions.ts";
 
+/** The default time limit of `waitFor`. */
 const WAIT_MS = 60_000;
 /** The longest wait for a server that is slow, but has not failed. */
 const SLOW_MS = 600_000;
 const POLL_MS = 100;
 
-/** The server may still come up, so it keeps its configuration. */
+/** Thrown if the server may still come up. Its new configuration then stays in place. */
 class StillStarting extends Error {}
 
 export const controlSocketPath = ({ loaded }: Installation): string =>
@@ -61,9 +62,12 @@ export const serverLogLocation = ({ start, loaded }: Installation): string =>
  */
 export async function prepareInstallation({ actions }: Call, site: Installation): Promise<void> {
   if (!isRunning(site)) await requirePorts(site.loaded.node);
+  // Called only because it throws if a service could not read the program.
   if (site.start === "service" && !hasUnit()) planUnits(actions.program);
   makeServerFolders(site);
 
+  // The file of a server that is in a cluster already usually needs no change, so it may be
+  // read-only.
   const isConfigKept = site.loaded.node.cluster && !site.isNew;
   if (!isConfigKept)
     accessSync(dirname(site.before ? realpathSync(site.file) : site.file), constants.W_OK);
@@ -80,8 +84,11 @@ export async function bringUpServer(call: Call, site: Installation): Promise<voi
   if (site.start === "no") return;
 
   const isService = site.start === "service";
+  // A drop-in is a file that extends the systemd unit, here by the capabilities for XDP.
   const hasNewDropIn = isService && site.grantsXdp && addDropIn(XDP_DROP_IN);
   try {
+    // A running server hands over to a new process. It is restarted instead if it needs new
+    // capabilities, or if it is the service and gets a whole new configuration.
     if (isRunning(site) && !site.mustRestart && !(site.isNew && isService))
       await handOver(call, site);
     else await startServer(call, site);
@@ -90,7 +97,8 @@ export async function bringUpServer(call: Call, site: Installation): Promise<voi
     if (before === null) rmSync(file);
     else if (isChange) writeConfig(file, before, true);
     if (hasNewDropIn) removeDropIn(XDP_DROP_IN);
-    // It was serving until this command restarted it.
+    // The service was running until this command restarted it, so it is started with the former
+    // file.
     if (site.mustRestart) startService(call.actions.program);
     throw error;
   }
@@ -101,6 +109,10 @@ export function handOver(call: Call, { file }: Installation): Promise<void> {
   return runVerb(call, "upgrade", "--wait", String(SLOW_MS / 1000), "--config", file);
 }
 
+/**
+ * Writes the file atomically. An existing one keeps its owner and mode, and a link to it stays a
+ * link.
+ */
 export function writeConfig(file: string, octets: Uint8Array, exists: boolean): void {
   const path = exists ? realpathSync(file) : file;
   const writer = beginFile(path, 0o644);
@@ -110,10 +122,15 @@ export function writeConfig(file: string, octets: Uint8Array, exists: boolean): 
     writer.write(octets);
     writer.commit();
   } finally {
+    // This does nothing after a commit.
     writer.discard();
   }
 }
 
+/**
+ * Starts the server, and waits until it answers on its control socket. `child` is null if systemd
+ * runs it.
+ */
 async function startServer(call: Call, site: Installation): Promise<void> {
   const formerPid = findServerPid(site.loaded.node.stateFolder);
   const child = site.start === "service" ? null : startInBackground(call, site);
@@ -129,6 +146,7 @@ async function startServer(call: Call, site: Installation): Promise<void> {
         { ...call, socketPath: controlSocketPath(site) },
         "/api/v1/status",
       );
+      // The former server may still answer while the service restarts.
       return pid !== formerPid && reply.kind === "document" ? "" : "it does not answer";
     },
     { goesOn: () => announceDelay(call, isAlive()) },
@@ -163,9 +181,14 @@ export function announceDelay({ terminal }: Call, isWorking: boolean): boolean {
   return isWorking;
 }
 
+/**
+ * Starts a detached server. Under root it runs as the owner of the state folder, with only the
+ * capabilities that it needs.
+ */
 function startInBackground({ actions: { program } }: Call, site: Installation): ChildProcess {
   const { uid, gid } = statSync(site.loaded.node.stateFolder);
   const names = ["CAP_NET_BIND_SERVICE", ...(site.grantsXdp ? XDP_CAPABILITIES : [])];
+  // `setpriv` wants "+net_bind_service" for CAP_NET_BIND_SERVICE.
   const capabilityList = names.map((name) => name.replace("CAP_", "+").toLowerCase()).join(",");
   const caps = [`--inh-caps=${capabilityList}`, `--ambient-caps=${capabilityList}`];
 
@@ -212,6 +235,7 @@ export async function waitFor(
     if (reason === "") return "";
     if (performance.now() <= end) continue;
 
+    // The time is up. It is extended while `goesOn` agrees, but not beyond SLOW_MS.
     if (performance.now() > begin + SLOW_MS || !(await goesOn?.())) return reason;
     end = performance.now() + waitMs;
   }

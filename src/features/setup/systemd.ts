@@ -65,12 +65,13 @@ function refuse(text: string): never {
 /** Returns the systemd files for this program. Throws if the service could not read the program. */
 export function planUnits({ node, script }: Actions["program"]): SystemdFile[] {
   const launcher = realpathSync(script);
-  const hidden = [launcher, node].find((path) => /^\/(home|root|tmp)\//.test(path));
-  if (hidden !== undefined)
+  const unreadablePath = [launcher, node].find((path) => /^\/(home|root|tmp)\//.test(path));
+  if (unreadablePath !== undefined)
     refuse(
-      `a service cannot read ${hidden}, because systemd hides /home, /root and /tmp from it: install it below /opt or /usr, or use --start background with init or join`,
+      `a service cannot read ${unreadablePath}, because systemd hides /home, /root and /tmp from it: install it below /opt or /usr, or use --start background with init or join`,
     );
 
+  // The folder of the installed program, two levels above its script.
   const root = dirname(dirname(launcher));
   return listSystemdFiles(root, { command: [node, launcher], manualFolder: root });
 }
@@ -84,6 +85,7 @@ const readProperty = (name: string): string =>
 export function installService(program: Actions["program"]): string[] {
   if (!canUseSystemd()) refuse("installing the service needs root and systemd");
 
+  // FragmentPath is systemd's name for the file of the unit.
   const unitPath = readProperty("FragmentPath");
   if (/^(\/usr)?\/lib\//.test(unitPath))
     refuse(
@@ -118,9 +120,11 @@ function makeConfigFolder(): void {
   makeFolder(folder, 0o755);
 
   const { uid, gid, mode } = statSync(folder);
+  // 0o055 lets the group and others read and enter the folder.
   if (uid === 0 && gid === 0) chmodSync(folder, mode | 0o055);
 }
 
+/** Returns a line for the operator, or none if the file has this text already. */
 function writeSystemdFile({ path, text, mode }: SystemdFile): string[] {
   const file = join(SYSTEMD_FOLDER, path);
   const existing = lstatSync(file, { throwIfNoEntry: false });
@@ -164,7 +168,9 @@ export function startService(program: Actions["program"]): void {
   run("systemctl", "restart", "--no-block", UNIT);
 }
 
-/** Earlier versions of systemd cannot hand over a folder of keys (deploy/azimuth-generator). */
+/**
+ * Whether systemd can pass a folder of keys to a service as credentials (deploy/azimuth-generator).
+ */
 const hasCredentials = (): boolean => Number(/\d+/.exec(run("systemctl", "--version"))) >= 251;
 
 /** Returns the path under which the agent's service finds a file of the keys folder. */
@@ -177,6 +183,7 @@ export function startAgentService(program: Actions["program"], keyFile: string):
     installFiles(planUnits(program).filter(({ path }) => !existsSync(join(SYSTEMD_FOLDER, path))));
   makeConfigFolder();
 
+  // Without credentials the agent reads the key itself, so its group gets the right to.
   if (!hasCredentials()) {
     const { gid } = ensureServiceUser();
     for (const [path, mode] of [[KEYS_FOLDER, 0o750] as const, [keyFile, 0o640] as const]) {
@@ -204,8 +211,10 @@ export function isServiceProcess(pid: number): boolean {
 export function keepServiceStopped(): boolean {
   if (succeeds("systemctl", "--no-ask-password", "stop", UNIT)) return true;
 
+  // Without the right to stop the service, its unit decides: does it restart after exit code 0?
   const unit = spawnSync("systemctl", ["cat", UNIT], { encoding: "utf8" }).stdout ?? "";
   return !/^Restart=always$/m.test(unit) || /^RestartPreventExitStatus=0$/m.test(unit);
 }
 
+/** Also disables the service, so that it does not start at the next boot. */
 export const stopService = (): void => void run("systemctl", "disable", "--now", UNIT);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Translates the rules of nftables into the firewall model of chains.ts. It reads their JSON form,
- * which libnftables-json(5) describes.
+ * which libnftables-json(5) describes. The model follows a typical UDP query or answer through the
+ * chains. A condition yields a `Truth`: true, false, or null if it cannot be known.
  */
 import { valueAt } from "../../../steering/resource/place.ts";
 import { isMapping, type Written } from "../../../steering/resource/written.ts";
@@ -23,26 +24,38 @@ interface Item {
   readonly family: string;
   readonly table: string;
   readonly name: string;
+  /** The number that identifies a rule in its table. */
   readonly handle: number;
   readonly flags?: string | readonly string[];
+  /** For a rule: the name of its chain. */
   readonly chain?: string;
+  /** For a chain: where packets enter it. A chain without a hook is reached only by a jump. */
   readonly hook?: string;
+  /** For a chain: the interfaces that it is limited to. */
   readonly dev?: string | readonly string[];
   readonly policy?: string;
+  /** For a rule: its statements. */
   readonly expr?: readonly Written[];
+  /** For a set or map: its elements. */
   readonly elem?: readonly unknown[];
 }
 
 /** The elements of the named sets and maps of a table. */
 type Sets = ReadonlyMap<string, readonly unknown[]>;
 
+/** The hooks that an arriving query and a leaving answer pass. */
 const HOOKS = {
   query: ["ingress", "prerouting", "input"],
   answer: ["output", "postrouting", "egress"],
 };
+/** The families of tables that see a packet, by its IP version. */
 const FAMILIES = { 4: ["ip", "inet", "netdev", "bridge"], 6: ["ip6", "inet", "netdev", "bridge"] };
 
-/** `listing` is the same rule set as text, with handles. `isCovered` selects chains that are read in another form. */
+/**
+ * Returns the active tables of `json`. `listing` is the same rule set as text, with handles;
+ * messages quote it. Chains for which `isCovered` is true are never entered, because the caller
+ * reads them in another form.
+ */
 export function readNftables(
   json: string,
   listing: string,
@@ -96,6 +109,7 @@ function readRuleTexts(listing: string): ReadonlyMap<string, string> {
   return texts;
 }
 
+/** Statements that keep a packet from passing as it is: they drop it, or send it elsewhere. */
 const STOPPING = [
   "drop",
   "reject",
@@ -113,6 +127,7 @@ const PASSIVE = ["counter", "log", "mangle", "notrack", "dup"];
 /** Returns one rule, or none if it decides nothing, or one for each element of a verdict map. */
 function readRule(statements: readonly Written[], text: string, sets: Sets): Rule[] {
   const conditions: Rule["conditions"][number][] = [];
+  // Whether the rule tests the source port anywhere.
   const namesSourcePort = JSON.stringify(statements).includes('"field":"sport"');
 
   for (const statement of statements) {
@@ -120,6 +135,8 @@ function readRule(statements: readonly Written[], text: string, sets: Sets): Rul
     if (action !== null) return [{ text, conditions, action, namesSourcePort }];
 
     const { match, vmap } = statement as Readonly<Record<string, Written | undefined>>;
+    // A verdict map, such as `udp dport vmap { 53: accept }`, is rewritten as one rule for each
+    // element: the statements before the map, then `udp dport == 53`, then `accept`.
     if (vmap !== undefined) {
       return listElements(vmap["data"], sets).flatMap((element) => {
         const [right, verdict] = element as [unknown, Written];
@@ -131,6 +148,8 @@ function readRule(statements: readonly Written[], text: string, sets: Sets): Rul
         );
       });
     }
+    // A statement that is neither a match nor passive, such as a rate limit, is an unknown
+    // condition.
     if (match !== undefined) conditions.push((packet) => evaluateMatch(match, packet, sets));
     else if (!PASSIVE.some((key) => key in statement)) conditions.push(() => null);
   }
@@ -148,6 +167,10 @@ function readAction(statement: Written): Action | null {
   return isOpaque || STOPPING.some((key) => key in statement) ? { kind: "stop" } : null;
 }
 
+/**
+ * Returns the elements of a named set ("@name"), of an inline set or of a list, or else the single
+ * value.
+ */
 function listElements(value: unknown, sets: Sets): readonly unknown[] {
   if (typeof value === "string" && value.startsWith("@")) return sets.get(value.slice(1)) ?? [];
   const elements = valueAt(value, ["set"]) ?? value;
@@ -173,13 +196,17 @@ function readField(field: unknown, packet: Packet): string | number | false | nu
   const { isAnswer, family, address, port, interfaceName } = packet;
   const ip = family === 4 ? "ip" : "ip6";
   const header = valueAt(field, ["payload", "protocol"]) as string | undefined;
+  // "th" is the transport header of any protocol.
   if (header !== undefined && !["ether", "vlan", ip, "udp", "th"].includes(header)) return false;
 
-  // A reverse-path check passes every client that can be answered.
+  // `fib` looks up a route. A reverse-path check passes every client that can be answered.
   if (valueAt(field, ["fib", "result"]) === "oif") return interfaceName;
+  // The destination of a query is a local address.
   if (`${valueAt(field, ["fib", "flags"])}`.includes("daddr") && !isAnswer) return "local";
   if (header === "ether" || header === "vlan") return null;
 
+  // The server's address and port are the source of an answer (saddr, sport, oif), and the
+  // destination of a query (daddr, dport, iif). The client's side is unknown.
   const [side, direction] = isAnswer ? ["s", "o"] : ["d", "i"];
   const fields: Readonly<Record<string, string | number>> = {
     [`payload ${side}port`]: port,
@@ -194,6 +221,7 @@ function readField(field: unknown, packet: Packet): string | number | false | nu
     [`meta ${direction}ifname`]: interfaceName,
     "ct state": isAnswer ? "established" : "new",
   };
+  // A field is written as `{ payload: { field: "dport" } }` or `{ meta: { key: "iif" } }`.
   const [kind = ""] = isMapping(field) ? Object.keys(field) : [];
   return (
     fields[`${kind} ${valueAt(field, [kind, "field"]) ?? valueAt(field, [kind, "key"])}`] ?? null
@@ -201,6 +229,7 @@ function readField(field: unknown, packet: Packet): string | number | false | nu
 }
 
 function matchesElement(fieldValue: string | number, element: unknown): Truth {
+  // A boolean tests whether the field exists, and here it does.
   if (typeof element === "boolean") return element;
   if (typeof element === "string")
     return typeof fieldValue === "string" ? matchesName(fieldValue, element, "*") : null;
@@ -208,6 +237,7 @@ function matchesElement(fieldValue: string | number, element: unknown): Truth {
     return typeof fieldValue === "number" ? fieldValue === element : null;
 
   const { prefix, range, elem } = element as Readonly<Record<string, unknown>>;
+  // `elem` wraps a value that has options, such as a timeout.
   if (elem !== undefined) return matchesElement(fieldValue, valueAt(elem, ["val"]));
   if (prefix !== undefined)
     return isInNetwork(

@@ -22,13 +22,13 @@ export interface XdpOptions {
   readonly force?: true;
 }
 
-/** Rules that a message lists. */
+/** The most rules that a message lists. */
 const NAMED_MAX = 10;
 const MIB = 2 ** 20;
 
 /**
  * Returns the installation with XDP configured. Prints the obstacles and throws if there are any.
- * `status` is that of the running server.
+ * `status` is that of the running server, or null without one.
  */
 export function planXdp(
   call: Call<XdpOptions>,
@@ -39,6 +39,7 @@ export function planXdp(
   if (!hasXdpCapabilities(process.pid))
     throw new Error(`XDP needs ${XDP_CAPABILITIES.join(", ")}: run this as root`);
 
+  // `links` are all network interfaces of the machine. `cards` are those that XDP is to use.
   const links = readLinks();
   const planned = configureXdp(site, options, links);
   const { xdp, listen } = planned.loaded.node;
@@ -47,6 +48,7 @@ export function planXdp(
   for (const tool of missingTools)
     warn(call, `${tool} is not installed, so its rules were not checked`);
 
+  // Each obstacle is a line for the operator. Replies to the sender need no routes.
   const obstacles = [
     ...cards.flatMap((card) => findOtherProgram(links, card, status)),
     ...(xdp.replyTo === "sender" ? [] : findFullRoutingTable()),
@@ -55,6 +57,7 @@ export function planXdp(
   ];
   for (const line of obstacles) call.terminal.err(`${printable(line)}\n`);
   if (obstacles.length > 0) {
+    // An interface without a refusal has this server's program attached.
     const isInUse = status?.xdp?.interfaces.some(({ refusal }) => refusal === null);
     throw new Error(
       isInUse
@@ -94,18 +97,19 @@ function findLink(links: readonly Link[], name: string): Link {
   return link;
 }
 
+/** Reports foreign XDP programs on the card, or on its ports (the members of a bond). */
 function findOtherProgram(
   links: readonly Link[],
   card: Link,
   status: StatusDocument | null,
 ): string[] {
-  const isOwn = status?.xdp?.interfaces.some(
+  const hasOwnProgram = status?.xdp?.interfaces.some(
     ({ name, refusal }) => name === card.ifname && refusal === null,
   );
-  const taken = isOwn
+  const occupiedLinks = hasOwnProgram
     ? []
     : [card, ...listPorts(links, card)].filter(({ xdp }) => xdp !== undefined);
-  return taken.map(
+  return occupiedLinks.map(
     ({ ifname }) =>
       `Another XDP program is attached to ${ifname}, and Azimuth never replaces one. \`ip link show ${ifname}\` names it: stop what has loaded it.`,
   );
@@ -114,6 +118,7 @@ function findOtherProgram(
 function findFullRoutingTable(): string[] {
   const routes = readTool("ip", "-oneline", "route", "list", "table", "all")!;
   let count = 0;
+  // Counts the lines without splitting the text, which is huge with a full BGP table.
   for (let offset = routes.indexOf("\n"); offset >= 0; offset = routes.indexOf("\n", offset + 1))
     count += 1;
   if (count <= ROUTES_MAX) return [];
@@ -123,7 +128,7 @@ function findFullRoutingTable(): string[] {
   ];
 }
 
-/** With XDP the default size of the table is smaller. */
+/** Reports a table of answers that would no longer fit: with XDP its default size is smaller. */
 function findSmallTable({ loaded }: Installation, status: StatusDocument | null): string[] {
   const { tableMiB } = loaded.node.limits;
   const usedMiB = Math.ceil((status?.tableOctetsUsed ?? 0) / MIB);
