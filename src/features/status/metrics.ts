@@ -46,6 +46,7 @@ export interface Reported extends ListeningReport {
  * live.
  */
 export function readSavedTableTime(memory: Memory): number {
+  // The constant is an offset in octets, and `>> 2` makes it an index of 32-bit words.
   return Atomics.load(memory.control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2) >>> 0;
 }
 
@@ -67,6 +68,8 @@ export function listServerMetrics(
   const { state } = host.configuration;
   const { failed, stale } = countZonesByState(loop);
   const use = tableUse(loop.publisher);
+  // A reader is a thread that answers from the table. Each has a block of counters in shared
+  // memory.
   const blocks = listCountingReaders(data).map(({ name, reader }) => ({
     worker: name,
     words: counterBlock(memory.shared, reader),
@@ -120,14 +123,22 @@ function buildSocketDropFamily(listen: readonly string[]): Family {
   );
 }
 
-/** A policy with shares has a series for each branch. */
+/** A policy with shares splits its traffic among branches, and has a series for each branch. */
 function policyLabels(id: string): { policy: string; branch?: string } {
   return isBranch(id) ? { policy: policyOfBranch(id), branch: wayOfBranch(id) } : { policy: id };
 }
 
-/** As many as release 0.4.0 could count. A scrape of them takes seconds, and their text 20 MB. */
+/**
+ * The most series by policy and POP: as many as release 0.4.0 could count. A scrape of them takes
+ * seconds, and their text 20 MB.
+ */
 const POP_SERIES_MAX = 262_144;
 
+/**
+ * Returns the answers by policy and POP. Beyond POP_SERIES_MAX the smallest series are omitted.
+ * `tallies` are the counters of steered answers, and `readers` is the number of readers to sum
+ * over.
+ */
 export function buildPopFamilies(tallies: Tallies, readers: number): Family[] {
   const counts = sumAnswersByPolicyAndPop(tallies, readers);
   const shown =
@@ -170,7 +181,8 @@ const REGION_SERIES_MAX = 250;
 /**
  * Returns the answers by policy and region. The regions of a policy are counted in `parts`, each a
  * run of neighbouring regions (tallies.ts). Beyond REGION_SERIES_MAX, neighbouring parts share a
- * series, labelled "first to last". A series without answers is left out.
+ * series, labelled "first to last". A series without answers is left out. For example, with 1000
+ * regions in 500 parts, the first series has parts 0 and 1, and so regions 0 to 3.
  */
 function buildRegionFamily(host: Host): Family {
   const { core, publisher } = host.loop;
@@ -179,12 +191,15 @@ function buildRegionFamily(host: Host): Family {
 
   const samples = [...counts].flatMap(([policy, parts]) => {
     const regions = core.policies.get(policy)?.structure.regions ?? [];
-    const counted = tallies.present?.policies.get(policy)?.regions;
-    // Another configuration is about to come into force.
-    if (regions.length !== counted || isHidden(policy)) return [];
+    const countedRegions = tallies.present?.policies.get(policy)?.regions;
+    // If the numbers differ, another configuration is about to come into force. A hidden policy
+    // exists only for ALIAS records.
+    if (regions.length !== countedRegions || isHidden(policy)) return [];
 
     const seriesCount = Math.min(parts.length, REGION_SERIES_MAX);
     return Array.from({ length: seriesCount }, (_, i) => {
+      // `runStart(i, n, k)` is where run `i` begins if `n` items are cut into `k` runs. The ends
+      // are exclusive.
       const [firstPart, endPart] = [i, i + 1].map((index) =>
         runStart(index, parts.length, seriesCount),
       );

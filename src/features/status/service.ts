@@ -42,11 +42,17 @@ import { buildXdpDocument, listXdpWarnings, readXdpCounts } from "./xdp.ts";
 import { RecentXdp } from "./xdp-part.ts";
 
 export interface StatusService extends Service {
-  /** The metrics of all services in the text format of Prometheus, version 0.0.4. */
+  /**
+   * The metrics of all services in the text format of Prometheus, version 0.0.4. Without `legacy`,
+   * they are converted to base units.
+   */
   metricsText(options: { readonly legacy: boolean }): string;
   /** The process works: threads run, sockets are bound. */
   live(): Condition;
-  /** It may take traffic: a table is in force, its data is recent, readers keep up. */
+  /**
+   * The server may take traffic: a table is in force, its data is recent, and the answering threads
+   * (readers) keep up.
+   */
   ready(): Condition;
   status(): Status;
 }
@@ -54,8 +60,11 @@ export interface StatusService extends Service {
 export const service = defineService("status", (host): StatusService => {
   const { data, memory, loop, services } = host;
   const { state } = host.configuration;
+  // The main thread's last reports. `missing` has a warning for each address that is not bound.
   let reported: Reported = { listen: data.listen, missing: data.missing, threads: [], xdp: null };
   const readerProgress: ReaderProgress = { epochs: new Map(), queries: new Map(), epochAtPoll: 0 };
+  // Counts how many of the recent queries XDP has answered. Null while no interface has the
+  // program.
   let recentXdp: RecentXdp | null = null;
   const restartedAt = new Map<string, number>();
 
@@ -66,11 +75,13 @@ export const service = defineService("status", (host): StatusService => {
   ];
   const listExpiryWarnings = () => certificates.flatMap((watch) => watch.warnings());
 
+  // The secondary zones that could not be transferred, by apex.
   const failedTransfers = new Set<string>();
   const transfers = {
     hasFailed: (apex: string) => failedTransfers.has(apex),
     listUnreadCatalogs: host.catalogs.listUnread,
   };
+  // Returns why the zones are not served well enough for the server to be ready.
   const whyUnserved = createZoneReadiness({
     memory,
     loop,
@@ -120,6 +131,7 @@ export const service = defineService("status", (host): StatusService => {
       ...listXdpWarnings(reported.xdp),
       ...listExpiryWarnings(),
     ],
+    /** This service's part of the report that the server sends to its cluster. */
     reportPart: () => ({ warnings: listExpiryWarnings() }),
     async symptoms() {
       const { listServerSymptoms } = await import("./symptoms.ts");
@@ -142,7 +154,7 @@ export const service = defineService("status", (host): StatusService => {
 
 /**
  * Starts counting again with each XDP report, because earlier queries do not reflect the attached
- * program.
+ * program. Returns null if XDP is off, or every interface has refused it.
  */
 function watchXdp({ memory, data }: Host, { interfaces }: XdpStatus): RecentXdp | null {
   if (data.xdpReader === null || interfaces.every(({ refusal }) => refusal !== null)) return null;
@@ -151,15 +163,18 @@ function watchXdp({ memory, data }: Host, { interfaces }: XdpStatus): RecentXdp 
   return recent;
 }
 
-/** `times`: UNIX time in milliseconds of the last restart, by thread. */
+/**
+ * Updates `times` for the threads that have restarted between two reports. It holds the UNIX time
+ * in milliseconds of the last restart, by thread.
+ */
 function noteRestarts(
   times: Map<string, number>,
   before: readonly ThreadReport[],
   after: readonly ThreadReport[],
 ): void {
   for (const { name, state, restarts } of after) {
-    // A new control thread has no earlier report. It can only know that its own restart was just
-    // now.
+    // A new control thread has no earlier report. It takes the restarts of other threads to be old,
+    // and its own to have happened just now.
     const knownRestarts =
       before.find((thread) => thread.name === name)?.restarts ??
       (name === "control" ? 0 : restarts);
@@ -171,6 +186,7 @@ function noteRestarts(
 interface ReaderProgress {
   readonly epochs: Map<number, number>;
   readonly queries: Map<number, number>;
+  /** The epoch of the table at the last poll; 0 before the first. */
   epochAtPoll: number;
 }
 
@@ -186,6 +202,7 @@ function pollReaders({ memory, data }: Host, progress: ReaderProgress): void {
     const queriesBefore = progress.queries.get(reader);
     progress.queries.set(reader, queries);
 
+    // OFFLINE means that the reader sleeps.
     if (observed !== OFFLINE) progress.epochs.set(reader, observed);
     else if (queriesBefore !== undefined && queries > queriesBefore && progress.epochAtPoll > 0) {
       progress.epochs.set(reader, Math.max(progress.epochs.get(reader) ?? 0, progress.epochAtPoll));
@@ -261,11 +278,16 @@ function buildStatus(
       ...listFailedZoneFaults(loop),
       ...loop.core.refusal,
     ].map(faultLine),
+    /** A default, which the part of another service replaces. */
     forced: [],
     ...host.services.statusPart(),
   };
 }
 
+/**
+ * Counts the endpoints by status. `forced` are those whose state an operator has set. `waiting` are
+ * those that are draining without such an order.
+ */
 function countEndpoints({ core }: Loop): EndpointCounts {
   const { verdicts, endpoints } = servingConfiguration(core);
   const counts = { up: 0, degraded: 0, down: 0, unknown: 0, draining: 0 };
@@ -274,6 +296,7 @@ function countEndpoints({ core }: Loop): EndpointCounts {
   let total = 0;
 
   listVisibleEndpoints(endpoints).forEach(({ parent }, i) => {
+    // An endpoint with a parent is one resolved address of a host name, which is counted itself.
     if (parent !== undefined) return;
     total += 1;
     const status = verdicts[i]?.status ?? "unknown";

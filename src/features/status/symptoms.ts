@@ -32,10 +32,13 @@ export interface ServerFacts {
   readonly reasons: readonly string[];
   /** The last restart of each thread, as UNIX time in milliseconds. */
   readonly restartedAt: ReadonlyMap<string, number>;
+  /** Counts how many of the recent queries XDP has answered, if it is attached. */
   readonly recentXdp?: RecentXdp | null;
 }
 
+/** How long the restart of a thread stays a symptom. */
 const RESTART_SHOWN_MS = 3_600_000;
+/** The part of the table that may be used without a symptom. */
 const TABLE_USED_MAX = 0.7;
 
 export function listServerSymptoms(host: Host, facts: ServerFacts): readonly Symptom[] {
@@ -43,13 +46,16 @@ export function listServerSymptoms(host: Host, facts: ServerFacts): readonly Sym
   const { core, publisher } = host.loop;
   const restarts = [...restartedAt].filter(([, atMs]) => Date.now() < atMs + RESTART_SHOWN_MS);
   const { total, free } = tableUse(publisher);
+  // `count` is the percentage of the table that is used.
   const figures = { count: Math.round(100 * (1 - free / total)) };
+  // `core.refusal` says why a new table could not be put into force. That has its own symptom.
   const isNearlyFull = figures.count > 100 * TABLE_USED_MAX && core.refusal.length === 0;
 
   return [
     ...symptomsFromWarnings("not-ready", reasons),
     ...symptomsFromWarnings("store-unreadable", textToList(host.store.trouble())),
     ...symptomsFromWarnings("table-refused", core.refusal.map(faultText)),
+    /** `unsaved` returns why the table could not be saved, or null. */
     ...symptomsFromWarnings("disk", textToList(host.unsaved())),
     ...symptomsFromWarnings("listeners", [...reported.missing, ...listXdpWarnings(reported.xdp)]),
     ...symptomsFromWarnings("xdp-unused", facts.recentXdp?.explain(reported.listen.length) ?? []),
@@ -72,8 +78,8 @@ const textToList = (text: string | null): readonly string[] => (text ? [text] : 
 const isError = (fault: Fault): boolean => severityOf(fault) === "error";
 
 /**
- * The warnings about unused resources that are false for the served state. A check of the files does
- * not see uses that were made by API.
+ * Returns the texts of the "unused resource" warnings that are wrong for the served state. A check
+ * of the files does not see uses that were made by API. The result is cached for each state.
  */
 const findRefutedUnused = remembered((state: DesiredState) =>
   listRefutedUnused(state, findSteeringPolicies(state.zones)),
@@ -87,6 +93,8 @@ function listConfigurationSymptoms({
   loop: { core },
   memory,
 }: Host): readonly Symptom[] {
+  // `isConfigured`: a configuration is in force. `isRefused`: the last one that was read is not.
+  // `isHeld`: it waits until this server has joined its cluster.
   const { faults, credentialFaults, isConfigured, isRefused, isHeld } = state;
   const mapFaults = [...core.maps.values()].flatMap((map) => map.faults);
   // The faults of a refused configuration belong to a file that is not in force, so they are not
@@ -96,6 +104,7 @@ function listConfigurationSymptoms({
     ...[...credentialFaults, ...mapFaults].filter((fault) => !isError(fault)),
   ];
 
+  // The symptom of a refused configuration. It is listed only if `isRefused`.
   const details = [
     ...(isConfigured ? [] : [refusedText(false)]),
     ...faults.filter(isError).map(faultText),
@@ -107,20 +116,26 @@ function listConfigurationSymptoms({
     isCritical: !isConfigured,
   } as const;
 
+  // The table that an earlier run saved is a symptom in two cases. In the first, there is no
+  // configuration, and neither a refusal nor a hold explains that.
   const isOnlySaved = !isConfigured && !isRefused && !isHeld;
+  // The time is 0 once a freshly compiled table is in force.
   const savedAt = new Date(1000 * readSavedTableTime(memory));
-  const isOld = isConfigured && savedAt.getTime() > 0 && core.refusal.length === 0;
+  // In the second case, there is a configuration, but its table has not replaced the saved one, and
+  // was not refused.
+  const isStillSaved = isConfigured && savedAt.getTime() > 0 && core.refusal.length === 0;
   return [
     ...(isRefused ? [refused] : []),
     ...symptomsFromWarnings(
       "saved-table",
-      isOnlySaved ? [ONLY_SAVED] : isOld ? [`saved at ${savedAt.toISOString()}`] : [],
+      isOnlySaved ? [ONLY_SAVED] : isStillSaved ? [`saved at ${savedAt.toISOString()}`] : [],
     ),
     ...[...listRefusedFiles(state, core)].flatMap(([subject, why]) =>
       why.length === 0 || isExpiredClusterCertificate(state, subject)
         ? []
         : [{ kind: "file-refused", subject, details: why } as const],
     ),
+    /** `unapplied` lists the changed options that only a restart puts into force. */
     ...symptomsFromWarnings("restart-needed", state.unapplied),
     ...symptomsFromWarnings("configuration-warnings", warnings.map(faultText)),
   ];
