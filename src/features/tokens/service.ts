@@ -46,8 +46,11 @@ export const service = defineService("tokens", (host): TokenService => {
   const revocations = openRevocationFile(host);
   const isFollower = "follow" in (host.data.node.cluster ?? {});
   let rows: TokenRows = new Map();
+  // Not empty while the tokens cannot be read. The rows that were read last then stay in use.
   let lags: readonly Lag[] = [];
   let hasRevivedTokens = false;
+  // When `tick` may next read or revoke again. It is infinite while a revocation is being
+  // committed.
   let retryAt = 0;
 
   // Lists the tokens that are valid in the store, although this server has seen them revoked.
@@ -64,10 +67,13 @@ export const service = defineService("tokens", (host): TokenService => {
       [rows, lags, hasRevivedTokens] = [new Map([...stored, ...revived]), [], revived.length > 0];
     } catch (error) {
       const reason = `the stored tokens cannot be read: ${reasonOf(error)}`;
+      // `since` is the first version of the store that is not in force; 1 stands for all of them.
       lags = [{ scope: TOKEN_SCOPE, since: 1, reason, isOfDisk: true }];
     }
   };
 
+  // Writes the revocation of the revived tokens to the store. `declined` means that nothing is left
+  // to write.
   const revokeAgain = () =>
     store.commit(() => {
       const revived = listRevived(readTokens(store.reader));
@@ -88,6 +94,7 @@ export const service = defineService("tokens", (host): TokenService => {
       return row === undefined || isRevoked(row) || isExpired(row) ? null : row;
     },
     onStore(changes) {
+      // Null means that any row may have changed.
       if (changes === null || changes.some(({ scope }) => scope === TOKEN_SCOPE)) loadTokens();
     },
     storeLags: () => lags,
@@ -97,6 +104,7 @@ export const service = defineService("tokens", (host): TokenService => {
       retryAt = now() + RETRY_MS;
       if (lags.length > 0) loadTokens();
 
+      // A follower cannot write to the store. It refuses the revived tokens all the same.
       if (!hasRevivedTokens || isFollower) return;
       retryAt = Number.POSITIVE_INFINITY;
       void revokeAgain().then(() => (retryAt = now() + RETRY_MS));
@@ -109,6 +117,7 @@ function openRevocationFile({ stateFolder, log, now }: Host) {
   const saved = revokedFile.read(stateFolder);
   logReadProblem(log, REVOKED_FILE_NAME, saved);
   const hashes = new Set(saved.value);
+  // Hashes are only added, so equal counts mean that the file is up to date.
   let writtenCount = hashes.size;
   const writes = scheduleWrites({
     name: REVOKED_FILE_NAME,
@@ -127,6 +136,7 @@ function openRevocationFile({ stateFolder, log, now }: Host) {
   return {
     ...writes,
     has: (hash: string): boolean => hashes.has(hash),
+    /** Adds the hashes of those rows that are revoked, and saves them. */
     add(rows: TokenRows): void {
       for (const [hash, row] of rows) if (isRevoked(row)) hashes.add(hash);
       writes.tick();
