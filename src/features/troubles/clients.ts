@@ -2,7 +2,8 @@
 /**
  * Works out which clients a steering trouble affects: their countries and query rates, the POPs
  * that serve them instead, and the steered names. The functions are generators that yield between
- * steps, so that a long computation does not block the control thread.
+ * steps, so that a long computation does not block the control thread. A plan lists the groups of
+ * endpoints that one region's clients get.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
@@ -36,17 +37,22 @@ import {
 } from "./plans.ts";
 import type { Clients } from "./schemas.ts";
 
+/** The most POPs that are named for one country. */
 const POPS_MAX = 3;
 
 interface Country {
+  /** Queries per second of the affected clients. */
   rate: number;
+  /** Client addresses in its affected regions. They rank countries of equal rate. */
   addresses: number;
   /** Weights of the POPs that serve it now. */
   readonly pops: Map<string, number>;
 }
 
 interface Plans {
+  /** Returns each POP's fraction of a plan's answers. */
   readonly partsOf: ReturnType<typeof createPopFractions>;
+  /** The endpoints, their health and the strengths of the groups that the plans were made with. */
   readonly planned: PlannedWith;
 }
 
@@ -72,9 +78,11 @@ const findClientsOfFailed: Finder = function* (record, pops, { planned }) {
   const { endpoints: index, verdicts, strengths } = planned;
   const hasFailed = (endpoint: number): boolean => {
     const { status, forced } = verdicts[endpoint]!;
+    // A state that an operator has forced is no failure.
     return status === "down" && forced === null && pops.has(index.endpoints[endpoint]!.pop.id);
   };
 
+  // `concerned` has, for each group, the regions in trouble that it serves or would serve.
   for (const [group, regions] of findTroubledRegions(record).concerned) {
     const { endpoints } = record.structure.groups[group]!;
     const failedCount = endpoints.filter(hasFailed).length;
@@ -98,6 +106,10 @@ function createPlanFinder(list: (plan: RegionPlan, planned: PlannedWith) => unkn
   };
 }
 
+/**
+ * The kinds of symptoms that affect clients. A POP is "full" if load sharing has moved clients away
+ * from it, and "overloaded" if its load exceeds its capacity.
+ */
 const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
   "pop-down": findClientsOfFailed,
   "pop-degraded": findClientsOfFailed,
@@ -106,6 +118,10 @@ const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
   "policy-passes-pool": createPlanFinder(listPassedPools),
   "pop-full": (record, pops, { partsOf }) =>
     [...pops].flatMap((pop) => [...listRegionsMovedFrom(record, pop, partsOf)]),
+  /**
+   * `rows` are the plans after load sharing. A row with branches is skipped, because each branch
+   * has its own record.
+   */
   "pop-overloaded": ({ rows }, pops, { partsOf }) =>
     rows.flatMap((row, region) =>
       [...(row.branches ? [] : partsOf(row))].flatMap(([pop, part]) =>
@@ -123,8 +139,9 @@ const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
 };
 
 /**
- * Describes the clients that symptoms of one kind affect; null if the kind affects none. A caller
- * who is limited by `mayRead` gets only the steered names in the zones that it may read.
+ * Describes the clients that symptoms of one kind affect; null if the kind affects none. `noted`
+ * are those symptoms, with their onsets. A caller who is limited by `mayRead` gets only the steered
+ * names in the zones that it may read.
  */
 export function* findAffectedClients(
   core: CoreView,
@@ -153,15 +170,17 @@ export function* findAffectedClients(
   const total = rates.reduce((sum, rate) => sum + rate, 0);
   // Answers without an endpoint are not counted, so zero traffic does not prove that there are no
   // clients.
-  const isKnown = total > 0;
+  const areRatesKnown = total > 0;
 
+  // The busiest countries, each with the POPs that serve most of it now. A full POP is not listed
+  // as a replacement of itself.
   const regions = [...countries]
-    .filter(([, { rate }]) => rate > 0 || !isKnown)
+    .filter(([, { rate }]) => rate > 0 || !areRatesKnown)
     .sort(([, a], [, b]) => b.rate - a.rate || b.addresses - a.addresses)
     .slice(0, NAMED_MAX)
     .map(([region, { rate, pops }]) => ({
       region,
-      queriesPerSecond: isKnown ? roundRate(rate) : null,
+      queriesPerSecond: areRatesKnown ? roundRate(rate) : null,
       pops: [...pops]
         .filter(([pop]) => kind !== "pop-full" || !subjects.has(pop))
         .sort((a, b) => b[1] - a[1])
@@ -170,7 +189,7 @@ export function* findAffectedClients(
     }));
 
   const names = yield* listNamesCached(servingConfiguration(core).desired, policies);
-  const queriesPerSecond = isKnown ? roundRate(total) : null;
+  const queriesPerSecond = areRatesKnown ? roundRate(total) : null;
   return { queriesPerSecond, regions, regionCount: countries.size, ...names };
 }
 
@@ -184,8 +203,8 @@ function findRatesBeforeFailure(
 ): ReadonlyMap<string, number> {
   // If some POPs failed while the server did not run, the rates of the others alone would be far
   // too low. The current rates then serve as a minimum.
-  const known = noted.filter(({ onset }) => onset.before !== undefined).length;
-  const isPartial = known > 0 && known < noted.length;
+  const countWithRates = noted.filter(({ onset }) => onset.before !== undefined).length;
+  const isPartial = countWithRates > 0 && countWithRates < noted.length;
   const rates = new Map(isPartial ? Array.from(countries, ([id, { rate }]) => [id, rate]) : []);
   for (const { onset } of noted) {
     for (const [country, rate] of Object.entries(onset.before ?? {})) {
@@ -195,6 +214,9 @@ function findRatesBeforeFailure(
   return rates;
 }
 
+/**
+ * Returns the affected clients of all policies, summed by country, and the ids of those policies.
+ */
 function* sumAffectedByCountry(
   core: CoreView,
   traffic: Traffic,
@@ -207,10 +229,14 @@ function* sumAffectedByCountry(
   const records = new Map(core.policies);
   const plans = { partsOf: createPopFractions(core), planned: core.planned };
 
+  // A policy with shares has a record for each of its branches. `ids` are the policy's own id and
+  // theirs.
   for (const [policy, ids] of Map.groupBy(records.keys(), policyOfBranch)) {
+    // A hidden policy exists only for ALIAS records.
     if (isHidden(policy)) continue;
     yield;
 
+    // The affected fraction of each region's clients, summed over the branches, and at most 1.
     const affectedParts = new Map<number, number>();
     for (const [region, part] of ids.flatMap((id) => [
       ...find(records.get(id)!, subjects, plans),
@@ -230,6 +256,7 @@ function* sumAffectedByCountry(
       country.addresses += addresses;
 
       const row = rows[region]!;
+      // Large regions weigh more. The 1 gives a weight to regions whose size is unknown.
       for (const [pop, share] of row.state === planStates.ALL_DOWN ? [] : plans.partsOf(row)) {
         country.pops.set(pop, (country.pops.get(pop) ?? 0) + share * (1 + addresses));
       }
@@ -273,6 +300,8 @@ function* listSteeredNames(
   let [nameCount, zoneCount, steps] = [0, 0, 0];
 
   for (const { apex, steered } of state.zones) {
+    // The last name that was counted in this zone; "" before the first. A name may come several
+    // times in a row, and counts once.
     let lastOwner = "";
     if (++steps % STEP === 0) yield;
     for (const { owner, policy } of iterateSteeredNames(steered)) {

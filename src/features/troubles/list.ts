@@ -15,35 +15,39 @@ export interface ListOptions {
   /** Limits the list to the zones that the caller may read; null for all troubles. */
   readonly mayRead: ((zone: string) => boolean) | null;
   /**
-   * Returns the clients that symptoms of one kind affect; null if that kind does not concern
-   * steering.
+   * Returns the clients that `noted`, which are symptoms of one kind, affect; null if that kind
+   * does not concern steering.
    */
   readonly clientsOf: (noted: readonly DatedSymptom[]) => Generator<void, Clients | null>;
 }
 
 /** More symptoms of one kind than this are merged into one trouble. */
 const SINGLE_MAX = 2;
+/** The most examples, details or names that one trouble lists. */
 export const NAMED_MAX = 5;
 /** Characters of one detail. */
 const DETAIL_MAX = 500;
 
+/** Returns the troubles, the most severe first. It yields only to let the caller pause. */
 export function* listTroubles(
-  book: SymptomsByKind,
+  symptomsByKind: SymptomsByKind,
   options: ListOptions,
 ): Generator<void, Trouble[]> {
   const troubles: Trouble[] = [];
+  // `row` has the severity and the texts of a kind.
   for (const [kind, row] of troubleKinds) {
     const shown: DatedSymptom[] = [];
-    for (const noted of book.get(kind)?.values() ?? []) {
+    for (const noted of symptomsByKind.get(kind)?.values() ?? []) {
       if (!hasLasted(noted, options.nowMs)) continue;
-      // An overloaded POP is not also shown as full. Both symptoms are recorded, so that no waiting
-      // time without a trouble separates them.
+      // An overloaded POP is not also shown as full. It still has both symptoms, so that "full"
+      // shows at once when the overload ends, and need not last its `afterSecs` again.
       const overloaded =
-        kind === "pop-full" && book.get("pop-overloaded")?.get(noted.symptom.subject);
+        kind === "pop-full" && symptomsByKind.get("pop-overloaded")?.get(noted.symptom.subject);
       if (overloaded && hasLasted(overloaded, options.nowMs)) continue;
       if (yield* isShown(noted, row, options)) shown.push(noted);
     }
 
+    // `many` is the title for several subjects. A kind without one is never merged.
     const isGroup = shown.length > SINGLE_MAX && row.many !== undefined;
     for (const group of isGroup ? [shown] : shown.map((noted) => [noted])) {
       const clients = yield* options.clientsOf(group);
@@ -54,12 +58,16 @@ export function* listTroubles(
   return troubles.sort((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity));
 }
 
+/** Some kinds count as a trouble only after `afterSecs`. */
 function hasLasted({ symptom, onset }: DatedSymptom, nowMs: number): boolean {
   const { afterSecs } = troubleKinds.get(symptom.kind)!;
   return afterSecs === undefined || nowMs - onset.sinceMs >= 1000 * afterSecs;
 }
 
-/** A token with rights sees the troubles of its zones, and of the policies that steer names in them. */
+/**
+ * A caller that is limited to zones sees the troubles of those zones, and policies that are down
+ * and steer names in them. Others see everything.
+ */
 function* isShown(
   noted: DatedSymptom,
   row: KindRow,
@@ -78,10 +86,13 @@ function buildTrouble(
   clients: Clients | null,
   { server }: ListOptions,
 ): Trouble {
+  // The oldest symptom stands for the group.
   const { symptom, onset } = group.reduce((a, b) => (b.onset.sinceMs < a.onset.sinceMs ? b : a));
   const isSingle = group.length === 1;
   const subject = parseSubject(row, symptom.subject, server);
   const count = group.reduce((sum, noted) => sum + (noted.symptom.figures?.count ?? 0), 0);
+  // For the placeholders of the title. `count` sums the symptoms' own figure, and `n` is the number
+  // of symptoms.
   const values = {
     ...symptom.figures,
     count,
@@ -116,8 +127,9 @@ function buildTrouble(
 }
 
 /**
- * The subject of a forced state is `pop:ID`, `pool:ID`, an endpoint (which has a slash), or the
- * server.
+ * Returns what a symptom is about. For most kinds the row decides that, and an empty id means this
+ * server. The subject of a forced state is `pop:ID`, `pool:ID`, an endpoint (which has a slash), or
+ * the server.
  */
 function parseSubject({ of: kind = "server" }: KindRow, id: string, server: string): Subject {
   if (kind !== "forced") return { kind, id: kind === "server" && id === "" ? server : id };
@@ -135,6 +147,7 @@ const NOUNS: Readonly<Record<string, string>> = {
 
 function formatSubjectName(row: KindRow, { kind, id }: Subject): string {
   if (row.of === "forced") return `${NOUNS[kind]} ${id}`;
+  // Removes the final dot, except from the root.
   if (kind === "zone") return id.replace(/(?<=.)\.$/, "");
   return id;
 }

@@ -35,6 +35,7 @@ export type SymptomsByKind = ReadonlyMap<TroubleKind, ReadonlyMap<string, DatedS
 export interface OnsetsOptions {
   /** The onsets that the last run saved, by `symptomToId`. */
   readonly saved: ReadonlyMap<string, Onset>;
+  /** Returns the recent traffic of a POP, which is kept in the onset when it goes down. */
   readonly trafficOf: (pop: string) => Generator<void, Rates | undefined>;
 }
 
@@ -44,6 +45,7 @@ export interface Onsets {
    * offers a pause. `ageMs` is the time since the watch began.
    */
   note(symptoms: Symptoms, nowMs: number, ageMs: number): Generator<void, number>;
+  /** Returns the symptoms of the last scan. */
   book(): SymptomsByKind;
   /** Rises whenever `rows` has changed. */
   version(): number;
@@ -67,16 +69,20 @@ export function symptomToId({ kind, subject }: Pick<Symptom, "kind" | "subject">
   return subject === "" ? kind : `${kind}:${subject}`;
 }
 
+/** Whether a symptom of this kind may first show only some time after the server is ready. */
 const isLate = (kind: TroubleKind): boolean =>
   LATE.test(kind) || troubleKinds.get(kind)?.afterSecs !== undefined;
 
 export function createOnsets(options: OnsetsOptions): Onsets {
   const saved = new Map(options.saved);
-  let book: SymptomsByKind = new Map();
-  let [version, size] = [0, 0];
-  // The kinds of symptoms that may still be older than their first sighting (O2).
+  let current: SymptomsByKind = new Map();
+  let [version, lastCount] = [0, 0];
+  // The kinds of symptoms that may still be older than their first sighting (O2): "all" until the
+  // server knows its state, then only the "late" ones, and "nothing" after LEARNING_MS.
   let learning: "all" | "late" | "nothing" = "all";
 
+  // Returns the onset of a symptom that the last scan did not have. A saved onset is used only
+  // once, and not if it lies in the future.
   const findFirstOnset = function* (symptom: Symptom, nowMs: number): Generator<void, Onset> {
     const { kind, subject } = symptom;
     const mayBeOlder = learning === "all" || (learning === "late" && isLate(kind));
@@ -91,10 +97,11 @@ export function createOnsets(options: OnsetsOptions): Onsets {
   // Ends the learning phase step by step, and drops the saved onsets that can no longer be used.
   const advanceLearning = (ageMs: number): void => {
     if (ageMs >= LEARNING_MS) learning = "nothing";
-    else if (learning === "all" && !UNSETTLED.some((kind) => book.has(kind))) learning = "late";
+    else if (learning === "all" && !UNSETTLED.some((kind) => current.has(kind))) learning = "late";
 
     if (learning === "all") return;
     for (const id of saved.keys()) {
+      // An id begins with the kind.
       if (learning === "late" && isLate(id.split(":", 1)[0] as TroubleKind)) continue;
       saved.delete(id);
       version += 1;
@@ -122,7 +129,9 @@ export function createOnsets(options: OnsetsOptions): Onsets {
             }
           : reported;
 
-        const knownOnset = (duplicate ?? book.get(kind)?.get(subject))?.onset;
+        // The onset comes from this scan or the last one, or is new. A time that the service itself
+        // reports overrides it.
+        const knownOnset = (duplicate ?? current.get(kind)?.get(subject))?.onset;
         let onset = knownOnset ?? (yield* findFirstOnset(symptom, nowMs));
         if (sinceMs !== undefined && sinceMs !== onset.sinceMs) onset = { sinceMs, isKnown: true };
         if (onset !== knownOnset) version += 1;
@@ -130,16 +139,18 @@ export function createOnsets(options: OnsetsOptions): Onsets {
         count += 1;
       }
 
-      if (count !== size) version += 1;
-      [book, size] = [next, count];
+      // New symptoms have raised the version above. This catches those that have ended.
+      if (count !== lastCount) version += 1;
+      [current, lastCount] = [next, count];
       advanceLearning(ageMs);
       return steps;
     },
-    book: () => book,
+    book: () => current,
     version: () => version,
     rows() {
+      // The saved onsets that may still be used are saved again.
       const rows = new Map(saved);
-      for (const [kind, ofKind] of book) {
+      for (const [kind, ofKind] of current) {
         // These kinds begin again at each start.
         if (UNSETTLED.includes(kind)) continue;
         const oldestFirst = [...ofKind.values()].sort((a, b) => a.onset.sinceMs - b.onset.sinceMs);

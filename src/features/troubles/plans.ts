@@ -15,7 +15,9 @@ import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 
 /** The regions of one policy that are in trouble, as indices. */
 export interface TroubledRegions {
+  /** Regions for which all endpoints are down. */
   readonly allDown: readonly number[];
+  /** Regions that only their last resort serves (`isLastResort`). */
   readonly lastResort: readonly number[];
   /** By group: regions in trouble that it serves, or would serve if it could. */
   readonly concerned: ReadonlyMap<number, readonly number[]>;
@@ -36,19 +38,27 @@ export function findTroubledRegions(record: PolicyRecord): TroubledRegions {
   return troubled;
 }
 
+/**
+ * Puts each region whose plan is not normal into the lists of the result. A `Line` is the row of
+ * the policy that applies to a region: its pools, in order.
+ */
 function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord): TroubledRegions {
   const [allDown, lastResort] = [[] as number[], [] as number[]];
   const concerned = new Map<number, number[]>();
   /** For each plan, the result lists that its regions belong in. Most regions share their plans. */
   const listsByPlan = new Map<RegionPlan, readonly number[][]>();
+  // Returns the lists that the regions of a plan belong in: that of each concerned group, and
+  // perhaps `allDown` or `lastResort`.
   const findLists = (plan: RegionPlan, line: Line): readonly number[][] => {
     const isDown = plan.state === planStates.ALL_DOWN;
     const serving = new Set(plan.entries.map(({ group }) => group));
     const pools = new Set([...serving].map((group) => groups[group]!.pool));
+    // `considered` are the groups that serve, or would if they were healthy.
     const concernedGroups = [...new Set(plan.considered)].filter((group) => {
       const { pop, pool } = groups[group]!;
-      // A group without a POP is left out if other groups of its pool serve. If the whole pool is
-      // lost, it counts, because the plan does not consider that pool's single POPs.
+      // A group without a POP stands for a whole pool. It is left out if other groups of its pool
+      // serve. If the whole pool is lost, it counts, because the plan does not consider that pool's
+      // single POPs.
       return isDown || pop !== null || serving.has(group) || !pools.has(pool);
     });
     for (const group of concernedGroups) if (!concerned.has(group)) concerned.set(group, []);
@@ -82,9 +92,10 @@ export function findRegions(
  * policy.
  */
 function isLastResort({ entries, state }: RegionPlan, { own, steps }: Line): boolean {
+  // A line with `steps` shares its clients among pools, so it has no last one.
   if (state !== planStates.DEGRADED || entries.length === 0 || steps !== undefined) return false;
-  const better = own.length > 1 ? own.slice(0, -1) : own;
-  return !entries.some(({ group }) => better.some(({ groups }) => groups.includes(group)));
+  const preferredPools = own.length > 1 ? own.slice(0, -1) : own;
+  return !entries.some(({ group }) => preferredPools.some(({ groups }) => groups.includes(group)));
 }
 
 /**
@@ -118,15 +129,18 @@ export function* listRegionsMovedFrom(
   pop: string,
   partsOf: ReturnType<typeof createPopFractions>,
 ): Generator<readonly [region: number, part: number]> {
+  // `plans` are the plans before load sharing, and `rows` those after it. `moved` is null if no
+  // region was moved.
   for (const [region, row] of moved === null ? [] : rows.entries()) {
     const usualPlan = plans[region]!;
     if (row === usualPlan) continue;
 
     const usualPart = partsOf(usualPlan).get(pop);
+    // `by` is the policy whose options apply, if this one refers to another.
     if (usualPart === undefined || describeSharingMethod(row.by ?? structure.policy) !== "load")
       continue;
 
-    // POPs that are equally near share by capacity, full or not.
+    // POPs that are equally near share by capacity, full or not. A shift among them is no move.
     const hasOnlyUsualPops = partsOf(row)
       .keys()
       .every((servingPop) => partsOf(usualPlan).has(servingPop));

@@ -47,13 +47,17 @@ export function* listPolicySymptoms(core: CoreView): Generator<Symptom | null> {
   // The plans may change during a pause, so this works on a snapshot.
   const { planned } = core;
   const records = [...core.policies];
+  // A cheap test that spares a healthy server the search. `thin`: a pool is below `minUpRatio`, and
+  // may be skipped. The other case is a group that has draining endpoints to serve.
   const mayDetour =
     hasLostPoolFamily(planned) ||
     planned.strengths.some(({ thin, serves }) => thin || serves[ways.draining]);
+  // Only the policies that some name refers to.
   const policiesToCheck = new Set(mayDetour ? listAskedPolicies(core) : []);
   const detoursByPlans = new Map<readonly RegionPlan[], Detours>();
 
   for (const [id, record] of records) {
+    // A branch is part of a policy with shares. A hidden policy exists only for ALIAS records.
     if (isBranch(id) || isHidden(id)) continue;
 
     const { plans } = record;
@@ -111,6 +115,7 @@ function describeLostFamily(
 
   const plans = listPlans(record, regions);
   const lost = plans.flatMap((plan) => listLostEntries(plan, planned));
+  // Most clients need IPv4, so only its loss is critical.
   const isV4 = lost.some(({ families }) => (families & endpointFlags.V4) !== 0);
   const family = isV4 ? "IPv4" : "IPv6";
   const result = plans.some(({ failed }) => failed) ? "dead ones are answered" : "none is answered";
@@ -123,7 +128,7 @@ function describeLostFamily(
 
 /**
  * Returns the worst symptom that applies: no pool is left, only the last one is left, or a pool is
- * skipped.
+ * skipped. `passing` are the regions for which a pool is skipped ("passed").
  */
 function describeLostPools(
   record: PolicyRecord,
@@ -136,10 +141,15 @@ function describeLostPools(
   const { allDown, lastResort } = findTroubledRegions(record);
 
   if (allDown.length > 0) {
+    // `isPending`: the first lookup of the policy's endpoints has not succeeded yet.
     const isUnknown = policy.isPending && plans[allDown[0]!]!.entries.length === 0;
-    const rule = isUnknown ? PENDING : ALL_DOWN[policy.allDown];
+    const explanation = isUnknown ? PENDING : ALL_DOWN[policy.allDown];
     return [
-      { kind: "policy-down", subject, details: [describeRegionCount(record, allDown) + rule] },
+      {
+        kind: "policy-down",
+        subject,
+        details: [describeRegionCount(record, allDown) + explanation],
+      },
     ];
   }
 

@@ -19,6 +19,7 @@ import { ALL_FAMILIES } from "../../steering/rules/overlay.ts";
 import { createPopFractions, listRegionsMovedFrom } from "./plans.ts";
 import { listPolicySymptoms } from "./policies.ts";
 
+/** Yields null before costly steps, so that the caller can pause. */
 export function* listSteeringSymptoms(core: CoreView): Generator<Symptom | null> {
   yield* listHealthSymptoms(core);
   yield* listPolicySymptoms(core);
@@ -36,20 +37,27 @@ interface PopHealth {
   readonly down: { readonly id: string; readonly reason: string }[];
 }
 
+/**
+ * Yields a symptom for each degraded or waiting endpoint, one for each POP with endpoints that are
+ * down, and one for all endpoints of unknown health.
+ */
 function* listHealthSymptoms(core: CoreView): Generator<Symptom> {
   const { endpoints, verdicts } = servingConfiguration(core);
   const pops = new Map<string, PopHealth>();
   let [endpointCount, unknownCount] = [0, 0];
   const isAnswered = createAnswerTest(core);
+  // `writtenId` is the id in the configuration, also for a resolved address of a host name.
   const unreplaced = new Set(listUnreplacedEndpoints(core).map(writtenId));
 
   for (const [i, { id, pop, parent }] of listVisibleEndpoints(endpoints).entries()) {
+    // An endpoint with a parent is one resolved address of a host name, which is counted itself.
     if (parent !== undefined) continue;
     const health = getOrCompute(pops, pop.id, createPopHealth);
     health.total += 1;
     endpointCount += 1;
 
     const { status = "unknown", forced = null, reason = "", v4, v6 } = verdicts[i] ?? {};
+    // A draining endpoint counts only while it is still in some answer.
     const isLiving = status === "draining" ? isAnswered(id) : status !== "down";
     if (isLiving) health.living += 1;
     if (forced !== null) continue;
@@ -63,7 +71,8 @@ function* listHealthSymptoms(core: CoreView): Generator<Symptom> {
       const effect = describeEffect(isAnswered(id, findFailedFamilies(v4, v6)), unreplaced.has(id));
       yield { kind: "endpoint-degraded", subject: id, details, effect };
     } else if (status === "draining" && !isLiving) {
-      // An endpoint that serves although it waits is reported as a symptom of its policy.
+      // The endpoint is draining without an order: it is healthy again, but waits to return. One
+      // that serves although it waits is reported as a symptom of its policy.
       yield { kind: "endpoint-waiting", subject: id, details };
     }
   }
@@ -118,6 +127,8 @@ function buildPopSymptom(subject: string, health: PopHealth, endpointCount: numb
     return reason === "" ? ids : `${ids}: ${reason}`;
   });
 
+  // The numbers for the title: endpoints that are down at this POP, its total, and the total of all
+  // POPs.
   const figures = { count: down.length, total, all: endpointCount };
   const fields = {
     subject,
@@ -129,6 +140,10 @@ function buildPopSymptom(subject: string, health: PopHealth, endpointCount: numb
   return { kind: "pop-degraded", ...fields, isCritical: down.length > 2 * living };
 }
 
+/**
+ * A POP is "overloaded" if its load exceeds its capacity, and "full" if load sharing has moved
+ * clients away from it. It can be both.
+ */
 function listLoadSymptoms(core: CoreView): readonly Symptom[] {
   const partsOf = createPopFractions(core);
   return [...findPopsNearTarget(core)].flatMap(

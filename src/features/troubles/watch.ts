@@ -27,13 +27,15 @@ export interface Watch {
   tick(): void;
   /** Makes the next scan come sooner, because a state has changed. */
   hurry(): void;
+  /** Returns the troubles. `mayRead` limits them to some zones; null is for all. */
   list(mayRead: ((zone: string) => boolean) | null): Promise<TroublesDocument>;
   close(): Promise<void>;
 }
 
 /**
- * The pause between two scans, in milliseconds: a minimum, and an addition for each step of the
- * last scan. `asked` applies to a request.
+ * The pause between two scans, in milliseconds: a minimum, and an addition for each step (symptom
+ * or pause) of the last scan. `calm` is the usual one, `hurried` applies after a change of state,
+ * and `asked` to a request.
  */
 const PAUSES = {
   calm: [5000, 1],
@@ -46,9 +48,10 @@ export function createWatch(host: Host): Watch {
   const { loop, services, data, log, now } = host;
   const { core } = loop;
   const { traffic } = services.get(impactService);
+  // Remembers the recent traffic of the POPs, to report what a POP had before it failed.
   const earlier = createEarlierTraffic(core, traffic);
-  const counters = watchCounters(host);
-  const disk = watchDisk(host.stateFolder);
+  const listCounterSymptoms = watchCounters(host);
+  const listDiskSymptoms = watchDisk(host.stateFolder);
   const saved = readOnsets(host.stateFolder);
   logReadProblem(asWarnings(host), TROUBLES_FILE_NAME, saved);
   const onsets = createOnsets({ saved: new Map(saved.rows), trafficOf: earlier.of });
@@ -66,8 +69,8 @@ export function createWatch(host: Host): Watch {
     try {
       const lists = [
         listSteeringSymptoms(core),
-        counters(),
-        disk(),
+        listCounterSymptoms(),
+        listDiskSymptoms(),
         ...(await services.symptoms()),
       ];
       steps = await finishInSlices(onsets.note(chain(lists), Date.now(), now() - openedAt));
@@ -105,6 +108,7 @@ export function createWatch(host: Host): Watch {
             findAffectedClients(core, () => (cachedTraffic ??= traffic()), noted, mayRead),
         }),
       );
+      // A caller that is limited to zones is not told the version.
       return { server, version: mayRead ? "" : version, isReady: !book.has("not-ready"), troubles };
     },
     close: writes.close,
