@@ -34,6 +34,7 @@ export interface UndoJob {
   readonly host: Host;
   readonly change: PastChange;
   readonly request: Pick<RouteRequest, "caller" | "user" | "role">;
+  /** Overwrites later changes. */
   readonly force: boolean;
   readonly dryRun: boolean;
 }
@@ -56,10 +57,15 @@ const STATUSES = {
 };
 const TRIES_MAX = 20;
 
+/**
+ * There are three cases. A change without `apex` concerns only steering. One with `apex` concerns
+ * the zone's records, or, if it has `zone`, the zone itself.
+ */
 export async function undo(job: UndoJob): Promise<UndoResult> {
   const { isTooLarge, zone, apex } = job.change;
   if (isTooLarge)
     return { status: 422, reasons: ["the change was too large to be kept in the history"] };
+  // Notes are the comments and disabled records of a zone.
   if (!job.force && hasLaterNotes(job.host.store.reader, job.change))
     return { status: 409, reasons: ["comments or disabled records have changed since"] };
 
@@ -78,33 +84,41 @@ async function undoSteering(job: UndoJob): Promise<UndoResult> {
   const result = await apply(invertResourceChanges(job), makeResourceOptions(job));
   if ("refusal" in result) return toFailure(result);
 
-  const late = "unserved" in result ? result.unserved.filter(({ isAbsent }) => !isAbsent) : [];
-  const reasons = late.map(
+  // The servers that do not serve the undo yet. One that is absent is no failure.
+  const lagging = "unserved" in result ? result.unserved.filter(({ isAbsent }) => !isAbsent) : [];
+  const reasons = lagging.map(
     ({ name, reason }) => `the undo is saved, but not served by ${name}: ${reason}`,
   );
-  return late.length === 0 ? result : { status: 503, reasons };
+  return lagging.length === 0 ? result : { status: 503, reasons };
 }
 
+/**
+ * Restores the former RRsets, together with the steering and notes of the same change. It starts
+ * again if those other rows change before the commit (`isOutdated`).
+ */
 async function undoRecords(job: UndoJob, apex: string): Promise<UndoResult> {
   const { host, request, force, dryRun } = job;
+  // Each entry has the key of an RRset, its tag (ETag) after the change, and its former records.
   const { sets = [] } = job.change;
 
   for await (const _ of attempts({ count: TRIES_MAX })) {
-    const others = await prepareOtherRows(job, {
+    const otherRows = await prepareOtherRows(job, {
       replacesRecords: sets.length > 0,
       setsRecords: sets.length > 0,
     });
-    if ("refusal" in others) return toFailure(others);
+    if ("refusal" in otherRows) return toFailure(otherRows);
 
-    const { base, reads, writes, revision } = others;
-    const steered = others.steered.get(apex);
+    const { base, reads, writes, revision } = otherRows;
+    const steered = otherRows.steered.get(apex);
     const serialAbove = host.loop.signing.sourceSerial(apex) ?? 0;
     const result = await host.services.get(zoneService).changeRecords(apex, {
       serial: null,
       sets: sets.map(rrsetFromFormerSet),
       // Each RRset must be as the change left it (later-changes-stay).
       expected: force ? [] : sets.map(([key, tag]) => ({ ...nameOfKey(key), tag })),
+      /** A restored SOA gets the next serial, although its own is older. */
       anySerial: true,
+      /** Records that no query reaches, as below a delegation, are restored with a warning. */
       allowsHidden: true,
       by: nameAuthor(request),
       author: makeResourceOptions(job).author,
@@ -113,12 +127,12 @@ async function undoRecords(job: UndoJob, apex: string): Promise<UndoResult> {
       also: { base, reads, writes, ...(revision !== undefined && { revision }) },
       ...(steered && { steered }),
       // Secondaries may get steered names as plain records, so a change of steering needs a new serial.
-      ...(others.resources.length > 0 && { serialAbove }),
+      ...(otherRows.resources.length > 0 && { serialAbove }),
     });
 
     if (result === null) return { status: 422, reasons: [`there is no zone ${apex}`] };
     if (result.outcome === "done")
-      return { warnings: [...new Set([...others.warnings, ...(result.warnings ?? [])])] };
+      return { warnings: [...new Set([...otherRows.warnings, ...(result.warnings ?? [])])] };
     if (!result.isOutdated) return { status: STATUSES[result.outcome], reasons: [result.reason] };
   }
   return { status: 503, reasons: ["the undo kept conflicting with other changes: try again"] };
@@ -134,7 +148,8 @@ async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
   const wasCreated = properties === null;
   const wasDeleted = tag === null;
 
-  // An undo that drops the zone's records must not lose a later change (later-changes-stay).
+  // An undo drops the zone's records if it deletes the zone, or makes a primary zone a secondary
+  // again. That must not lose a later change (later-changes-stay).
   const { role, serial } = zones.resource(apex) ?? {};
   const dropsRecords = wasCreated || (role === "primary" && hasPrimaries(properties.settings));
   const conflict = dropsRecords && !force ? findLaterChange(job, apex) : null;
@@ -142,11 +157,14 @@ async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
 
   if (wasCreated) {
     const checksSerial = !force && role === "primary";
+    // The deletion fails if the serial changes meanwhile. A zone that is not served has serial 0,
+    // so the serial after the change is used.
     const requiredSerial = checksSerial ? serial || change.zone!.serial : undefined;
     return zones.deleteZone(apex, { ...options, serial: requiredSerial });
   }
 
   const sets = change.sets?.length ? change.sets.map(rrsetFromFormerSet) : undefined;
+  // Prepares the other rows that are committed together with the zone.
   const also = async () => {
     const rows = await prepareOtherRows(job, { newZones: wasDeleted ? [apex] : [] });
     return "refusal" in rows ? makeZoneRefusal(toFailure(rows).reasons.join("; ")) : rows;
@@ -157,6 +175,7 @@ async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
     if ("outcome" in rows) return rows;
 
     const steered = rows.steered.get(apex) ?? [];
+    // The records were served before, so the checks for new records are skipped.
     const zone = { ...properties, sets, wereServed: true, mayLackNs: true, steered };
     return zones.createZone(apex, zone, { ...options, also });
   }
@@ -173,6 +192,7 @@ async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
 function findLaterChange({ host, change }: UndoJob, apex: string): string | null {
   /** Later changes that were undone, and their undos. They have left nothing but a higher serial. */
   let cancelledCount = 0;
+  // The history is listed from the newest change.
   for (const later of listChanges(host.store.reader)) {
     if (later.id === change.id) break;
     if (!concernsZone(later, apex)) continue;
@@ -187,6 +207,8 @@ function findLaterChange({ host, change }: UndoJob, apex: string): string | null
 
   // A zone that is not served has serial 0, and cannot have accepted changes.
   if (current.role !== "primary" || current.serial === 0) return null;
+  // `>>> 0` subtracts modulo 2³², because serials wrap around. Each cancelled change explains a
+  // rise of one.
   const serialRise = (current.serial - change.zone!.serial) >>> 0;
   return serialRise > cancelledCount
     ? "the serial of the zone has risen since, so its records may have changed"
@@ -199,6 +221,7 @@ async function prepareOtherRows(
   options: ChangeOptions,
 ): Promise<PreparedChange | Refused> {
   const { store, services } = job.host;
+  // Reads the latest version of the store.
   store.poll();
   const changes = invertResourceChanges(job);
   const notes = writesOfNotes(job.change);
