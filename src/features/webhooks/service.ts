@@ -45,17 +45,23 @@ export const service = defineService("webhooks", ({ data, log }): Service => {
   return { ...webhooks, configured: ({ node }) => webhooks.configured(node.webhooks ?? []) };
 });
 
-/** `server` is the name of this node; `waitMs` as in WebhookQueueOptions. */
+/**
+ * `server` is the name of this node. `waitMs` gives the pause after a number of failed tries, in
+ * place of the queue's default.
+ */
 export function createWebhooks(
   server: string,
   log: Pick<Log, "warn" | "error">,
   waitMs?: (tries: number) => number,
 ): Webhooks {
   const receivers = new Map<string, Receiver>();
+  // Returns the TLS context that trusts a `ca` file, or a string with the reason why it cannot be
+  // used.
   const findAuthorities = createTlsContextCache();
   // Keeps the ids of messages unique over restarts.
   const runId = Date.now().toString(36);
 
+  // Sends one batch. Returns null on success, and otherwise the reason.
   const post = async (
     { url, secretFile, ca }: WebhookConfig,
     batch: readonly Transition[],
