@@ -54,7 +54,9 @@ import type { Kernel } from "./scratch.ts";
 
 /**
  * Picks endpoints into `k.picked`, like `choose`. `setting` packs the number of answers and the
- * number of machines. `key` is the hash of the client, and `hash` that of the name.
+ * number of machines. `endpoints` is the table offset of the endpoint array. `key` is the hash of
+ * the client, and `hash` that of the name. It also sets `picked.choices`, the number of candidates;
+ * if that exceeds the endpoints used, pick.ts lengthens the ECS scope.
  */
 export function chooseByName(
   k: Kernel,
@@ -70,12 +72,14 @@ export function chooseByName(
 
   const hasGroups = picked.groups > 1;
   if (hasGroups) {
+    // Pick one endpoint among all groups, only to keep its group as `k.groups[0]`.
     choose(k, PICKER_RENDEZVOUS, 1, endpoints, key);
     if (picked.count === 0) return;
     keepGroup(k);
   }
 
   picked.count = 0;
+  // The first word of a group is: number of members | slot bits << 16.
   const memberCount = plans[(k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS]! & 0xffff;
   if (memberCount > machines) takePlaces(k, machines, answers, endpoints, key, mixHash(hash) | 0);
   const dependsOnClient = hasGroups || (memberCount > machines && picked.choices === CHOICES_MANY);
@@ -97,13 +101,15 @@ function takePlaces(
   key: number,
   nameHash: number,
 ): void {
-  // `members` gets the homes, followed by their substitutes. 0 means none.
+  // `members` gets the home of each place, followed by the substitute of each. 0 means none.
   const { members, picked } = k;
   for (let place = 0; place < machines; place += 1) {
     members[place] = findMember(k, endpoints, placeKey(nameHash, place), place, OWN_SHIFT);
   }
 
   picked.choices = machines;
+  // A home at its full weight needs no substitute. One with a part of it splits its clients with
+  // the substitute, so a place then has more than one possible answer.
   for (let place = 0; place < machines; place += 1) {
     const ramp = rampOf(k, endpoints, members[place]!);
     const taken = machines + place;
@@ -113,12 +119,15 @@ function takePlaces(
     if (ramp !== 0) picked.choices = CHOICES_MANY;
   }
 
+  // The high 16 bits of this hash select the place, and the low 16 bits home or substitute.
   const clientHash = mixHash(key ^ nameHash) | 0;
   const first = ((clientHash >>> 16) * machines) >>> 16;
   for (let n = 0; n < machines && picked.count < answers; n += 1) {
     const place = (first + n) % machines;
     const home = members[place]!;
     const substitute = members[machines + place]!;
+    // The home keeps the fraction ramp(home) / ramp(substitute) of its clients (N3): half of them
+    // at 4 steps against 8, none if it is down, and all if it works and has no substitute.
     const staysAtHome =
       (clientHash & 0xffff) * rampOf(k, endpoints, substitute) <
       rampOf(k, endpoints, home) * 0x10000;
@@ -151,6 +160,7 @@ function rampOf(k: Kernel, endpoints: number, member: number): number {
 /** Like `rampOf`, but for any family. Returns all steps if the member answers in none. */
 function stepsOf(k: Kernel, endpoints: number, member: number): number {
   const weight = k.plans[member + SHARE]! & WEIGHT_MASK;
+  // The current weight is the configured one times the steps, so the quotient is the steps.
   const steps = Math.ceil(weight / fullWeightOf(k, endpoints, member));
   return steps === 0 || steps > RAMP_STEPS ? RAMP_STEPS : steps;
 }
@@ -169,6 +179,7 @@ function findMember(
 ): number {
   const { plans } = k;
   const group = (k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS;
+  // The group has 2^bits slots for draws. 0 means that its members are only compared.
   const bits = (plans[group]! & 0xffff) > COMPARED_MAX ? plans[group]! >>> 16 : 0;
   const first = group + FIRST_MEMBER;
   const end = first + (plans[group]! & 0xffff) * MEMBER_WORDS;
@@ -177,12 +188,14 @@ function findMember(
   for (let n = 0; bits !== 0 && n < GROUP_DRAWS_MAX; n += 1) {
     const point = mixHash(key ^ Math.imul(n + 1, GOLDEN | 0)) | 0;
     const slot = point >>> (32 - bits);
+    // The slots follow the members, two in a word. Each holds a member's number from 1, or 0.
     const memberNumber = (plans[end + (slot >> 1)]! >>> ((slot & 1) << 4)) & 0xffff;
     const member = first + (memberNumber - 1) * MEMBER_WORDS;
     if (memberNumber === 0 || !isFree(k, member, taken, shift)) continue;
     // `accept` includes the slow start (draw.ts), which is taken out again for a home.
     const steps = shift === OWN_SHIFT ? stepsOf(k, endpoints, member) : RAMP_STEPS;
     const accept = plans[member + ACCEPT]! & ACCEPT_MASK;
+    // The 15 bits of `point` after those of the slot decide whether the member accepts the draw.
     if (((point << bits) >>> 17) * steps < accept * RAMP_STEPS) return member;
   }
 

@@ -59,10 +59,13 @@ export function answer(k: Kernel, slab: TableViews, slot: number): number {
 
   const udp = slab.u8[slot + PACKET_SLOT_TRANSPORT] === TRANSPORT_UDP;
   verdict = beginAnswer(k, slab, slot, verdict, udp);
+  // `limited` means that rate limits apply, not that one is exceeded. `throttleRequest` returns
+  // true if one is, and has then set RCODE or TC, so that no lookup follows.
   const limited = udp && isLimited(k);
   if (verdict !== VERDICT_OK) reject(k, slab, slot, verdict);
   else if (!(limited && throttleRequest(k, slab, slot))) resolve(k, slab, slot);
-  // EDNS options or a forwarded zone may also send the request to the slow path.
+  // EDNS options or a forwarded zone may also send the request to the slow path. `resolve` notes
+  // that only in the slot, so `verdict` can still be OK.
   const outcome = slab.u8[slot + PACKET_SLOT_VERDICT];
   if (outcome === VERDICT_SLOW) return passOn(k, slab, slot, verdict);
 
@@ -148,6 +151,10 @@ function drop(slab: TableViews, slot: number): number {
   return 0;
 }
 
+/**
+ * The low four bits of the RCODE, for the header. Those of BADVERS (16) are 0. PROBE is a valid
+ * request without a question, which only asks for a cookie.
+ */
 function rcodeOf(verdict: number): number {
   if (verdict === VERDICT_NOTIMP) return RCODE_NOTIMP;
   if (verdict === VERDICT_BADCOOKIE) return RCODE_BADCOOKIE;
@@ -156,7 +163,7 @@ function rcodeOf(verdict: number): number {
 
 /**
  * Sets the size limit of the answer. For UDP it is the client's payload size, capped by ours, or
- * 512 without EDNS (RFC 6891 §6.2.3).
+ * 512 without EDNS (RFC 6891 §6.2.3). It never exceeds `room`, the space in the slot.
  */
 function setLimit(k: Kernel, udp: boolean, room: number): void {
   const { question: q, out } = k;

@@ -60,6 +60,8 @@ export function answerCached(k: Kernel, slab: TableViews, slot: number): boolean
   if (cache === null || !isAllowed(k, cache, slab, slot)) return false;
 
   const cd = out.packet[out.start + 3]! & FLAG_CD;
+  // A place is a handle of a cache entry, or 0 for none. `entryAt` gives the entry's offset, and
+  // `isIntact` checks that it has not been overwritten since it was found.
   const place = findAnswer(k, cache, cd);
   if (place === 0 || !copyAnswer(k, cache, place, slab, slot)) return false;
 
@@ -70,6 +72,7 @@ export function answerCached(k: Kernel, slab: TableViews, slot: number): boolean
   }
 
   slab.u32[(slot + PACKET_SLOT_SIZE_OUT) >> 2] = finish(out, q);
+  // `finish` writes the header of an authoritative server. A forwarded answer has RA and CD.
   out.packet[out.start + 3] = FLAG_RA | cd | out.rcode;
   slab.u8[slot + PACKET_SLOT_VERDICT] = VERDICT_OK;
   k.counters[COUNTER_FORWARD_CACHED] = k.counters[COUNTER_FORWARD_CACHED]! + 1;
@@ -81,6 +84,7 @@ export function answerCached(k: Kernel, slab: TableViews, slot: number): boolean
  */
 function isAllowed(k: Kernel, cache: TableViews, slab: TableViews, slot: number): boolean {
   const { name, cacheKey: key } = k;
+  // The key of the rules is the zone's apex, without type and class.
   key.from = name.labelAt[name.labelCount - k.found.apexLabels]!;
   key.to = name.size;
   key.question = 0;
@@ -97,6 +101,7 @@ function isAllowed(k: Kernel, cache: TableViews, slab: TableViews, slot: number)
 }
 
 function matchesRule(cache: Uint8Array, rule: number, slab: Uint8Array, slot: number): boolean {
+  // Family 0 matches both IPv4 and IPv6.
   const family = cache[rule + FORWARD_RULE_FAMILY]!;
   if (family !== 0 && family !== slab[slot + PACKET_SLOT_FAMILY]) return false;
   const isTls = slab[slot + PACKET_SLOT_TRANSPORT] === TRANSPORT_TLS;
@@ -105,6 +110,7 @@ function matchesRule(cache: Uint8Array, rule: number, slab: Uint8Array, slot: nu
   for (let i = 0; i * 8 < bits; i += 1) {
     const difference =
       cache[rule + FORWARD_RULE_ADDRESS + i]! ^ slab[slot + PACKET_SLOT_CLIENT + i]!;
+    // In the last octet of the prefix, the shift drops the host bits.
     if (difference >> Math.max(i * 8 + 8 - bits, 0) !== 0) return false;
   }
   return true;
@@ -113,6 +119,8 @@ function matchesRule(cache: Uint8Array, rule: number, slab: Uint8Array, slot: nu
 /** Returns the place of the cached answer, or 0. `cd` is the CD flag of the query. */
 function findAnswer(k: Kernel, cache: TableViews, cd: number): number {
   const { question: q, cacheKey: key } = k;
+  // The key is the whole name; `isAllowed` has set `key.to`. Answers are cached separately for each
+  // zone and for each combination of DO and CD.
   key.from = 0;
   key.question = (q.type << 16) | q.class;
   key.variant =
@@ -139,6 +147,7 @@ function copyAnswer(
   const storedMs = readMs(cache.i32, entry + FORWARD_ENTRY_STORED_MS);
   const ageMs = elapsedMs(storedMs, readMs(slab.i32, slot + PACKET_SLOT_NOW_MS));
   const ageSecs = Math.floor(ageMs / 1000);
+  // The entry is a whole message with the same question, so its records begin at `q.end` too.
   const size = dataSizeOf(cache, entry) - q.end;
   if (size < 0 || ageSecs >= cache.u32[(entry + FORWARD_ENTRY_TTL_SECS) >> 2]!) return false;
 
@@ -158,6 +167,7 @@ function copyAnswer(
 
   const sizeIn = slab.u32[(slot + PACKET_SLOT_SIZE_IN) >> 2]!;
   if (sizeIn + size > slab.u32[(slot + PACKET_SLOT_ROOM) >> 2]!) return false;
+  // The draft is the copy behind the request. It is moved into place once it is known to be intact.
   const draft = start + sizeIn;
   for (let i = 0; i < size; i += 1) packet[draft + i] = cache.u8[message + q.end + i]!;
   out.answers = get16(cache.u8, message + 6);
@@ -179,6 +189,7 @@ function lowerTtls(out: Writer, from: number, end: number, ageSecs: number): boo
   let offset = from;
   for (let left = out.answers + out.authorities + out.additionals; left > 0; left -= 1) {
     offset = skipName(packet, offset, end);
+    // After the owner: type (2 octets), class (2), TTL (4), RDLENGTH (2).
     if (offset === 0 || offset + 10 > end) return false;
     const ttl = Math.max(get32(packet, offset + 4) - ageSecs, 0);
     put16(packet, offset + 4, ttl >>> 16);

@@ -45,11 +45,13 @@ import type { Client, Kernel } from "./scratch.ts";
  * policy's seed. It is a signed word, to avoid boxing (R4).
  */
 export function clientKey(client: Client, bits: number, seed: number): number {
+  // `high` and `low` are the first and second 32 bits of the address. Keep the first `bits` bits.
   const high = bits >= 32 ? client.high : bits === 0 ? 0 : client.high & (-1 << (32 - bits));
   const low = bits >= 64 ? client.low : bits <= 32 ? 0 : client.low & (-1 << (64 - bits));
   // One call for both words: a rare call is not inlined, and its unsigned result is boxed.
   let key = seed;
   for (let word = 0; word < (client.family === 4 ? 1 : 2); word += 1) {
+    // The constant is "v6" in ASCII, a salt for the second word.
     key = mixHash(key ^ (word === 0 ? high : low ^ 0x76360000)) | 0;
   }
   return key;
@@ -58,7 +60,9 @@ export function clientKey(client: Client, bits: number, seed: number): number {
 /**
  * Picks `answers` endpoints of the groups in `k.groups` into `k.picked`, and sets `picked.choices`
  * to the number of candidates. `endpoints` is the table offset of the endpoint array. `key` is the
- * client's hash for rendezvous, and otherwise the packet's random number.
+ * client's hash for rendezvous, and otherwise the packet's random number. Large groups are first
+ * reduced to one, and the endpoints are drawn from it. If that one is small, or all were, the
+ * members are compared.
  */
 export function choose(
   k: Kernel,
@@ -78,7 +82,9 @@ export function choose(
     // endpoints.
     picked.choices = CHOICES_MANY;
     if (picked.groups > 1) pickGroup(k, key);
+    // Ask again, because the one group that is left may be small.
     if (isDrawn(k, picker)) {
+      // The last argument is `dead`: the second call also admits members that are down.
       draw(k, picker, wanted, endpoints, key, 0);
       if (picked.count === 0) draw(k, picker, wanted, endpoints, key, 1);
       return;
@@ -86,11 +92,12 @@ export function choose(
   }
 
   // A group is updated before its plan, so its last member may just have been forced down. Then
-  // pick among the members that are down, as a moment before.
+  // pick among the members that are down (`dead` is 1), as a moment before.
   let count = gather(k, 0);
   if (count === 0) count = gather(k, 1);
   if (!isLarge) picked.choices = count;
 
+  // The last case serves `random`, and also `all` if there are more members than an answer holds.
   if (count === 1) takeMember(k, endpoints, k.members[0]!);
   else if (picker === PICKER_RENDEZVOUS) rendezvous(k, wanted, count, endpoints, key);
   else if (picker === PICKER_WRR) {
@@ -113,9 +120,11 @@ export function chooseBundled(
 ): void {
   const { picked } = k;
   const ignoresAnswerCount = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
+  // Pick one endpoint as usual. Its bundle supplies the others.
   choose(k, ignoresAnswerCount ? PICKER_RANDOM : picker, 1, endpoints, key);
   if (picked.count === 0) return;
 
+  // With 1, the list includes the endpoint just picked; with 0, it has only the others.
   const count = gatherBundle(k, ignoresAnswerCount ? 1 : 0);
   if (count === 0) return;
   if (ignoresAnswerCount) {
@@ -151,6 +160,7 @@ function rendezvous(
   }
   takeMember(k, endpoints, members[best]!);
 
+  // Each further round takes the best of the rest. Weight 0 marks a member as taken.
   for (let n = 1; n < answers && n < count; n += 1) {
     weight[best] = 0;
     best = -1;
@@ -175,6 +185,7 @@ function independent(k: Kernel, count: number, endpoints: number, key: number): 
   const first = count <= ANSWERS_MAX ? 0 : (mixHash(key) >>> 8) % count;
   for (let n = 0; n < count && picked.count < ANSWERS_MAX; n += 1) {
     const i = first + n < count ? first + n : first + n - count;
+    // `chance` is uniform in [0, 2^16).
     const chance = mixHash(key ^ Math.imul(i + 1, GOLDEN | 0)) >>> 16;
     if (chance * heaviest < weight[i]! * 0x10000) takeMember(k, endpoints, k.members[i]!);
   }
@@ -199,6 +210,8 @@ function byShare(
     // The product of 23 random bits and 30 bits of weight is exact in a double (R3).
     let remainder = Math.floor(((next >>> 9) * sum) / 0x800000);
     let chosen = 0;
+    // Lay the weights end to end, and find the one in which `remainder` falls. It is below their
+    // sum, so the loop ends.
     while (remainder >= weight[chosen]!) {
       remainder -= weight[chosen]!;
       chosen += 1;

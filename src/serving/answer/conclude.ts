@@ -92,6 +92,7 @@ export function conclude(
   }
 
   if (result === NXDOMAIN) out.rcode = RCODE_NXDOMAIN;
+  // A REFLECT record is consulted only if the name has no data of the queried type.
   if (result === NODATA && findReflect(k)) concludeReflected(k, slab, slot, depth);
   else concludeNegative(k, result);
 }
@@ -106,7 +107,8 @@ function concludeReflected(k: Kernel, slab: TableViews, slot: number, depth: num
   // As in concludeHit: with a client subnet, the resolver must query a tailored target separately.
   const isOmitted = depth > 0 && k.question.ecsFamily !== 0;
   if (!isOmitted && !answerReflected(k, slab, slot)) truncate(k);
-  // The next query may come in the other family, so a denial lasts no longer than an answer.
+  // If nothing was written, no address is of the queried family, and the answer is NODATA. The next
+  // query may come in the other family, so that denial lasts no longer than an answer.
   if (!isOmitted && out.truncated === 0 && out.at === from)
     negativeCapped(k, readReflectTtlSecs(k));
   else countHit(k);
@@ -120,6 +122,11 @@ function concludeHit(k: Kernel, slab: TableViews, slot: number, depth: number): 
   const { out, found, question: q } = k;
   // ANY: a synthesized record cannot be signed, so a signed RRset is returned (RFC 8482 §4.1).
   if (found.rrset === 0 && q.dnssecOk !== 0) found.rrset = findSigned(k.table, found.node, 0);
+  // The cases, in order: ANY without an RRset gets a synthesized HINFO. A tailored RRset after an
+  // alias is left out if the query has a client subnet. A steered RRset is written by
+  // `concludeSteered`; if that moves on to an RRset that is not steered, the later cases apply. A
+  // tailored RRset that is left has hints. Any other is static, and is copied unless it is a DNAME
+  // that the chain has already written.
   if (found.rrset === 0) {
     if (!answerAny(k)) truncate(k);
   } else if (isTailored(k, found.rrset) && depth > 0 && q.ecsFamily !== 0) {
@@ -159,6 +166,7 @@ function concludeSteered(k: Kernel, slab: TableViews, slot: number): boolean {
   do {
     const type = table.u16[(found.rrset + RRSET_REF_TYPE) >> 1]!;
     const outcome = steer(k, slab, slot, type);
+    // PICK_OK and PICK_SERVFAIL end the answer. Only PICK_NONE (no endpoint) goes on.
     if (outcome === PICK_OK && concludePicked(k, type)) countHit(k);
     if (outcome !== PICK_NONE) return true;
 
@@ -176,6 +184,8 @@ function concludeSteered(k: Kernel, slab: TableViews, slot: number): boolean {
 /** Writes the records of the picked endpoints. Returns false if the answer is SERVFAIL. */
 function concludePicked(k: Kernel, type: number): boolean {
   const from = k.out.at;
+  // `targetAt` is the offset in the RDATA of a name whose addresses go into the additional section.
+  // It is NO_TARGET if there is none, and RECORDS_FULL if the records do not fit.
   let targetAt = NO_TARGET;
   if (type !== TYPE_A && type !== TYPE_AAAA && type !== TYPE_CNAME) {
     targetAt = answerRecords(k, type);
@@ -192,6 +202,7 @@ function concludePicked(k: Kernel, type: number): boolean {
 function concludeTailored(k: Kernel, from: number, targetAt: number): boolean {
   const to = k.out.at;
   const outcome = signTailored(k, from);
+  // VARIANT_FULL has truncated the answer. The other failure, a missing signature, is SERVFAIL.
   if (outcome !== VARIANT_WRITTEN) return outcome === VARIANT_FULL;
 
   if (targetAt === NO_TARGET || k.question.type === TYPE_RRSIG) return true;
@@ -239,6 +250,7 @@ export function steer(k: Kernel, slab: TableViews, slot: number, type: number): 
   const family = slab.u8[slot + PACKET_SLOT_FAMILY]!;
   const random = slab.i32[(slot + PACKET_SLOT_RANDOM) >> 2]!;
   const localPolicy = dataOf(k, k.found.rrset);
+  // The last argument is `isSingle`: this answer may use several endpoints.
   const outcome = pick(
     k,
     localPolicy,
@@ -279,6 +291,8 @@ export function negativeSteered(k: Kernel): void {
   const { proof } = k;
   const ttl = negativeTtlOf(k);
   if (k.question.dnssecOk !== 0 && isSignedZone(k.table, k.found.zone)) {
+    // The name's usual NSEC or NSEC3 lists the type, so the proof needs the version without it
+    // (denial.ts DE4).
     proof.nodata = findNodata(k);
     proof.nodataTtl = ttl;
     if (proof.nodata === 0) {

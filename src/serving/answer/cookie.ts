@@ -48,6 +48,7 @@ import type { Kernel } from "./scratch.ts";
 
 /** Client cookie and server cookie of version 1. */
 export const COOKIE_SIZE = 24;
+/** Offsets in the whole cookie, which begins with the 8 octets of the client cookie. */
 const VERSION_AT = 8;
 const TIME_AT = 12;
 const HASH_AT = 16;
@@ -66,6 +67,7 @@ export function checkCookie(k: Kernel, slab: TableViews, slot: number): boolean 
 
   const secret = q.cookieSize === COOKIE_SIZE ? findCookieSecret(k, now, hashedSize) : -1;
   if (secret < 0) {
+    // A client cookie alone is a first contact. Any other cookie that gets here is invalid.
     const counter =
       q.cookieSize === CLIENT_COOKIE_SIZE ? COUNTER_COOKIE_NONE : COUNTER_COOKIE_INVALID;
     c[counter] = c[counter]! + 1;
@@ -75,6 +77,7 @@ export function checkCookie(k: Kernel, slab: TableViews, slot: number): boolean 
 
   c[COUNTER_COOKIE_VALID] = c[COUNTER_COOKIE_VALID]! + 1;
   slab.u8[slot + PACKET_SLOT_FLAGS] = SLOT_FLAG_VALID_COOKIE;
+  // Secret 0 is the one that makes new cookies (C2).
   if (secret === 0 && ageOf(q.cookie, now) <= COOKIE_RENEW_SECS) {
     for (let i = CLIENT_COOKIE_SIZE; i < COOKIE_SIZE; i += 1) opt.cookieOut[i] = q.cookie[i]!;
   } else {
@@ -87,6 +90,7 @@ export function checkCookie(k: Kernel, slab: TableViews, slot: number): boolean 
 function loadAddress(k: Kernel, slab: TableViews, slot: number): number {
   const octets = slab.u8[slot + PACKET_SLOT_FAMILY] === 4 ? 4 : 16;
   const from = slot + PACKET_SLOT_CLIENT;
+  // The input is the cookie up to its hash, with the address in place of the hash.
   for (let i = 0; i < octets; i += 1) k.opt.hashed[HASH_AT + i] = slab.u8[from + i]!;
   return HASH_AT + octets;
 }
@@ -147,6 +151,8 @@ function sipHash(k: Kernel, secret: number, size: number): void {
   const { hashedWords: words, sip } = k.opt;
   const key = k.settings.i32;
   const at = (SETTINGS_COOKIE_SECRETS + secret * COOKIE_SECRET_SIZE) >> 2;
+  // The state v0 to v3 of SipHash is a, b, c and d; `a` is the low half and `aHigh` the high half.
+  // The constants are SipHash's own.
   let a = key[at]! ^ 0x70736575;
   let aHigh = key[at + 1]! ^ 0x736f6d65;
   let b = key[at + 2]! ^ 0x6e646f6d;
@@ -159,6 +165,8 @@ function sipHash(k: Kernel, secret: number, size: number): void {
   const wholeWords = size >> 3;
   for (let i = 0; i <= wholeWords + 1; i += 1) {
     const isEnd = i > wholeWords;
+    // The message word of this pass: a whole word; or the last one, with the 0 or 4 octets that are
+    // left and the length in its top octet; or zero for the finalization.
     const low = isEnd || (i === wholeWords && (size & 4) === 0) ? 0 : words[2 * i]!;
     let high = isEnd ? 0 : size << 24;
     if (i < wholeWords) high = words[2 * i + 1]!;

@@ -3,8 +3,12 @@
  * Writes the DNSSEC proofs of non-existence for clients that set DO: it selects the NSEC or NSEC3
  * records that an answer needs, and copies them into the authority section.
  *
- * The lookup has already found the closest encloser, so it need not be searched for again. An NSEC3
- * answer takes three hashes, unless opt-out has left names without a record (RFC 5155 §7.2.1).
+ * Names are given as suffixes of the queried name: `label` is the index of the first label, so 0 is
+ * the whole name and `label - 1` is one label longer. The closest encloser is the longest suffix
+ * that exists, and the next closer name is one label longer. The lookup has left the closest
+ * encloser in `k.found.label`. `p` is `k.proof`, whose own `found` holds the zone of the proof. An
+ * NSEC3 answer takes three hashes, unless opt-out has left names without a record (RFC 5155
+ * §7.2.1).
  *
  * Invariants
  *   DE1  Missing records are left out: answers from a broken zone contain only the records that
@@ -103,6 +107,8 @@ export function proveWildcards(k: Kernel): boolean {
   for (let i = 0; i < count; i += 1) {
     if (!beginProof(k, p.wildcardZone[i]!)) continue;
     loadName(k.out, p.wildcardPos[i]!, target);
+    // The next closer name. The last argument of `writeCovering`, `star`, is 0 for a name itself
+    // and 1 for the wildcard below it.
     const label = p.wildcardLabel[i]! - 1;
     if (label < 0) continue;
     if (writeCovering(k, target, label, 0) === FULL) return false;
@@ -115,6 +121,8 @@ export function proveNegative(k: Kernel, result: number): boolean {
   const { found, name, proof: p } = k;
   if (!beginProof(k, found.zone)) return true;
 
+  // The zone uses NSEC3. NODATA at an existing name needs one record. NXDOMAIN and NODATA from a
+  // wildcard need the closest encloser, the next closer name and the wildcard.
   if (p.hashed !== 0) {
     if (result !== NXDOMAIN && found.synthesized === 0) return proveNodataHashed(k);
     const closest = proveClosest(k, found.label);
@@ -126,14 +134,20 @@ export function proveNegative(k: Kernel, result: number): boolean {
   }
 
   if (result === NXDOMAIN) {
+    // NSEC: cover the whole name (label 0, star 0), and the wildcard below its closest encloser
+    // (star 1).
     return writeCovering(k, name, 0, 0) !== FULL && writeCovering(k, name, found.label, 1) !== FULL;
   }
 
+  // NODATA with NSEC. First write the NSEC of the node, which is the name itself or the wildcard
+  // that matched it. The owner of a wildcard is not in the message yet, hence −1.
   const pos = found.synthesized === 0 ? name.labelPos[0]! : -1;
   const outcome = writeNsec(k, name, found.node, found.shard, pos);
   if (outcome === FULL) return false;
   // An empty non-terminal has no NSEC, so the covering NSEC is its proof (RFC 4035 §3.1.3.1).
   if (found.synthesized === 0) return outcome === WRITTEN || writeCovering(k, name, 0, 0) !== FULL;
+  // From a wildcard: cover the wildcard if it has no NSEC of its own, and then show that the name
+  // itself does not exist.
   if (outcome === MISSING && writeCovering(k, name, found.label, 1) === FULL) return false;
   return writeCovering(k, name, 0, 0) !== FULL;
 }
@@ -146,6 +160,7 @@ export function proveInsecure(k: Kernel): boolean {
   const { found, name } = k;
   if (!beginProof(k, found.zone)) return true;
   if (k.proof.hashed !== 0) {
+    // A cut without an NSEC3 is in an opt-out span. Then the proof begins at its parent.
     const outcome = writeMatching(k, name, found.label);
     return outcome === MISSING ? proveClosest(k, found.label + 1) !== FULL : outcome !== FULL;
   }
@@ -209,7 +224,8 @@ function writeCovering(k: Kernel, name: NameScratch, label: number, star: number
   const apex = name.labelCount - p.found.apexLabels;
   let size = putNameKey(p.key, name.octets, name.labelAt, label, apex);
   if (star !== 0) {
-    // The queried name is at least as long as the wildcard, so the key has room.
+    // Append `*` and the 0 that ends a label. The queried name is at least as long as the wildcard,
+    // so the key has room.
     p.key[size] = STAR;
     p.key[size + 1] = 0;
     size += 2;
@@ -309,11 +325,14 @@ function writeNsec(k: Kernel, name: NameScratch, node: number, shard: number, po
 
   let rrset = shard + table.u32[(ref + RRSET_REF_DATA) >> 2]!;
   let flags = table.u16[(ref + RRSET_REF_FLAGS) >> 1]!;
+  // Use the version without the steered type (DE4). At `proof.nodata` stands the hash of an NSEC3
+  // owner, or as many zeros for NSEC, and the RRset follows it.
   if (k.proof.nodata !== 0 && node === k.found.node) {
     rrset = k.proof.nodata + NSEC3_HASH_SIZE;
     flags = RRSET_FLAG_SIGNED;
   }
 
+  // A node stores its owner, without the apex, behind its RRsetRefs.
   const size = pos < 0 ? table.u8[node + NODE_OWNER_SIZE]! : 0;
   const owner = node + NODE_SIZE + table.u8[node + NODE_RRSET_COUNT]! * RRSET_REF_SIZE;
   return writeDenialRecord(k, name, rrset, flags, table.u8, owner, size, pos);
@@ -328,6 +347,8 @@ function writeNsec3(k: Kernel, name: NameScratch): number {
   let rrset = p.segment + table.u32[(p.entry + DENIAL_ENTRY_DATA) >> 2]!;
   let flags = table.u16[(p.entry + DENIAL_ENTRY_FLAGS) >> 1]!;
   const size = NSEC3_HASH_SIZE;
+  // `p.nodata` begins with the hash of its owner. If that is this entry's, use the RRset behind the
+  // hash: the version without the steered type (DE4).
   if (p.nodata !== 0 && compareOctets(table.u8, key, size, table.u8, p.nodata, size) === 0) {
     rrset = p.nodata + size;
     flags = RRSET_FLAG_SIGNED;
@@ -355,6 +376,8 @@ function writeDenialRecord(
 
   const apex = apexPosOf(name, p.found);
   const from = out.at;
+  // The owner is one of three: a name that is already in the message (`pos`); the apex (no `pos`,
+  // and `size` 0); or `size` octets of labels that are written here, in front of the apex.
   let ownerPos = pos < 0 ? apex : pos;
   let count = 0;
   if (size === 0) count = copyRRset(out, table, rrset, ownerPos, apex);
@@ -410,6 +433,7 @@ function capTtls(k: Kernel, from: number): void {
   const { out, proof: p, table } = k;
   const zone = p.found.zone;
   const soa = zone + table.u32[(zone + SEGMENT_SIZE + ZONE_NEGATIVE_SOA) >> 2]! + RRSET_SIZE;
+  // The TTL follows the owner pointer, type and class, of 2 octets each.
   const cap = get32(table.u8, soa + 6);
   lowerTtls(out, from, p.nodata !== 0 && p.nodataTtl < cap ? p.nodataTtl : cap);
 }

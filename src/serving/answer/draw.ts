@@ -56,10 +56,13 @@ export function isDrawn(k: Kernel, picker: number): boolean {
   let slotBits = 0;
   let members = 0;
   for (let g = 0; g < k.picked.groups; g += 1) {
+    // The first word of a group is: number of members | slot bits << 16. A small group has no
+    // slots.
     const size = k.plans[(k.groups[g]! & ROW_MASK) * PLAN_ROW_WORDS]!;
     slotBits |= size >>> 16;
     members += size & 0xffff;
   }
+  // Rendezvous goes on comparing up to a higher limit, because the switch moves most clients.
   return slotBits !== 0 && (picker !== PICKER_RENDEZVOUS || members > COMPARED_MAX);
 }
 
@@ -73,12 +76,14 @@ export function pickGroup(k: Kernel, key: number): void {
   let bestWeight = 0;
   for (let g = 0; g < picked.groups; g += 1) {
     const group = (groups[g]! & ROW_MASK) * PLAN_ROW_WORDS;
+    // `part` is the fraction of the group's weight that counts in this plan, out of PLAN_PART_ALL.
     const part = groups[g]! >>> PART_SHIFT;
     const weightSum = plans[group + GROUP_WEIGHTS + picked.kind]! & SUM_MASK;
     const weight = Math.ceil((weightSum * part) / PLAN_PART_ALL);
     if (weight === 0) continue;
 
     const cost = costOf(seedOf(plans, group), key ^ GROUP_SALT);
+    // The lowest cost per weight wins. The fractions are compared without a division.
     if (bestWeight !== 0 && cost * bestWeight >= bestCost * weight) continue;
     best = g;
     bestCost = cost;
@@ -95,6 +100,7 @@ export function pickGroup(k: Kernel, key: number): void {
  */
 function seedOf(plans: Int32Array, group: number): number {
   const weightsAt = group + GROUP_WEIGHTS;
+  // The seed is spread over the top octets of the three sums of weights.
   const ownSeed =
     (plans[weightsAt]! >>> 24) |
     ((plans[weightsAt + 1]! >>> 24) << 8) |
@@ -116,9 +122,11 @@ export function draw(
 ): void {
   const { plans, picked, cursors } = k;
   const group = (k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS;
+  // The group has 2^bits slots, which follow its members.
   const bits = plans[group]! >>> 16;
   const first = group + FIRST_MEMBER;
   const slots = first + (plans[group]! & 0xffff) * MEMBER_WORDS;
+  // The bit of a member's `share` word for the queried family: "answers it now", or "has it".
   const eligibleBit = (dead === 0 ? ANSWERS_SHIFT : OWN_SHIFT) + picked.kind;
   const isRoundRobin = picker === PICKER_WRR;
   let step = isRoundRobin ? nextStep(k) : 0;
@@ -128,6 +136,7 @@ export function draw(
       ? Math.imul(step, GOLDEN)
       : mixHash(key ^ Math.imul(n + 1, GOLDEN | 0)) | 0;
     const slot = point >>> (32 - bits);
+    // Two slots share a word. Each holds the number of a member, from 1, or 0 if it is empty.
     const memberNumber = (plans[slots + (slot >> 1)]! >>> ((slot & 1) << 4)) & 0xffff;
     const member = first + (memberNumber - 1) * MEMBER_WORDS;
     if (memberNumber !== 0 && ((plans[member + SHARE]! >>> eligibleBit) & 1) !== 0) {
@@ -182,6 +191,7 @@ function compareAll(
   for (let member = first; member < end; member += MEMBER_WORDS) {
     const share = plans[member + SHARE]!;
     if (((share >>> eligibleBit) & 1) === 0 || isTaken(k, endpoints, member)) continue;
+    // If members that are down count too (`dead`), all have the same weight.
     const weight = eligibleBit < OWN_SHIFT ? share & WEIGHT_MASK : 1;
     const cost = costAt(k, member, key);
     if (best >= 0 && cost * bestWeight >= bestCost * weight) continue;

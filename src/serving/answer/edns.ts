@@ -108,8 +108,8 @@ function isPadded({ question: q, opt }: Kernel): boolean {
 }
 
 /**
- * Notes whether the queried name is at or below the agent domain of error reports (RFC 9567 §6.2).
- * `size` is the length of that domain.
+ * Notes whether the queried name is at or below the agent domain, to which resolvers send error
+ * reports as queries (RFC 9567 §6.2). `size` is the length of that domain.
  */
 export function noteAgent(k: Kernel, size: number): void {
   const { name, opt, settings } = k;
@@ -146,6 +146,8 @@ export function appendOptions(k: Kernel): void {
     k.counters[COUNTER_EXTENDED_ERRORS] = k.counters[COUNTER_EXTENDED_ERRORS]! + 1;
   }
 
+  // Announce the agent domain in answers from our zones, but not in the answer to a report. Without
+  // an agent domain, `belowAgent` is 1.
   if (opt.belowAgent === 0 && opt.zone !== 0) {
     appendSetting(k, OPTION_REPORT, SETTINGS_AGENT, settings.u8[SETTINGS_AGENT_SIZE]!);
   }
@@ -154,6 +156,7 @@ export function appendOptions(k: Kernel): void {
   if (padding !== 0) appendPadding(out);
 
   if (out.at === from) return;
+  // RDLENGTH is the last field of the head of OPT, at octet 9.
   put16(out.packet, out.start + optAt + 9, out.at - optAt - OPT_HEAD_SIZE);
 }
 
@@ -169,6 +172,7 @@ function appendRequested(k: Kernel): void {
     put16(out.packet, at, settings.u16[SETTINGS_KEEPALIVE_UNITS >> 1]!);
   }
 
+  // `opt.zone` is 0 if the name is in none of our zones.
   if (opt.zone === 0) return;
   if ((q.options & HAS_ZONEVERSION) !== 0) appendVersions(k);
   if ((q.options & HAS_EXPIRE) !== 0 && q.type === TYPE_SOA && out.answers !== 0) appendExpire(k);
@@ -211,6 +215,9 @@ function appendSetting(k: Kernel, code: number, from: number, size: number): voi
   for (let i = 0; i < size; i += 1) out.packet[at + i] = settings.u8[from + i]!;
 }
 
+/**
+ * Pads the answer to a multiple of PADDING_BLOCK_SIZE, or to its size limit if that comes first.
+ */
 function appendPadding(out: Writer): void {
   const unpaddedEnd = out.at + HEAD_SIZE;
   const paddedEnd = Math.ceil(unpaddedEnd / PADDING_BLOCK_SIZE) * PADDING_BLOCK_SIZE;

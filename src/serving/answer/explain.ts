@@ -28,13 +28,14 @@ import type { Kernel } from "./scratch.ts";
 export interface ExplainedCandidate {
   readonly endpoint: string;
   readonly pop: string;
-  /** 0 for the group that the plan prefers, and those that share with it. */
+  /** Always 0, because only the groups that serve the client are listed. */
   readonly rank: number;
   /** Its current weight, in the unit of the configuration. */
   readonly weight: number;
   /** Whether it was available to be picked. */
   readonly kept: boolean;
   readonly picked: boolean;
+  /** The outcome in words, such as "dropped: down or drained". */
   readonly why: string;
 }
 
@@ -49,6 +50,7 @@ export interface ExplainedSteering {
   readonly scope: number;
   /** The cause of the ECS scope: map, stage, shares, trial or endpoints. Absent for scope 0. */
   readonly scopeCause?: string;
+  /** The number of the row in plan memory that decided, and its state: one of `planStates`. */
   readonly planRow: number;
   readonly planState: string;
   readonly picker: string;
@@ -59,6 +61,7 @@ export interface ExplainedSteering {
   /** The zone is signed, and the policy has so many combinations that an answer stays within a bundle. */
   readonly bundled?: true;
   readonly ttlSecs: number;
+  /** No endpoint of the policy works, so its all-down rule gave the answer. */
   readonly allDownRule: boolean;
   readonly candidates: readonly ExplainedCandidate[];
 }
@@ -74,6 +77,7 @@ export interface Explanation {
   /** Apex of the zone that answered, as wire octets; null if none is ours. */
   readonly apex: Uint8Array | null;
   readonly serial: number;
+  /** The answer comes from a wildcard. */
   readonly synthesized: boolean;
   /** A REFLECT record has decided the answer. */
   readonly reflected: boolean;
@@ -107,10 +111,12 @@ export function explain(
   slab.u32[s.PACKET_SLOT_SIZE_IN >> 2] = query.length;
   slab.u32[s.PACKET_SLOT_ROOM >> 2] = room;
 
+  // Clear what an earlier query has left. `planAt` stays −1 unless this query makes a pick.
   k.found.zone = 0;
   k.picked.planAt = -1;
   k.picked.count = 0;
   const hints: ExplainedHint[] = [];
+  // The kernel calls this after each pick for a hint, before the next pick overwrites `k.picked`.
   k.trace = (type, outcome) => {
     // A failed pick must not show the endpoints of the previous one.
     if (outcome !== PICK_OK) k.picked.count = 0;
@@ -155,10 +161,12 @@ function explainSteering(k: Kernel): ExplainedSteering {
   // The region after the last one of the map is this server's own site (pick.ts D4).
   const isSite = picked.region >= u32[(map + t.SEGMENT_SIZE + t.MAP_REGION_COUNT) >> 2]!;
   const row = readPlan(k.plans, picked.row);
+  // `picked.kind` is the bit of the queried family. A trial replaces the plan's groups by one.
   const serving = row.entries.filter(({ families }) => ((families >> picked.kind) & 1) !== 0);
   const groups =
     picked.isTrial === 0 ? serving.map(({ group }) => group) : [k.groups[0]! & ROW_MASK];
 
+  // A leaf of the map is: region | prefix length << 16 | layer << 24.
   return {
     policy: readText(table, steering + u32[(policy + t.POLICY_NAME) >> 2]!),
     map: readText(table, map + u32[(map + t.SEGMENT_SIZE + t.MAP_NAME) >> 2]!),
@@ -203,6 +211,8 @@ function explainCandidate(k: Kernel, steering: number, member: GroupRow["members
     table.u16[(endpoint + t.ENDPOINT_POP) >> 1]! * t.POP_SIZE;
 
   const allDown = picked.allDown !== 0;
+  // `answers` has a bit for each family that the member answers now, and `own` for each that it
+  // has.
   const kept = ((member.answers >> picked.kind) & 1) !== 0;
   const chosen = picked.endpoints.subarray(0, picked.count).includes(endpoint);
   return {

@@ -72,6 +72,7 @@ export function answerHinted(k: Kernel, slab: TableViews, slot: number): boolean
   hints.endpoint = 0;
   hints.asked = 0;
   hints.given = 0;
+  // In an RR of the table, the TTL is at octet 6 and RDLENGTH at octet 10.
   hints.ttl = get32(table.u8, rr + 6);
 
   let hasFitted = true;
@@ -96,13 +97,14 @@ export function answerHinted(k: Kernel, slab: TableViews, slot: number): boolean
 }
 
 /**
- * Writes the RR that the table has in [rr, end), and fills in its hints. Returns false if it does
- * not fit.
+ * Writes the RR that the table has in [rr, end), and fills in its hints. The table stores `auto` as
+ * a hint with an empty value. Returns false if the RR does not fit.
  */
 function putRecord(k: Kernel, slab: TableViews, slot: number, rr: number, end: number): boolean {
   const { out, table, hints } = k;
   const octets = table.u8;
   const recordAt = out.at;
+  // Copy everything up to the first parameter: the head, the priority and the uncompressed target.
   let from = rr + RR_HEAD_SIZE + SERVICE_TARGET_AT;
   while (octets[from] !== 0) from += 1 + octets[from]!;
   from += 1;
@@ -118,6 +120,7 @@ function putRecord(k: Kernel, slab: TableViews, slot: number, rr: number, end: n
     from += PARAM_HEAD_SIZE + size;
   }
 
+  // Set the owner, and the RDLENGTH, which the hints have changed.
   const written = out.start + recordAt;
   writePointer(out.packet, written, k.name.labelPos[0]!);
   put16(out.packet, written + 10, out.at - recordAt - RR_HEAD_SIZE);
@@ -140,13 +143,15 @@ function putHint(
   hints.looked += 1;
 
   if (hints.node === NODE_UNKNOWN) findTarget(k, recordAt + RR_HEAD_SIZE + SERVICE_TARGET_AT);
-  // AliasMode has no parameters (RFC 9460 §2.4.2).
+  // No hint if the zone lacks the target, or in AliasMode (priority 0), which has no parameters
+  // (RFC 9460 §2.4.2).
   if (hints.node === 0 || get16(out.packet, out.start + recordAt + RR_HEAD_SIZE) === 0) return true;
 
   const type = key === KEY_IPV4HINT ? TYPE_A : TYPE_AAAA;
   const ref = findRRset(table, hints.node, type);
   if (ref === 0) return true;
   if (!isSteered(k, ref)) return putStatic(k, ref, key);
+  // `hasVariants`: the SVCB or HTTPS RRset is signed in advance (H4).
   return hasVariants(k) ? putSingle(k, slab, slot, ref, key) : putPicked(k, slab, slot, ref, key);
 }
 
@@ -164,6 +169,7 @@ function findTarget(k: Kernel, pos: number): void {
   loadName(out, pos, k.target);
   hints.name = k.target.hash[0]!;
   hints.node = endsInApex(k) ? findNode(table, found, k.target, 0) : 0;
+  // `findNode` has overwritten `found.shard`. Keep the target's, and restore that of the RRset.
   hints.shard = found.shard;
   found.shard = hints.home;
 
@@ -173,6 +179,7 @@ function findTarget(k: Kernel, pos: number): void {
   if ((flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0) hints.node = 0;
 }
 
+/** Writes a hint with all addresses of the static RRsetRef at `ref`; false if it does not fit. */
 function putStatic(k: Kernel, ref: number, key: number): boolean {
   const { hints, table } = k;
   const rrset = hints.shard + dataOf(k, ref);
@@ -188,6 +195,7 @@ function putStatic(k: Kernel, ref: number, key: number): boolean {
   return true;
 }
 
+/** Writes a hint with the distinct addresses of a pick, if it has any; false if it does not fit. */
 function putPicked(k: Kernel, slab: TableViews, slot: number, ref: number, key: number): boolean {
   const { picked } = k;
   const type = key === KEY_IPV4HINT ? TYPE_A : TYPE_AAAA;
@@ -213,6 +221,8 @@ function putSingle(k: Kernel, slab: TableViews, slot: number, ref: number, key: 
   if (hints.steeredNode === 0) hints.steeredNode = hints.node;
   if (hints.node !== hints.steeredNode) return true;
 
+  // The family's bit in `hints.asked` (a pick was made) and in `hints.given` (that pick included
+  // `hints.endpoint`, the first endpoint picked for this answer).
   const family = key === KEY_IPV4HINT ? 1 : 2;
   if ((hints.asked & family) === 0) {
     hints.asked |= family;
@@ -222,6 +232,7 @@ function putSingle(k: Kernel, slab: TableViews, slot: number, ref: number, key: 
       if (hints.endpoint === 0) hints.endpoint = picked.endpoints[i]!;
       if (hints.endpoint === picked.endpoints[i]) hints.given |= family;
     }
+    // For an explanation, reduce the pick to what the hint shows.
     if (k.trace !== null) {
       picked.endpoints[0] = hints.endpoint;
       picked.count = (hints.given & family) === 0 ? 0 : 1;
@@ -249,6 +260,7 @@ function pickFor(k: Kernel, slab: TableViews, slot: number, ref: number, type: n
   hints.picks += 1;
   if (picked.scope > hints.scope) hints.scope = picked.scope;
   if (picked.allDown !== 0) hints.allDown = 1;
+  // `picked.ttl` has its octets in wire order. Swap them to get the number.
   const wireTtl = picked.ttl;
   lowerTtl(
     k,

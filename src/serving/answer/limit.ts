@@ -8,9 +8,11 @@
  * flood from a whole network fills the bucket of that network, even if each address sends little.
  *
  * A bucket is one number: the time at which it would be empty again (the theoretical arrival time
- * of GCRA). It is "ahead" by the distance of that time from now. It needs one word, and integers
- * are exact, so that the two kernels agree. All threads share the buckets, because a client's
- * datagrams reach every thread. They form a set-associative hash table:
+ * of GCRA, the generic cell rate algorithm). It is "ahead" by the distance of that time from now.
+ * Each answer moves it on by an interval, the inverse of the rate, and an answer is refused while
+ * it is ahead by more than the window. It needs one word, and integers are exact, so that the two
+ * kernels agree. All threads share the buckets, because a client's datagrams reach every thread.
+ * They form a set-associative hash table, in which a tag is a second hash of the bucket's key:
  *
  *   set = 8 ways: tag tag tag tag tag tag tag tag │ time time time time time time time time
  *
@@ -60,6 +62,7 @@ export const CLASS_WILDCARD = 2;
 export const CLASS_DENIAL = 3;
 export const CLASS_REFERRAL = 4;
 export const CLASS_ERROR = 5;
+/** The buckets of requests, which are checked before the lookup. */
 const CLASS_ADDRESS = 6;
 const CLASS_NETWORK = 7;
 /** The time of stream threads (limit-time.ts). */
@@ -89,6 +92,7 @@ const LEVELS_MAX = 5;
 const REQUEST_V4_BITS = Uint8Array.of(32, 24);
 const REQUEST_V6_BITS = Uint8Array.of(64, 48);
 
+/** The counter of each CLASS_ constant. No class has the number 0. */
 const CLASS_COUNTERS = Int32Array.of(
   0,
   COUNTER_LIMITED_POSITIVE,
@@ -146,6 +150,7 @@ export function limitRequest(
   const addressInterval = s.i32[at.SETTINGS_ADDRESS_INTERVAL_MICROS >> 2]!;
   const networkInterval = s.i32[at.SETTINGS_NETWORK_INTERVAL_MICROS >> 2]!;
 
+  // Level 0 is the address and level 1 its network. A request has no subject, hence the 0.
   const addressSeed = seedOf(s, CLASS_ADDRESS, family, 0);
   const addressAhead = inspectBucket(
     l,
@@ -169,6 +174,7 @@ export function limitRequest(
     window + networkInterval,
   );
 
+  // Within both limits: charge both buckets. Otherwise charge neither (L2).
   if (addressAhead <= window && networkAhead <= window) {
     fillBuckets(l, 2);
     return PASS;
@@ -206,6 +212,7 @@ export function limitAnswer(
 
   let conforms = true;
   for (let i = 0; i < bits.length; i += 1) {
+    // The interval of this level. A network with 32 times the rate has 1/32 of the interval.
     const share = Math.max(1, (interval / times[i]!) | 0);
     if (inspectBucket(l, s, i, seed, bits[i]!, now, share, window + share) > window)
       conforms = false;
@@ -258,6 +265,7 @@ export function inspectBucket(
   for (let i = 0; i * 32 < bits; i += 1) {
     hash = mix(hash, keepPrefix(l.address[i]!, bits - i * 32));
   }
+  // The low bit is set because tag 0 marks an unused bucket.
   const tag = mix(hash, s.i32[at.SETTINGS_LIMIT_KEY1 >> 2]!) | 1;
   const place = claimBucket(l.words, (hash & SET_MASK) * SET_WORDS, tag, now);
 

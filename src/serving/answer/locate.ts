@@ -64,6 +64,7 @@ export function setClient(
   if (bits < 96) return;
   const third = readWord(octets, at + 8);
   const last = readWord(octets, at + 12);
+  // `third` is signed, so −0x10000 is 0xffff0000.
   if (high === 0 && client.low === 0 && (third === 0xffff || third === -0x10000)) {
     // IPv4-mapped ::ffff:0:0/96 and IPv4-translated ::ffff:0:0:0/96.
     useEmbeddedV4(client, last, 96);
@@ -71,7 +72,8 @@ export function setClient(
     // The NAT64 prefix 64:ff9b::/96.
     useEmbeddedV4(client, last, 96);
   } else if (high === 0x20010000) {
-    // Teredo, 2001::/32, has the client's address with all bits inverted. Unknown bits stay zero.
+    // Teredo, 2001::/32, has the client's address with all bits inverted. `known` masks the bits of
+    // the last word that the prefix covers; the others stay zero.
     const known = bits >= 128 ? -1 : bits === 96 ? 0 : -1 << (128 - bits);
     useEmbeddedV4(client, ~last & known, 96);
   }
@@ -97,7 +99,10 @@ function locateV4(table: TableViews, map: number, address: number): number {
   const bucket = address >>> 16;
   const key = address & 0xffff;
 
-  // The network is in [low, high]. `low` is the last network that begins before the bucket.
+  // A bucket is a /16. `buckets` counts the networks that begin before each one, and `keys` has the
+  // low 16 bits of each network's start. The search is for the last network that begins at or
+  // before the address. It is in [low, high], where `low` is the last that begins before the
+  // bucket.
   let low = table.u32[buckets + bucket]! - 1;
   let high = table.u32[buckets + bucket + 1]! - 1;
   for (let step = 0; step < MAP_SEARCH_STEPS_MAX && low < high; step += 1) {
@@ -122,11 +127,14 @@ function locateV6(table: TableViews, map: number, client: Client): number {
   let counts = buckets + (keyHigh >>> 16);
   const first = table.u32[counts]!;
   const slices = countSlices(table.u32[counts + 1]! - first);
+  // The index of slices is optional. A map without it has its IPv4 buckets at that offset.
   if (slices > 0 && table.u32[(header + MAP_V4_BUCKETS) >> 2]! > SLICE_INDEX_AT) {
     counts =
       ((map + SLICE_INDEX_AT) >> 2) + countSliceWords(first) + findSlice(client.high, slices);
   }
 
+  // As for IPv4, search for the last network that begins at or before the address. `highs` and
+  // `lows` are the first and second 32 bits of each network's start.
   let low = table.u32[counts]! - 1;
   let high = table.u32[counts + 1]! - 1;
   for (let step = 0; step < MAP_SEARCH_STEPS_MAX && low < high; step += 1) {

@@ -65,7 +65,8 @@ import { TYPE_ANY, TYPE_CNAME, TYPE_DNAME, TYPE_DS, TYPE_NSEC, TYPE_RRSIG } from
 import type { Found, NameScratch } from "./scratch.ts";
 
 /**
- * Results of `lookup`. ALIAS is a CNAME, SUBTREE_ALIAS a DNAME, and EXPIRED a zone without data.
+ * Results of `lookup`. ALIAS is a CNAME, SUBTREE_ALIAS a DNAME, REFUSED a name outside our zones,
+ * and EXPIRED a zone without data. resolve.ts relies on the order: those below ALIAS end a chain.
  */
 export const HIT = 0;
 export const NODATA = 1;
@@ -112,6 +113,7 @@ function lookupInZone(table: TableViews, name: NameScratch, type: number, found:
     found.node = node;
     found.label = 0;
     const flags = table.u16[(node + NODE_FLAGS) >> 1]!;
+    // The usual case. An occluded node is one below a cut or a DNAME.
     if ((flags & (NODE_FLAG_OCCLUDED | NODE_FLAG_CUT)) === 0) {
       return answerFrom(table, node, flags, type, found);
     }
@@ -126,6 +128,7 @@ function lookupInZone(table: TableViews, name: NameScratch, type: number, found:
 
 /** Walks from the apex towards the name, until the first cut, DNAME or missing label. */
 function walkFromApex(table: TableViews, name: NameScratch, type: number, found: Found): number {
+  // `label` is the index of the first label of the node's name. It falls to 0, the whole name.
   let label = name.labelCount - found.apexLabels;
   let node = findNode(table, found, name, label);
   for (;;) {
@@ -133,6 +136,7 @@ function walkFromApex(table: TableViews, name: NameScratch, type: number, found:
     found.label = label;
     const flags = table.u16[(node + NODE_FLAGS) >> 1]!;
     if ((flags & NODE_FLAG_CUT) !== 0) return REFERRAL;
+    // A DNAME redirects only the names below its owner.
     if ((flags & NODE_FLAG_DNAME) !== 0 && label > 0) {
       found.rrset = findRRset(table, node, TYPE_DNAME);
       return SUBTREE_ALIAS;
@@ -238,11 +242,13 @@ function findZone(
   let bestZone = 0;
   for (let label = 0; label <= name.labelCount; label += 1) {
     const depth = name.labelCount - label;
+    // The directory has one bit for each number of labels that some apex has. Skip the others.
     const apexDepths = table.i32[(directory + DIRECTORY_APEX_DEPTHS0 + (depth >> 5) * 4) >> 2]!;
     if ((apexDepths & (1 << (depth & 31))) === 0) continue;
 
     const hash = name.hash[label]!;
     const mixed = mixHash(hash);
+    // The top `bits` bits of the mixed hash select the shard, and its low bits the first slot.
     const shardIndex = bits === 0 ? 0 : mixed >>> (32 - bits);
     const shard = table.u32[(shards + shardIndex * 4) >> 2]!;
     const zone = probeZone(table, shard, hash, mixed, name, name.labelAt[label]!);
@@ -316,6 +322,7 @@ function probeNode(
 
   const mask = table.u32[(shard + SEGMENT_SIZE + ZONE_SHARD_SLOT_COUNT) >> 2]! - 1;
   const probes = table.u32[(shard + SEGMENT_SIZE + ZONE_SHARD_PROBE_MAX) >> 2]!;
+  // A node stores its owner without the apex, behind its RRsetRefs.
   const size = name.size - found.apexSize - nameAt;
   for (let i = 0; i < probes; i += 1) {
     const slot = shard + SLOTS_OF_ZONE + ((mixed + i) & mask) * SLOT_SIZE;
@@ -324,6 +331,7 @@ function probeNode(
     if (table.i32[(slot + SLOT_HASH) >> 2] !== hash) continue;
 
     const node = shard + target;
+    // A wildcard's owner has two more octets: the length 1 and `*` (0x2a).
     if (table.u8[node + NODE_OWNER_SIZE] !== size + star * 2) continue;
     let owner = node + NODE_SIZE + table.u8[node + NODE_RRSET_COUNT]! * RRSET_REF_SIZE;
     if (star !== 0) {

@@ -48,6 +48,10 @@ export const OWN_SHIFT = 24;
 export const FIRST_MEMBER = GROUP_SIZE >> 2;
 export const MEMBER_WORDS = GROUP_MEMBER_SIZE >> 2;
 export const SHARE = GROUP_MEMBER_SHARE >> 2;
+/**
+ * FIRST_MEMBER is where the members of a group begin. SHARE, ACCEPT, ENDPOINT and SEED are the
+ * fields of a member. All are offsets in words.
+ */
 export const ACCEPT = GROUP_MEMBER_ACCEPT >> 2;
 /**
  * Fields of the `accept` word: the fraction of draws that a member accepts, and the next member of
@@ -64,13 +68,17 @@ export const SEED = GROUP_MEMBER_HASH_SEED >> 2;
  */
 export function gather(k: Kernel, dead: number): number {
   const { plans, members, weight, picked } = k;
+  // `picked.kind` is the queried family: 0 for A, 1 for AAAA, 2 for any other type.
   const bit = (dead === 0 ? ANSWERS_SHIFT : OWN_SHIFT) + picked.kind;
   let count = 0;
 
   for (let g = 0; g < picked.groups; g += 1) {
+    // An entry of a plan has the group's row in its low bits. Its top bits are `part`, the fraction
+    // of the group's weight that counts here, out of PLAN_PART_ALL.
     const entry = k.groups[g]!;
     const part = entry >>> PART_SHIFT;
     const group = (entry & ROW_MASK) * PLAN_ROW_WORDS;
+    // The low 16 bits of a group's first word are the number of its members.
     const end = group + FIRST_MEMBER + (plans[group]! & 0xffff) * MEMBER_WORDS;
     for (let member = group + FIRST_MEMBER; member < end; member += MEMBER_WORDS) {
       const share = plans[member + SHARE]!;
@@ -87,7 +95,8 @@ export function gather(k: Kernel, dead: number): number {
 
 /**
  * Puts the working members of the bundle of `picked.member` into `k.members`, and returns their
- * number. If `itself` is 1, `picked.member` is included, as the first.
+ * number. If `itself` is 1, `picked.member` is included, as the first. A bundle is a few members of
+ * one group whose combinations are signed in advance. They are linked in a ring.
  */
 export function gatherBundle(k: Kernel, itself: number): number {
   const { plans, members, weight, picked } = k;
@@ -146,6 +155,8 @@ export function keepGroup(k: Kernel): void {
 
 /** −log2((h or 1) / 2^32) × 2^24, in 0..2^29, for the word `h` read as unsigned. */
 export function negativeLog2(h: number): number {
+  // The leading zeros give the whole part of the logarithm. The 10 bits after the leading 1 select
+  // an entry of LOG2, and the next 16 bits interpolate between it and the following one.
   const x = h === 0 ? 1 : h;
   const zeros = Math.clz32(x);
   const mantissa = x << zeros;

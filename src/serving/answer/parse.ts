@@ -81,6 +81,8 @@ export function parse(
     return VERDICT_NOTIMP;
   }
 
+  // The header has four counts of 2 octets: questions at 4, answers at 6, authorities at 8 and
+  // additionals at 10. More than one question is an error.
   if (packet[start + 4] !== 0 || packet[start + 5]! > 1) return VERDICT_FORMERR;
   if (packet[start + 5] === 0) return parseProbe(packet, start, end, q);
 
@@ -106,6 +108,7 @@ export function parse(
  */
 function parseProbe(packet: Uint8Array, start: number, end: number, q: Question): number {
   const verdict = parseRecords(packet, start, start + HEADER_SIZE, end, q);
+  // A request without a question must not have TSIG, which is what SLOW means here.
   if (verdict === VERDICT_SLOW) return VERDICT_FORMERR;
   if (verdict !== VERDICT_OK) return verdict;
   return (q.options & HAS_COOKIE) !== 0 ? VERDICT_PROBE : VERDICT_FORMERR;
@@ -116,10 +119,12 @@ export function parseForeign(packet: Uint8Array, start: number, end: number, q: 
   let offset = start + HEADER_SIZE;
   for (let i = get16(packet, start + 4); i > 0 && offset < end; i -= 1) {
     offset = skipName(packet, offset, end) + 4;
+    // 4 means that `skipName` has returned 0, for a malformed name.
     if (offset === 4 || offset > end) return;
   }
 
   if (parseRecords(packet, start, offset, end, q) !== VERDICT_FORMERR) return;
+  // The records are malformed, so forget any OPT that was read.
   q.edns = 0;
   q.ecsFamily = 0;
   q.options = 0;
@@ -175,6 +180,7 @@ function parseRecords(
   end: number,
   q: Question,
 ): number {
+  // The records of the answer and authority sections.
   const records = get16(packet, start + 6) + get16(packet, start + 8);
   const additionals = get16(packet, start + 10);
   let offset = from;
@@ -182,6 +188,7 @@ function parseRecords(
   for (let i = 0; i < records + additionals; i += 1) {
     const ownerAt = offset;
     offset = skipName(packet, offset, end);
+    // After the owner: type (2 octets), class (2), TTL (4), RDLENGTH (2).
     if (offset === 0 || offset + 10 > end) return VERDICT_FORMERR;
     const type = get16(packet, offset);
     const dataSize = get16(packet, offset + 8);
@@ -196,6 +203,8 @@ function parseRecords(
       // At most one, in the additional section, owned by the root (RFC 6891 §6.1.1).
       if (q.edns !== 0 || i < records || packet[ownerAt] !== 0) return VERDICT_FORMERR;
       q.edns = 1;
+      // The class of OPT is the payload size. Its TTL is the extended RCODE, the version, and the
+      // flags, of which DO is the top bit.
       q.payloadSize = Math.max(get16(packet, offset + 2), UDP_PLAIN_SIZE_MAX);
       q.version = packet[offset + 5]!;
       q.dnssecOk = (packet[offset + 6]! & 0x80) << 8;
@@ -221,6 +230,7 @@ export function skipName(packet: Uint8Array, from: number, end: number): number 
   let offset = from;
   while (offset < end) {
     const length = packet[offset]!;
+    // A compression pointer has two octets and ends the name.
     if (length >= 0xc0) return offset + 2 <= end ? offset + 2 : 0;
     if (length > LABEL_SIZE_MAX || offset - from + length + 1 > NAME_SIZE_MAX) return 0;
     offset += length + 1;

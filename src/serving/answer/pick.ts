@@ -7,7 +7,9 @@
  * The control thread has prepared the plans, and the groups with their working endpoints and
  * weights. This file only looks them up, picks, and computes the ECS scope, which must cover every
  * bit of the client's address that was used. A pick is "tailored" if the client subnet option
- * decided the region.
+ * decided the region. A "leaf" is the client's entry in the map. The "truncated client" is its
+ * address cut to the policy's sticky prefix length. `picked.kind` is the queried family: 0 for A, 1
+ * for AAAA, 2 for any other type.
  *
  * Invariants
  *   D1  The decision is a function of (table, plans, client, random number, cursor). With the
@@ -24,15 +26,17 @@
  *   D5  While a change of steering is staged, a row names the new policy. A hash of the truncated
  *       client selects the clients that get it: the same clients on every server, and those of a
  *       smaller share are among those of a larger one. The scope covers that hash too.
- *   D6  A row with shares names branches: policies of which one is picked by a weighted rendezvous, and
- *       whose row for the same region is followed. Key, bundles and negative TTL stay those of the
- *       name's policy, so a client has the same endpoint of a pool in whatever branch.
+ *   D6  A row with shares names branches: policies of which one is picked by a weighted rendezvous,
+ *       and whose row for the same region is followed. The client's hash, the bundles and the
+ *       negative TTL still come from the name's own policy, so a client gets the same endpoint of a
+ *       pool in every branch.
  *   D7  The entries after the regular ones are trials: the clients of one bucket get only that
  *       group. The bucket is a hash of the truncated client, the same in all policies. The scope
  *       covers that hash.
- *   D8  A denial keeps the client's scope if other clients may get an answer. The first row has a
- *       flag for that (src/steering/rules/denials.ts). While a change is staged it is assumed,
- *       since two policies answer.
+ *   D8  A denial keeps the client's scope if other clients may get an answer (`picked.isWithheld`).
+ *       The client's row, before any branch is followed, has a flag for that
+ *       (src/steering/rules/denials.ts). While a change is staged the flag is taken as set, since
+ *       two policies answer.
  *
  * Twin: native/src/kernel/pick.cc. The pickers are in src/serving/answer/choose.ts.
  */
@@ -150,6 +154,7 @@ export function pick(
   // Find the client's plan row, in the new policy if a staged change selects this client (D5).
   const steering = table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_STEERING) >> 2]!;
   let tailored = findPlan(k, steering, address, addressAt, family);
+  // The low octet of the word is the plan's state. The rest is 0 unless a change is staged.
   const stage = k.plans[picked.planAt + (PLAN_STATE >> 2)]! >>> 8;
   if (stage !== 0) tailored = takeStage(k, steering, stage, tailored, address, addressAt, family);
 
@@ -157,10 +162,13 @@ export function pick(
   picked.kind = type === TYPE_A ? 0 : type === TYPE_AAAA ? 1 : KIND_OTHER;
   picked.allDown = 0;
   picked.isTrial = 0;
+  // `settings` is: picker | answers << 8 | all-down rule << 16 | a "withheld" bit for each kind <<
+  // PLAN_WITHHELD_SHIFT | number of regular entries << 24.
   let settings = k.plans[picked.planAt + (PLAN_SETTINGS >> 2)]!;
   picked.isWithheld = stage !== 0 ? 1 : (settings >> (PLAN_WITHHELD_SHIFT + picked.kind)) & 1;
 
-  // Follow the branches of a policy with shares down to a row that has groups (D6).
+  // Follow the branches of a policy with shares down to a row that has groups (D6). The two pickers
+  // of branches, SHARES and SHARES_RANDOM, have the highest numbers.
   for (let depth = 0; (settings & 0xff) >= PICKER_SHARES; depth += 1) {
     if (depth === SHARES_DEPTH_MAX) return PICK_SERVFAIL;
     if (!takeBranch(k, steering, settings, tailored, random)) return PICK_SERVFAIL;
@@ -173,12 +181,13 @@ export function pick(
   const isAllDown = (k.plans[plan + (PLAN_STATE >> 2)]! & 0xff) === PLAN_STATE_ALL_DOWN;
   const allDownRule = (settings >> 16) & 0xf;
   if (findGroups(k, plan, settings >>> 24) === 0) {
-    // A plan without a group for any type means that all endpoints are forced down. The all-down
-    // rule applies then too.
+    // No group serves this kind, which is normally NODATA. But a plan without a group for any kind
+    // means that all endpoints are forced down, and then an all-down rule of SERVFAIL applies.
     if (!isAllDown || allDownRule !== ALL_DOWN_SERVFAIL || !isEmpty(k, plan)) return PICK_NONE;
     picked.allDown = 1;
     return PICK_SERVFAIL;
   }
+  // No endpoint works. The rule is to answer as if all did, or NODATA, or SERVFAIL.
   if (isAllDown) {
     picked.allDown = 1;
     if (allDownRule !== ALL_DOWN_ALL)
@@ -187,6 +196,7 @@ export function pick(
 
   const picker = settings & 0xff;
   const keyBits = stickyBits(table, policy, k.client.family);
+  // The first PLAN_FAMILIES entries are reserved, one for each kind, so trials never begin earlier.
   takeTrial(k, Math.max(settings >>> 24, PLAN_FAMILIES), keyBits, tailored);
 
   const endpoints = steering + table.u32[(steering + SEGMENT_SIZE + STEERING_ENDPOINTS) >> 2]!;
@@ -203,9 +213,13 @@ export function pick(
   const used = isSingle || picked.kind === KIND_OTHER ? 1 : picked.count;
   if (tailored && isSticky && picked.choices > used)
     narrowScope(k, keyBits + k.client.scopeBase, scopeCauses.ENDPOINTS);
+  // Every member for A or AAAA has such an address. For other types that must be checked.
   return picked.kind < KIND_OTHER || keepAnswering(k, steering, type) ? PICK_OK : PICK_NONE;
 }
 
+/**
+ * Lengthens the ECS scope to `bits`, so that the answer holds for fewer clients. Never shortens it.
+ */
 function narrowScope({ picked }: Kernel, bits: number, cause: number): void {
   if (bits <= picked.scope) return;
   picked.scope = bits;
@@ -219,6 +233,8 @@ function findNameHash(
   policyIndex: number,
 ): number {
   const policy = policyAt(table, steering, policyIndex);
+  // The policy of an ALIAS uses the hash of its target, which is stored in the word before the
+  // policy's name. Otherwise it is the hash of the hint's target, or of the name being answered.
   if ((table.u16[(policy + POLICY_FLAGS) >> 1]! & POLICY_FLAG_TARGET_HASH) !== 0)
     return table.i32[((steering + table.u32[(policy + POLICY_NAME) >> 2]!) >> 2) - 1]!;
   return hints.active !== 0 ? hints.name : name.hash[0]!;
@@ -231,9 +247,11 @@ function findNameHash(
 function isBundled(k: Kernel, policy: number, type: number): boolean {
   const { table, picked, found, name } = k;
   const flags = table.u16[(policy + POLICY_FLAGS) >> 1]!;
+  // The policy has three such flags in a row, one for each kind.
   if ((flags & (POLICY_FLAG_BUNDLED_V4 << picked.kind)) === 0 || type === TYPE_CNAME) return false;
   const rrsetFlags = table.u16[(found.rrset + RRSET_REF_FLAGS) >> 1]!;
   if ((rrsetFlags & RRSET_FLAG_STEERED) === 0) return false;
+  // In a dry run the table is not signed, so a callback decides whether it would be.
   if (k.isToBeSigned !== null) return k.isToBeSigned(name.octets.subarray(0, name.size));
   return (rrsetFlags & RRSET_FLAG_VARIANTS) !== 0;
 }
@@ -323,16 +341,20 @@ function takeBranch(
     ? clientKey(client, bits, table.i32[(policy + POLICY_HASH_SEED) >> 2]!)
     : random;
 
+  // An entry is: weight | a bit for each kind that it serves << BRANCH_FAMILIES_SHIFT | policy <<
+  // BRANCH_POLICY_SHIFT. `best` is an entry, and `choices` counts those with the queried kind.
   let best = 0;
   let bestCost = 0;
   let choices = 0;
   for (let i = 0; i < Math.min(settings >>> 24, PLAN_ENTRIES_MAX); i += 1) {
     const entry = plans[picked.planAt + FIRST_ENTRY + i]!;
+    // The fallback. The first entry with the queried kind replaces it below.
     if (!servesAny(best) && entry !== 0) best = entry;
     if (((entry >>> (BRANCH_FAMILIES_SHIFT + picked.kind)) & 1) === 0) continue;
     const branch = policyAt(table, steering, entry >>> BRANCH_POLICY_SHIFT);
     const cost = costOf(table.i32[(branch + POLICY_HASH_SEED) >> 2]!, key ^ BRANCH_SALT);
     choices += 1;
+    // The lowest cost per weight wins. The two fractions are compared without a division.
     const isWorse = cost * (best & BRANCH_WEIGHT_MAX) >= bestCost * (entry & BRANCH_WEIGHT_MAX);
     if (choices > 1 && isWorse) continue;
     best = entry;
@@ -354,9 +376,12 @@ function takeTrial(k: Kernel, first: number, bits: number, tailored: boolean): v
   const { plans, picked, client } = k;
   for (let i = first; i < Math.min(first + TRIALS_MAX, PLAN_ENTRIES_MAX); i += 1) {
     const entry = plans[picked.planAt + FIRST_ENTRY + i]!;
+    // The trials end at the first entry that does not serve this kind.
     if (((entry >>> (PLAN_ROW_BITS + picked.kind)) & 1) === 0) return;
 
     if (tailored) narrowScope(k, bits + client.scopeBase, scopeCauses.TRIAL);
+    // In a trial's entry, the top bits hold its bucket. In a regular entry they hold the part of
+    // the group's weight that counts, so the copy gets all of them set: the whole weight.
     if (findBucket(client, bits) !== entry >>> PART_SHIFT) continue;
     k.groups[0] = entry | (PLAN_PART_ALL << PART_SHIFT);
     picked.groups = 1;
@@ -374,8 +399,9 @@ function servesAny(entry: number): boolean {
 }
 
 /**
- * Keeps only the picked endpoints that have records of `type`, which is not A or AAAA. Returns
- * false if none is left. In a valid configuration all have the type, but a saved table may differ.
+ * Filters the picked endpoints down to those that have records of `type`, which is not A or AAAA.
+ * Returns false if none is left. In a valid configuration all have the type, but a saved table may
+ * differ.
  */
 function keepAnswering(k: Kernel, steering: number, type: number): boolean {
   const { picked, table } = k;
@@ -396,6 +422,8 @@ function keepAnswering(k: Kernel, steering: number, type: number): boolean {
 
 /** Counts the answer for its policy and the POP of its first endpoint. */
 export function countPop({ plans, table, picked, counters }: Kernel): void {
+  // The low bits of `tally` are the index of the first POP's counter, or 0 for none. If policies
+  // share the row, the high bits are the distance between the counters of one and the next.
   const tally = plans[picked.planAt + (PLAN_TALLY >> 2)]!;
   const word = tally & ((1 << TALLY_WORD_BITS) - 1);
   const branchCounters = word + (tally >>> TALLY_WORD_BITS) * picked.branch;
@@ -415,7 +443,8 @@ function isEmpty({ plans }: Kernel, plan: number): boolean {
 
 /**
  * Copies the plan entries of the groups that serve `picked.kind` into `k.groups`. Returns their
- * number.
+ * number. The first PLAN_FAMILIES entries of a plan are the first group of each kind, or 0. The
+ * further ones, up to `count`, have a bit for each kind that they serve.
  */
 function findGroups(k: Kernel, plan: number, count: number): number {
   const { plans, picked, groups } = k;
@@ -453,9 +482,11 @@ function findRegion(
   picked.scope = 0;
   picked.scopeCause = scopeCauses.MAP;
 
+  // Use the client subnet if the query has one with a prefix, and the policy does not ignore it.
   if (q.ecsFamily !== 0 && q.ecsSource !== 0 && (flags & POLICY_FLAG_IGNORE_ECS) === 0) {
     setClient(client, q.ecsAddress, 0, q.ecsFamily === 1 ? 4 : 6, q.ecsSource);
     picked.leaf = locate(table, map, client);
+    // A leaf is: region | prefix length << 16 | layer << 24.
     picked.scope = ((picked.leaf >> 16) & 0xff) + client.scopeBase;
     picked.region = picked.leaf & 0xffff;
     if (picked.leaf >>> 24 !== LEAF_LAYER_PRIVATE) return true;
@@ -478,6 +509,8 @@ function findResolverRegion(
   flags: number,
   leaf: number,
 ): number {
+  // The layer is the kind of data that placed the address. Those up to CITY are the default and the
+  // geographic database.
   const layer = leaf >>> 24;
   const isPlacedByOperator = layer > LEAF_LAYER_CITY && layer !== LEAF_LAYER_PRIVATE;
   if ((flags & POLICY_FLAG_SITE) === 0 || isPlacedByOperator) return leaf & 0xffff;

@@ -109,6 +109,9 @@ export function answerReflected(k: Kernel, slab: TableViews, slot: number): bool
   const hasSubnet = q.ecsFamily !== 0 && q.ecsSource !== 0;
   if (hasSubnet) k.picked.scope = q.ecsSource;
 
+  // SUBNET answers with the client subnet, or 0.0.0.0 without one. RESOLVER answers with the
+  // resolver's address. CLIENT answers with the subnet, and BOTH with both; without a subnet, these
+  // two give the resolver's address.
   if (!hasSubnet && mode === REFLECT_SUBNET) return writeAddress(k, NO_SUBNET, 0, 4);
   if (!hasSubnet || mode === REFLECT_RESOLVER)
     return writeAddress(k, slab.u8, resolverAt, resolverSize);
@@ -122,7 +125,10 @@ export function answerReflected(k: Kernel, slab: TableViews, slot: number): bool
   return writeAddress(k, q.ecsAddress, 0, subnetSize);
 }
 
-/** Writes an address as A, AAAA or TXT. An address of the other family is left out. */
+/**
+ * Writes an address as A, AAAA or TXT. An address of the other family is left out. Returns false
+ * only if the record does not fit.
+ */
 function writeAddress(k: Kernel, octets: Uint8Array, at: number, size: number): boolean {
   const { type } = k.question;
   if (type !== TYPE_TXT)
@@ -136,6 +142,7 @@ function writeAddress(k: Kernel, octets: Uint8Array, at: number, size: number): 
 function writeReflectedRecord(k: Kernel, octets: Uint8Array, at: number, size: number): boolean {
   const { out, table } = k;
   const ttlAt = locateRecord(k) + TTL_AT;
+  // `beginRR` takes the TTL with its octets in wire order, so read it as a little-endian word.
   let ttl = 0;
   for (let i = 0; i < 4; i += 1) ttl |= table.u8[ttlAt + i]! << (i * 8);
 
@@ -164,6 +171,7 @@ function formatV4(octets: Uint8Array, at: number): number {
  * 5952 §4).
  */
 function formatV6(octets: Uint8Array, at: number): number {
+  // Find the run of zero groups to leave out. `gapAt` stays 8, past the end, if there is none.
   let gapAt = 8;
   let gapSize = 1;
   for (let i = 0, zeros = 0; i < 8; i += 1) {
@@ -186,6 +194,7 @@ function formatV6(octets: Uint8Array, at: number): number {
   return end;
 }
 
+/** Writes `value` into `text` at `from`, in lower-case digits of `base`. Returns the end offset. */
 function formatNumber(value: number, base: number, from: number): number {
   let end = from + 1;
   for (let rest = value; rest >= base; rest = (rest / base) | 0) end += 1;

@@ -59,7 +59,10 @@ export function resolve(k: Kernel, slab: TableViews, slot: number): void {
     slab.u8[verdictAt] = VERDICT_SERVFAIL;
 }
 
-/** Looks up the name, and then the target of each alias. `depth` counts the aliases followed. */
+/**
+ * Looks up the name, and then the target of each alias. `depth` counts the aliases followed. Where
+ * a chain cannot go on, the aliases written so far are the answer, and `countHit` counts it.
+ */
 function followChain(k: Kernel, slab: TableViews, slot: number): void {
   const { question: q, out, found, table } = k;
   if ((q.class !== CLASS_IN && q.class !== CLASS_ANY) || q.type === TYPE_AXFR) {
@@ -77,10 +80,12 @@ function followChain(k: Kernel, slab: TableViews, slot: number): void {
       return;
     }
 
+    // EXPIRED is any zone without data. A forwarded zone is in the table as such a zone too.
     if (result === EXPIRED) {
       if (isForwarding(k)) {
         // After an alias, the resolver must query the forwarded target separately. Otherwise
-        // nothing is written yet, so the request can take the slow path.
+        // nothing is written yet, so the request can take the slow path. The SERVFAIL below is then
+        // only set in the writer, and does not reach the packet.
         if (depth > 0) {
           countHit(k);
           return;
@@ -110,11 +115,14 @@ function followChain(k: Kernel, slab: TableViews, slot: number): void {
     }
     if (depth === 0 && result !== REFERRAL && q.class === CLASS_IN) out.aa = 1;
 
+    // HIT, NODATA, NXDOMAIN and REFERRAL end the chain. What is left is a CNAME or a DNAME.
     if (result < ALIAS) {
       conclude(k, slab, slot, result, depth);
       return;
     }
 
+    // `next` is the message offset of the alias's target, or else CONCLUDED (the answer is complete
+    // and counted) or ENDED (the chain stops at this alias).
     const next = followAlias(k, slab, slot, result, depth);
     if (next === CONCLUDED) return;
     if (next === ENDED || depth === ALIAS_DEPTH_MAX - 1 || out.at > ALIAS_SIZE_MAX) {
@@ -149,6 +157,7 @@ function refuse(k: Kernel): void {
   opt.error = k.root === 0 ? ERROR_NOT_READY : ERROR_NOT_AUTHORITATIVE;
 }
 
+/** Refuses a client that may not query this private zone. */
 function prohibit({ out, opt }: Kernel): void {
   out.rcode = RCODE_REFUSED;
   opt.error = ERROR_PROHIBITED;

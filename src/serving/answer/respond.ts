@@ -94,6 +94,7 @@ export function answerStatic(k: Kernel): boolean {
   const owner = name.labelPos[0]!;
   const apex = apexPosOf(name, found);
   let count = 0;
+  // A query for RRSIG gets only the signatures of the RRset.
   if (k.question.type !== TYPE_RRSIG) count = copySigned(k, found.rrset, found.shard, owner, apex);
   else {
     const rrset = signaturesAt(k.table, found.shard + dataOf(k, found.rrset));
@@ -145,7 +146,8 @@ export function answerSteered(k: Kernel, type: number): boolean {
   // A name has one CNAME (RFC 2181 §10.1), however many a policy would pick.
   const wanted = type === TYPE_CNAME ? 1 : picked.count;
   let count = 0;
-  // A bit for the last octet of each address, so that few have to be compared.
+  // Two endpoints may have the same address. `seen` has one bit for the low five bits of each
+  // address written, so that only a repeated bit needs the full comparison.
   let seen = 0;
 
   for (let i = 0; i < wanted; i += 1) {
@@ -247,7 +249,8 @@ export function authorityReferral(k: Kernel): boolean {
 
   if (k.question.dnssecOk !== 0 && !authorityDsOrProof(k, owner)) return false;
 
-  // Required glue goes first, so that optional sibling glue cannot take its space.
+  // Required glue goes first, so that optional sibling glue cannot take its space. `targetAt` is 0,
+  // because the RDATA of an NS record begins with the name.
   if (!addAddresses(k, from, to, 0, found.label, GLUE)) return false;
   addAddresses(k, from, to, 0, found.label, SIBLINGS);
   return true;
@@ -308,6 +311,7 @@ function addAddresses(
   selection: number,
 ): boolean {
   const { out, found, target, table } = k;
+  // `findNode` overwrites `found.shard`, which a target of `.` needs again.
   const ownerShard = found.shard;
   let seen = 0;
   let recordAt = from;
@@ -315,12 +319,15 @@ function addAddresses(
   while (recordAt < to && seen < ADDITIONAL_NAMES_MAX) {
     const rr = out.start + recordAt;
     const pos = recordAt + RR_HEAD_SIZE + targetAt;
+    // Advance to the next RR. RDLENGTH is at octet 10.
     recordAt += RR_HEAD_SIZE + ((out.packet[rr + 10]! << 8) | out.packet[rr + 11]!);
+    // The added records will point at the target for their owner, so a pointer must reach it.
     if (!pointable(pos)) break;
 
     loadName(out, pos, target);
     const isOwner = target.labelCount === 0 && targetsOwner(out.packet, rr);
     if (!isOwner && !endsInApex(k)) continue;
+    // GLUE takes only the targets at or below the cut, and SIBLINGS only the others.
     if (selection !== ALL_TARGETS && belowCut(k, cut) !== (selection === GLUE)) continue;
 
     const node = isOwner ? found.node : findNode(table, found, target, 0);
@@ -344,6 +351,8 @@ function addAddresses(
  * §2.5.2).
  */
 function targetsOwner(packet: Uint8Array, rr: number): boolean {
+  // The type is at octet 2. SVCB is 64 and HTTPS 65, so the mask matches both. ServiceMode is any
+  // priority but 0.
   if (packet[rr + 2] !== 0 || (packet[rr + 3]! & 0xfe) !== TYPE_SVCB) return false;
   return (packet[rr + RR_HEAD_SIZE]! | packet[rr + RR_HEAD_SIZE + 1]!) !== 0;
 }
@@ -360,6 +369,7 @@ function seenBefore(k: Kernel, node: number, seen: number): boolean {
 function addFamily(k: Kernel, node: number, type: number, pos: number): boolean {
   const ref = findRRset(k.table, node, type);
   if (ref === 0 || isSteered(k, ref)) return true;
+  // The position of the apex is 0, since the data of an address record has no name to compress.
   const count = copySigned(k, ref, k.found.shard, pos, 0);
   k.out.additionals += count;
   return count !== 0;
@@ -414,6 +424,7 @@ export function answerSubtree(k: Kernel, dnamePos: number): number {
 
   const targetPos = dnamePos + RR_HEAD_SIZE;
   loadName(out, targetPos, k.target);
+  // The octets of the labels in front of the DNAME's owner.
   const prefix = name.labelAt[found.label]!;
   if (prefix + k.target.size > NAME_SIZE_MAX) return SYNTHESIS_LONG;
 

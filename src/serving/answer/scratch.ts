@@ -105,8 +105,12 @@ export interface Opt {
   error: number;
   /** Header of the zone that encloses the question's name; 0 if none of ours does. */
   zone: number;
+  /** The number of labels of that zone's apex. */
   zoneLabels: number;
-  /** 1 if the name is at or below the agent domain. */
+  /**
+   * 1 if the name is at or below the agent domain, which receives error reports (RFC 9567), or if
+   * there is no such domain.
+   */
   belowAgent: number;
   /** 1 for TCP and TLS, where the keepalive option applies. */
   stream: number;
@@ -126,7 +130,10 @@ export interface Found {
    * (layout/table.ts T1).
    */
   shard: number;
-  /** Index of the label where `node`'s name begins. */
+  /**
+   * Index of the label of the name where `node`'s name begins; 0 is the whole name. For a wildcard,
+   * that of its parent.
+   */
   label: number;
   /** 1 if `node` is a wildcard from which the answer is synthesized. */
   synthesized: number;
@@ -153,7 +160,10 @@ export interface Proof {
   exact: number;
   /** Label of the closest encloser that has an NSEC3. */
   closest: number;
-  /** Expansions of wildcards in the answer: message offset of the name, label of the encloser, zone. */
+  /**
+   * The number of wildcard expansions still to be proved. The three arrays have, for each, the
+   * message offset of the name, the label of its closest encloser, and its zone.
+   */
   wildcards: number;
   readonly wildcardPos: Uint16Array;
   readonly wildcardLabel: Uint8Array;
@@ -161,7 +171,10 @@ export interface Proof {
   /** The RRsets already written, as absolute refs, so that none is repeated. */
   count: number;
   readonly written: Int32Array;
-  /** The NODATA record of a steered name that has nothing for this client (DE4), or 0. */
+  /**
+   * For a steered name that has nothing for this client: the ref of its NSEC or NSEC3 without the
+   * queried type (denial.ts DE4). Otherwise 0.
+   */
   nodata: number;
   /** If `nodata` is set: the largest TTL of any proof, in seconds. */
   nodataTtl: number;
@@ -206,10 +219,12 @@ export function createFound(): Found {
 
 /** The result of `pick` (pick.ts). */
 export interface Picked {
+  /** Index of the policy that answers: the name's own, or its successor in a staged change. */
   policy: number;
   region: number;
   /** The client's entry in the map: layer, prefix length and region (locate.ts). */
   leaf: number;
+  /** The number of the plan row for this policy and region. */
   row: number;
   /** Offset of the plan row in plan memory, in words. */
   planAt: number;
@@ -227,14 +242,18 @@ export interface Picked {
   scope: number;
   /** The step that last set the scope: one of `scopeCauses`. For explanations. */
   scopeCause: number;
-  /** 1 if a denial would depend on the client. */
+  /** 1 if other clients may get records of this kind, so that a denial must keep its ECS scope. */
   isWithheld: number;
-  /** TTL in wire order. */
+  /** The TTL, byte-swapped, so that storing the word gives the octets on the wire. */
   ttl: number;
+  /** The number of entries of `endpoints` in use. */
   count: number;
   /** Absolute refs of the endpoints, in the order of the answer. */
   readonly endpoints: Int32Array;
-  /** 1 if all endpoints are of one bundle (choose.ts R5). */
+  /**
+   * 1 if all endpoints must be of one bundle, a set whose combinations are signed in advance
+   * (choose.ts R5).
+   */
   bundled: number;
   /** The member that was taken last, as an offset in plan memory, in words. */
   member: number;
@@ -246,11 +265,14 @@ export interface Picked {
 export interface Hints {
   /** 1 while hints are being filled in. */
   active: number;
-  /** The shard of the RRset. */
+  /**
+   * The shard of the SVCB or HTTPS RRset, kept because the lookup of a target overwrites
+   * `found.shard`.
+   */
   home: number;
   /**
    * The node of the current record's target, and its shard. `node` is 0 if the zone has no such
-   * name.
+   * name, and −1 before the lookup.
    */
   node: number;
   shard: number;
@@ -268,11 +290,15 @@ export interface Hints {
   scope: number;
   /** TTL of the RRset, as a signed word. */
   ttl: number;
-  /** For an RRset with variants (H4): the first steered target, and its one endpoint; 0 until known. */
+  /**
+   * For an RRset that is signed in advance (hints.ts H4): the first steered target, and the one
+   * endpoint that its hints may name; 0 until known.
+   */
   steeredNode: number;
   endpoint: number;
   /**
-   * One bit for each family: in `asked` if a pick was made, in `given` if it included `endpoint`.
+   * One bit for each address family. It is set in `asked` once endpoints were picked for that
+   * family, and in `given` if `endpoint` was among them.
    */
   asked: number;
   given: number;
@@ -402,6 +428,7 @@ export interface Writer {
   answers: number;
   authorities: number;
   additionals: number;
+  /** 1 sets TC. */
   truncated: number;
   rcode: number;
   aa: number;
@@ -414,9 +441,12 @@ export interface KernelMemory {
   readonly counters: Float64Array;
   /** The words of a Settings, which the control thread writes. */
   readonly settings: Int32Array;
-  /** LIMIT_MEMORY_WORDS words, shared by all readers; a kernel without has buckets of its own. */
+  /**
+   * The buckets of the rate limiter: LIMIT_MEMORY_WORDS words, shared by all kernels. If absent,
+   * the kernel has buckets of its own.
+   */
   readonly limits?: Int32Array;
-  /** The cache of forwarded zones; a kernel without passes all their queries on. */
+  /** The cache of forwarded zones. If absent, all their queries take the slow path. */
   readonly forwarded?: TableViews;
   readonly planRows: number;
 }

@@ -71,9 +71,9 @@ export function isLimited({ settings }: Kernel): boolean {
 }
 
 /**
- * Notes the subject of the answer while `k.name` is still the queried name, which aliases
- * overwrite. An answer synthesized from a wildcard or a DNAME is counted for the source, however
- * the chain ends.
+ * Notes the subject of the answer, the name that the limiter counts it for, while `k.name` is still
+ * the queried name, which aliases overwrite. An answer synthesized from a wildcard or a DNAME is
+ * counted for that wildcard or DNAME, however the chain ends.
  */
 export function noteSubject(k: Kernel, result: number): void {
   const { about, name, found } = k;
@@ -94,6 +94,7 @@ export function noteSubject(k: Kernel, result: number): void {
  */
 export function throttleRequest(k: Kernel, slab: TableViews, slot: number): boolean {
   const { out, settings, about } = k;
+  // A default subject, in case no lookup follows and `noteSubject` is not called.
   about.kind = CLASS_POSITIVE;
   about.name = k.name.hash[0]!;
   if (settings.u8[SETTINGS_REQUEST_MODE] === LIMIT_MODE_OFF || hasValidCookie(slab, slot))
@@ -110,6 +111,7 @@ export function throttleRequest(k: Kernel, slab: TableViews, slot: number): bool
   );
   if (limited === PASS) return false;
 
+  // "Slipped" counts the answers that are sent without their records.
   k.counters[COUNTER_LIMITED_SLIPPED] = k.counters[COUNTER_LIMITED_SLIPPED]! + 1;
   const action = settings.u8[SETTINGS_REQUEST_ACTION]!;
   if (action === REQUEST_ACTION_REFUSE) out.rcode = RCODE_REFUSED;
@@ -156,6 +158,7 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
   k.picked.scope = 0;
   k.opt.error = 0;
 
+  // A client that sent a cookie can retry over UDP with the new one. Any other must use TCP.
   if (q.edns !== 0 && k.opt.cookie !== 0) {
     out.rcode = RCODE_BADCOOKIE;
     return VERDICT_BADCOOKIE;
@@ -174,6 +177,8 @@ function classOf({ out, question: q, about }: Kernel): number {
   if (q.class !== CLASS_IN) return CLASS_ERROR;
   if (out.rcode === RCODE_NXDOMAIN) return CLASS_DENIAL;
   if (out.rcode !== RCODE_NOERROR) return CLASS_ERROR;
+  // With records, or truncated: the class that the lookup has noted. Of the rest, one without an
+  // authority section is an error, one without AA a referral, and one with AA is NODATA.
   if (out.answers !== 0 || out.truncated !== 0) return about.kind;
   if (out.authorities === 0) return CLASS_ERROR;
   return out.aa === 0 ? CLASS_REFERRAL : CLASS_DENIAL;

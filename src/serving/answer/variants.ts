@@ -49,6 +49,7 @@ export function wantsVariant(k: Kernel): boolean {
   return q.type === TYPE_RRSIG || (q.dnssecOk !== 0 && isSignedZone(k.table, k.found.zone));
 }
 
+/** Whether the RRset that was found has variants that are signed in advance. */
 export function hasVariants({ table, found }: Kernel): boolean {
   return (table.u16[(found.rrset + RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_VARIANTS) !== 0;
 }
@@ -61,9 +62,12 @@ export function signVariant(k: Kernel, from: number): number {
   if (!hasVariants(k)) return VARIANT_MISSING;
 
   const { out, table, found, variantHash: sum } = k;
+  // The block has the signing keys of this RRset, and an entry with signatures for each variant.
   const block = variantsAt(table, found.node, found.rrset);
   const seed = table.i32[(block + VARIANTS_SEED) >> 2]!;
 
+  // Hash the RDATA of the records just written. The hash is a sum, so their order does not matter.
+  // RDLENGTH is at octet 10 of an RR.
   sum[0] = 0;
   sum[1] = 0;
   let count = 0;
@@ -76,6 +80,7 @@ export function signVariant(k: Kernel, from: number): number {
   const entry = findVariantEntry(table, block, sum);
   if (entry === 0) return VARIANT_MISSING;
 
+  // Cap the TTL at the original TTL in the first key's RRSIG fields (VA2).
   lowerTtls(
     out,
     from,
@@ -103,6 +108,7 @@ function putSignatures(k: Kernel, block: number, entry: number, ttl: number): bo
     const dataSize = RRSIG_FIELDS_SIZE + found.apexSize + size;
     let to = beginRR(out, k.name.labelPos[0]!, TYPE_RRSIG, ttl, dataSize);
     if (to < 0) return false;
+    // The RDATA is the fixed fields of the key, the signer's name (the apex), and the signature.
     to = copy(k, to, key + VARIANT_KEY_FIELDS, RRSIG_FIELDS_SIZE);
     to = copy(k, to, apex, found.apexSize);
     copy(k, to, signature, size);

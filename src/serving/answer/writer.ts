@@ -30,9 +30,13 @@ import type { Found, NameScratch, Question, Writer } from "./scratch.ts";
 
 const POINTER = 0xc000;
 const POINTER_MAX = 0x3fff;
-/** Octets of an RR in front of its RDATA when the owner is a pointer. */
+/**
+ * Octets of an RR in front of its RDATA when the owner is a pointer. The type is at octet 2, the
+ * class at 4, the TTL at 6 and RDLENGTH at 10.
+ */
 export const RR_HEAD_SIZE = 12;
 const OPT_SIZE = 11;
+/** Octets of the client subnet option in front of its address. */
 const ECS_SIZE = 8;
 
 /** Begins an answer to the message at `start` of `packet`, whose question ends at `end`. */
@@ -87,7 +91,8 @@ export function copyRRset(
   for (let i = 0; i < size; i += 1) packet[to + i] = table.u8[from + i]!;
 
   // A fixup is the offset of a pointer whose target is the apex, the owner, or a place in the
-  // RRset.
+  // RRset. The list of fixups follows the RRs, at an even offset. The stored pointer holds
+  // PLACE_APEX, PLACE_OWNER, or an offset from the start of the RRs.
   const fixups = table.u16[(rrset + RRSET_FIXUP_COUNT) >> 1]!;
   if (fixups !== 0) {
     const list = (from + size + (size & 1)) >> 1;
@@ -101,6 +106,7 @@ export function copyRRset(
     }
   }
 
+  // The stored owners point at the question's name, which begins right after the header.
   if (ownerPos !== HEADER_SIZE) patchOwners(packet, to, to + size, ownerPos);
   out.at += size;
   return table.u16[(rrset + RRSET_COUNT) >> 1]!;
@@ -109,7 +115,9 @@ export function copyRRset(
 /**
  * Compresses the server names of the NS RRset that was just copied to `from` against the question.
  * The stored RRset points only to apex and owner, but the question may have more labels in common
- * with a server's name. The saved octets can decide whether glue fits.
+ * with a server's name. For the question www.a.sub.example and the cut sub.example, `ns.a` and a
+ * pointer to the cut become `ns` and a pointer to a.sub.example. The saved octets can decide
+ * whether glue fits.
  */
 export function shortenServers(out: Writer, from: number, name: NameScratch): void {
   // After an alias, the name is not contiguous in the message. PLACE_MAX bounds the work.
@@ -121,6 +129,8 @@ export function shortenServers(out: Writer, from: number, name: NameScratch): vo
     let at = rr + RR_HEAD_SIZE;
     const end = endOfLabels(out, rr);
     if (end === 0) continue;
+    // The server's name is the labels in [at, end), and then the suffix at `suffixPos`. That suffix
+    // must be part of the question.
     const suffixPos = packet[start + end] === 0 ? root : get16(packet, start + end) & POINTER_MAX;
     if (suffixPos > root) continue;
 
@@ -176,6 +186,8 @@ function replaceEnd(out: Writer, rr: number, at: number, pos: number): void {
     const end = endOfLabels(out, later);
     if (end === 0 || packet[start + end] === 0) continue;
     const to = get16(packet, start + end) & POINTER_MAX;
+    // A pointer into the replaced labels now leads to the same labels at `pos`. One to a later RR
+    // moves with that RR.
     if (to >= at) writePointer(packet, start + end, to < next ? pos + to - at : to - saved);
   }
 
@@ -296,6 +308,7 @@ export function apexPosOf(name: NameScratch, found: Found): number {
 /** Writes the header. Returns the size of the message. */
 export function finish(out: Writer, q: Question): number {
   const { packet, start } = out;
+  // Set QR (0x80), keep the opcode and RD of the request (0x79), and add AA and TC.
   packet[start + 2] = 0x80 | (packet[start + 2]! & 0x79) | (out.aa << 2) | (out.truncated << 1);
   packet[start + 3] = out.rcode;
   // The question is left in place. QDCOUNT is 0 if it could not be parsed.
@@ -323,6 +336,7 @@ export function writeOpt(
   const octets = (q.ecsSource + 7) >> 3;
   const dataSize = q.ecsFamily === 0 ? 0 : ECS_SIZE + octets;
 
+  // The root as owner, type 41, our UDP size as class, extended RCODE, version 0, flags, RDLENGTH.
   packet[at] = 0;
   packet[at + 1] = 0;
   packet[at + 2] = 41;
@@ -335,6 +349,7 @@ export function writeOpt(
   packet[at + 9] = 0;
   packet[at + 10] = dataSize;
   if (dataSize !== 0) {
+    // Option 8: code, length, family, source prefix length, scope, address.
     packet[at + 11] = 0;
     packet[at + 12] = 8;
     packet[at + 13] = 0;
