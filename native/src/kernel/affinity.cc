@@ -44,6 +44,7 @@ uint32_t ramp_of(const Kernel& k, Ref endpoints, uint32_t member) noexcept {
   return steps_of(k, endpoints, member);
 }
 
+// Whether the member has the flag at `shift` for the queried family, and is not yet taken.
 bool is_free(const Kernel& k, uint32_t member, uint32_t taken, uint32_t shift) noexcept {
   if ((share_of(k, member) >> (shift + k.picked.kind) & 1) == 0) return false;
   const auto end = k.members.begin() + taken;
@@ -56,12 +57,15 @@ bool is_free(const Kernel& k, uint32_t member, uint32_t taken, uint32_t shift) n
 uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t taken,
                      uint32_t shift) noexcept {
   const GroupView group = group_at(k, k.groups[0]);
+  // A group's members lie between the word offsets `first` and `slots`. `bits` is 0 if they are
+  // only compared; otherwise 2^bits slots follow, and random draws are tried first (draw.cc).
   const uint32_t members = (group.slots - group.first) / member_words;
   const uint32_t bits = members > compared_max ? group.slot_bits : 0;
 
   for (uint32_t n = 0; bits != 0 && n < group_draws_max; n += 1) {
     const uint32_t point = mix_hash(key ^ (n + 1) * golden);
     const uint32_t slot = point >> (32 - bits);
+    // Two slots share a word. Each holds the number of a member, from 1, or 0 if it is empty.
     const uint32_t member_number =
         k.plans.word(group.slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
     const uint32_t member = group.first + (member_number - 1) * member_words;
@@ -70,9 +74,11 @@ uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t take
     // `accept` includes the slow start (draw.cc), which is taken out again for a home.
     const uint32_t steps = shift == own_shift ? steps_of(k, endpoints, member) : ramp_steps;
     const uint32_t accept = k.plans.word(member + offsetof(GroupMember, accept) / 4) & accept_mask;
+    // The 15 bits of `point` after those of the slot decide whether the member accepts the draw.
     if ((point << bits >> 17) * steps < accept * ramp_steps) return member;
   }
 
+  // Compare all members: the lowest cost per weight wins (choose.ts R1).
   uint32_t best = 0;
   uint64_t best_cost = 0;
   uint64_t best_weight = 0;
@@ -93,7 +99,7 @@ uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t take
 // client's place has no machine.
 void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints, uint32_t key,
                  uint32_t name) noexcept {
-  // `members` gets the homes, followed by their substitutes. 0 means none.
+  // `members` gets the home of each place, followed by the substitute of each. 0 means none.
   auto& members = k.members;
   Picked& picked = k.picked;
   for (uint32_t place = 0; place < machines; place += 1) {
@@ -101,6 +107,8 @@ void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints, 
   }
 
   picked.choices = machines;
+  // A home at its full weight needs no substitute. One with a part of it splits its clients with
+  // the substitute, so a place then has more than one possible answer.
   for (uint32_t place = 0; place < machines; place += 1) {
     const uint32_t ramp = ramp_of(k, endpoints, members[place]);
     const uint32_t taken = machines + place;
@@ -110,12 +118,15 @@ void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints, 
     if (ramp != 0) picked.choices = choices_many;
   }
 
+  // The high 16 bits of this hash select the place, and the low 16 bits home or substitute.
   const uint32_t client_hash = mix_hash(key ^ name);
   const uint32_t first = (client_hash >> 16) * machines >> 16;
   for (uint32_t n = 0; n < machines && picked.count < answers; n += 1) {
     const uint32_t place = (first + n) % machines;
     const uint32_t home = members[place];
     const uint32_t substitute = members[machines + place];
+    // The home keeps the fraction ramp(home) / ramp(substitute) of its clients (N3): half of them
+    // at 4 steps against 8, none if it is down, and all if it works and has no substitute.
     const bool stays_at_home = (client_hash & 0xffff) * ramp_of(k, endpoints, substitute) <
                                ramp_of(k, endpoints, home) << 16;
     const uint32_t member = stays_at_home ? home : substitute;
@@ -138,6 +149,7 @@ void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, ui
 
   const bool has_groups = picked.groups > 1;
   if (has_groups) {
+    // Pick one endpoint among all groups, only to keep its group as `k.groups[0]`.
     choose(k, by_client, 1, endpoints, key);
     if (picked.count == 0) return;
     keep_group(k);
@@ -153,6 +165,7 @@ void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, ui
 
   // The group is small, or the client's place has no machine: choose among all working members.
   if (picked.count == 0) choose(k, by_client, answers, endpoints, key);
+  // More choices than endpoints used make pick.cc lengthen the ECS scope.
   if (depends_on_client) picked.choices = choices_many;
 }
 

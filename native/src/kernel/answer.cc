@@ -37,6 +37,8 @@ constexpr Followed ended = {Step::ended, 0};
 // The chain has ended in a negative answer or an error, which is already counted.
 constexpr Followed concluded = {Step::concluded, 0};
 
+// The low four bits of the RCODE, for the header. Those of BADVERS (16) are 0. Probe is a valid
+// request without a question, which only asks for a cookie.
 uint32_t rcode_of(Verdict verdict) noexcept {
   if (verdict == Verdict::Notimp) return rcode_notimp;
   if (verdict == Verdict::Badcookie) return rcode_badcookie;
@@ -139,6 +141,7 @@ bool wants_proof(const Kernel& k) noexcept {
   return k.question->dnssec_ok != 0 && is_signed_zone(k, k.found.zone);
 }
 
+// Writes NODATA with a TTL of at most `ttl_secs_max`.
 inline void negative_capped(Kernel& k, uint32_t ttl_secs_max) noexcept {
   k.count(offsetof(Counters, nodata));
   const uint32_t from = k.out.at;
@@ -152,6 +155,8 @@ inline void negative_capped(Kernel& k, uint32_t ttl_secs_max) noexcept {
 void negative_steered(Kernel& k) noexcept {
   const uint32_t ttl = negative_ttl_of(k);
   if (wants_proof(k)) {
+    // The name's usual NSEC or NSEC3 lists the type, so the proof needs the version without it
+    // (denial.ts DE4).
     k.proof.nodata = find_nodata(k);
     k.proof.nodata_ttl = ttl;
     if (k.proof.nodata == 0) {
@@ -163,8 +168,9 @@ void negative_steered(Kernel& k) noexcept {
   negative_capped(k, ttl);
 }
 
-// Adds the signatures of the tailored RRset written from message offset `from` on, if any are wanted.
-// Unless the result is `written`, the answer is now truncated or SERVFAIL.
+// Adds the signatures of the tailored RRset written from message offset `from` on, if any are
+// wanted. An RRset is "tailored" if it may depend on the client: it is steered, or has address
+// hints. Unless the result is `written`, the answer is now truncated or SERVFAIL.
 inline Variant sign_tailored(Kernel& k, uint32_t from) noexcept {
   if (k.question->type != type_rrsig && !wants_proof(k)) return Variant::written;
   const Variant outcome = sign_variant(k, from);
@@ -182,6 +188,7 @@ inline Variant sign_tailored(Kernel& k, uint32_t from) noexcept {
 // on the client (pick.ts D8).
 Pick steer(Kernel& k, uint32_t type) noexcept {
   k.count(offsetof(Counters, steered));
+  // The last argument is `is_single`: this answer may use several endpoints.
   const Pick outcome = pick(k, k.table.at<RRsetRef>(k.found.rrset).data, type, false);
   mark_stage(k, Stage::picked);
   if (k.picked.all_down != 0) k.count(offsetof(Counters, steered_all_down));
@@ -217,6 +224,8 @@ bool conclude_hinted(Kernel& k) noexcept {
 // Writes the records of the picked endpoints. Returns false if the answer is SERVFAIL.
 bool conclude_picked(Kernel& k, uint32_t type) noexcept {
   const uint32_t from = k.out.at;
+  // `target_at` is the offset in the RDATA of a name whose addresses go into the additional
+  // section. It is no_target if there is none, and records_full if the records do not fit.
   uint32_t target_at = no_target;
   if (type != type_a && type != type_aaaa && type != type_cname) {
     target_at = answer_records(k, type);
@@ -265,6 +274,11 @@ void conclude_hit(Kernel& k, uint32_t depth) noexcept {
   if (k.found.rrset == 0 && k.question->dnssec_ok != 0) {
     k.found.rrset = find_signed(k.table, k.found.node, 0);
   }
+  // The cases, in order: ANY without an RRset gets a synthesized HINFO. A tailored RRset after an
+  // alias is left out if the query has a client subnet. A steered RRset is written by
+  // conclude_steered; if that moves on to an RRset that is not steered, the later cases apply. A
+  // tailored RRset that is left has hints. Any other is static, and is copied unless it is a DNAME
+  // that the chain has already written.
   if (k.found.rrset == 0) {
     if (!answer_any(k)) truncate(k);
   } else if (is_tailored(k, k.found.rrset) && depth > 0 && k.question->ecs_family != 0) {
@@ -323,6 +337,7 @@ void conclude(Kernel& k, Lookup result, uint32_t depth) noexcept {
   else conclude_negative(k, result);
 }
 
+// Picks the target of a steered CNAME, and writes the record.
 Followed follow_steered(Kernel& k) noexcept {
   const uint32_t record_at = k.out.at;
   const Pick outcome = steer(k, type_cname);
@@ -341,6 +356,7 @@ Followed follow_steered(Kernel& k) noexcept {
   return {Step::next, record_at + rr_head_size};
 }
 
+// Writes a DNAME, unless the chain has already written it, and the CNAME synthesized from it.
 Followed follow_subtree(Kernel& k, uint32_t depth) noexcept {
   const uint32_t earlier_depth = find_earlier_visit(k, depth);
   k.visited_at[depth] = earlier_depth == depth ? k.out.at : k.visited_at[earlier_depth];
@@ -413,6 +429,7 @@ bool is_private_zone(const Kernel& k) noexcept {
   return has(k.table.segment<Zone>(k.found.zone).flags, ZoneFlag::Private);
 }
 
+// Refuses a client that may not query this private zone.
 void prohibit(Kernel& k) noexcept {
   k.out.rcode = rcode_refused;
   k.opt.error = ExtendedError::prohibited;
@@ -427,6 +444,7 @@ void follow_chain(Kernel& k) noexcept {
   }
 
   for (uint32_t depth = 0;; depth += 1) {
+    // The zone of the question itself was found while prefetching (fetch_shard).
     if (depth > 0) k.zone = find_zone(k.table, k.root, *k.name, q.type);
     const Lookup result = lookup(k.table, k.root, k.zone, *k.name, q.type, k.found);
     mark_stage(k, Stage::found);
@@ -440,10 +458,12 @@ void follow_chain(Kernel& k) noexcept {
       return;
     }
 
+    // `expired` is any zone without data. A forwarded zone is in the table as such a zone too.
     if (result == Lookup::expired) {
       if (has(k.settings.flags, SettingsFlag::Forward)) {
         // After an alias, the resolver must query the forwarded target separately. Otherwise
-        // nothing is written yet, so the request can take the slow path.
+        // nothing is written yet, so the request can take the slow path. The SERVFAIL below is then
+        // only set in the writer, and does not reach the packet.
         if (depth > 0) {
           count_hit(k);
           return;
@@ -476,6 +496,7 @@ void follow_chain(Kernel& k) noexcept {
     }
     if (depth == 0 && result != Lookup::referral && q.class_ == class_in) k.out.aa = 1;
 
+    // Hit, NODATA, NXDOMAIN and referral end the chain. What is left is a CNAME or a DNAME.
     if (result < Lookup::alias) {
       conclude(k, result, depth);
       return;
@@ -513,6 +534,7 @@ void accept(Kernel& k, Lane& lane) noexcept {
 
   lane.verdict = parse({lane.message, size}, lane.name, lane.question);
   const uint32_t type = lane.question.type;
+  // `type_words` maps an RR type to its counter. Entry 0 is that of all other types.
   k.counters[type_words[type < type_words_size ? type : 0]] += 1;
 
   lane.verdict =
@@ -545,6 +567,9 @@ void answer(Kernel& k, Lane& lane) noexcept {
   const bool udp = slot.transport == static_cast<uint8_t>(Transport::Udp);
   set_limit(k, udp, slot.room);
 
+  // `limited` means that rate limits apply, not that one is exceeded. throttle_request returns true
+  // if one is, and has then set RCODE or TC, so that no lookup follows. The verdict Slow leaves the
+  // request to the transfer thread.
   const bool limited = udp && is_limited(k);
   if (lane.verdict == Verdict::Ok && !(limited && throttle_request(k))) {
     resolve(k);
@@ -570,6 +595,7 @@ void answer(Kernel& k, Lane& lane) noexcept {
     k.out.rcode = rcode_of(lane.verdict);
   }
 
+  // throttle_answer returns false if the answer is dropped. It may also change the verdict.
   if (limited && !throttle_answer(k, lane.verdict)) {
     slot.verdict = static_cast<uint8_t>(Verdict::Drop);
     slot.size_out = 0;

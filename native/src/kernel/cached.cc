@@ -29,6 +29,8 @@ T load(T& word, std::memory_order order = std::memory_order_relaxed) noexcept {
   return std::atomic_ref(word).load(order);
 }
 
+// The index is set-associative: the hash selects a set of ways. A way has a tag, the top 16 bits of
+// the hash, and a place, the position of its entry in a ring of octets.
 Entry find_entry(std::span<uint8_t> cache, const EntryKey& key) noexcept {
   const uint32_t hash = hash_of(cache, key);
   auto* ways = reinterpret_cast<ForwardWay*>(&cache[sizeof(ForwardRing)]);
@@ -57,14 +59,17 @@ Entry find_entry(std::span<uint8_t> cache, const EntryKey& key) noexcept {
 bool is_intact(std::span<uint8_t> cache, const Entry& entry) noexcept {
   std::atomic_thread_fence(std::memory_order_acquire);
   const uint32_t oldest = load(reinterpret_cast<ForwardRing*>(cache.data())->oldest);
+  // Places grow and wrap around, so they are compared by their signed difference.
   return static_cast<int32_t>(entry.place - oldest) > 0;
 }
 
 bool matches_rule(const ForwardRule& rule, const PacketSlot& slot) noexcept {
+  // Family 0 matches both IPv4 and IPv6.
   if (rule.family != 0 && rule.family != slot.family) return false;
   if (rule.tls != 0 && slot.transport != static_cast<uint8_t>(Transport::Tls)) return false;
   const int bits = std::min<int>(rule.bits, 128);
   for (int i = 0; i * 8 < bits; i += 1) {
+    // In the last octet of the prefix, the shift drops the host bits.
     if ((rule.address[i] ^ slot.client[i]) >> std::max(i * 8 + 8 - bits, 0) != 0) return false;
   }
   return true;
@@ -88,6 +93,7 @@ bool is_allowed(Kernel& k) noexcept {
 
 Entry find_answer(Kernel& k, uint32_t cd) noexcept {
   const Question& q = *k.question;
+  // Answers are cached separately for each zone and for each combination of DO and CD.
   uint32_t variant = k.found.apex_labels << 8;
   if (q.dnssec_ok != 0) variant |= static_cast<uint32_t>(ForwardFlag::DnssecOk);
   if (cd != 0) variant |= static_cast<uint32_t>(ForwardFlag::CheckingDisabled);
@@ -100,6 +106,7 @@ bool lower_ttls(const Writer& out, std::span<uint8_t> records, uint32_t age_secs
   uint32_t at = 0;
   for (uint32_t left = out.answers + out.authorities + out.additionals; left > 0; left -= 1) {
     at = skip_name(records, at);
+    // After the owner: type (2 octets), class (2), TTL (4), RDLENGTH (2).
     if (at == 0 || at + 10 > records.size()) return false;
     const uint32_t ttl = std::max(read_u32(&records[at + 4]), age_secs) - age_secs;
     write_u16(&records[at + 4], ttl >> 16);
@@ -117,6 +124,7 @@ bool copy_answer(Kernel& k, Question& q, const Entry& entry) noexcept {
   const uint32_t age_secs = slot.now_ms.since(entry.head.stored_ms) / 1000;
   if (entry.head.data_size < q.end || age_secs >= entry.head.ttl_secs) return false;
 
+  // The entry is a whole message with the same question, so its records begin at `q.end` too.
   const uint32_t size = entry.head.data_size - q.end;
   out.rcode = entry.data[3] & 15u;
   if (q.edns != 0) {
@@ -132,6 +140,8 @@ bool copy_answer(Kernel& k, Question& q, const Entry& entry) noexcept {
   }
 
   if (slot.size_in + size > slot.room) return false;
+  // Copy behind the request first: if the entry turns out to be overwritten, the slow path needs
+  // the request intact.
   uint8_t* draft = out.message + slot.size_in;
   std::memcpy(draft, entry.data + q.end, size);
   out.answers = read_u16(entry.data + 6);
@@ -166,6 +176,7 @@ bool answer_cached(Kernel& k, Question& q) noexcept {
   }
 
   k.slot->size_out = finish(out, q);
+  // `finish` writes the header of an authoritative server. A forwarded answer has RA and CD.
   out.message[3] = static_cast<uint8_t>(flag_ra | cd | out.rcode);
   k.slot->verdict = static_cast<uint8_t>(Verdict::Ok);
   k.count(offsetof(Counters, forward_cached));

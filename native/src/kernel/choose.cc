@@ -26,6 +26,8 @@ void rendezvous(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints, uint
   }
   if (count != 0) take_member(k, endpoints, k.members[best]);
 
+  // Each further round takes the best of the rest. Weight 0 marks a member as taken, and `count`
+  // stands for no best yet.
   for (uint32_t n = 1; n < answers && n < count; n += 1) {
     k.weight[best] = 0;
     best = count;
@@ -44,6 +46,8 @@ void independent(Kernel& k, uint32_t count, Ref endpoints, uint32_t key) noexcep
   uint32_t heaviest = 1;
   for (uint32_t i = 0; i < count; i += 1) heaviest = std::max(heaviest, k.weight[i]);
 
+  // If there are more members than an answer holds, start at a random one, so that position gives
+  // no advantage.
   const uint32_t first = count <= answers_max ? 0 : (mix_hash(key) >> 8) % count;
   for (uint32_t n = 0; n < count && k.picked.count < answers_max; n += 1) {
     const uint32_t i = first + n < count ? first + n : first + n - count;
@@ -60,6 +64,7 @@ void by_share(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints, uint32
   for (uint32_t n = 0; n < answers && n < count; n += 1) {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < count; i += 1) sum += k.weight[i];
+    // Scale 23 random bits to [0, sum), and find the weight in which that point falls.
     uint64_t remainder = (next >> 9) * sum >> 23;
     uint32_t chosen = 0;
 #ifdef AZIMUTH_PLANTED_DIFFERENCE
@@ -83,6 +88,7 @@ void by_share(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints, uint32
 // The hash that keeps a client on the same endpoints: its address cut to `bits`, mixed with the
 // policy's seed.
 uint32_t client_key(const Client& client, uint32_t bits, uint32_t seed) noexcept {
+  // `high` and `low` are the first and second 32 bits of the address. Keep the first `bits` bits.
   const uint32_t high = bits >= 32 ? client.high : bits == 0 ? 0 : client.high & ~0u << (32 - bits);
   const uint32_t low = bits >= 64 ? client.low : bits <= 32 ? 0 : client.low & ~0u << (64 - bits);
   const uint32_t first = mix_hash(high ^ seed);
@@ -100,6 +106,8 @@ void choose(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
   const uint32_t wanted = ignores_answer_count ? answers_max : std::min(answers, answers_max);
   picked.count = 0;
 
+  // Large groups are reduced to one, and the endpoints are drawn from it (draw.cc). If that one is
+  // small, or all were, the members are compared below.
   const bool is_large = is_drawn(k, picker);
   if (is_large) {
     // Assume many candidates: the ECS scope must not depend on the health of thousands of
@@ -107,6 +115,7 @@ void choose(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
     picked.choices = choices_many;
     if (picked.groups > 1) pick_group(k, key);
     if (is_drawn(k, picker)) {
+      // The last argument is `dead`: the second call also admits members that are down.
       draw(k, picker, wanted, endpoints, key, false);
       if (picked.count == 0) draw(k, picker, wanted, endpoints, key, true);
       return;
@@ -124,10 +133,12 @@ void choose(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
   if (picker == Picker::Wrr) return by_share(k, wanted, count, endpoints, next_step(k) * golden);
   if (count <= answers_max && picker == Picker::All) return take_all(k, count, endpoints);
   if (picker == Picker::Independent) return independent(k, count, endpoints, key);
+  // The picker `random`, and also `all` if there are more members than an answer holds.
   by_share(k, wanted, count, endpoints, key);
 }
 
-// As `choose`, but all endpoints are of one bundle (R5).
+// As `choose`, but all endpoints come from one bundle, a set whose answers are signed in advance
+// (R5). One endpoint is picked as usual, and its bundle supplies the others.
 void choose_bundled(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
                     uint32_t key) noexcept {
   const auto picker = static_cast<Picker>(picker_number);
@@ -136,6 +147,7 @@ void choose_bundled(Kernel& k, uint32_t picker_number, uint32_t answers, Ref end
          endpoints, key);
   if (k.picked.count == 0) return;
 
+  // The second argument decides whether the list includes the endpoint just picked.
   const uint32_t count = gather_bundle(k, ignores_answer_count);
   if (count == 0) return;
   if (ignores_answer_count) {

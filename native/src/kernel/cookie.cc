@@ -11,6 +11,8 @@ namespace azimuth {
 
 namespace {
 
+// Offsets in the whole cookie: client cookie (8 octets), version (1), reserved (3), time (4), hash
+// (8).
 constexpr uint32_t version_at = 8;
 constexpr uint32_t time_at = 12;
 constexpr uint32_t hash_at = 16;
@@ -70,6 +72,7 @@ uint64_t sip_hash(const Settings& settings, uint32_t secret, const Hashed& hashe
   for (uint32_t i = 0; i < whole; i += 1) s.mix(word_at(hashed.octets + i * 8));
   uint32_t rest = 0;
   if (hashed.size % 8 != 0) std::memcpy(&rest, hashed.octets + whole * 8, sizeof rest);
+  // The last word has the 0 or 4 octets that are left, and the length in its top octet.
   s.mix(uint64_t{hashed.size} << 56 | rest);
 
   s.v2 ^= 0xff;
@@ -121,6 +124,8 @@ bool is_valid_cookie(const Settings& settings, const Question& q, const PacketSl
   return find_cookie_secret(settings, q, slot.unix_secs, hashed) >= 0;
 }
 
+// Checks the cookie of the request and prepares the cookie of the answer in `k.opt`. If the server
+// cookie is valid, it flags the slot and returns true.
 bool check_cookie(Kernel& k) noexcept {
   const Question& q = *k.question;
   const uint32_t now = k.slot->unix_secs;
@@ -138,6 +143,8 @@ bool check_cookie(Kernel& k) noexcept {
 
   k.count(offsetof(Counters, cookie_valid));
   k.slot->flags = static_cast<uint8_t>(SlotFlag::ValidCookie);
+  // Secret 0 is the one that makes new cookies. A young cookie of that secret is returned
+  // unchanged.
   if (secret == 0 && age_of(q, now) <= static_cast<int32_t>(cookie_renew_secs)) {
     std::memcpy(k.opt.cookie_out.data(), q.cookie.data(), cookie_size);
   } else {

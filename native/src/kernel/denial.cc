@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Writes the DNSSEC proofs of non-existence: it selects the NSEC or NSEC3 records that an answer
-// needs, and copies them into the authority section. Twin of src/serving/answer/denial.ts and
+// needs, and copies them into the authority section. Names are given as suffixes of the queried
+// name: `label` is the index of the first label, so 0 is the whole name and `label - 1` is one
+// label longer. `k.found.label` is the closest encloser, the longest suffix that exists.
+// `k.proof.found` holds the zone of the proof. Twin of src/serving/answer/denial.ts and
 // src/serving/table/denial-key.ts. The invariants DE1 to DE4 hold here too.
 #include <algorithm>
 #include <cstring>
@@ -21,7 +24,8 @@ static_assert(sha1_size == nsec3_hash_size);
 // Outcomes of a step of a proof: the record is in the answer, is not in the zone, or does not fit.
 enum class Step : uint32_t { written, missing, full };
 
-// A record's owner name: its labels in front of the apex, or else its message offset.
+// A record's owner name: its message offset `pos`, or with no_pos, its `size` octets of labels in
+// front of the apex. Without both it is the apex.
 struct Owner {
   const uint8_t* labels;
   uint32_t size;
@@ -132,6 +136,7 @@ Ref find_owner_node(Kernel& k, const NameScratch& name) noexcept {
 // The owner label of a hash: 32 digits of Base32hex (RFC 5155 §1.3).
 void put_base32(Proof& p, const uint8_t* octets) noexcept {
   p.label[0] = 32;
+  // The low `held` bits of `bits` are not yet written. There are at most 12.
   uint32_t bits = 0;
   uint32_t held = 0;
   uint32_t to = 1;
@@ -163,6 +168,7 @@ uint32_t copy_owned(Kernel& k, Ref rrset, const Owner& owner, uint32_t apex) noe
 void cap_ttls(Kernel& k, uint32_t from) noexcept {
   const Ref zone = k.proof.found.zone;
   const Ref soa = zone + k.table.segment<Zone>(zone).negative_soa;
+  // The TTL follows the owner pointer, type and class, of 2 octets each.
   const uint32_t cap = read_u32(k.table.octets + soa + sizeof(RRset) + 6);
   lower_ttls(k.out, from, k.proof.nodata != 0 ? std::min(cap, k.proof.nodata_ttl) : cap);
 }
@@ -202,6 +208,7 @@ Step write_denial_record(Kernel& k, const NameScratch& name, Ref rrset, uint32_t
 // Writes the NSEC or NSEC3 that denies a steered type, in place of the owner's usual one (DE4).
 Step write_nodata(Kernel& k, const NameScratch& name, const Owner& owner) noexcept {
   constexpr auto flags = static_cast<uint32_t>(RRsetFlag::Signed);
+  // At `proof.nodata` stands the hash of an NSEC3 owner, or zeros for NSEC. The RRset follows it.
   return write_denial_record(k, name, k.proof.nodata + nsec3_hash_size, flags, owner);
 }
 
@@ -226,6 +233,7 @@ Step write_nsec3(Kernel& k, const NameScratch& name) noexcept {
   const DenialEntry& entry = entry_of(k);
   const uint8_t* hash = k.table.octets + p.segment + entry.key;
   put_base32(p, hash);
+  // 33 octets: the length and 32 digits.
   const Owner owner = {p.label.data(), 33, no_pos};
   if (p.nodata != 0 && std::memcmp(hash, k.table.octets + p.nodata, nsec3_hash_size) == 0) {
     return write_nodata(k, name, owner);
@@ -287,6 +295,8 @@ bool prove_hashed(Kernel& k, uint32_t label) noexcept {
                                   : outcome != Step::full;
 }
 
+// With NSEC3, NODATA at an existing name needs one record. NXDOMAIN and NODATA from a wildcard need
+// the closest encloser, the next closer name and the wildcard.
 bool prove_negative_hashed(Kernel& k, Lookup result) noexcept {
   const Found& found = k.found;
   if (result != Lookup::nxdomain && found.synthesized == 0) return prove_hashed(k, 0);
@@ -330,16 +340,22 @@ bool prove_negative(Kernel& k, Lookup result) noexcept {
   if (k.proof.hashed) return prove_negative_hashed(k, result);
 
   if (result == Lookup::nxdomain) {
+    // Cover the whole name (label 0, stars 0), and the wildcard below its closest encloser (stars
+    // 1).
     return write_covering(k, name, 0, 0) != Step::full &&
            write_covering(k, name, found.label, 1) != Step::full;
   }
 
+  // NODATA. First write the NSEC of the node, which is the name itself or the wildcard that matched
+  // it. The owner of a wildcard is not in the message yet, hence no_pos.
   const uint32_t pos = found.synthesized == 0 ? name.label_pos[0] : no_pos;
   const Step outcome = write_nsec(k, name, found.node, found.shard, pos);
   if (outcome == Step::full) return false;
   // An empty non-terminal has no NSEC, so the covering NSEC is its proof (RFC 4035 §3.1.3.1).
   if (found.synthesized == 0)
     return outcome == Step::written || write_covering(k, name, 0, 0) != Step::full;
+  // From a wildcard: cover the wildcard if it has no NSEC of its own, and then show that the name
+  // itself does not exist.
   if (outcome == Step::missing && write_covering(k, name, found.label, 1) == Step::full)
     return false;
   return write_covering(k, name, 0, 0) != Step::full;

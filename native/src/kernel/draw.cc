@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Picks endpoints from a group that is too large to compare its members one by one. It draws slots
-// of a weighted table until one has a working member. Twin of src/serving/answer/draw.ts, whose
-// invariants V1 to V3 hold here too.
+// of a weighted table until one has a working member. A member is an endpoint with its weight,
+// given as a word offset in plan memory. A group's members lie from `first` up to `slots`, where
+// its 2^slot_bits slots begin. Twin of src/serving/answer/draw.ts, whose invariants V1 to V3 hold
+// here too.
 #include <algorithm>
 
 #include "src/hash.hh"
@@ -20,6 +22,7 @@ constexpr uint32_t sum_mask = 0xffffff;
 // Returns the group's own seed, which it has if its members change often, or else that of its first
 // member.
 uint32_t seed_of(const Kernel& k, const GroupView& group) noexcept {
+  // The seed is spread over the top octets of the three sums of weights in the group's header.
   const size_t at = group.first - first_member + offsetof(Group, weight_v4) / 4;
   const uint32_t own_seed =
       k.plans.word(at) >> 24 | k.plans.word(at + 1) >> 24 << 8 | k.plans.word(at + 2) >> 24 << 16;
@@ -47,8 +50,10 @@ bool compare_all(Kernel& k, const GroupView& group, uint32_t eligible_bit, Ref e
     const uint32_t share = k.plans.word(member + offsetof(GroupMember, share) / 4);
     if ((share >> eligible_bit & 1) == 0 || !is_endpoint(k, member)) continue;
     if (is_taken(k, endpoints, member)) continue;
+    // If members that are down count too (`dead`), all have the same weight.
     const uint64_t weight = eligible_bit < own_shift ? share & weight_mask : 1;
     const uint64_t cost = cost_at(k, member, key);
+    // The lowest cost per weight wins. The fractions are compared without a division.
     if (best != 0 && cost * best_weight >= best_cost * weight) continue;
     best = member;
     best_cost = cost;
@@ -71,6 +76,7 @@ bool is_drawn(const Kernel& k, Picker picker) noexcept {
     has_slots = has_slots || group.slot_bits != 0;
     members += (group.slots - group.first) / member_words;
   }
+  // Rendezvous goes on comparing up to a higher limit, because the switch moves most clients.
   return has_slots && (picker != Picker::Rendezvous || members > compared_max);
 }
 
@@ -82,6 +88,8 @@ void pick_group(Kernel& k, uint32_t key) noexcept {
   for (uint32_t g = 0; g < k.picked.groups; g += 1) {
     const GroupView group = group_at(k, k.groups[g]);
     if (group.first == group.slots) continue;
+    // The group's sum of weights for the queried family. The top bits of the plan's entry are the
+    // part of it that counts.
     const size_t sum = group.first - first_member + offsetof(Group, weight_v4) / 4 + k.picked.kind;
     const uint64_t weight = part_of(k.plans.word(sum) & sum_mask, k.groups[g] >> part_shift);
     if (weight == 0) continue;
@@ -104,6 +112,7 @@ void draw(Kernel& k, Picker picker, uint32_t answers, Ref endpoints, uint32_t ke
   const GroupView group = group_at(k, k.groups[0]);
   const uint32_t bits = group.slot_bits;
   const uint32_t members = (group.slots - group.first) / member_words;
+  // The bit of a member's `share` word for the queried family: "has it", or "answers it now".
   const uint32_t eligible_bit = (dead ? own_shift : answers_shift) + picked.kind;
   const bool is_round_robin = picker == Picker::Wrr;
   uint32_t step = is_round_robin ? next_step(k) : 0;
@@ -111,6 +120,7 @@ void draw(Kernel& k, Picker picker, uint32_t answers, Ref endpoints, uint32_t ke
   for (uint32_t n = 0; n < group_draws_max && picked.count < answers; n += 1) {
     const uint32_t point = is_round_robin ? step * golden : mix_hash(key ^ (n + 1) * golden);
     const uint32_t slot = point >> (32 - bits);
+    // Two slots share a word. Each holds the number of a member, from 1, or 0 if it is empty.
     const uint32_t member_number =
         k.plans.word(group.slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
     const uint32_t member = group.first + (member_number - 1) * member_words;

@@ -12,6 +12,7 @@ namespace azimuth {
 
 namespace {
 
+// Octets of an option's code and length, and of OPT in front of its options.
 constexpr uint32_t head_size = 4;
 constexpr uint32_t opt_head_size = 11;
 // Size of ZONEVERSION data: label count, type, and the SOA serial (RFC 9660 §2.2).
@@ -89,6 +90,7 @@ void append_requested(Kernel& k) noexcept {
   if (asks(k, has_expire) && k.question->type == type_soa && k.out.answers != 0) append_expire(k);
 }
 
+// Pads the answer to a multiple of padding_block_size, or to its size limit if that comes first.
 void append_padding(Writer& out) noexcept {
   const uint32_t unpadded_end = out.at + head_size;
   const uint32_t blocks = (unpadded_end + padding_block_size - 1) / padding_block_size;
@@ -158,6 +160,8 @@ void append_options(Kernel& k) noexcept {
     k.count(offsetof(Counters, extended_errors));
   }
 
+  // Announce the agent domain, which receives error reports (RFC 9567), in answers from our zones,
+  // but not in the answer to a report. Without an agent domain, `below_agent` is true.
   if (!k.opt.below_agent && k.opt.zone != 0) {
     append_setting(k, option_report, k.settings.agent, k.settings.agent_size);
   }
@@ -166,6 +170,7 @@ void append_options(Kernel& k) noexcept {
   if (padding != 0) append_padding(out);
 
   if (out.at == from) return;
+  // RDLENGTH is the last field of the head of OPT, at octet 9.
   write_u16(head + 9, static_cast<uint32_t>(out.message + out.at - head) - opt_head_size);
 }
 

@@ -53,6 +53,7 @@ void find_target(Kernel& k, uint32_t pos) noexcept {
   load_name(k.out, pos, k.target);
   hints.name = k.target.hash[0];
   hints.node = ends_in_apex(k) ? find_node(k.table, k.found, k.target, 0) : 0;
+  // find_node has overwritten `found.shard`. Keep the target's, and restore that of the RRset.
   hints.shard = k.found.shard;
   k.found.shard = hints.home;
   if (hints.node == 0) return;
@@ -62,6 +63,7 @@ void find_target(Kernel& k, uint32_t pos) noexcept {
   if (has(flags, NodeFlag::Cut) || has(flags, NodeFlag::Occluded)) hints.node = 0;
 }
 
+// Writes a hint with all addresses of the static RRsetRef at `ref`; false if it does not fit.
 bool put_static(Kernel& k, Ref ref, uint32_t key) noexcept {
   const Ref rrset = k.hints.shard + k.table.at<RRsetRef>(ref).data;
   const uint32_t count = k.table.at<RRset>(rrset).count;
@@ -85,6 +87,7 @@ Pick pick_for(Kernel& k, Ref ref, uint32_t type, bool is_single) noexcept {
   hints.picks += 1;
   hints.scope = std::max(hints.scope, picked.scope);
   if (picked.all_down != 0) hints.all_down = true;
+  // `picked.ttl` has its octets in wire order.
   uint8_t ttl[4];
   std::memcpy(ttl, &picked.ttl, sizeof ttl);
   hints.ttl = std::min(hints.ttl, read_u32(ttl));
@@ -97,6 +100,7 @@ void put_endpoint(Kernel& k, Ref at, uint32_t key) noexcept {
   put_octets(k, key == key_ipv4hint ? endpoint.v4 : endpoint.v6, width_of(key));
 }
 
+// Writes a hint with the distinct addresses of a pick, if it has any; false if it does not fit.
 bool put_picked(Kernel& k, Ref ref, uint32_t key) noexcept {
   const Picked& picked = k.picked;
   const uint32_t type = key == key_ipv4hint ? type_a : type_aaaa;
@@ -120,6 +124,8 @@ bool put_single(Kernel& k, Ref ref, uint32_t key) noexcept {
   if (hints.steered_node == 0) hints.steered_node = hints.node;
   if (hints.node != hints.steered_node) return true;
 
+  // The family's bit in `hints.asked` (a pick was made) and in `hints.given` (that pick included
+  // `hints.endpoint`, the first endpoint picked for this answer).
   const uint32_t family = key == key_ipv4hint ? 1 : 2;
   if ((hints.asked & family) == 0) {
     hints.asked |= family;
@@ -144,19 +150,22 @@ bool put_hint(Kernel& k, uint32_t record_at, uint32_t key) noexcept {
   hints.looked += 1;
 
   if (!hints.known) find_target(k, record_at + rr_head_size + service_target_at);
-  // AliasMode has no parameters (RFC 9460 §2.4.2).
+  // No hint if the zone lacks the target, or in AliasMode (priority 0), which has no parameters
+  // (RFC 9460 §2.4.2).
   if (hints.node == 0 || read_u16(k.out.message + record_at + rr_head_size) == 0) return true;
 
   const Ref ref = find_rrset(k.table, hints.node, key == key_ipv4hint ? type_a : type_aaaa);
   if (ref == 0) return true;
   if (!is_steered(k, ref)) return put_static(k, ref, key);
+  // has_variants: the SVCB or HTTPS RRset is signed in advance (H4).
   return has_variants(k) ? put_single(k, ref, key) : put_picked(k, ref, key);
 }
 
-// Writes the RR that the table has in [rr, end), and fills in its hints. Returns false if it does
-// not fit.
+// Writes the RR that the table has in [rr, end), and fills in its hints. The table stores `auto` as
+// a hint with an empty value. Returns false if the RR does not fit.
 bool put_record(Kernel& k, const uint8_t* rr, const uint8_t* end) noexcept {
   const uint32_t record_at = k.out.at;
+  // Copy everything up to the first parameter: the head, the priority and the uncompressed target.
   const uint8_t* from = rr + rr_head_size + service_target_at;
   while (*from != 0) from += 1 + *from;
   from += 1;
@@ -201,6 +210,7 @@ bool answer_hinted(Kernel& k) noexcept {
   hints.endpoint = 0;
   hints.asked = 0;
   hints.given = 0;
+  // In an RR of the table, the TTL is at octet 6 and RDLENGTH at octet 10.
   hints.ttl = read_u32(rr + 6);
 
   bool has_fitted = true;

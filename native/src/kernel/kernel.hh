@@ -59,8 +59,9 @@ struct Table {
   }
 };
 
-// Plan memory. Other threads write it word by word, so each word is loaded atomically, and only
-// once.
+// Plan memory, which holds the current steering decisions: a row for each policy and region, and
+// the groups of endpoints that these name. Other threads write it word by word, so each word is
+// loaded atomically, and only once.
 class Plans {
  public:
   Plans() noexcept = default;
@@ -166,7 +167,8 @@ struct Found {
   Ref rrset;             // RRsetRef of the answer; 0 without.
 };
 
-// Scratch memory for a DNSSEC proof of non-existence (denial.ts).
+// Scratch memory for a DNSSEC proof of non-existence (denial.ts). `wildcards` and `count` are the
+// numbers of entries in use of `wildcard` and `written`.
 struct Proof {
   // An expansion of a wildcard in the answer.
   struct Wildcard {
@@ -193,7 +195,10 @@ struct Proof {
   NameScratch owner;
 };
 
-// The result of `pick` (pick.ts).
+// The result of `pick` (pick.ts). `leaf` is the client's entry in the map, and `row` the plan row
+// for its region. `count` is the number of endpoints picked, and `endpoint_count` the number of all
+// endpoints in the table. `scope` is the ECS scope. `all_down` is 1 if the all-down rule gave the
+// answer.
 struct Picked {
   uint32_t policy;
   uint32_t region;
@@ -260,8 +265,8 @@ struct Writer {
   uint32_t aa;
 };
 
-// One request of a group. All are parsed before any is answered, so that the memory that their
-// answers need can be prefetched.
+// One of up to lanes_max requests that are answered together. All are parsed before any is
+// answered, so that the memory that their answers need can be prefetched.
 struct Lane {
   PacketSlot* slot;
   uint8_t* message;
@@ -319,6 +324,7 @@ struct Kernel {
   const Question* question = nullptr;
   PacketSlot* slot = nullptr;
 
+  // A second name, such as the target of an NS or MX record.
   NameScratch target = {};
   Found found = {};
   Picked picked = {};
@@ -328,8 +334,10 @@ struct Kernel {
   Writer out = {};
   std::array<uint32_t, 4> limit_address = {};  // The client's, as words.
   uint8_t limit_family = 4;
+  // For each level of a rate check: the word index of its bucket, and the bucket's next value.
   std::array<uint32_t, limit_levels_max> limit_places = {};
   std::array<uint32_t, limit_levels_max> limit_times = {};
+  // Nodes and name hashes of the aliases followed so far, by depth.
   std::array<Ref, alias_depth_max> visited_nodes = {};
   std::array<uint32_t, alias_depth_max> visited_hashes = {};
   // Message offset of the DNAME at each depth. Unused for a CNAME.
@@ -341,6 +349,7 @@ struct Kernel {
     uint32_t name;
     uint32_t apex;
   } about = {};
+  // Nodes whose addresses are already in the additional section.
   std::array<Ref, additional_names_max> additional = {};
   std::array<uint32_t, plan_entries_max> groups = {};  // Entries that serve the family asked for.
   // Scratch memory of the pickers: the candidates, as word offsets in plan memory, with their costs
@@ -401,8 +410,9 @@ Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now
 bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms,
                  uint32_t micros) noexcept;
 
-// throttle.cc
+// throttle.cc: true if the request is over a limit. RCODE or TC is then set, and no lookup follows.
 bool throttle_request(Kernel& k) noexcept;
+// False if the answer is to be dropped. It may also remove the records and change the verdict.
 bool throttle_answer(Kernel& k, Verdict& verdict) noexcept;
 
 // answer.cc
@@ -414,8 +424,8 @@ extern const std::array<uint8_t, 256> lower;
 Verdict parse(std::span<const uint8_t> packet, NameScratch& name, Question& q) noexcept;
 // Looks for OPT in a request whose opcode is not QUERY, so that the answer can have one too.
 void parse_foreign(std::span<const uint8_t> packet, Question& q) noexcept;
-// Returns the offset after a name that may be compressed, or 0 if it is malformed or runs past
-// `end`.
+// Returns the offset after a name that may be compressed, or 0 if it is malformed or runs past the
+// end of the packet.
 uint32_t skip_name(std::span<const uint8_t> packet, uint32_t from) noexcept;
 void fold_case(std::span<const uint8_t> from, std::span<uint8_t> to) noexcept;
 void hash_name(NameScratch& name) noexcept;
@@ -460,7 +470,8 @@ inline const DenialEntry& denial_entry(const Kernel& k, Ref denial, uint32_t i) 
 // chaos.cc: answers a question of class CH. Returns false if the name is unknown or switched off.
 bool answer_chaos(Kernel& k) noexcept;
 
-// lookup.cc
+// lookup.cc. `alias` is a CNAME, `subtree_alias` a DNAME, `refused` a name outside our zones, and
+// `expired` a zone without data. answer.cc relies on the order: those before `alias` end a chain.
 enum class Lookup : uint32_t {
   hit,
   nodata,

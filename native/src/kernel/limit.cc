@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Rate limits for requests, answers and the time of stream threads, for each client network. A
-// bucket is one word: the time at which it would be empty again (GCRA). It is "ahead" by the
-// distance of that time from now. All threads share the buckets, so each word is loaded and stored
+// bucket is one word: the time at which it would be empty again (GCRA, the generic cell rate
+// algorithm). It is "ahead" by the distance of that time from now. Each answer moves it on by an
+// interval, the inverse of the rate, and is refused while it is ahead by more than the window. The
+// buckets form a hash table of sets. A set has limit_ways tags, which identify its buckets,
+// followed by their times. All threads share the buckets, so each word is loaded and stored
 // atomically. Twin of src/serving/answer/limit.ts and limit-time.ts, whose invariants hold here
 // too.
 #include <algorithm>
@@ -16,7 +19,8 @@ namespace {
 constexpr uint32_t class_address = 6;
 constexpr uint32_t class_network = 7;
 constexpr uint32_t class_stream = 8;
-// DEBT_MICROS_MAX of src/serving/answer/limit-time.ts.
+// How far beyond its window a bucket of stream time can be filled. DEBT_MICROS_MAX of
+// src/serving/answer/limit-time.ts.
 constexpr uint32_t debt_micros_max = 30'000'000;
 constexpr auto mode_off = static_cast<uint8_t>(LimitMode::Off);
 constexpr auto mode_dry = static_cast<uint8_t>(LimitMode::Dry);
@@ -27,7 +31,9 @@ static_assert((limit_sets & set_mask) == 0, "sets are found by a mask");
 constexpr uint32_t skew_micros = 1'000'000;
 // 2^32 divided by the golden ratio. It spreads the prefix length over all bits of the hash.
 constexpr uint32_t level_spread = 0x9e3779b9;
+// The least int32_t, so that a bucket with this rank is replaced first.
 constexpr uint32_t idle = 0x80000000u;
+// A bucket that seems further ahead than this was idle until the clock wrapped around.
 constexpr int32_t stale = 2 * static_cast<int32_t>(limit_window_micros_max);
 
 // A prefix length, and its rate as a multiple of the rate of one address.
@@ -127,6 +133,7 @@ Place place_of(const Kernel& k, uint32_t seed, uint32_t bits) noexcept {
 
   const uint32_t base = (h & set_mask) * set_words;
   __builtin_prefetch(&k.limits[base]);
+  // The low bit is set because tag 0 marks an unused bucket.
   return {base, mix(h, k.settings.limit_key1) | 1};
 }
 
@@ -180,6 +187,8 @@ Limit count_over_limit(Kernel& k, uint32_t kind, uint8_t mode) noexcept {
   return Limit::pass;
 }
 
+// Checks an answer against the bucket of each level. It charges all of them if all are within their
+// limit, and otherwise none. `subject` is the hash of the name that it is counted for.
 template <size_t Count>
 Limit limit_levels(Kernel& k, const std::array<Level, Count>& levels, uint32_t kind,
                    uint32_t subject) noexcept {
@@ -190,6 +199,7 @@ Limit limit_levels(Kernel& k, const std::array<Level, Count>& levels, uint32_t k
 
   bool conforms = true;
   for (uint32_t i = 0; i < Count; i += 1) {
+    // The interval of this level. A network with 32 times the rate has 1/32 of the interval.
     const uint32_t share = std::max(1u, k.settings.answer_interval_micros / levels[i].times);
     if (!inspect_bucket(k, i, places[i], now, share, k.settings.answer_window_micros))
       conforms = false;
@@ -220,6 +230,7 @@ bool is_over_time_limit(Kernel& k, WrappedMs now_ms, uint32_t micros) noexcept {
   bool is_over = false;
   for (uint32_t i = 0; i < levels.size(); i += 1) {
     const uint32_t ahead = content_of(k, i, place_of(k, seed, levels[i].bits), now, ahead_max);
+    // The time in which the level's allowance of work per second pays for `micros`.
     const uint64_t cost = uint64_t{micros} * 1'000'000 / (rate * levels[i].times);
     k.limit_times[i] =
         now.word_after(static_cast<uint32_t>(std::min<uint64_t>(ahead + cost, ahead_max)));
@@ -242,6 +253,7 @@ bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now
   if (k.settings.stream_mode == mode_off) return false;
   load_address(k, client, family);
   if (is_allowed(k)) return false;
+  // Called only for the new values that it notes.
   is_over_time_limit(k, now_ms, micros);
   fill_buckets(k, static_cast<uint32_t>(levels_of(k).size()));
   return true;
@@ -256,6 +268,7 @@ Limit limit_request(Kernel& k) noexcept {
   const WrappedMicros now = k.slot->now_ms.to_micros();
   const uint32_t window = s.request_window_micros;
 
+  // The prefix lengths of an address and of its network. A request has no subject, hence the 0.
   const Place address = place_of(k, seed_of(k, class_address, 0), v4 ? 32 : 64);
   const Place network = place_of(k, seed_of(k, class_network, 0), v4 ? 24 : 48);
   const bool address_passes = inspect_bucket(k, 0, address, now, s.address_interval_micros, window);

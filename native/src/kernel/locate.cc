@@ -18,13 +18,15 @@ void use_embedded_v4(Client& client, uint32_t address, uint32_t base) noexcept {
   client.scope_base = base;
 }
 
-// The networks that can contain an address of a bucket or slice. `first` is the last network that
-// begins before the bucket, or −1 if there is none.
+// The networks that can contain an address of a bucket or slice. A bucket is all addresses with the
+// same first 16 bits, and a large IPv6 bucket is divided into slices. `first` is the last network
+// that begins before the bucket, or −1 if there is none.
 struct Range {
   uint32_t first;
   uint32_t count;
 };
 
+// Word `place` of the index counts the networks that begin before that bucket or slice.
 Range read_range(const Table& table, Ref index, uint32_t place) noexcept {
   const uint32_t before = table.word(index, place);
   return {before - 1, table.word(index, place + 1) - before + 1};
@@ -35,6 +37,7 @@ Range read_v6_range(const Table& table, Ref map, uint32_t high) noexcept {
   const auto& head = table.segment<Map>(map);
   const Range bucket = read_range(table, map + head.v6_buckets, high >> 16);
   const uint32_t slices = count_slices(bucket.count - 1);
+  // The index of slices is optional. A map without it has its IPv4 buckets at that offset.
   if (slices == 0 || head.v4_buckets <= slice_index_at) return bucket;
   return read_range(table, map + slice_index_at,
                     count_slice_words(bucket.first + 1) + find_slice(high, slices));
@@ -47,6 +50,7 @@ template <typename Starts>
 uint32_t search(Range range, Starts starts_at_or_before) noexcept {
   while (range.count > 1) {
     const uint32_t half = range.count / 2;
+    // 0 − true is a mask of all ones, so this adds `half` or nothing.
     range.first += half & (0u - starts_at_or_before(range.first + half));
     range.count -= half;
   }
@@ -127,6 +131,7 @@ void fetch_clients(const Table& table, Ref map, std::span<const Lane* const> lan
     const Question& q = lane->question;
     addresses[count] = read_u32(q.ecs_family != 0 ? q.ecs_address.data() : lane->slot->client);
     __builtin_prefetch(table.octets + map + head.v4_buckets + (addresses[count] >> 16) * 4);
+    // Keep the address only if it is IPv4. Otherwise the next lane overwrites it.
     count += q.ecs_family == 1 || (q.ecs_family == 0 && lane->slot->family == 4);
   }
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds the node (an owner name with its RRsets) that answers a query: the zone, and then a cut,
-// the name itself, its closest encloser or a wildcard. Twin of src/serving/answer/lookup.ts, whose
-// invariants L1 to L4 hold here too. The fetch_ functions at the end have no twin. They prefetch
-// memory, and keep the zone that they find, so that the lookup need not search for it again.
+// the name itself, its closest encloser or a wildcard. Zones and nodes are in hash tables that are
+// split into shards. A `Slot` here is an entry of such a table, and a `Lane` is one parsed request.
+// Twin of src/serving/answer/lookup.ts, whose invariants L1 to L4 hold here too. The fetch_
+// functions at the end have no twin. They prefetch memory, and keep the zone that they find, so
+// that the lookup need not search for it again.
 #include <cstring>
 
 #include "src/hash.hh"
@@ -36,6 +38,8 @@ Ref owner_of(Ref at, const Node& node) noexcept {
          node.rrset_count * static_cast<uint32_t>(sizeof(RRsetRef));
 }
 
+// Searches one shard of the zone index for the apex that begins at octet `name_at` of `name`.
+// Returns the zone, or 0.
 Ref probe_zone(const Table& table, Ref shard, uint32_t hash, uint32_t mixed,
                const NameScratch& name, uint32_t name_at) noexcept {
   const auto& index = table.segment<IndexShard>(shard);
@@ -81,6 +85,7 @@ Ref probe_node(const Table& table, Found& found, uint32_t hash, const NameScratc
 
     const Ref at = shard + slot.target;
     const auto& node = table.at<Node>(at);
+    // A node stores its owner without the apex. A wildcard's has two more octets: 1 and `*`.
     if (node.owner_size != size + stars * 2) continue;
     Ref owner = owner_of(at, node);
     if (stars != 0) {
@@ -99,7 +104,7 @@ Ref probe_node(const Table& table, Found& found, uint32_t hash, const NameScratc
 Lookup answer_from(const Table& table, Ref node, uint32_t flags, uint32_t type,
                    Found& found) noexcept {
   if (type == type_any) {
-    // One RRset is enough (RFC 8482 §4): the CNAME if there is one. Otherwise respond.ts writes
+    // One RRset is enough (RFC 8482 §4): the CNAME if there is one. Otherwise respond.cc writes
     // HINFO.
     found.rrset = has(flags, NodeFlag::Alias) ? find_rrset(table, node, type_cname) : 0;
     return table.at<Node>(node).rrset_count == 0 ? Lookup::nodata : Lookup::hit;
@@ -137,6 +142,7 @@ Lookup from_wildcard(const Table& table, const NameScratch& name, uint32_t type,
 // Walks from the apex towards the name, until the first cut, DNAME or missing label.
 Lookup walk_from_apex(const Table& table, const NameScratch& name, uint32_t type,
                       Found& found) noexcept {
+  // `label` is the index of the first label of the node's name. It falls to 0, the whole name.
   uint32_t label = name.label_count - found.apex_labels;
   Ref node = find_node(table, found, name, label);
   for (;;) {
@@ -163,6 +169,8 @@ Lookup lookup_in_zone(const Table& table, const NameScratch& name, uint32_t type
   found.synthesized = 0;
   if (has(table.segment<Zone>(found.zone).flags, ZoneFlag::Expired)) return Lookup::expired;
 
+  // Try the whole name first. The walk is needed only if it is missing or occluded: below a cut or
+  // a DNAME.
   const Ref node = find_node(table, found, name, 0);
   if (node != 0) {
     found.node = node;
@@ -198,6 +206,7 @@ Ref find_zone(const Table& table, Ref root, const NameScratch& name, uint32_t ty
   Ref best_zone = 0;
   for (uint32_t label = 0; label <= name.label_count; label += 1) {
     const uint32_t depth = name.label_count - label;
+    // The directory has one bit for each number of labels that some apex has. Skip the others.
     if ((table.word(depths, depth >> 5) >> (depth & 31) & 1) == 0) continue;
 
     const uint32_t hash = name.hash[label];
@@ -243,6 +252,7 @@ Ref find_signed(const Table& table, Ref node, Ref after) noexcept {
   const Ref first = after == 0 ? node + uint32_t{sizeof(Node)} : after + ref_size;
   for (Ref at = first; at < end; at += ref_size) {
     const uint32_t flags = table.at<RRsetRef>(at).flags;
+    // Variants are the signatures, made in advance, of an RRset that depends on the client.
     if (has(flags, RRsetFlag::Signed) || has(flags, RRsetFlag::Variants)) return at;
   }
   return 0;
@@ -300,6 +310,8 @@ void fetch_node(const Table& table, Lane& lane) noexcept {
   }
 }
 
+// Prefetches the RRset that will probably answer. Returns true if it depends on the client: it is
+// steered, or has address hints.
 bool fetch_rrset(const Table& table, const Lane& lane) noexcept {
   if (lane.shard == 0 || lane.target == 0) return false;
   const Ref found = find_rrset(table, lane.target, lane.question.type);

@@ -43,6 +43,7 @@ constexpr uint64_t lower_eight(uint64_t octets) noexcept {
   const uint64_t low = octets & each_octet(0x7f);
   const uint64_t from_a = low + each_octet(0x80 - 'A');
   const uint64_t beyond_z = low + each_octet(0x80 - 'Z' - 1);
+  // Shifted by 2, the top bit of each capital letter becomes 0x20, the bit of lower case.
   return octets | ((from_a ^ beyond_z) & ~octets & each_octet(0x80)) >> 2;
 }
 static_assert(lower_eight(0x41'5a'40'5b'61'7a'c1'00) == 0x61'7a'40'5b'61'7a'c1'00);
@@ -79,6 +80,7 @@ uint32_t parse_name(Octets packet, NameScratch& name) noexcept {
 // Walks the records after the question, which begin at `from`. Only OPT and TSIG are examined.
 // Returns a verdict.
 Verdict parse_records(Octets packet, uint32_t from, Question& q) noexcept {
+  // The header counts answers at octet 6, authorities at 8 and additionals at 10.
   const uint32_t records = u16(packet, 6) + u16(packet, 8);
   const uint32_t additionals = u16(packet, 10);
   const auto end = static_cast<uint32_t>(packet.size());
@@ -86,8 +88,9 @@ Verdict parse_records(Octets packet, uint32_t from, Question& q) noexcept {
   bool is_signed = false;
   for (uint32_t i = 0; i < records + additionals; i += 1) {
     const uint32_t owner_at = at;
-    // The owner of OPT is the root.
+    // A shortcut for the usual record, OPT, whose owner is the root.
     at = at < end && packet[at] == 0 ? at + 1 : skip_name(packet, at);
+    // After the owner: type (2 octets), class (2), TTL (4), RDLENGTH (2).
     if (at == 0 || at + 10 > end) return Verdict::Formerr;
     const uint32_t type = u16(packet, at);
     const uint32_t data_size = u16(packet, at + 8);
@@ -102,6 +105,8 @@ Verdict parse_records(Octets packet, uint32_t from, Question& q) noexcept {
       // At most one, in the additional section, owned by the root (RFC 6891 §6.1.1).
       if (q.edns != 0 || i < records || packet[owner_at] != 0) return Verdict::Formerr;
       q.edns = 1;
+      // The class of OPT is the payload size. Its TTL is the extended RCODE, the version, and the
+      // flags, of which DO is the top bit.
       q.payload_size = std::max(u16(packet, at + 2), udp_plain_size_max);
       q.version = packet[at + 5];
       q.dnssec_ok = (packet[at + 6] & 0x80u) << 8;
@@ -122,6 +127,7 @@ Verdict parse_records(Octets packet, uint32_t from, Question& q) noexcept {
 // Parses a request without a question. It is valid only with a cookie (RFC 7873 §5.4, RFC 9619 §4).
 Verdict parse_probe(Octets packet, Question& q) noexcept {
   const Verdict verdict = parse_records(packet, header_size, q);
+  // A request without a question must not have TSIG, which is what Slow means here.
   if (verdict == Verdict::Slow) return Verdict::Formerr;
   if (verdict != Verdict::Ok) return verdict;
   return (q.options & has_cookie) != 0 ? Verdict::Probe : Verdict::Formerr;
@@ -146,6 +152,7 @@ void fold_case(Octets from, std::span<uint8_t> to) noexcept {
   }
 }
 
+// Returns the offset after a name, or 0 if it is malformed. A pointer (from 0xc0) ends the name.
 uint32_t skip_name(Octets packet, uint32_t from) noexcept {
   const auto end = static_cast<uint32_t>(packet.size());
   uint32_t at = from;
@@ -159,11 +166,14 @@ uint32_t skip_name(Octets packet, uint32_t from) noexcept {
   return 0;
 }
 
+// Looks for OPT in a request whose opcode is not QUERY, so that the answer can have one too. If the
+// records are malformed, any OPT is forgotten.
 void parse_foreign(Octets packet, Question& q) noexcept {
   const auto end = static_cast<uint32_t>(packet.size());
   uint32_t at = header_size;
   for (uint32_t i = u16(packet, 4); i > 0 && at < end; i -= 1) {
     at = skip_name(packet, at) + 4;
+    // 4 means that skip_name has returned 0, for a malformed name.
     if (at == 4 || at > end) return;
   }
 
@@ -198,6 +208,7 @@ Verdict parse(Octets packet, NameScratch& name, Question& q) noexcept {
     return Verdict::Notimp;
   }
 
+  // The number of questions.
   if (u16(packet, 4) > 1) return Verdict::Formerr;
   if (u16(packet, 4) == 0) return parse_probe(packet, q);
 

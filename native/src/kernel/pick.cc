@@ -2,9 +2,10 @@
 //
 // Chooses the endpoints of a steered answer. A map gives the client's region, and the policy has a
 // plan (a row in plan memory) for each region. The plan names groups of endpoints, and a picker
-// selects among their members. Twin of src/serving/answer/pick.ts, whose invariants D1 to D8 hold
-// here too. Only this version checks that the row is within plan memory, because a read outside it
-// would crash.
+// selects among their members. A "leaf" is the client's entry in the map: region | prefix length <<
+// 16 | layer << 24. A pick is "tailored" if the client subnet decided the region. Twin of
+// src/serving/answer/pick.ts, whose invariants D1 to D8 hold here too. Only this version checks
+// that the row is within plan memory, because a read outside it would crash.
 #include <algorithm>
 
 #include "src/kernel/members.hh"
@@ -28,6 +29,8 @@ constexpr uint32_t branch_weight_max = (1u << branch_families_shift) - 1;
 
 // The region of a resolver in `leaf`, or that of this server if the policy prefers it (D4).
 uint32_t find_resolver_region(const Policy& policy, uint32_t leaf) noexcept {
+  // The layer is the kind of data that placed the address. Those up to City are the default and the
+  // geographic database.
   const uint32_t layer = leaf >> 24;
   const bool is_placed_by_operator = layer > static_cast<uint32_t>(LeafLayer::City) &&
                                      layer != static_cast<uint32_t>(LeafLayer::Private);
@@ -72,6 +75,7 @@ const Policy& policy_at(const Table& table, Ref steering, uint32_t policy_index)
   return table.at<Policy>(policies + policy_index * static_cast<uint32_t>(sizeof(Policy)));
 }
 
+// The prefix length to which the policy cuts a client's address before hashing it.
 uint32_t sticky_bits(const Policy& policy, uint32_t family) noexcept {
   return family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
 }
@@ -89,6 +93,8 @@ bool enter_row(Kernel& k, uint32_t policy_index) noexcept {
   const Ref rows = k.root + k.table.segment<Directory>(k.root).plan_rows;
   picked.branch = policy_index;
   picked.row = k.table.word(rows, policy_index) + picked.region;
+  // From plan_index_base on, the value is no row, but the place of a word in plan memory that holds
+  // the row. A smaller value wraps around and fails the test.
   if (picked.row - plan_index_base < k.plans.size())
     picked.row = k.plans.word(picked.row - plan_index_base);
   picked.plan_at = size_t{picked.row} * Plans::row_words;
@@ -123,6 +129,8 @@ RowLookup take_stage(Kernel& k, Ref steering, uint32_t stage, RowLookup row_look
   return row_lookup;
 }
 
+// The row's settings: picker | answers << 8 | all-down rule << 16 | a "withheld" bit for each kind
+// << plan_withheld_shift | number of regular entries << 24.
 uint32_t settings_of(const Kernel& k) noexcept {
   return k.plans.word(k.picked.plan_at + offsetof(Plan, settings) / 4);
 }
@@ -142,17 +150,21 @@ bool take_branch(Kernel& k, Ref steering, uint32_t settings, bool tailored) noex
   const bool is_sticky = (settings & 0xff) == static_cast<uint32_t>(Picker::Shares);
   const uint32_t key = is_sticky ? client_key(k.client, bits, policy.hash_seed) : k.slot->random;
 
+  // An entry is: weight | a bit for each kind that it serves << branch_families_shift | policy <<
+  // branch_policy_shift. `best` is an entry, and `choices` counts those with the queried kind.
   uint32_t best = 0;
   uint64_t best_cost = 0;
   uint32_t choices = 0;
   for (uint32_t i = 0; i < std::min(settings >> 24, plan_entries_max); i += 1) {
     const uint32_t entry = k.plans.word(picked.plan_at + sizeof(Plan) / 4 + i);
     if (entry >> branch_policy_shift >= policies) continue;
+    // The fallback. The first entry with the queried kind replaces it below.
     if (!serves_any(best) && entry != 0) best = entry;
     if ((entry >> (branch_families_shift + picked.kind) & 1) == 0) continue;
     const Policy& branch = policy_at(k.table, steering, entry >> branch_policy_shift);
     const uint64_t cost = cost_of(branch.hash_seed, key ^ branch_salt);
     choices += 1;
+    // The lowest cost per weight wins. The two fractions are compared without a division.
     const bool is_worse =
         cost * (best & branch_weight_max) >= best_cost * (entry & branch_weight_max);
     if (choices > 1 && is_worse) continue;
@@ -177,7 +189,8 @@ bool is_empty(const Kernel& k) noexcept {
 }
 
 // Copies the plan entries of the groups that serve `picked.kind` into `k.groups`. Returns their
-// number.
+// number. The first plan_families entries of a plan are the first group of each kind, or 0. The
+// further ones, up to `count`, have a bit for each kind that they serve.
 uint32_t find_groups(Kernel& k, uint32_t count) noexcept {
   Picked& picked = k.picked;
   const size_t entries = picked.plan_at + sizeof(Plan) / 4;
@@ -208,8 +221,12 @@ void take_trial(Kernel& k, uint32_t first, uint32_t bits, bool tailored) noexcep
     if ((entry >> (plan_row_bits + picked.kind) & 1) == 0) return;
 
     if (tailored) picked.scope = std::max(picked.scope, bits + k.client.scope_base);
+    // Clients are hashed into buckets, numbered from 1. The top bits of a trial's entry hold its
+    // bucket.
     if (1 + (client_key(k.client, bits, trial_salt) >> 8) % trial_buckets != entry >> bucket_shift)
       continue;
+    // In a regular entry the same bits are the part of the group's weight that counts: here all of
+    // it.
     k.groups[0] = entry | plan_part_all << bucket_shift;
     picked.groups = 1;
   }
@@ -237,6 +254,7 @@ bool keep_answering(Kernel& k, Ref steering, uint32_t type) noexcept {
 uint32_t find_name_hash(const Kernel& k, Ref steering, uint32_t policy_index) noexcept {
   const Policy& policy = policy_at(k.table, steering, policy_index);
   if (has(policy.flags, PolicyFlag::TargetHash)) {
+    // The policy of an ALIAS stores the hash of its target in the word before its name.
     return k.table.at<uint32_t>(steering + policy.name - 4);
   }
   return k.hints.active ? k.hints.name : k.name->hash[0];
@@ -255,6 +273,8 @@ bool is_bundled(const Kernel& k, const Policy& policy, uint32_t type) noexcept {
 
 // Counts the answer for its policy and the POP of its first endpoint.
 void count_pop(Kernel& k) noexcept {
+  // The low bits of `tally` are the index of the first POP's counter, or 0 for none. If policies
+  // share the row, the high bits are the distance between the counters of one and the next.
   const uint32_t tally = k.plans.word(k.picked.plan_at + offsetof(Plan, tally) / 4);
   const uint32_t word = tally & ((1u << tally_word_bits) - 1);
   const size_t branch_counters = word + size_t{tally >> tally_word_bits} * k.picked.branch;
@@ -276,6 +296,7 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
       table.word(k.found.zone + table.segment<Zone>(k.found.zone).policies, local_policy);
   picked.policy = name_policy;
   RowLookup row_lookup = find_plan(k, steering);
+  // The low octet of the word is the plan's state. The rest is 0 unless a change is staged.
   const uint32_t stage = row_lookup.is_row ? state_of(k) >> 8 : 0;
   if (stage != 0) row_lookup = take_stage(k, steering, stage, row_lookup);
   picked.all_down = 0;
@@ -283,8 +304,10 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
 
   picked.kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_other;
   uint32_t settings = settings_of(k);
+  // Withheld: other clients may get this kind, so a denial must keep its scope (pick.ts D8).
   picked.is_withheld = stage != 0 || (settings >> (plan_withheld_shift + picked.kind) & 1) != 0;
-  // Follow the branches of a policy with shares down to a row that has groups (pick.ts D6).
+  // Follow the branches of a policy with shares down to a row that has groups (pick.ts D6). The two
+  // pickers of branches have the highest numbers.
   for (uint32_t depth = 0; (settings & 0xff) >= static_cast<uint32_t>(Picker::Shares); depth += 1) {
     if (depth == shares_depth_max) return Pick::servfail;
     if (!take_branch(k, steering, settings, row_lookup.tailored)) return Pick::servfail;
@@ -298,8 +321,8 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
   const bool is_all_down = (state_of(k) & 0xff) == static_cast<uint32_t>(PlanState::AllDown);
   const auto all_down_rule = static_cast<AllDown>(settings >> 16 & 0xf);
   if (find_groups(k, settings >> 24) == 0) {
-    // A plan without a group for any type means that all endpoints are forced down. The all-down
-    // rule applies then too.
+    // No group serves this kind, which is normally NODATA. But a plan without a group for any kind
+    // means that all endpoints are forced down, and then an all-down rule of SERVFAIL applies.
     if (!is_all_down || all_down_rule != AllDown::Servfail || !is_empty(k)) return Pick::none;
     picked.all_down = 1;
     return Pick::servfail;

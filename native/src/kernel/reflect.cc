@@ -45,8 +45,8 @@ void format_v4(AddressText& text, Octets address) noexcept {
   }
 }
 
-// Like `formatV4`, for IPv6. The first longest run of two or more zero groups becomes `::` (RFC
-// 5952 §4).
+// Like `format_v4`, for IPv6. The first longest run of two or more zero groups becomes `::` (RFC
+// 5952 §4). `gap_at` stays 8, past the end, if there is none.
 void format_v6(AddressText& text, Octets address) noexcept {
   uint32_t gap_at = 8;
   uint32_t gap_size = 1;
@@ -90,7 +90,8 @@ bool write_reflected_record(Kernel& k, Octets octets) noexcept {
   return true;
 }
 
-// Writes an address as A, AAAA or TXT. An address of the other family is left out.
+// Writes an address as A, AAAA or TXT. An address of the other family is left out. Returns false
+// only if the record does not fit.
 bool write_address(Kernel& k, Octets address) noexcept {
   const uint32_t type = k.question->type;
   if (type != type_txt)
@@ -150,6 +151,9 @@ bool answer_reflected(Kernel& k) noexcept {
   const bool has_subnet = q.ecs_family != 0 && q.ecs_source != 0;
   if (has_subnet) k.picked.scope = q.ecs_source;
 
+  // The mode `subnet` answers with the client subnet, or 0.0.0.0 without one. `resolver` answers
+  // with the resolver's address. `client` answers with the subnet, and `both` with both; without a
+  // subnet, these two give the resolver's address.
   if (!has_subnet && mode == reflect_subnet) return write_address(k, no_subnet);
   if (!has_subnet || mode == reflect_resolver) return write_address(k, resolver);
   if (mode == reflect_both) {

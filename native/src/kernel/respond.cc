@@ -19,7 +19,8 @@ constexpr uint32_t hinfo_ttl = 0x100e0000;
 // The targets that `add_addresses` handles: all, those at or below the cut, or the others.
 enum class Targets : uint32_t { all, glue, siblings };
 
-// The result of `add_addresses`. `some` means that it skipped targets of the other kind.
+// The result of `add_addresses`. `some` means that it skipped targets that `selection` excludes,
+// and `glue_lost` that required glue does not fit.
 enum class Added : uint32_t { all, some, glue_lost };
 
 // `data` of the RRsetRef at `ref`: an RRset's ref in its shard, or a policy number.
@@ -28,6 +29,7 @@ uint32_t data_of(const Kernel& k, Ref ref) noexcept { return k.table.at<RRsetRef
 // Whether the RR is SVCB or HTTPS in ServiceMode, where the target `.` means the owner (RFC 9460
 // §2.5.2).
 bool targets_owner(const uint8_t* rr) noexcept {
+  // SVCB is type 64 and HTTPS 65, so the mask matches both. ServiceMode is any priority but 0.
   return (read_u16(rr + 2) & ~1u) == type_svcb && read_u16(rr + rr_head_size) != 0;
 }
 
@@ -73,6 +75,7 @@ bool authority_ds_or_proof(Kernel& k, uint32_t owner) noexcept {
 bool add_family(Kernel& k, Ref node, uint32_t type, uint32_t pos) noexcept {
   const Ref ref = find_rrset(k.table, node, type);
   if (ref == 0 || is_steered(k, ref)) return true;
+  // The position of the apex is 0, since the data of an address record has no name to compress.
   const uint32_t count = copy_signed(k, ref, k.found.shard, pos, 0);
   k.out.additionals += count;
   return count != 0;
@@ -95,6 +98,7 @@ bool below_cut(const Kernel& k, uint32_t cut) noexcept {
 Added add_addresses(Kernel& k, uint32_t from, uint32_t to, uint32_t target_at, uint32_t cut,
                     Targets selection) noexcept {
   Added result = Added::all;
+  // find_node overwrites `found.shard`, which a target of `.` needs again.
   const Ref owner_shard = k.found.shard;
   uint32_t seen = 0;
   uint32_t record_at = from;
@@ -103,11 +107,13 @@ Added add_addresses(Kernel& k, uint32_t from, uint32_t to, uint32_t target_at, u
     const uint8_t* rr = k.out.message + record_at;
     const uint32_t pos = record_at + rr_head_size + target_at;
     record_at += rr_head_size + read_u16(rr + 10);
+    // The added records will point at the target for their owner, so a pointer must reach it.
     if (!pointable(pos)) break;
 
     read_name(k.out, pos, k.target);
     const bool is_owner = k.target.label_count == 0 && targets_owner(rr);
     if (!is_owner && !ends_in_apex(k)) continue;
+    // `glue` takes only the targets at or below the cut, and `siblings` only the others.
     if (selection != Targets::all && below_cut(k, cut) != (selection == Targets::glue)) {
       result = Added::some;
       continue;
@@ -182,7 +188,8 @@ bool answer_steered(Kernel& k, uint32_t type) noexcept {
   // A name has one CNAME (RFC 2181 §10.1), however many a policy would pick.
   const uint32_t wanted = type == type_cname ? 1 : k.picked.count;
   uint32_t count = 0;
-  // A bit for the last octet of each address, so that few have to be compared.
+  // Two endpoints may have the same address. `seen` has one bit for the low five bits of each
+  // address written, so that only a repeated bit needs the full comparison.
   uint32_t seen = 0;
 
   for (uint32_t i = 0; i < wanted; i += 1) {
@@ -299,6 +306,7 @@ void additional_in(Kernel& k, uint32_t from, uint32_t to, uint32_t target_at) no
 Synthesis answer_subtree(Kernel& k, uint32_t dname_pos) noexcept {
   Writer& out = k.out;
   const NameScratch& name = *k.name;
+  // `dname_pos` is the DNAME's message offset. At the write position, it is still to be written.
   if (dname_pos == out.at) {
     const uint32_t owner = name.label_pos[k.found.label];
     const uint32_t count =

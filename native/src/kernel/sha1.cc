@@ -95,18 +95,21 @@ AZIMUTH_SHA void rounds_native(Lanes& s, const __m128i* w, size_t from) noexcept
 }
 
 AZIMUTH_SHA void compress_native(State& state, Block block) noexcept {
+  // Reverses all 16 octets: the words are big-endian, and the first belongs in the top lane.
   const __m128i order = _mm_set_epi64x(0x0001020304050607, 0x08090a0b0c0d0e0f);
   __m128i w[20];
   for (size_t i = 0; i < 4; i += 1) {
     const auto* at = reinterpret_cast<const __m128i*>(&block[i * 16]);
     w[i] = _mm_shuffle_epi8(_mm_loadu_si128(at), order);
   }
+  // The message schedule, four words at a time.
   for (size_t i = 4; i < 20; i += 1) {
     const __m128i mixed = _mm_xor_si128(_mm_sha1msg1_epu32(w[i - 4], w[i - 3]), w[i - 2]);
     w[i] = _mm_sha1msg2_epu32(mixed, w[i - 1]);
   }
 
   auto* at = reinterpret_cast<__m128i*>(state.data());
+  // The shuffle 0x1b reverses the four words, which puts a on top.
   const __m128i first = _mm_shuffle_epi32(_mm_loadu_si128(at), 0x1b);
   const __m128i last = _mm_set_epi32(static_cast<int>(state[4]), 0, 0, 0);
   // For the first four rounds, e comes from the state and is not derived from an earlier a.
@@ -121,6 +124,7 @@ AZIMUTH_SHA void compress_native(State& state, Block block) noexcept {
 
   const __m128i e = _mm_sha1nexte_epu32(s.before, last);
   _mm_storeu_si128(at, _mm_shuffle_epi32(_mm_add_epi32(s.abcd, first), 0x1b));
+  // The new e is the top word. It is read in halves, since reading a whole word needs SSE4.1.
   state[4] = static_cast<uint32_t>(_mm_extract_epi16(e, 6)) |
              static_cast<uint32_t>(_mm_extract_epi16(e, 7)) << 16;
 }
@@ -152,6 +156,8 @@ void hash(std::span<const uint8_t> octets, std::span<uint8_t, sha1_size> out,
     compress_block(state, octets.subspan(done).first<block_size>());
   }
 
+  // The padding is 0x80, zeros, and the length in 8 octets. With fewer than 9 octets left, it takes
+  // one more block.
   std::array<uint8_t, block_size> block = {};
   std::ranges::copy(octets.subspan(done), block.begin());
   block[size - done] = 0x80;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Packs the records of a zone's shard into zone transfer messages. The table stores each RRset in wire
-// form (a template), so records are copied and only their names are rewritten. `PackPlace` is the
-// cursor from which the next message resumes. Twin of src/serving/transfer/pack-shard.ts.
+// Packs the records of a zone's shard into zone transfer messages. The table stores each RRset in
+// wire form (a template), so records are copied and only their names are rewritten. The apex is the
+// question's name, at header_size. `PackPlace` is the cursor from which the next message resumes:
+// `slot` is the node, `half` its RRset or the signatures of that, `rr` the offset in the template,
+// and `fixup` the next pointer to rewrite. Twin of src/serving/transfer/pack-shard.ts.
 #include "src/kernel/transfer.hh"
 
 #include <cstring>
@@ -42,6 +44,8 @@ uint8_t* put_pointer(uint8_t* to, uint32_t target) noexcept {
 // apex. It cannot stay a pointer, because the RRset's other records may be in another message.
 uint8_t* put_end(const uint8_t* first, uint32_t cut, const Owner& owner, uint8_t* to) noexcept {
   const uint8_t* at = first + cut;
+  // A stored pointer leads to the apex, to the owner, or to labels earlier in the template. Those
+  // end in the root label, or in another pointer, which the next round follows.
   for (;;) {
     const uint32_t place = read_u16(at) & pointer_max;
     if (place == place_owner) to = copy(owner.labels, owner.size, to);
@@ -62,10 +66,12 @@ PackStop pack_set(const Table& table, Ref rrset, const Owner& owner, uint8_t* me
   const auto& head = table.at<RRset>(rrset);
   const Ref from = rrset + static_cast<uint32_t>(sizeof(RRset));
   const uint8_t* first = table.octets + from;
+  // The fixups: the offsets of the pointers in the template's RDATA, in ascending order.
   const Ref list = from + head.length + (head.length & 1u);
   while (place.rr < head.length) {
     const uint32_t end = place.rr + rr_head_size + read_u16(first + place.rr + 10);
     uint8_t* to = message + place.at;
+    // Spell the owner out unless the message already has it, at `owner_at`.
     if (place.owner_at == 0) {
       to = put_pointer(copy(owner.labels, owner.size, to), header_size);
     } else {
@@ -84,7 +90,10 @@ PackStop pack_set(const Table& table, Ref rrset, const Owner& owner, uint8_t* me
     to = copy(first + next, end - next, to);
 
     const auto size = static_cast<uint32_t>(to - message);
+    // The record is written before it is measured. If it does not fit, the cursor stays in front of
+    // it.
     if (size > place.limit) return PackStop::Full;
+    // Set RDLENGTH, since the expanded names have changed it.
     write_u16(rr + 8, static_cast<uint32_t>(to - rr) - (rr_head_size - owner_size));
     if (place.owner_at == 0 && place.at <= pointer_max) place.owner_at = place.at;
 
@@ -109,6 +118,7 @@ PackStop pack_half(const Table& table, Ref refs, const Owner& owner, uint8_t* me
     if (!has(ref.flags, RRsetFlag::Signed)) return PackStop::Done;
     return pack_set(table, signatures_at(table, rrset), owner, message, place);
   }
+  // The template has no addresses in its hints, so the caller must handle this RRset.
   if (has(ref.flags, RRsetFlag::Hints)) return PackStop::Hints;
   // The SOA begins and ends the transfer, so it is not packed here.
   if (ref.type == type_soa) return PackStop::Done;

@@ -14,6 +14,7 @@ namespace {
 constexpr uint32_t pointer = 0xc000;
 constexpr uint32_t pointer_max = 0x3fff;
 constexpr uint32_t opt_head_size = 11;
+// Octets of the client subnet option in front of its address.
 constexpr uint32_t ecs_size = 8;
 
 void patch_owners(uint8_t* from, const uint8_t* end, uint32_t owner_pos) noexcept {
@@ -22,6 +23,8 @@ void patch_owners(uint8_t* from, const uint8_t* end, uint32_t owner_pos) noexcep
   }
 }
 
+// In an RR whose owner is a pointer, the type is at octet 2, the class at 4, the TTL at 6 and
+// RDLENGTH at 10.
 uint32_t next_rr(const uint8_t* message, uint32_t rr) noexcept {
   return rr + rr_head_size + read_u16(message + rr + 10);
 }
@@ -55,6 +58,8 @@ void replace_end(Writer& out, uint32_t rr, uint32_t at, uint32_t pos) noexcept {
     const uint32_t end = end_of_labels(m, later);
     if (end == 0 || m[end] == 0) continue;
     const uint32_t to = read_u16(m + end) & pointer_max;
+    // A pointer into the replaced labels now leads to the same labels at `pos`. One to a later RR
+    // moves with that RR.
     if (to >= at) write_pointer(m + end, to < next ? pos + to - at : to - saved);
   }
 
@@ -110,7 +115,8 @@ uint32_t copy_rrset(Writer& out, const Table& table, Ref rrset, uint32_t owner_p
   std::memcpy(to, table.octets + from, size);
 
   // A fixup is the offset of a pointer whose target is the apex, the owner, or a place in the
-  // RRset.
+  // RRset. The list of fixups follows the RRs, at an even offset. The stored pointer holds
+  // place_apex, place_owner, or an offset from the start of the RRs.
   const Ref list = from + size + (size & 1);
   for (uint32_t i = 0; i < head.fixup_count; i += 1) {
     uint8_t* at = to + table.at<uint16_t>(list + i * 2);
@@ -122,12 +128,15 @@ uint32_t copy_rrset(Writer& out, const Table& table, Ref rrset, uint32_t owner_p
     write_pointer(at, pos);
   }
 
+  // The stored owners point at the question's name, which begins right after the header.
   if (owner_pos != header_size) patch_owners(to, to + size, owner_pos);
   out.at += size;
   return head.count;
 }
 
 // Compresses the server names of the NS RRset that was just copied to `from` against the question.
+// For the question www.a.sub.example and the cut sub.example, `ns.a` and a pointer to the cut
+// become `ns` and a pointer to a.sub.example. The saved octets can decide whether glue fits.
 void shorten_servers(Writer& out, uint32_t from, const NameScratch& name) noexcept {
   // After an alias, the name is not contiguous in the message. place_max bounds the work.
   if (name.label_pos[0] != header_size || out.at - from > place_max) return;
@@ -138,6 +147,8 @@ void shorten_servers(Writer& out, uint32_t from, const NameScratch& name) noexce
     uint32_t at = rr + rr_head_size;
     const uint32_t end = end_of_labels(m, rr);
     if (end == 0) continue;
+    // The server's name is the labels in [at, end), and then the suffix at `suffix_pos`. That
+    // suffix must be part of the question.
     const uint32_t suffix_pos = m[end] == 0 ? root : read_u16(m + end) & pointer_max;
     if (suffix_pos > root) continue;
 
@@ -200,6 +211,8 @@ void read_name(const Writer& out, uint32_t pos, NameScratch& name) noexcept {
   uint32_t labels = 0;
   for (uint32_t hops = 0;;) {
     const uint32_t length = out.message[at];
+    // Follow a pointer. One that leads out of the answer, or one hop too many, falls through and
+    // ends the name as an invalid label.
     if (length >= 0xc0 && hops < labels_max) {
       at = (length & 0x3f) << 8 | out.message[at + 1];
       hops += 1;
@@ -241,6 +254,7 @@ void write_opt(Writer& out, const Question& q, uint32_t extended_rcode, uint32_t
   const uint32_t octets = (q.ecs_source + 7) >> 3;
   const uint32_t data_size = q.ecs_family == 0 ? 0 : ecs_size + octets;
 
+  // The root as owner, type 41, our UDP size as class, extended RCODE, version 0, flags, RDLENGTH.
   record[0] = 0;
   write_u16(record + 1, 41);
   write_u16(record + 3, udp_size);
@@ -249,6 +263,7 @@ void write_opt(Writer& out, const Question& q, uint32_t extended_rcode, uint32_t
   write_u16(record + 7, q.dnssec_ok);
   write_u16(record + 9, data_size);
   if (data_size != 0) {
+    // Option 8: code, length, family, source prefix length, scope, address.
     write_u16(record + 11, 8);
     write_u16(record + 13, 4 + octets);
     write_u16(record + 15, q.ecs_family);
@@ -264,6 +279,7 @@ void write_opt(Writer& out, const Question& q, uint32_t extended_rcode, uint32_t
 // Writes the header. Returns the size of the message.
 uint32_t finish(Writer& out, const Question& q) noexcept {
   uint8_t* m = out.message;
+  // Set QR (0x80), keep the opcode and RD of the request (0x79), and add AA and TC.
   m[2] = static_cast<uint8_t>(0x80u | (m[2] & 0x79u) | out.aa << 2 | out.truncated << 1);
   m[3] = static_cast<uint8_t>(out.rcode);
   // The question is left in place. QDCOUNT is 0 if it could not be parsed.
