@@ -11,6 +11,8 @@ namespace azimuth::xdp {
 
 constexpr uint32_t machines_shift = 4;
 
+// `lane->homes` has the home of each place, followed by the substitute of each. 0 means none.
+// `below` masks the index, so that the verifier sees its bound.
 AZIMUTH_INLINE uint32_t& home_at(Lane* lane, uint32_t place) {
   return lane->homes[below<2 * answers_max>(place)];
 }
@@ -34,7 +36,9 @@ AZIMUTH_STEP ramp_of(Lane* lane, uint32_t member) {
   return steps == 0 || steps > ramp_steps ? ramp_steps : steps;
 }
 
-// Makes a member the home of `place`, if it beats the current one and has no earlier place.
+// Makes a member the home of `place`, if it beats the current one and has no earlier place. The
+// lowest cost per weight wins; `lane->cost[0]` and `lane->weight[0]` are those of the current one.
+// The null checks in this file are for the verifier, and a step that has no result returns 0.
 AZIMUTH_STEP compare_home(Lane* lane, uint32_t member, uint32_t key, uint32_t place,
                           uint32_t shift) {
   if (lane == nullptr) return 0;
@@ -82,6 +86,8 @@ AZIMUTH_STEP find_substitute(Lane* lane, uint32_t name, uint32_t place, uint32_t
   const uint32_t ramp = ramp_of(lane, home_at(lane, place));
   home_at(lane, machines + place) = 0;
   if (ramp == ramp_steps) return 0;
+  // A home with a part of its weight splits its clients with the substitute. So the client's hash
+  // decides, and the ECS scope must cover it.
   if (ramp != 0) lane->is_keyed = 1;
   return find_home(lane, place_key(name, place), machines + place, answers_shift);
 }
@@ -92,6 +98,8 @@ AZIMUTH_STEP take_place(Lane* lane, uint32_t place, uint32_t machines, uint32_t 
   if (lane == nullptr) return 0;
   const uint32_t home = home_at(lane, place);
   const uint32_t substitute = home_at(lane, machines + place);
+  // The home keeps the fraction ramp(home) / ramp(substitute) of its clients: half of them at 4
+  // steps against 8, none if it is down, and all if it works and has no substitute.
   const bool stays_at_home =
       (client_hash & 0xffff) * ramp_of(lane, substitute) < ramp_of(lane, home) << 16;
   const uint32_t member = stays_at_home ? home : substitute;
@@ -117,6 +125,7 @@ AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32
     find_substitute(lane, name, place, machines);
   }
 
+  // The high 16 bits of this hash select the place, and the low 16 bits home or substitute.
   const uint32_t client_hash = mix_hash(key ^ name);
   const uint32_t first = (client_hash >> 16) * machines >> 16;
   if (take_place(lane, first, machines, client_hash) == 0) return 0;
@@ -131,6 +140,7 @@ AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32
 // Picks endpoints, like `choose`. `key` is the hash of the client, and `hash` that of the name.
 AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bool bundled) {
   constexpr auto by_client = static_cast<uint32_t>(Picker::Rendezvous);
+  // The second octet of the plan's settings is: answers | machines << machines_shift.
   const uint32_t setting = lane->settings >> 8 & 0xff;
   const uint32_t machines =
       setting >> machines_shift < answers_max ? setting >> machines_shift : answers_max;
@@ -140,11 +150,13 @@ AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bo
 
   const bool has_groups = lane->group_count > 1;
   if (has_groups) {
+    // Pick one endpoint among all groups, only to keep its group as `lane->groups[0]`.
     if (choose(lane, by_client, 1, key) != go_on) return passed_steering;
     keep_group(lane);
   }
 
   lane->picked_count = 0;
+  // The low 16 bits of a group's first word are the number of its members.
   const uint32_t members = plan_word((lane->groups[0] & row_mask) * row_words) & 0xffff;
   if (members > compared_max) return passed_steering;
   if (members > machines) take_places(lane, machines, answers, key, mix_hash(hash));

@@ -8,7 +8,8 @@
 //                                                                              └ respond.hh
 //
 // It is only an accelerator. A query that it cannot answer is "passed": it goes on, unchanged, to
-// the sockets.
+// the sockets. Most functions return a Reason: `go_on`, or why the query is passed. A query is
+// "shed" if it is dropped because of overload. `below<n>` masks an index for the verifier (bpf.hh).
 //
 // Invariants
 //   X1  The frame stays unchanged until the last step that can fail. The answer is built in the
@@ -49,6 +50,7 @@ AZIMUTH_INLINE void count_query(Lane* lane, uint32_t size_in) {
   count(lane, offsetof(Counters, octets_in), size_in);
   lane->types[below<type_places>(lane->type < type_words_size ? lane->type : 0)] += 1;
 
+  // `result` is the offset of the counter of the lookup's result, or 0 if there was no lookup.
   if (lane->result != 0) {
     lane->counters[below<counter_places>(lane->result / sizeof(double))] += 1;
     lane->zones[below<zone_tallies_max>(lane->zone_tally)] += 1;
@@ -56,6 +58,7 @@ AZIMUTH_INLINE void count_query(Lane* lane, uint32_t size_in) {
   if (lane->cookie_size != 0) {
     lane->counters[below<counter_places>(lane->cookie_counter / sizeof(double))] += 1;
   }
+  // `made` is the number of names answered from a wildcard.
   if ((lane->aliases | lane->made) != 0) {
     count(lane, offsetof(Counters, alias), lane->aliases);
     count(lane, offsetof(Counters, synthesized), lane->made);
@@ -65,6 +68,8 @@ AZIMUTH_INLINE void count_query(Lane* lane, uint32_t size_in) {
   count(lane, offsetof(Counters, steered), 1);
   if (lane->all_down != 0) count(lane, offsetof(Counters, steered_all_down), 1);
 
+  // `tally` is 1 plus the index of the counter of the policy and POP, or 0 for none. All processors
+  // share these counters, so the addition is atomic.
   if (lane->tally == 0) return;
   if (lane->tally > lane->tally_end) lane->tally_end = lane->tally;
   auto* tally = octets_at<MapNumber::tallies, tallies_octets>(uint64_t{lane->tally - 1} * 8);
@@ -89,14 +94,17 @@ AZIMUTH_INLINE uint32_t count_answer(Lane* lane, uint32_t size_out) {
 // query if its answer might need a stale-answer error or a report channel option.
 AZIMUTH_INLINE uint32_t read_settings(Lane* lane) {
   const auto& settings = load<const volatile Settings>(value_of<MapNumber::settings>());
+  // The sequence number is odd while the settings are being written.
   if (lane->root == 0 || (settings.sequence & 1) != 0) return passed_settings;
   const bool sends_errors = has(settings.flags, SettingsFlag::ExtendedErrors);
   const bool is_stale = sends_errors && settings.stale_since_secs != 0;
+  // The agent domain receives error reports (RFC 9567). The root, of 1 octet, counts as none.
   const bool has_agent = settings.agent_size > 1;
   return lane->edns != 0 && (is_stale || has_agent) ? passed_settings : go_on;
 }
 
 AZIMUTH_INLINE Reason read_query(Lane* lane) {
+  // A valid cookie will set this: it proves the client's address.
   lane->is_proved = 0;
   const Reason question_reason = read_question(lane);
   if (question_reason != go_on) return question_reason;
@@ -137,6 +145,7 @@ AZIMUTH_INLINE bool resize(xdp_md* context, Lane* lane) {
   const uint32_t wanted =
       lane->at + lane->tag_size + (lane->family == 4 ? head_size_of(4) : head_size_of(6));
   const auto more = static_cast<int32_t>(wanted - frame_size(context));
+  // Try the head alone, then the tail alone, then both. `more` is negative if the frame shrinks.
   if (more <= front_max && adjust_head(context, -more) == 0) return true;
   if (adjust_tail(context, more) == 0) return true;
   return grow_both_ends(context, more, front_usual) || grow_both_ends(context, more, front_max);
@@ -155,6 +164,7 @@ AZIMUTH_INLINE int send(xdp_md* context, Lane* lane) {
 AZIMUTH_INLINE int conclude(xdp_md* context, Lane* lane) {
   finish(lane);
   if (!resize(context, lane)) {
+    // The sockets will pick again, so undo this answer's round-robin steps.
     step_back(lane);
     count_outcome(lane, passed_room);
     return action_pass;
@@ -163,6 +173,7 @@ AZIMUTH_INLINE int conclude(xdp_md* context, Lane* lane) {
   const auto& settings = settings_now();
   if ((settings.answer_mode | settings.request_mode) != 0) {
     const uint32_t outcome = throttle(lane);
+    // The answer has lost its records, so its header, OPT and size are made again.
     if (outcome == send_short) {
       finish(lane);
       if (!resize(context, lane)) return action_drop;
@@ -207,6 +218,7 @@ extern "C" __attribute__((section("xdp"))) int serve(xdp_md* context) {
   else if (reason == is_shed) action = action_drop;
   else count_outcome(lane, reason);
 
+  // `unsampled` counts down the queries until the next check whether a sample is due.
   if (lane->unsampled != 0) lane->unsampled -= 1;
   else sample(lane, action == action_send ? 1 : 0, action == action_pass ? 0 : 1);
   return action;

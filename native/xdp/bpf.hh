@@ -64,6 +64,7 @@ constexpr uint64_t mark_value = 0x617a6d02;
 template <MapNumber map>
 AZIMUTH_INLINE const void* map_of() {
   const void* pointer;
+  // `ll` loads a 64-bit constant: the mark in its upper half, and the map's number in the lower.
   asm("%0 = %1 ll" : "=r"(pointer) : "i"(mark_map << 32 | static_cast<uint64_t>(map)));
   return pointer;
 }
@@ -121,6 +122,8 @@ AZIMUTH_INLINE uint64_t below(uint64_t index) {
 
 // 1 if a <= b, else 0, without a branch that the compiler could see (V2).
 AZIMUTH_INLINE uint64_t at_most(uint64_t a, uint64_t b) {
+  // The top bit of the difference is its sign, so both must be below 2^63. The empty `asm` hides
+  // the value from the optimiser.
   uint64_t less = b - a;
   asm volatile("" : "+r"(less));
   less >>= 63;
@@ -142,6 +145,7 @@ AZIMUTH_INLINE uint64_t first_octets(uint32_t count) {
   return ~uint64_t{0} >> (beyond & 63);
 }
 
+// A reference to the T at `at`. Despite the name, it is also assigned to.
 template <typename T>
 AZIMUTH_INLINE T& load(void* at) {
   return *static_cast<T*>(at);
@@ -171,6 +175,7 @@ AZIMUTH_INLINE uint32_t& cursor_of(uint32_t row) {
 // Nanoseconds of the clock that the socket threads use too.
 AZIMUTH_INLINE uint64_t clock_ns() {
   const auto& constants = load<const volatile Constants>(value_of<MapNumber::constants>());
+  // The mask and the offset let a test replace the clock.
   return (coarse_clock() & constants.clock_mask) + constants.clock_ns;
 }
 
@@ -184,6 +189,7 @@ AZIMUTH_INLINE const volatile Settings& settings_now() {
   return load<const volatile Settings>(value_of<MapNumber::settings>());
 }
 
+// AA and TC, as bits of the third octet of the header.
 constexpr uint32_t flag_authoritative = 4;
 constexpr uint32_t flag_truncated = 2;
 

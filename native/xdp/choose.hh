@@ -2,8 +2,12 @@
 //
 // Selects the endpoints of an answer among the members of the groups that serve the client, in the
 // XDP program. In a group that is too large to compare its members, it draws them at random. If the
-// draws find too few, all are compared, up to a limit. Twin of src/serving/answer/choose.ts and
-// draw.ts.
+// draws find too few, all are compared, up to a limit. A member is an endpoint with its weight, as
+// a word offset in plan memory. A group's first word is: number of members | slot bits << 16. An
+// `entry` of a plan has the group's row in its low bits, and in its top bits the `part` of the
+// group's weight that counts. `lane->kind` is the queried family: 0 for A, 1 for AAAA, 2 for CNAME.
+// Steps (AZIMUTH_STEP), their null checks and `below<>` are for the verifier (bpf.hh). Twin of
+// src/serving/answer/choose.ts and draw.ts.
 #pragma once
 #include "xdp/pick.hh"
 
@@ -100,11 +104,13 @@ AZIMUTH_STEP draw_at(Lane* lane, uint32_t point) {
   const uint32_t members = size & 0xffff;
   const uint32_t slot = static_cast<uint32_t>(uint64_t{point} >> ((32 - bits) & 63));
   const uint32_t slots = first + members * member_words;
+  // Two slots share a word. Each holds the number of a member, from 1, or 0 if it is empty.
   const uint32_t member_number = plan_word(slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
   if (member_number == 0 || member_number > members) return 0;
 
   const uint32_t member = first + (member_number - 1) * member_words;
   const uint32_t share = share_of(member);
+  // `share` has one bit for each family that the member answers now.
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
 
   // The next 15 bits of `point` decide whether the member accepts this draw.
@@ -132,10 +138,12 @@ AZIMUTH_STEP compare_member(Lane* lane, uint32_t member, uint32_t part, uint32_t
   if (lane == nullptr) return 0;
   const uint32_t share = share_of(member);
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
+  // Count the candidates only once: in the pass for the first endpoint.
   if (lane->picked_count == 0) lane->choices += 1;
 
   const uint64_t weight = part_of(share & weight_mask, part);
   const uint64_t cost = cost_of(member, key);
+  // The lowest cost per weight wins. `weight[0]` is 0 until there is a candidate.
   if (lane->weight[0] != 0 && cost * lane->weight[0] >= lane->cost[0] * weight) return 0;
   if (is_taken(lane, member) != 0) return 0;
 
@@ -182,6 +190,7 @@ AZIMUTH_INLINE Reason compare_members(Lane* lane, uint32_t answers, uint32_t key
   return lane->picked_count == 0 ? passed_steering : go_on;
 }
 
+// Applies the picker to the members that `gather` has listed.
 AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t picker_number, uint32_t wanted,
                                      uint32_t key) {
   if (lane == nullptr) return 0;
@@ -192,6 +201,7 @@ AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t picker_number, uint32_
     return 0;
   }
 
+  // take_highest is a shortcut for one answer. It returns false if it cannot decide.
   if (picker == Picker::Rendezvous)
     return wanted == 1 && take_highest(lane, key) ? 0 : rendezvous(lane, wanted, key);
   if (picker == Picker::Wrr) return by_share(lane, wanted, first_step(lane) * golden);
@@ -200,6 +210,7 @@ AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t picker_number, uint32_
   return by_share(lane, wanted, key);
 }
 
+// Whether the picker ignores the configured number of answers.
 AZIMUTH_INLINE bool takes_all(Picker picker) {
   return picker == Picker::All || picker == Picker::Independent;
 }
@@ -212,6 +223,9 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t picker_number, uint32_t answers, uint32
   const uint32_t wanted = takes_all(picker) || answers > answers_max ? answers_max : answers;
   lane->picked_count = 0;
 
+  // If some group is large, there are three cases. A rendezvous among at most compared_max members
+  // compares them all. Otherwise one group is kept: if it is small, it is gathered further below;
+  // if it is large, its members are drawn, or compared for a rendezvous within the limit.
   const uint32_t is_large = has_large(lane);
   if (is_large != 0) {
     const bool is_rendezvous = picker == Picker::Rendezvous;
@@ -219,9 +233,12 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t picker_number, uint32_t answers, uint32
     if (!is_compared) lane->is_keyed = 1;
     if (!is_compared && lane->group_count > 1) pick_group(lane, key);
     if (is_compared || slot_bits_of(lane->groups[0]) != 0) {
+      // Count again, because pick_group may have left fewer members.
       if (is_rendezvous && count_members(lane) <= compared_max) {
+        // compare_member counts the candidates.
         lane->choices = 0;
       } else {
+        // Any number above one: the members of a large group are not counted.
         lane->choices = 2;
         draw_members(lane, picker == Picker::Wrr ? 1 : 0, wanted, key);
         if (lane->picked_count < wanted && count_members(lane) > compared_max)
@@ -234,6 +251,7 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t picker_number, uint32_t answers, uint32
     }
   }
 
+  // The second argument is `dead`: with 1, members that are down are listed too.
   const Reason working_reason = gather(lane, 0);
   if (working_reason != go_on) return working_reason;
   if (lane->choices == 0) {
@@ -255,6 +273,7 @@ AZIMUTH_STEP keep_group(Lane* lane) {
     if (i >= lane->group_count) break;
     const uint32_t group = (lane->groups[i] & row_mask) * row_words;
     const uint32_t first = group + sizeof(Group) / 4;
+    // One unsigned comparison covers both ends of the group's members.
     if (lane->last_member - first >= (plan_word(group) & 0xffff) * member_words) continue;
     lane->groups[0] = lane->groups[i];
     break;
@@ -270,11 +289,13 @@ AZIMUTH_STEP gather_member(Lane* lane, uint32_t member) {
   const uint64_t count = below<choices_max>(lane->choices);
   lane->member[count] = member;
   lane->weight[count] = share & weight_mask;
+  // The member is always written, but counted only if it answers the queried family.
   lane->choices += share >> ((answers_shift + lane->kind) & 31) & 1;
   return 0;
 }
 
-// Adds the others of a member's bundle to the choices. They form a ring.
+// Adds the others of a member's bundle to the choices. A bundle is a few members whose combinations
+// are signed in advance. They form a ring: the high half of `accept` is the index of the next.
 AZIMUTH_STEP gather_bundle(Lane* lane, uint32_t start) {
   if (lane == nullptr) return 0;
   keep_group(lane);
@@ -299,7 +320,8 @@ AZIMUTH_STEP choose_in_bundle(Lane* lane, uint32_t picker_number, uint32_t answe
   gather_bundle(lane, lane->last_member);
 
   if (lane->choices != 0) {
-    // These two pickers have no first endpoint. The pick above has only selected the bundle.
+    // `all` and `independent` have no first endpoint. The caller's pick has only selected the
+    // bundle.
     if (takes_all(picker)) lane->picked_count = 0;
     if (picker == Picker::All) take_all(lane);
     else if (picker == Picker::Independent) independent(lane, key);

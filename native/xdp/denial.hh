@@ -35,6 +35,7 @@ AZIMUTH_STEP put_key_word(Lane* lane, uint32_t from, uint32_t to, uint32_t left)
   const uint64_t mask = first_octets(left);
   const uint64_t word = lower_eight(load<uint64_t>(message_at(lane, from)));
   key_word(lane, to) = word & mask;
+  // An octet below 2 gains its top bit when 2 is subtracted. That tests all eight at once.
   return ((word - each * 2) & ~word & each * 0x80 & mask) == 0 ? 1 : 0;
 }
 
@@ -53,7 +54,9 @@ AZIMUTH_STEP put_key_label(Lane* lane, uint32_t pos) {
   return go_on;
 }
 
-// The key of the suffix at `label`, or with `stars` 1 of the wildcard below it (src/serving/table/denial-key.ts).
+// Builds the search key of the suffix at `label`, or with `stars` 1 of the wildcard below it. A key
+// has the labels from the apex outwards, each followed by 0, so that keys sort like the NSEC chain
+// (src/serving/table/denial-key.ts).
 AZIMUTH_STEP put_key(Lane* lane, uint32_t label, uint32_t stars) {
   if (lane == nullptr) return passed_signed;
   const uint32_t apex = lane->apex_label;
@@ -81,6 +84,7 @@ AZIMUTH_INLINE uint32_t entry_of(uint32_t segment, uint32_t index) {
 AZIMUTH_STEP is_at_most_key(Lane* lane, uint32_t segment, uint32_t index) {
   if (lane == nullptr) return 0;
   const auto& entry = table_at<DenialEntry>(entry_of(segment, index));
+  // An entry's prefix is the first four octets of its key, as a big-endian number.
   const uint32_t prefix = swap32(load<uint32_t>(lane->key));
   if (entry.prefix != prefix) return at_most(entry.prefix, prefix);
 
@@ -171,6 +175,7 @@ AZIMUTH_STEP find_owner(Lane* lane, uint32_t ref, uint32_t size) {
   }
 
   if (left != 0) return 0;
+  // Set up as much of the current name as probe_node reads for label 0.
   lane->hash[0] = lane->owner_hash;
   lane->name_size = size + segment_at<Zone>(lane->zone).apex_size;
   return probe_node(lane, 0, 0);
@@ -191,6 +196,7 @@ AZIMUTH_STEP is_proved_by(Lane* lane, uint32_t rrset) {
 AZIMUTH_STEP cap_proof(Lane* lane, uint32_t from) {
   if (lane == nullptr) return 0;
   const uint32_t soa = lane->zone + segment_at<Zone>(lane->zone).negative_soa;
+  // The TTL is at octet 6 of the SOA.
   cap_ttls(lane, from, swap32(table_at<uint32_t>(soa + sizeof(RRset) + 6)));
   if (lane->nodata != 0) cap_ttls(lane, from, table_at<Policy>(lane->policy).negative_ttl_secs);
   return 0;
@@ -206,7 +212,8 @@ AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
   if (found == 0) return is_missing;
   const auto& ref = table_at<RRsetRef>(found);
 
-  // Two versions of one record in an answer do not validate.
+  // `lane->nodata` is the NSEC of a steered name without the type that it has no endpoint for. It
+  // replaces the usual one everywhere, since two versions in one answer do not validate.
   const uint32_t rrset =
       lane->nodata != 0 && at == lane->node ? lane->nodata : lane->shard + ref.data;
   if (is_proved_by(lane, rrset) != 0) return go_on;
@@ -215,6 +222,7 @@ AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
 
   const uint32_t apex = label_pos(lane, lane->apex_label);
   const uint32_t size = pos == 0 ? node.owner_size : 0;
+  // The owner is the labels that are appended here, a name already in the message, or the apex.
   const uint32_t owner = size != 0 ? lane->at : pos != 0 ? pos : apex;
   append(lane, at + sizeof(Node) + node.rrset_count * uint32_t{sizeof(RRsetRef)}, size);
   const uint32_t first = lane->at;
@@ -253,11 +261,15 @@ AZIMUTH_INLINE bool has_nsec_chain(uint32_t zone) {
 // Proves the NODATA or NXDOMAIN that was found.
 AZIMUTH_STEP prove_negative(Lane* lane) {
   if (lane == nullptr || !has_nsec_chain(lane->zone)) return passed_signed;
+  // NXDOMAIN: cover the whole name (label 0, stars 0), and the wildcard below its closest encloser
+  // (stars 1).
   if (lane->node == 0) {
     const Reason covered = write_covering(lane, 0, 0);
     return covered != go_on ? covered : write_covering(lane, lane->encloser, 1);
   }
 
+  // NODATA: write the NSEC of the node, whose shard is `home`. `is_made` means that the node is a
+  // wildcard; then the name itself must be covered too.
   lane->shard = lane->home;
   const bool is_synthesized = lane->is_made != 0;
   Reason written = write_nsec(lane, lane->node, is_synthesized ? 0 : label_pos(lane, 0));

@@ -18,6 +18,7 @@ constexpr uint32_t ethertype_ipv6 = 0x86dd;
 constexpr uint32_t ethertype_8021q = 0x8100;
 constexpr uint32_t ethertype_8021ad = 0x88a8;
 constexpr uint32_t protocol_udp = 17;
+// The TTL, or hop limit, of the packets that are sent.
 constexpr uint32_t hops = 64;
 // Octets by which a frame may grow at its head. A driver leaves at least 192 there, usually 256,
 // and 64 of them are needed to send the frame.
@@ -90,6 +91,7 @@ AZIMUTH_INLINE uint64_t take_message(xdp_md* context, Lane* lane, uint32_t head)
     sum += sum_word(word);
   }
 
+  // The last 1 to 7 octets. A whole word would reach past the frame.
   const uint32_t size = frame_size(context);
   const uint32_t rest = (size - head - header_size) & 7;
   if (rest == 0) return sum;
@@ -122,6 +124,8 @@ AZIMUTH_INLINE uint64_t put_message(xdp_md* context, Lane* lane, uint32_t head, 
 
   const uint32_t rest = (size - header_size) & 7;
   if (rest == 0) return sum;
+  // Sum only the last `rest` octets. They are written as the last whole word of the message, which
+  // overlaps the one before.
   sum += sum_word(load<uint64_t>(message_of(lane) + i) << ((64 - rest * 8) & 63) >>
                   ((64 - rest * 8) & 63));
   uint8_t* last = frame_begin(context) + below<2048>(head + size - 8);
@@ -133,8 +137,8 @@ AZIMUTH_INLINE const DoorValue* find_door(const Door& door) {
   return static_cast<const DoorValue*>(map_lookup(map_of<MapNumber::doors>(), &door));
 }
 
-// Whether the door is the one that was found last, and no door has changed since. That saves a map
-// lookup.
+// Whether the door is the one that was found last, and no door has changed since: `turn` grows with
+// each change of a door or route. That saves a map lookup.
 AZIMUTH_INLINE bool is_known(Lane* lane, const Door& door, uint32_t turn) {
   const auto* sought = reinterpret_cast<const uint64_t*>(&door);
   const uint64_t* known = lane->door;
@@ -162,6 +166,9 @@ template <uint32_t family>
 AZIMUTH_INLINE bool open_door(Lane* lane, Door& door, uint8_t* frame) {
   constexpr uint32_t words = family == 4 ? 1 : 4;
   constexpr uint32_t size = family == 4 ? 4 : 16;
+  // The source and destination addresses end the IP header. For IPv4 both are in one word; for IPv6
+  // the source is words 0 and 1, and the destination 2 and 3. `ports` has the source in its low
+  // half.
   uint8_t* addresses = frame + head_size_of(family) - udp_size - 2 * size;
   for (uint32_t i = 0; i < words; i += 1) lane->addresses[i] = octets<uint64_t>(addresses + i * 8);
   const uint32_t ports = octets<uint32_t>(addresses + 2 * size);
@@ -171,8 +178,11 @@ AZIMUTH_INLINE bool open_door(Lane* lane, Door& door, uint8_t* frame) {
   door.address[1] = family == 4 ? 0 : lane->addresses[3];
   door.station_port |= uint64_t{ports >> 16} << 48;
   door.link |= uint64_t{family} << 48;
+  // Source port 0 cannot be answered.
   if (!enter_door(lane, door) || (ports & 0xffff) == 0) return false;
 
+  // The key for the route back. Its prefix is the 32 bits of the routing table, and then the
+  // address.
   RouteKey& client = lane->client;
   client.bits = 32 + size * 8;
   client.address[0] = family == 4 ? lane->addresses[0] & 0xffffffff : lane->addresses[0];
@@ -215,12 +225,14 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
   const uint8_t* end = frame_end(context);
   if (frame + head_size_of(4) > end) return false;
   Door door;
+  // The first 6 octets are the destination MAC address, and the next 6 the source.
   door.station_port = octets<uint64_t>(frame) << 16 >> 16;
   door.link = context->ingress_ifindex;
   lane->peer_station = octets<uint64_t>(frame + 4) >> 16;
 
   uint32_t tag_size = 0;
   if (is_tag(frame + 12)) {
+    // The low 12 bits of the tag are the VLAN.
     door.link |= uint64_t{wire16(frame + 14) & 0xfff} << 32;
     tag_size = vlan_tag_size;
   }
@@ -243,6 +255,7 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
     lane->size = size - udp_size;
     const uint64_t sum = take_message(context, lane, tag_size + head_size_of(4));
     const uint32_t received = octets<uint16_t>(udp + 6);
+    // Over IPv4, 0 means that the sender has computed no checksum.
     return received == 0 || has_valid_checksum<4>(lane, size, received, sum);
   }
 
@@ -275,6 +288,7 @@ AZIMUTH_INLINE void put_udp(Lane* lane, uint8_t* udp, uint32_t size, uint64_t su
   const uint32_t length = swap16(size + udp_size);
   const uint32_t all = fold_sum(sum + lane->ports + 2 * uint64_t{length} + swap16(protocol_udp));
   octets<uint32_t>(udp) = lane->ports << 16 | lane->ports >> 16;
+  // A checksum of 0 would mean none, so it is sent as 0xffff (RFC 768).
   octets<uint32_t>(udp + 4) = length | (all == 0xffff ? 0xffff0000 : ~all << 16);
 }
 
@@ -285,7 +299,9 @@ AZIMUTH_INLINE void put_ipv4(xdp_md* context, Lane* lane, uint32_t size) {
   if (frame + head_size_of(4) > frame_end(context)) return;
 
   const uint64_t addresses = lane->addresses[0];
-  // No fragments, and so no need of an identification (RFC 6864 §4.1).
+  // The first three words of the IP header, little-endian: version, header size and total length;
+  // the flag "don't fragment" (0x40), and so no need of an identification (RFC 6864 §4.1); TTL and
+  // protocol, to which the checksum is added.
   const uint32_t first = 0x45 | swap16(size + udp_size + ipv4_size) << 16;
   constexpr uint32_t second = 0x40 << 16;
   constexpr uint32_t third = hops | protocol_udp << 8;
@@ -295,6 +311,7 @@ AZIMUTH_INLINE void put_ipv4(xdp_md* context, Lane* lane, uint32_t size) {
   octets<uint32_t>(frame + 14) = first;
   octets<uint32_t>(frame + 18) = second;
   octets<uint32_t>(frame + 22) = third | ~fold_sum(sum + first + second + third) << 16;
+  // Source and destination change places.
   octets<uint64_t>(frame + 26) = addresses << 32 | addresses >> 32;
   put_udp(lane, frame + 34, size, message + sum);
 }
@@ -305,11 +322,13 @@ AZIMUTH_INLINE void put_ipv6(xdp_md* context, Lane* lane, uint32_t size) {
   if (frame + head_size_of(6) > frame_end(context)) return;
 
   octets<uint16_t>(frame + 12) = swap16(ethertype_ipv6);
+  // Version 6, without traffic class and flow label.
   octets<uint32_t>(frame + 14) = 0x60;
   octets<uint32_t>(frame + 18) = swap16(size + udp_size) | protocol_udp << 16 | hops << 24;
   for (uint32_t i = 0; i < 4; i += 1) {
     const uint64_t word = lane->addresses[i];
     sum += sum_word(word);
+    // `i ^ 2` swaps source and destination.
     octets<uint64_t>(frame + 22 + (i ^ 2) * 8) = word;
   }
   put_udp(lane, frame + 54, size, sum);

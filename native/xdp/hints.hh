@@ -5,7 +5,9 @@
 //
 // The writer is a state machine in `lane->hints`. It returns to `answer_hinted` whenever a hint
 // needs a pick, and resumes afterwards. eBPF limits the depth of calls, and this way `pick` has as
-// much depth left as for an address query.
+// much depth left as for an address query. `from` is the table offset of the next piece, `end` the
+// end of its record there, `record` that record's message offset (0 before the first), and `left`
+// the number of records not yet begun.
 #pragma once
 #include "xdp/lookup.hh"
 #include "xdp/steer.hh"
@@ -30,6 +32,7 @@ AZIMUTH_INLINE void lower_hint_ttl(Lane* lane, uint32_t wire) {
   if (swap32(wire) < lane->hints.ttl) lane->hints.ttl = swap32(wire);
 }
 
+// Whether the SVCB or HTTPS RRset is signed in advance.
 AZIMUTH_INLINE bool has_variants(Lane* lane) {
   return has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants);
 }
@@ -93,6 +96,7 @@ AZIMUTH_INLINE Reason find_target(Lane* lane) {
   const uint32_t pos = hints.record + rr_head_size + service_target_at;
   if (message_u8(lane, pos) == 0) return go_on;
 
+  // The lookup of the target overwrites the current name, which is loaded again at the end.
   const uint32_t owner = label_pos(lane, 0);
   if (load_name(lane, pos) != go_on) return passed_name;
   hints.name = lane->hash[0];
@@ -121,6 +125,9 @@ AZIMUTH_INLINE Reason put_hint(Lane* lane) {
   hints.policy = ref.data;
   lane->kind = hint_kind(lane);
   if (!has_variants(lane)) return wants_pick;
+  // An RRset that is signed in advance has steered hints only for its first steered target, with
+  // one endpoint. `asked` has a bit for each family that was picked, and `given` for each whose
+  // pick included that endpoint (hints.ts H4).
   if (hints.steered_node == 0) hints.steered_node = hints.node;
   if (hints.node != hints.steered_node) return go_on;
   return (hints.asked >> hint_kind(lane) & 1) == 0 ? wants_pick : put_single(lane);
@@ -158,6 +165,7 @@ AZIMUTH_STEP put_piece(Lane* lane) {
   Hints& hints = lane->hints;
   if (hints.from >= hints.end) {
     if (hints.record != 0) {
+      // Set the owner, and the RDLENGTH, which the hints have changed.
       write_u16(lane, hints.record, pointer | label_pos(lane, 0));
       write_u16(lane, hints.record + 10, lane->at - hints.record - rr_head_size);
     }
@@ -166,6 +174,7 @@ AZIMUTH_STEP put_piece(Lane* lane) {
 
   hints.key = table_u16(hints.from);
   const uint32_t size = table_u16(hints.from + 2);
+  // The table stores `auto` as a hint with an empty value. Any other parameter is copied.
   if (size != 0 || (hints.key != key_ipv4hint && hints.key != key_ipv6hint)) {
     return copy_piece(lane, param_head_size + size);
   }

@@ -2,7 +2,9 @@
 //
 // Rate limits for requests and answers in the XDP program. It uses the same buckets as the socket
 // threads, so a network has one limit for both. A bucket is the time at which it would be empty
-// again (GCRA). Twin of src/serving/answer/limit.ts and throttle.ts.
+// again (GCRA), and is "ahead" by the distance of that time from now. Each answer moves it on by an
+// interval, and is refused while it is ahead by more than the window. A level is one prefix length
+// of the client's address. Twin of src/serving/answer/limit.ts and throttle.ts.
 //
 // A query is checked only when its answer is complete and fits the frame, so that a passed query is
 // not charged twice. A query over the limit is dropped before it reaches a socket.
@@ -12,8 +14,11 @@
 
 namespace azimuth::xdp {
 
+// A set of the hash table has limit_ways tags, which identify its buckets, and then their times.
 constexpr uint32_t set_words = 2 * limit_ways;
+// The largest difference between the clocks of two users of a bucket.
 constexpr uint32_t skew_micros = 1'000'000;
+// A bucket that seems further ahead than this was idle until the clock wrapped around.
 constexpr int32_t stale = 2 * static_cast<int32_t>(limit_window_micros_max);
 constexpr auto mode_on = static_cast<uint32_t>(LimitMode::On);
 
@@ -58,6 +63,7 @@ AZIMUTH_STEP find_bucket(uint32_t base, uint32_t tag, uint32_t now_word) {
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < limit_ways; i += 1) {
     int64_t ahead = now.until(bucket_word(base + limit_ways + i));
+    // An unused or wrapped bucket gets the lowest rank, so it is replaced first.
     if (bucket_word(base + i) == 0 || ahead > stale) ahead = -0x80000000ll;
     // Select by a mask: with a branch, the verifier would walk 256 paths.
     const uint64_t mask = static_cast<uint64_t>((ahead - least) >> 63);
@@ -92,6 +98,7 @@ AZIMUTH_STEP inspect_bucket(Lane* lane, uint32_t level, uint32_t bits, uint32_t 
 
   const WrappedMicros now = lane->now_micros;
   const uint32_t base = (h & (limit_sets - 1)) * set_words;
+  // The low bit of the tag is set because 0 marks an unused bucket.
   const uint32_t place =
       find_bucket(base, mix(h, settings_now().limit_key1) | 1, now.word_after(0));
   int32_t ahead = now.until(bucket_word(place));
@@ -102,6 +109,8 @@ AZIMUTH_STEP inspect_bucket(Lane* lane, uint32_t level, uint32_t bits, uint32_t 
   return ahead <= static_cast<int32_t>(window) ? 1 : 0;
 }
 
+// Writes the values that inspect_bucket has noted. Returns 0, which its callers pass on as "not
+// over the limit".
 AZIMUTH_STEP fill_buckets(Lane* lane, uint32_t levels) {
   if (lane == nullptr) return 0;
   AZIMUTH_ROLLED
@@ -241,6 +250,7 @@ AZIMUTH_INLINE uint32_t class_of(Lane* lane) {
 // Applies both limits to the finished answer. Returns a send_ constant.
 AZIMUTH_STEP throttle(Lane* lane) {
   if (lane == nullptr) return send_none;
+  // A valid cookie has proved the client's address.
   if (lane->is_proved != 0) return send_whole;
 
   const auto& settings = settings_now();
@@ -266,6 +276,7 @@ AZIMUTH_STEP throttle(Lane* lane) {
   const uint32_t about = kind == class_denial ? lane->about_apex : lane->about_name;
   if (limit_answer(lane, kind, kind == class_error ? 0 : about) == 0) return outcome;
 
+  // One answer in `slip` is sent without its records, and the others are dropped.
   const uint32_t slip = settings.slip;
   if (slip == 0 || lane->random % slip != 0) {
     lane->counters[offsetof(Counters, dropped_limited) / sizeof(double)] += 1;

@@ -4,7 +4,9 @@
 // that meets a DNAME is passed to the sockets. Twin of src/serving/answer/lookup.ts.
 //
 // Unlike the twin, it searches the closest encloser of a missing name from the name upwards. That
-// is enough, because every node below a cut or a DNAME is flagged as occluded.
+// is enough, because every node below a cut or a DNAME is flagged as occluded. A `label` is an
+// index into the current name: 0 is the whole name. `lane->shard` is the shard that was searched
+// last, and `lane->home` that of `lane->node`.
 #pragma once
 #include "src/codes.hh"
 #include "src/mix.hh"
@@ -12,6 +14,7 @@
 
 namespace azimuth::xdp {
 
+// A query for a node with more RRsets is passed.
 constexpr uint32_t rrsets_max = 32;
 
 // The top `bits` of a mixed hash.
@@ -50,6 +53,7 @@ AZIMUTH_STEP probe_zone(Lane* lane, uint32_t label) {
 }
 
 constexpr uint32_t star = 0x2a;
+// The label `*` with its length octet, as a little-endian number.
 constexpr uint32_t star_label = star << 8 | 1;
 
 // The node of the suffix that begins with `label`, in the zone found, or with `stars` 1 the wildcard
@@ -57,6 +61,7 @@ constexpr uint32_t star_label = star << 8 | 1;
 AZIMUTH_INLINE uint32_t probe_node_inline(Lane* lane, uint32_t label, uint32_t stars) {
   const auto& zone = segment_at<Zone>(lane->zone);
   const uint32_t parent = lane->hash[below<32>(label)];
+  // For the wildcard, extend the FNV hash by the length 1 and `*`.
   const uint32_t hash = stars == 0 ? parent : ((parent ^ 1) * fnv_prime ^ star) * fnv_prime;
   const uint32_t mixed = mix_hash(hash);
   const uint32_t name_at = lane->label_at[below<32>(label)];
@@ -100,6 +105,7 @@ AZIMUTH_INLINE void fetch_name_and_client(Lane* lane) {
   const uint32_t slots = shard + sizeof(Segment) + sizeof(ZoneShard);
   const uint32_t target =
       table_at<Slot>(slots + (mixed & lane->last_slot_mask) * sizeof(Slot)).target;
+  // All ones for an IPv4 client subnet (family 1), else 0.
   const uint64_t has_subnet = 0 - uint64_t{lane->ecs_family & 1};
   const uint64_t client = (lane->ecs_high & has_subnet) | (lane->asker_high & ~has_subnet);
   const uint32_t network = table_word(lane->last_buckets, static_cast<uint32_t>(client >> 48));
@@ -119,11 +125,13 @@ AZIMUTH_STEP search_zone(Lane* lane) {
   AZIMUTH_ROLLED
   for (uint32_t label = 0; label <= labels_known; label += 1) {
     if (label > count) break;
+    // `depths` has a bit for each number of labels that some apex has.
     if ((depths >> ((count - label) & 31) & 1) == 0) continue;
     const uint32_t zone = probe_zone(lane, label);
     if (zone == 0) continue;
     lane->zone = zone;
     lane->apex_label = label;
+    // Cache the zone for the next query (near.hh).
     keep_near(lane, label, depths);
     return zone;
   }
@@ -133,6 +141,7 @@ AZIMUTH_STEP search_zone(Lane* lane) {
 // Finds the zone that is authoritative for the name.
 AZIMUTH_INLINE Reason find_zone(Lane* lane) {
   lane->zone = 0;
+  // `is_near`: the name is in the zone that this lane has cached (near.hh).
   if (lane->is_near != 0) {
     lane->zone = lane->near_zone;
     lane->apex_label = lane->label_count - lane->near_labels;
@@ -143,6 +152,7 @@ AZIMUTH_INLINE Reason find_zone(Lane* lane) {
   const uint32_t flags = segment_at<Zone>(lane->zone).flags;
   // The sockets check the clients of a private zone.
   if (has(flags, ZoneFlag::Expired) || has(flags, ZoneFlag::Private)) return passed_zone;
+  // `is_secure`: the answer needs signatures and proofs.
   lane->is_secure = has(flags, ZoneFlag::Signed) ? lane->dnssec_ok : 0;
   return go_on;
 }
@@ -203,7 +213,8 @@ AZIMUTH_STEP find_cut(Lane* lane) {
 }
 
 // Sets `lane->node` to the node of the name or of its wildcard, or to 0 if the name does not exist.
-// Sets `is_made` for a wildcard.
+// Sets `is_made` if the answer is made from a wildcard. Returns `go_on` in all these cases,
+// `is_delegated` at or below a cut, and passes a name below a DNAME.
 AZIMUTH_INLINE uint32_t find_source(Lane* lane) {
   lane->encloser = 0;
   lane->is_made = 0;

@@ -36,7 +36,8 @@ AZIMUTH_STEP write_number(Lane* lane, uint32_t value) {
   return 0;
 }
 
-// Writes octet `index` of the configured identity, or the number that replaces it if it is a mark.
+// Writes octet `index` of the configured identity. Two octet values are marks, which stand for the
+// number of the worker and for the revision; for those it writes the number.
 AZIMUTH_STEP write_mark(Lane* lane, uint32_t index) {
   if (lane == nullptr) return 0;
   const auto* nsid = value_of<MapNumber::settings>() + offsetof(Settings, nsid);
@@ -75,10 +76,14 @@ AZIMUTH_INLINE void set_opt_limit(Lane* lane) {
       lane->payload_size < udp_plain_size_max ? udp_plain_size_max : lane->payload_size;
   const uint32_t limit = offer < server_limit ? offer : server_limit;
   lane->limit = limit < lane->room ? limit : lane->room;
+  // `is_cut`: the interface's room has lowered the limit. An answer that does not fit is then
+  // passed to the sockets, not truncated.
   lane->is_cut = limit > lane->room ? 1 : 0;
 
   // Write the identity only to learn its size. The answer overwrites it.
   if (lane->wants_nsid != 0) write_identity(lane, lane->end);
+  // Each option has 4 octets of code and length. The client subnet has 4 more in front of its
+  // address.
   const uint32_t subnet = lane->ecs_family == 0 ? 0 : 8 + ((lane->ecs_source + 7) >> 3);
   const uint32_t cookie = lane->cookie_size == 0 ? 0 : 4 + cookie_size;
   const uint32_t identity = lane->nsid_size == 0 ? 0 : 4 + lane->nsid_size;
@@ -100,8 +105,10 @@ AZIMUTH_INLINE void write_opt(Lane* lane) {
   const uint32_t octets = (lane->ecs_source + 7) >> 3;
   const uint32_t size = lane->reserve;
   const auto& constants = load<Constants>(value_of<MapNumber::constants>());
-  // Of our RCODEs, only BADCOOKIE has more than four bits.
+  // Of our RCODEs, only BADCOOKIE has more than four bits. `code` is the extended RCODE (1) in the
+  // high octet, and the EDNS version (0) in the low one.
   const uint32_t code = lane->rcode == rcode_badcookie ? 0x100 : 0;
+  // The root as owner. `load` returns a reference, so the next statement is a store.
   *message_at(lane, at) = 0;
   load<uint64_t>(message_at(lane, at + 1)) =
       wire_words(type_opt, constants.answer_size_max, code, lane->dnssec_ok);
@@ -139,9 +146,13 @@ AZIMUTH_INLINE uint32_t finish(Lane* lane) {
 
   // Write whole words, because the copy into the frame reads whole words.
   uint64_t& first = load<uint64_t>(message_of(lane));
+  // The word is little-endian: octets 0 and 1 are the ID, 2 and 3 the flags, 4 and 5 QDCOUNT, 6 and
+  // 7 ANCOUNT. Keep the ID, the opcode and RD (0x79) and QDCOUNT. Add QR (0x80), AA and TC, the
+  // RCODE and ANCOUNT.
   const uint64_t kept = first & 0x0000ffff0079ffff;
   first =
       kept | (0x80 | lane->flags) << 16 | lane->rcode << 24 | uint64_t{swap16(lane->answers)} << 48;
+  // NSCOUNT and ARCOUNT. `edns` is 1 if there is an OPT record, which counts too.
   load<uint32_t>(message_of(lane) + 8) =
       swap16(lane->authorities) | swap16(lane->additionals + lane->edns) << 16;
   return 0;

@@ -13,7 +13,9 @@ namespace azimuth::xdp {
 
 constexpr uint32_t row_words = (sizeof(Plan) + plan_entries_max * sizeof(PlanEntry)) / 4;
 constexpr uint32_t row_mask = (1u << plan_row_bits) - 1;
-// Bit fields of plans and groups, as in src/kernel/members.hh.
+// Bit fields of plans and groups, as in src/kernel/members.hh. A plan's entry has the group's row
+// in its low bits, and at part_shift the part of the group's weight that counts. A member's `share`
+// has its weight, a bit for each family that it answers now, and one for each that it has.
 constexpr uint32_t part_shift = 25;
 constexpr uint32_t weight_mask = 0x1fffff;
 constexpr uint32_t answers_shift = 21;
@@ -32,6 +34,8 @@ AZIMUTH_INLINE uint32_t negative_log2(uint32_t h) {
   }
 
   const auto mantissa = static_cast<uint32_t>(x);
+  // The constants begin with a table of logarithms. The 10 bits after the leading 1 select an
+  // entry, and the next 16 interpolate to the following one.
   const auto* steps = reinterpret_cast<const int32_t*>(value_of<MapNumber::constants>());
   const uint64_t step = below<1024>(mantissa >> 21 & 0x3ff);
   const auto low = static_cast<uint32_t>(steps[step]);
@@ -78,8 +82,10 @@ AZIMUTH_INLINE Reason gather_group_inline(Lane* lane, uint32_t entry, uint32_t d
   const uint32_t part = entry >> part_shift;
   const uint32_t group = (entry & row_mask) * row_words;
   const uint32_t size = plan_word(group);
+  // The word has the slot bits above the number of members, so this also refuses a large group.
   if (size > group_scan_max) return passed_steering;
 
+  // With `dead` (1), the weight is masked out and every member gets the weight 1.
   const uint32_t kept = dead != 0 ? 0 : weight_mask;
   uint32_t member = group + sizeof(Group) / 4;
   AZIMUTH_ROLLED
@@ -168,6 +174,8 @@ AZIMUTH_INLINE bool take_highest(Lane* lane, uint32_t key) {
   const uint32_t weight = lane->weight[0];
   if (weight == 0 || weight != lane->weight[below<choices_max>(count - 1)]) return false;
 
+  // `best` is the highest hash so far, with the index of its choice in the low octet. `doubt`
+  // becomes non-zero if a weight differs, or a hash is within hash_gap of the best.
   uint64_t best = 0;
   uint64_t doubt = 0;
   AZIMUTH_ROLLED
@@ -177,6 +185,7 @@ AZIMUTH_INLINE bool take_highest(Lane* lane, uint32_t key) {
     doubt |= (lane->weight[i] ^ weight) |
              at_most(hash - static_cast<uint32_t>(best >> 8) + hash_gap, 2 * hash_gap);
     const uint64_t numbered = uint64_t{hash} << 8 | i;
+    // best = max(best, numbered), without a branch.
     best ^= (best ^ numbered) & (0 - at_most(best, numbered));
   }
   if (doubt == 0) take(lane, best & 0xff);
@@ -184,6 +193,7 @@ AZIMUTH_INLINE bool take_highest(Lane* lane, uint32_t key) {
 }
 static_assert(choices_max <= 256);
 
+// Picks the `answers` choices with the lowest cost per weight, best first.
 AZIMUTH_STEP rendezvous(Lane* lane, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return 0;
   const uint32_t count = lane->choices;
@@ -230,6 +240,7 @@ AZIMUTH_STEP take_share(Lane* lane, uint32_t point) {
   return 0;
 }
 
+// Picks `answers` choices in proportion to their weights, without replacement.
 AZIMUTH_STEP by_share(Lane* lane, uint32_t answers, uint32_t point) {
   if (lane == nullptr) return 0;
   uint32_t next = point;
@@ -266,6 +277,7 @@ AZIMUTH_STEP independent(Lane* lane, uint32_t key) {
     heaviest = (weight & mask) | (heaviest & ~mask);
   }
 
+  // If there are more choices than an answer holds, start at a random one.
   const uint32_t first = count <= answers_max ? 0 : (mix_hash(key) >> 8) % count;
   AZIMUTH_ROLLED
   for (uint32_t n = 0; n < choices_max; n += 1) {
@@ -286,6 +298,7 @@ AZIMUTH_STEP take_all(Lane* lane) {
 
 // Advances the round-robin cursor of the plan row, and returns it.
 AZIMUTH_INLINE uint32_t next_step(Lane* lane) {
+  // Count the steps, so that step_back can undo them.
   lane->stepped += 1;
   lane->stepped_row = lane->row;
   lane->step = __sync_fetch_and_add(&cursor_of(lane->row), 1) + 1;

@@ -32,6 +32,7 @@ AZIMUTH_STEP enter_row(Lane* lane, uint32_t policy_index) {
       table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, policy_index) +
       lane->region;
   lane->branch = policy_index;
+  // From plan_index_base on, the value is the place of a word in plan memory that holds the row.
   lane->row = row < plan_index_base ? row : plan_word(row - plan_index_base);
   return 0;
 }
@@ -40,6 +41,7 @@ AZIMUTH_INLINE uint32_t row_word(Lane* lane, uint32_t offset) {
   return plan_word(lane->row * row_words + offset / 4);
 }
 
+// The prefix length to which the policy cuts a client's address before hashing it.
 AZIMUTH_INLINE uint32_t sticky_bits(Lane* lane) {
   const auto& policy = table_at<Policy>(lane->policy);
   return lane->client_family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
@@ -54,6 +56,7 @@ AZIMUTH_INLINE uint32_t keyed_scope(Lane* lane) {
   return lane->is_tailored != 0 ? sticky_bits(lane) + lane->scope_base : 0;
 }
 
+// Lengthens the ECS scope to `bits`, so that the answer holds for fewer clients.
 AZIMUTH_INLINE void narrow_scope(Lane* lane, uint32_t bits) {
   if (bits > lane->scope) lane->scope = bits;
 }
@@ -67,6 +70,8 @@ AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
   lane->is_tailored = 1;
   if (lane->ecs_family != 0 && lane->ecs_source != 0 && !has(flags, PolicyFlag::IgnoreEcs)) {
     const uint32_t leaf = locate_subnet(lane, map);
+    // A leaf of the map is: region | prefix length << 16 | layer << 24. For a private subnet the
+    // scope stays, but the resolver's address decides (D3).
     lane->scope = (leaf >> 16 & 0xff) + lane->scope_base;
     if (leaf >> 24 != static_cast<uint32_t>(LeafLayer::Private)) return leaf & 0xffff;
   }
@@ -107,6 +112,8 @@ AZIMUTH_STEP compare_branch(Lane* lane, uint32_t entry, uint32_t key) {
   const uint32_t steering = segment_at<Directory>(lane->root).steering;
   if (entry >> branch_policy_shift >= segment_at<Steering>(steering).policy_count) return 0;
 
+  // An entry is: weight | a bit for each family that it serves | policy. The lowest cost per weight
+  // wins; `lane->choices` counts the entries with the queried family.
   const bool serves_any =
       (lane->member[0] >> branch_families_shift & ((1u << plan_families) - 1)) != 0;
   if (!serves_any && entry != 0) lane->member[0] = entry;
@@ -155,9 +162,13 @@ AZIMUTH_STEP take_trial(Lane* lane) {
     if ((entry >> ((plan_row_bits + lane->kind) & 31) & 1) == 0) break;
 
     narrow_scope(lane, keyed_scope(lane));
+    // Clients are hashed into buckets, numbered from 1. The top bits of a trial's entry hold its
+    // bucket.
     if (1 + (client_key(lane, sticky_bits(lane), trial_salt) >> 8) % trial_buckets !=
         entry >> bucket_shift)
       continue;
+    // In a regular entry the same bits are the part of the group's weight that counts: here all of
+    // it.
     lane->groups[0] = entry | plan_part_all << bucket_shift;
     lane->group_count = 1;
   }
@@ -169,6 +180,8 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
   lane->group_count = 0;
   lane->all_down = 0;
   const uint32_t kind = lane->kind;
+  // The first plan_families entries are the first group of each kind, or 0. The further ones have a
+  // bit for each kind that they serve.
   const uint32_t first = row_word(lane, sizeof(Plan) + kind * 4);
   const uint32_t state = row_word(lane, offsetof(Plan, state)) & 0xff;
   const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
@@ -189,6 +202,7 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
     const uint32_t entry = row_word(lane, sizeof(Plan) + i * 4);
     const uint32_t count = lane->group_count;
     lane->groups[below<plan_entries_max>(count)] = entry;
+    // The entry is always written, but counted only if it serves this kind.
     lane->group_count = count + (entry >> ((plan_row_bits + kind) & 31) & 1);
   }
 
@@ -199,9 +213,13 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
 // Reads a policy's plan for this client and `lane->kind`: its row, settings, TTL and groups.
 AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t policy_index) {
   enter_policy(lane, policy_index);
+  // The low octet of the word is the plan's state. The rest is 0 unless a change is staged.
   const uint32_t stage = row_word(lane, offsetof(Plan, state)) >> 8;
   if (stage != 0) take_stage(lane, stage);
 
+  // `settings` is: picker | answers << 8 | all-down rule << 16 | withheld kinds | number of regular
+  // entries << 24. A kind is withheld if other clients may get it, so that a denial keeps its scope
+  // (D8). The two pickers of branches have the highest numbers.
   lane->settings = row_word(lane, offsetof(Plan, settings));
   lane->withheld = stage != 0 ? ~0u : lane->settings >> plan_withheld_shift;
   AZIMUTH_ROLLED

@@ -11,6 +11,7 @@
 namespace azimuth::xdp {
 
 constexpr uint32_t opt_head_size = 11;
+// A query with more EDNS options is passed.
 constexpr uint32_t options_known = 8;
 constexpr uint32_t option_nsid = 3;
 constexpr uint32_t option_ecs = 8;
@@ -109,6 +110,7 @@ AZIMUTH_STEP load_label(Lane* lane) {
   const uint32_t to = lane->load_to;
   const uint32_t count = lane->label_count;
   const uint32_t length = message_u8(lane, from);
+  // A compression pointer.
   if (length > label_size_max) {
     lane->load_from = message_u16(lane, from) & 0x3fff;
     return 0;
@@ -167,6 +169,7 @@ AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint32_t at, uint32_t size) {
   if (source > (family == 1 ? ecs_v4_bits_max : ecs_v6_bits_max)) return passed_option;
 
   const uint32_t octets = (source + 7) >> 3;
+  // The scope of a query must be 0, and the address no longer than the prefix needs.
   if (message_u8(lane, at + 3) != 0 || size != 4 + octets) return passed_option;
   // Bits behind the prefix must be zero. They are all in the last octet.
   if ((message_u8(lane, at + 3 + octets) & ((1u << (-source & 7)) - 1)) != 0) return passed_option;
@@ -201,6 +204,7 @@ AZIMUTH_INLINE uint32_t read_option(Lane* lane, uint32_t at) {
   }
 
   if (code == option_cookie) {
+    // A client cookie alone has 8 octets.
     if (lane->cookie_size != 0 || (size != 8 && size != cookie_size)) return 0;
     lane->cookie_size = size;
     lane->cookie[0] = load<uint64_t>(message_at(lane, at + 4));
@@ -228,6 +232,8 @@ AZIMUTH_INLINE Reason read_opt(Lane* lane) {
   if (lane == nullptr) return passed_message;
   const uint32_t at = lane->end;
   if (lane->size < at + opt_head_size) return passed_message;
+  // OPT has the root as owner, the type at octet 1, the payload size at 3, the version at 6, DO at
+  // 7 and RDLENGTH at 9.
   if (message_u8(lane, at) != 0 || message_u16(lane, at + 1) != type_opt) return passed_message;
   if (message_u8(lane, at + 6) != 0) return passed_option;
   const uint32_t data_size = message_u16(lane, at + 9);

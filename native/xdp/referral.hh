@@ -19,6 +19,7 @@ AZIMUTH_STEP end_of_labels(Lane* lane, uint32_t record) {
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i <= name_size_max / 2; i += 1) {
     const uint32_t length = message_u8(lane, at);
+    // Length 0 wraps around, so this is true for the root label and for a pointer.
     if (length - 1 >= label_size_max) return at + (length == 0 ? 1 : 2) == next ? at : 0;
     at += 1 + length;
   }
@@ -45,6 +46,8 @@ AZIMUTH_STEP move_pointer(Lane* lane, uint32_t later, uint32_t next) {
   const uint32_t at = lane->server_at;
   const uint32_t to = message_u16(lane, end) & pointer_max;
   if (to < at) return 0;
+  // A pointer into the replaced labels now leads to the same labels in the question. One to a later
+  // RR moves with that RR.
   write_u16(lane, end, pointer | (to < next ? lane->question_at + to - at : to - (next - at - 2)));
   return 0;
 }
@@ -88,12 +91,16 @@ AZIMUTH_STEP compare_ends(Lane* lane, uint32_t end, uint32_t rest) {
   return 0;
 }
 
-// Compresses the name in the RR at `record` against the question.
+// Compresses the name in the RR at `record` against the question. For the question
+// www.a.sub.example and the cut sub.example, `ns.a` and a pointer to the cut become `ns` and a
+// pointer to a.sub.example. `server_at` and `question_at` walk along the labels of the two names.
 AZIMUTH_STEP shorten_server(Lane* lane, uint32_t record) {
   if (lane == nullptr) return passed_answer;
   const uint32_t end = end_of_labels(lane, record);
   if (end == 0) return go_on;
   const uint32_t root = header_size + lane->name_size - 1;
+  // The server's name is the labels up to `end`, and then the suffix at `rest`. That suffix must be
+  // part of the question.
   const uint32_t rest = message_u8(lane, end) == 0 ? root : message_u16(lane, end) & pointer_max;
   if (rest > root) return go_on;
 
@@ -155,6 +162,7 @@ AZIMUTH_STEP secure_referral(Lane* lane) {
 AZIMUTH_STEP is_glue(Lane* lane) {
   if (lane == nullptr) return 0;
   const auto& cut = table_at<Node>(lane->node);
+  // Both names are compared without the apex.
   const uint32_t size = lane->name_size - segment_at<Zone>(lane->zone).apex_size;
   if (size < cut.owner_size) return 0;
   const uint32_t owner = lane->node + sizeof(Node) + cut.rrset_count * uint32_t{sizeof(RRsetRef)};

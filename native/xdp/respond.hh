@@ -30,7 +30,8 @@ constexpr uint32_t task_hints = 3;
 constexpr uint32_t task_copy = 4;
 constexpr uint32_t task_steer = 5;
 
-// Which targets get addresses: all; those at or below the cut; those that are not.
+// Which targets get addresses: all; those at or below the cut; those that are not. The last two
+// equal the results of is_glue.
 constexpr uint32_t targets_all = 2;
 constexpr uint32_t targets_glue = 1;
 constexpr uint32_t targets_siblings = 0;
@@ -75,6 +76,7 @@ AZIMUTH_STEP is_seen(Lane* lane, uint32_t node) {
 // Whether the RR is SVCB or HTTPS in ServiceMode, where the target `.` means the owner (RFC 9460
 // §2.5.2).
 AZIMUTH_INLINE bool targets_owner(Lane* lane, uint32_t at) {
+  // SVCB is type 64 and HTTPS 65, so the mask matches both. ServiceMode is any priority but 0.
   return (message_u16(lane, at + 2) & ~1u) == type_svcb &&
          message_u16(lane, at + rr_head_size) != 0;
 }
@@ -150,10 +152,12 @@ AZIMUTH_INLINE void note_subject(Lane* lane) {
 AZIMUTH_INLINE Reason take_answer(Lane* lane, uint32_t found, uint32_t is_alias) {
   const uint32_t flags = table_at<RRsetRef>(found).flags;
   const bool tailored = has(flags, RRsetFlag::Steered) || has(flags, RRsetFlag::Hints);
-  // Write nothing. One ECS scope cannot hold for a whole chain, so the resolver must query a
-  // tailored target separately (RFC 7871 §7.2.1).
+  // A tailored RRset (steered, or with hints) is left out after an alias if the query has a client
+  // subnet. One ECS scope cannot hold for a whole chain, so the resolver must query that target
+  // separately (RFC 7871 §7.2.1).
   const bool is_omitted = tailored && lane->depth != 0 && lane->ecs_family != 0;
   lane->result = offsetof(Counters, hit);
+  // `made` counts the names answered from a wildcard (`is_made`). An omitted alias does not count.
   if (is_alias == 0 || !is_omitted) lane->made += lane->is_made;
   lane->task = task_none;
   if (is_omitted) return go_on;
@@ -169,6 +173,7 @@ AZIMUTH_INLINE Reason take_answer(Lane* lane, uint32_t found, uint32_t is_alias)
 AZIMUTH_INLINE Reason take_referral(Lane* lane) {
   if (lane->depth != 0) return passed_name;
   lane->task = task_refer;
+  // A referral has no AA.
   lane->flags = 0;
   lane->result = offsetof(Counters, referral);
   lane->about_kind = class_referral;
@@ -246,6 +251,7 @@ AZIMUTH_INLINE Reason write_answer(Lane* lane) {
   } else {
     const Reason steered = steer(lane, ref.data);
     if (steered != go_on) return steered;
+    // `has_cap`: the policy has nothing for this client, so the answer is NODATA with a capped TTL.
     // With a client subnet, the answer stops at the first steered CNAME (RFC 7871 §7.2.1).
     if (lane->has_cap != 0) lane->task = task_deny;
     else if (lane->is_alias != 0 && lane->ecs_family == 0) lane->next = from + rr_head_size;
@@ -258,6 +264,7 @@ AZIMUTH_INLINE Reason write_answer(Lane* lane) {
 AZIMUTH_STEP answer_name(Lane* lane) {
   if (lane == nullptr) return passed_zone;
   const Reason looked = find_answer(lane);
+  // The tasks below task_copy end the chain, and `complete` writes them.
   return looked != go_on || lane->task < task_copy ? looked : write_answer(lane);
 }
 
@@ -304,6 +311,7 @@ AZIMUTH_INLINE Reason complete(Lane* lane) {
     const Reason proved = prove_wildcards(lane);
     if (proved != go_on) return proved;
   }
+  // `targets_at` is the message offset of the RRset whose targets get addresses, or 0 for none.
   return lane->targets_at == 0 ? go_on : add_addresses(lane, lane->targets_at, owner, targets_all);
 }
 

@@ -10,6 +10,7 @@
 
 namespace azimuth::xdp {
 
+// `lane->kind` is 0 for A, 1 for AAAA, and this for CNAME.
 constexpr uint32_t kind_cname = 2;
 
 // Writes the CNAME of the first picked endpoint, since a name has only one (RFC 2181 §10.1).
@@ -71,6 +72,7 @@ AZIMUTH_INLINE bool may_repeat(Lane* lane) {
     if (i >= lane->picked_count) break;
     const uint64_t* words = &table_at<uint64_t>(lane->picked[i] + at);
     const uint64_t folded = (words[0] & masks[0]) ^ (words[1] & masks[1]);
+    // The top 6 bits of the product select one of 64 bits.
     const uint64_t bit = uint64_t{1}
                          << (static_cast<uint32_t>(folded ^ folded >> 32) * golden >> 26);
     twice |= seen & bit;
@@ -88,6 +90,7 @@ AZIMUTH_STEP drop_repeated(Lane* lane) {
   for (uint32_t i = 1; i < answers_max; i += 1) {
     if (i >= count) break;
     const uint32_t endpoint = lane->picked[i];
+    // The endpoint is always written, but kept only if its address is new.
     lane->picked[below<16>(kept)] = endpoint;
     kept += is_repeated(lane, endpoint, kept) ^ 1;
   }
@@ -104,6 +107,8 @@ AZIMUTH_INLINE uint32_t write_picked(Lane* lane, uint32_t ttl) {
   if (!fits(lane, count * (rr_head_size + size))) return lacks_room(lane);
 
   const uint32_t owner = label_pos(lane, 0);
+  // The head of each RR as two little-endian words: owner, type, class and half of the TTL; then
+  // the other half and RDLENGTH.
   const uint64_t first = wire_words(pointer | owner, type, class_in, 0) | uint64_t{ttl} << 48;
   const uint32_t second = ttl >> 16 | swap16(size) << 16;
 
@@ -133,6 +138,8 @@ AZIMUTH_INLINE uint32_t write_picked(Lane* lane, uint32_t ttl) {
 // Returns 1 plus the index of the counter for this policy and POP, or 0 if there is none.
 AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
   const uint32_t tally = row_word(lane, offsetof(Plan, tally));
+  // The low bits are the index of the first POP's counter, or 0 for none. If policies share the
+  // row, the high bits are the distance between the counters of one and the next.
   const uint32_t first = tally & ((1u << tally_word_bits) - 1);
   const uint32_t branch_counters = first + (tally >> tally_word_bits) * lane->branch;
   const uint32_t word = branch_counters + table_at<Endpoint>(lane->picked[0]).pop;
@@ -154,12 +161,15 @@ AZIMUTH_INLINE bool is_bundled(Lane* lane) {
 AZIMUTH_INLINE uint32_t find_name_hash(Lane* lane, uint32_t policy_index, uint32_t hash) {
   const auto& policy = table_at<Policy>(policy_ref(lane, policy_index));
   if (!has(policy.flags, PolicyFlag::TargetHash)) return hash;
+  // The policy of an ALIAS stores the hash of its target in the word before its name.
   return table_at<uint32_t>(segment_at<Directory>(lane->root).steering + policy.name - 4);
 }
 
 AZIMUTH_INLINE Reason choose_by_client(Lane* lane, uint32_t picker, uint32_t key, bool bundled) {
   const uint32_t answers = lane->settings >> 8 & 0xff;
   if (!bundled) return choose(lane, picker, answers, key);
+  // Pick one endpoint, whose bundle supplies the others. For `all` and `independent`, a random pick
+  // only selects the bundle.
   const bool by_chance = takes_all(static_cast<Picker>(picker));
   const Reason chosen =
       choose(lane, by_chance ? static_cast<uint32_t>(Picker::Random) : picker, 1, key);
@@ -195,6 +205,7 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local_policy, uint32_t 
           : choose_by_client(lane, static_cast<uint32_t>(picker), key, bundled);
 
   const uint32_t used = is_single ? 1 : lane->picked_count;
+  // If the client's hash has excluded some endpoints, the scope must cover the hashed bits.
   if (is_sticky && (lane->is_keyed != 0 || lane->choices > used))
     narrow_scope(lane, keyed_scope(lane));
   return chosen;
@@ -219,6 +230,7 @@ AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local_policy) {
   if (picked != go_on) return picked;
 
   if (lane->picked_count == 0) {
+    // A denial holds for all clients, unless others may get this kind (`withheld`).
     if ((lane->withheld >> (lane->kind & 31) & 1) == 0) lane->scope = 0;
     lane->result = offsetof(Counters, nodata);
     lane->has_cap = 1;

@@ -7,6 +7,7 @@
 
 namespace azimuth::xdp {
 
+// Octets of an RR in front of its RDATA: owner pointer, type, class, TTL (at 6), RDLENGTH (at 10).
 constexpr uint32_t rr_head_size = 12;
 constexpr uint32_t pointer = 0xc000;
 constexpr uint32_t pointer_max = 0x3fff;
@@ -102,6 +103,8 @@ AZIMUTH_STEP copy_rrset(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t ape
     load<uint64_t>(message_at(lane, to + i)) = table_at<uint64_t>(from + i);
   }
 
+  // The fixups follow the RRs, at an even offset. Each is the offset of a pointer in the RDATA,
+  // which holds place_apex, place_owner, or an offset from the start of the RRs.
   const uint32_t list = from + size + (size & 1);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < fixups_max; i += 1) {
@@ -113,6 +116,7 @@ AZIMUTH_STEP copy_rrset(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t ape
   }
 
   lane->at = to + size;
+  // The stored owners point at the question's name, which begins right after the header.
   if (owner != header_size) patch_owners(lane, to, head.count, owner);
   return go_on;
 }
