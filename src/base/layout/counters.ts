@@ -13,8 +13,9 @@
  */
 
 export interface CounterRow {
-  /** Metric and labels, as exposed: `azimuth_queries_total{transport="udp"}`. */
+  /** The Prometheus name, such as `azimuth_queries_total`. */
   readonly metric: string;
+  /** The labels, such as `transport="udp"`; "" for none. */
   readonly labels: string;
   readonly help: string;
 }
@@ -53,6 +54,10 @@ const JOURNAL = "Events of the IXFR journals.";
 const NOTIFY_OUT =
   "NOTIFY messages to other servers, by result. A message counts as `failed` after five attempts.";
 
+/**
+ * The order of the rows is that of the words in a block. The kernels rely on some neighbours: the
+ * four transports, the `limited…` classes up to `limitedNetwork`, and the `xdp…` rows.
+ */
 export const counters = {
   queriesUdp: row("azimuth_queries_total", 'transport="udp"', QUERIES),
   queriesTcp: row("azimuth_queries_total", 'transport="tcp"', QUERIES),

@@ -7,6 +7,7 @@
  */
 
 export interface LimitRow {
+  /** The number, and a sentence on its meaning that is copied into the generated files. */
   readonly value: number;
   readonly doc: string;
 }
@@ -29,9 +30,17 @@ export const limits = {
     doc: "Largest message on a stream: the length prefix has two octets (RFC 1035 §4.2.2).",
   },
   RRSET_SIZE_MAX: {
+    /**
+     * A TCP message, less the header, the question for the root (name, type and class), and 73
+     * octets of OPT.
+     */
     value: 65535 - 12 - (1 + 4) - 73,
     doc: "Largest RRset in wire form, that of the root name: what a TCP message holds beside header, question and an OPT with client subnet, cookie, keepalive and the head of the padding. See rrsetSizeMax.",
   },
+  /**
+   * A compression pointer in a stored RRset holds a "place": one of these two values, or else an
+   * offset into the RRset (table.ts T4).
+   */
   PLACE_APEX: { value: 0, doc: "Where the apex stands, as a pointer of an RRset says it (T4)." },
   PLACE_OWNER: { value: 1, doc: "Where the owner stands, as a pointer of an RRset says it (T4)." },
   PLACE_MAX: {
@@ -87,6 +96,10 @@ export const limits = {
     value: 508,
     doc: "Octets of a key in a denial segment: those of the longest owner, each escaped.",
   },
+  /**
+   * A search among NSEC3 hashes first interpolates ("guesses"), since hashes are spread evenly, and
+   * then halves the range.
+   */
   DENIAL_GUESSES_MAX: {
     value: 6,
     doc: "Steps of a search among hashes that guess before the others halve: two or three find one.",
@@ -127,6 +140,10 @@ export const limits = {
     doc: "Octets of them in an answer: a message on a stream holds those of ANSWERS_MAX endpoints.",
   },
   SPREAD_MAX: { value: 8, doc: "Nearest POPs that may share the clients of a region." },
+  /**
+   * A plan is the steering decision of one policy for one region. Its entries name groups, the
+   * endpoints of a pool at a POP; a member is one of those endpoints (plan.ts).
+   */
   PLAN_ENTRIES_MAX: {
     value: 16,
     doc: "Entries of a plan: one for each kind of answer, and those that share with them.",
@@ -145,6 +162,7 @@ export const limits = {
   WEIGHT_MAX: { value: 65535, doc: "Weight of an endpoint." },
   RAMP_STEPS: { value: 16, doc: "Steps of a slow start: the first is 1/16 of the weight." },
   PLAN_PART_ALL: { value: 127, doc: "Part of an entry that stands for all of a group's weight." },
+  /** A trial sends one bucket of a region's clients to another POP. */
   TRIAL_BUCKETS: {
     value: 127,
     doc: "Equal parts of the client networks, of which a trial takes one.",
@@ -154,6 +172,7 @@ export const limits = {
     value: 255,
     doc: "Stands for more endpoints to choose from than any answer has.",
   },
+  /** A family is "withheld" if some clients of a policy are denied it while others get it. */
   PLAN_WITHHELD_SHIFT: {
     value: 20,
     doc: "Bit of a plan's settings at which the withheld families begin.",
@@ -178,6 +197,9 @@ export const limits = {
     doc: "Steps of the binary search in one bucket of a map: enough for 2^28 networks.",
   },
   WORKERS_MAX: { value: 64, doc: "Readers of the table in one process." },
+  /**
+   * A tally is a counter whose meaning depends on the configuration: a policy and a POP, or a zone.
+   */
   TALLIES_MAX: {
     value: 1048576,
     doc: "Words for answers by policy and POP, behind the counters of each reader: two configurations of 2,600 policies and 200 POPs.",
@@ -190,6 +212,10 @@ export const limits = {
     value: 1024,
     doc: "Words for answers by zone, between the two: the first is that of all zones without one of their own. A power of two.",
   },
+  /**
+   * An epoch is the number of a publication of the table. Each reader announces the one that it
+   * uses.
+   */
   EPOCH_MAX: {
     value: 0x7fffffff,
     doc: "Above the word of every epoch. Marks a reader that is asleep: it holds nothing back.",
@@ -242,6 +268,7 @@ export const limits = {
     value: 4096,
     doc: "Networks that may query a private zone: a full list of remotes, each with all its addresses.",
   },
+  /** Regular resolvers are answered first in an overload. */
   REGULAR_FILTER_WORDS: { value: 65_536, doc: "Words of the filter of regular resolvers." },
   SAMPLES_MAX: { value: 128, doc: "Samples of queries that one reader keeps." },
 } as const satisfies Record<string, LimitRow>;
@@ -341,6 +368,7 @@ export const NODE_TYPES_MAX = 255;
  * answer is truncated, as other servers do. The zone is not refused.
  */
 export function rrsetSizeMax(ownerSize: number): number {
+  // RRSET_SIZE_MAX is for the root, whose name has 1 octet.
   return RRSET_SIZE_MAX + 1 - ownerSize;
 }
 

@@ -17,13 +17,15 @@
  *   T1  A ref is relative to its segment, so that the digest does not depend on the segment's
  *       position. The fields called *absolute* are the only exceptions. They are in Directory,
  *       IndexShard and Zone, and their digests cover the children's digests instead.
- *   T2  Slots are a power of two, robin-hood ordered, no probe longer than `probeMax` ≤ PROBE_MAX.
+ *   T2  The number of slots of a shard is a power of two. They are in robin-hood order, and no
+ *       search reads more than `probeMax` ≤ PROBE_MAX of them.
  *   T3  Empty non-terminals are nodes, so if a name exists, all its ancestors in the zone do (RFC
  *       8020).
- *   T4  An RRset's template is wire form ready to copy: whole RRs with owner 0xC00C. A name in
- *       RDATA that ends like the apex, the owner or an earlier name is shortened, and ends in a
- *       pointer listed in the fix-ups. Only the pointers (and the owner, if it is not the
- *       question's name) are patched in the answer.
+ *   T4  An RRset is stored as a template: whole RRs in wire form, ready to copy, whose owner is a
+ *       pointer to the question's name (0xC00C). A name in RDATA that ends like the apex, the owner
+ *       or an earlier name is shortened, and ends in a pointer. The fix-ups list the offsets of
+ *       those pointers. Only they (and the owner, if it is not the question's name) are patched in
+ *       the answer.
  *   T5  Signatures are not an RRset of their node. Those of an RRset are a second RRset right
  *       behind it, so that a query without DO never reads them
  *       (docs/internals/decisions/0010-signed-zones.md).
@@ -32,15 +34,17 @@
  *       parameter out (docs/internals/decisions/0012-steered-hints.md). Such an RRset has no
  *       signatures behind it, but may have variants (T10).
  *   T7  Denial segments hold keys that ascend by octets, from one segment to the next; none is empty.
- *   T8  Records of an endpoint are a Node without an owner, at the next multiple of 4 behind its
- *       target. Their names are uncompressed, since they are written into answers for any owner,
- *       and in canonical form, as they are signed. Their TTL is that of the plan.
+ *   T8  An endpoint's records of other types are stored as a Node without an owner. It follows the
+ *       endpoint's CNAME target, aligned to 4. Their names are uncompressed, since they are written
+ *       into answers for any owner, and in canonical form, as they are signed. Their TTL is that of
+ *       the plan.
  *   T9  If an RRset is larger than a message, its template has the records that fit. The others are
  *       between the slots and the first node of the shard (src/serving/table/overflow.ts).
- *   T10 The signatures of an RRset that depends on the client are a block of Variants behind the
- *       RRsets of its node. A node with such a block has, at the next multiple of 4 behind its
- *       owner, a u32 for each RRsetRef: the offset of its block from the node, or 0. So a query
- *       without DO reads none of it (docs/internals/decisions/0031-variants-in-the-shard.md).
+ *   T10 An RRset that depends on the client has variants: the RRsets that it can give, each signed
+ *       in advance. Their signatures are a block of Variants behind the RRsets of the node. To find
+ *       it, such a node has a list after its owner, aligned to 4: one u32 for each RRsetRef, the
+ *       offset of its block from the node, or 0. So a query without DO reads none of it
+ *       (docs/internals/decisions/0031-variants-in-the-shard.md).
  *   T11 The header of a private zone has an Access at the next multiple of 4 behind its apex.
  */
 import { bytes, ref, struct, u8, u16, u32 } from "./schema.ts";
@@ -88,6 +92,11 @@ export const directory = struct({
     ref("maps", "List of mapCount absolute refs of Maps, sorted by id."),
     ref("steering", "Absolute ref of Steering; null without policies."),
     u32("policyCount", "Policies."),
+    /**
+     * The plan of a policy for a region is at its first row plus the region. A value from
+     * PLAN_INDEX_BASE on points instead to an index in plan memory, with a row number for each
+     * region.
+     */
     ref(
       "planRows",
       "List of policyCount first rows in plan memory, or indices (PLAN_INDEX_BASE); process-local, outside the digest.",
@@ -131,7 +140,10 @@ export const zoneFlags = {
   SOURCE: 32,
 } as const;
 
-/** Flags that are not part of the layout's fingerprint, like `addedPolicyFlags`. */
+/**
+ * Flags that are not part of the layout's fingerprint, so that saved tables without them still
+ * open.
+ */
 export const addedZoneFlags = {
   /** Only the clients of its Access may query it (T11). */
   PRIVATE: 64,
@@ -271,6 +283,12 @@ export const rrset = struct({
   ],
 });
 
+/**
+ * A perfect hash table from the records of a variant to its signatures. The records have a hash of
+ * two words. `high & bucketMask` selects a bucket, which has one word, its "pilot". A hash of
+ * `low ^ pilot` then selects the entry. The builder chooses the pilots so that no two variants
+ * share an entry.
+ */
 export const variants = struct({
   name: "Variants",
   doc: "The signatures of all RRsets that one name can give for one type. keyCount VariantKeys follow, then bucketMask + 1 u32 pilots, then count VariantEntries (src/serving/table/variant-key.ts).",
@@ -279,6 +297,9 @@ export const variants = struct({
     u32("count", "Variants; there may be none."),
     u32("seed", "Of the hash of records."),
     u32("bucketMask", "Pilots, a power of two, less one."),
+    /**
+     * Three things in a row stand there: the hash (zeros for NSEC), the record, and its signatures.
+     */
     ref(
       "nodata",
       "From the start of the block: the hash in the owner of an NSEC3, or zeros; the RRset of the name's NSEC or NSEC3 without this type; its signatures. Null for hints.",
@@ -325,6 +346,11 @@ export const denialEntry = struct({
   ],
 });
 
+/**
+ * A bucket is all addresses with the same first 16 bits. A large IPv6 bucket may be divided into
+ * slices, whose index is optional (src/serving/table/map-slices.ts). A leaf is the word that a
+ * lookup returns (`leafLayers`).
+ */
 export const map = struct({
   name: "Map",
   doc: "Client address to region: a partition of both address spaces into aligned networks. Follows a Segment, and is followed by the index of IPv6 slices unless v4Buckets begins there.",
@@ -405,12 +431,13 @@ export const policyFlags = {
  */
 export const addedPolicyFlags = {
   /**
-   * The policy belongs to an ALIAS. The word before its Text is the hash of the target, which the
-   * picker NAME uses.
+   * The policy belongs to an ALIAS. The word in front of the Text of its name is the hash of the
+   * target, which the picker NAME uses.
    */
   TARGET_HASH: 32,
 } as const;
 
+/** Only what never changes with health or load. The decisions are in plan memory (plan.ts). */
 export const policy = struct({
   name: "Policy",
   doc: "A steering policy as the kernel needs it; all thought is in its plans.",
