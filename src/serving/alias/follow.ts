@@ -15,6 +15,7 @@ import { lowerName, nameFromText, nameToText, parentName } from "../../dns/proto
 import type { ShardNode } from "../table/shard-nodes.ts";
 
 export interface LocalZone {
+  /** The ids of the zone's policies. A steered type of a node holds an index into this list. */
   readonly policies: readonly string[];
   /** The node with this name; null if it does not exist. */
   nodeAt(name: Uint8Array): ShardNode | null;
@@ -27,15 +28,21 @@ export interface LocalZone {
  */
 export type ZoneAt = (apex: string) => LocalZone | "forwarded" | "empty" | "private" | null;
 
-/** Where a chain ends, with the lowest TTL on the way. */
+/**
+ * Where a chain ends, with the lowest TTL on the way. `steered`: a policy answers for the name.
+ * `remote`: a resolver must look it up; `by` lists the regions that get a lookup of their own.
+ * `broken`: the ALIAS cannot be answered.
+ */
 export type ChainEnd = { readonly name: string; readonly ttlSecs: number } & Ending;
 
 type Ending =
+  /** Fixed addresses in a zone of this server. `isMissing`: the name does not exist. */
   | { readonly kind: "static"; readonly addresses: readonly string[]; readonly isMissing?: true }
   | { readonly kind: "steered"; readonly policy: string }
   | { readonly kind: "remote"; readonly by?: AliasRegions | undefined }
   | { readonly kind: "broken"; readonly reason: string };
 
+/** The result for one name: the end of the chain, or the next name to follow. */
 type Step = { readonly ttlSecs?: number } & (
   | Ending
   | { readonly kind: "next"; readonly name: Uint8Array; readonly by?: AliasRegions | undefined }
@@ -43,11 +50,14 @@ type Step = { readonly ttlSecs?: number } & (
 
 /** The most names in a chain, the target included. */
 const CHAIN_MAX = 16;
+/** The label `*` in wire form. */
 const STAR = Uint8Array.of(1, 0x2a);
 
 export function followAlias({ type, target, ...record }: Alias, zoneAt: ZoneAt): ChainEnd {
   let { ttlSecs, by } = record;
   const visited: string[] = [];
+  // Each round follows one name. The loop ends at any step but `next`, at a repeated name, or at
+  // CHAIN_MAX.
   for (let name = target; ; ) {
     const isLoop = visited.includes(name);
     if (visited.push(name) > CHAIN_MAX || isLoop) {
@@ -65,6 +75,7 @@ export function followAlias({ type, target, ...record }: Alias, zoneAt: ZoneAt):
     if (step.kind === "remote") return { kind: "remote", name, ttlSecs, by };
     if (step.kind !== "next") return { ...step, name, ttlSecs };
 
+    // The first ALIAS of the chain that has regions decides them.
     by ??= step.by;
     name = nameToText(lowerName(step.name));
   }
@@ -97,11 +108,14 @@ function lookUpInZone(zone: LocalZone, path: readonly Uint8Array[], type: number
   let node: ShardNode | null = null;
   for (const [i, ancestor] of path.entries()) {
     node = zone.nodeAt(ancestor);
+    // If the name does not exist, the wildcard below its parent answers for it and for all names
+    // below it. The apex always exists, so `i` is then at least 1.
     const isWildcard = node === null;
     node ??= zone.nodeAt(concat([STAR, path[i - 1]!]));
     if (node === null) return { kind: "static", addresses: [], isMissing: true };
     if ((node.flags & NODE_FLAG_CUT) !== 0) return { kind: "remote" };
     if (isWildcard) break;
+    // A DNAME redirects only the names below its owner.
     if ((node.flags & NODE_FLAG_DNAME) === 0 || ancestor === name) continue;
 
     const { ttl, rdatas } = node.rrsets.get(Type.DNAME)!;
@@ -113,6 +127,10 @@ function lookUpInZone(zone: LocalZone, path: readonly Uint8Array[], type: number
   return readStepOfNode(node!, zone.policies, type);
 }
 
+/**
+ * Reads the node that answers for the name. The first match wins: a policy for the type, a steered
+ * CNAME (an error), a static CNAME, the static addresses.
+ */
 function readStepOfNode(
   { name, rrsets, steered }: ShardNode,
   policies: readonly string[],
@@ -121,6 +139,7 @@ function readStepOfNode(
   const steeredType = steered.find((entry) => entry.type === type);
   if (steeredType !== undefined) {
     const policy = policies[steeredType.policy]!;
+    // A further ALIAS is stored as a steered type, and its policy id encodes its target.
     const alias = aliasOf(policy);
     if (alias === null) return { kind: "steered", policy };
     return {

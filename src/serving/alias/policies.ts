@@ -63,6 +63,10 @@ export function addAliases(
 ): WithAliases {
   if (targets.size === 0) return { state, resolved: targets };
 
+  // The room that the operator's own resources leave in the table: endpoints, plan rows and
+  // policies. A "branch" is a further policy that is generated for a policy with shares
+  // (shares.ts). One row and one policy are set aside for each ALIAS, so that even a failed one
+  // fits (H1).
   let endpointsLeft = state.pools.reduce<number>(
     (left, pool) => left - pool.endpoints.length,
     ENDPOINTS_MAX,
@@ -76,6 +80,7 @@ export function addAliases(
   const resolved = new Map(targets);
   const pools = new Map<string, Pool>();
   const policies = [...targets.keys()].sort().map((id) => {
+    // Marks the ALIAS as failed, and returns a policy that answers SERVFAIL.
     const fail = (note: string): Policy => {
       resolved.set(id, { ...targets.get(id)!, state: "failed", answers: [], notes: [note] });
       return buildFixedPolicy(id, resolved.get(id)!).policy;
@@ -87,9 +92,12 @@ export function addAliases(
     const newPools = hidden.pools.filter((pool) => !pools.has(pool.id));
     const endpoints = newPools.reduce((sum, pool) => sum + pool.endpoints.length, 0);
     const { map, copyOf = "" } = hidden.policy;
+    // The copy of a steered target needs all branches of the original. The policy itself is counted
+    // already.
     const extraBranches = (branches.get(copyOf)?.length ?? 1) - 1;
     if (extraBranches > Math.max(0, branchesLeft))
       return fail("the table has no room for its shares");
+    // The one row of a policy without regions is set aside already.
     const rows = map === HIDDEN_ID ? 0 : (regionCount(map) + 1) * (extraBranches + 1);
     if (endpoints > Math.max(0, endpointsLeft) || rows > Math.max(0, rowsLeft)) {
       return fail("the table has no room for its addresses or regions");
@@ -120,6 +128,10 @@ function appendCached<T>(list: readonly T[], last: T): readonly T[] {
   return appendedLists.get(list) as readonly T[];
 }
 
+/**
+ * `original` is the target's policy that the entry was copied from. The entry is stale once that
+ * changes.
+ */
 const hiddenCache = new WeakMap<Resolved, Hidden & { readonly original: Policy | undefined }>();
 
 /** Returns null if the policy or the map that the target needs is not configured. */
@@ -157,8 +169,9 @@ function copyTargetPolicy(
 }
 
 /**
- * A policy that answers with the resolved addresses, one row for each region. A row without a pool
- * follows `allDown`: NODATA, or SERVFAIL if nothing is known.
+ * A policy that answers with the resolved addresses, with one `match` row for each region. A row
+ * without addresses has no pool, so the option `allDown` decides: NODATA (`none`), or SERVFAIL if
+ * the target has no answers at all.
  */
 function buildFixedPolicy(id: string, { answers, ttlSecs, map = HIDDEN_ID }: Resolved): Hidden {
   const isKnown = answers.length > 0;

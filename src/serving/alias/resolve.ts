@@ -22,7 +22,9 @@ const REFUSED =
   "addresses that allowAddresses does not allow are left out; the status of the server names them";
 
 export interface RegionAnswer {
+  /** The region, as the ALIAS names it, or "default". */
   readonly location: string;
+  /** The client subnet that was sent with the lookup. */
   readonly subnet?: string;
   /** Sorted; at most ANSWERS_MAX. */
   readonly addresses: readonly string[];
@@ -52,6 +54,9 @@ export interface Resolved {
  * Access to the resolver's results for names outside this server, to the maps, and to the clock.
  */
 export interface Outside {
+  /**
+   * The stored result, without the addresses that `allowAddresses` refuses; null if there is none.
+   */
   readonly find: (lookup: Lookup) => Filtered | null;
   /** Why a lookup fails, also one that has never had an answer; null if it does not. */
   readonly failureOf: (lookup: Lookup) => string | null;
@@ -70,6 +75,7 @@ export function resolveAlias(type: Alias["type"], end: ChainEnd, outside: Outsid
     return { ...base, answers: [buildRegionAnswer("default", end.addresses, notes)], notes };
   }
 
+  // The target is remote: a resolver looks it up.
   const defaultRegion = readLookupOutcome({ name, type, location: "default" }, outside);
   const resolved = { ...base, ...defaultRegion, ttlSecs: Math.min(ttlSecs, defaultRegion.ttlSecs) };
   return end.by === undefined ? resolved : addRegionAnswers(resolved, type, end.by, outside);
@@ -82,6 +88,7 @@ interface Question {
   readonly subnet?: string;
 }
 
+/** `ignoresSubnet`: the answer had scope 0. A `ttlSecs` of Infinity sets no limit. */
 type LookupOutcome = Omit<Resolved, "kind" | "name"> & { readonly ignoresSubnet?: true };
 
 /**
@@ -112,8 +119,8 @@ function readLookupOutcome(
   const [key, family] = type === "A" ? (["v4", 4] as const) : (["v6", 6] as const);
   const addresses = [...result.targets.values()].flatMap((target) => target[key] ?? []);
 
-  // The note names no address: users who may write an ALIAS read it, and must not learn the
-  // addresses of internal names.
+  // A refusal is a text with the address, so a colon marks IPv6. The note names no address: users
+  // who may write an ALIAS read it, and must not learn the addresses of internal names.
   const isRefused = refusals.some((text) => text.includes(":") === (family === 6));
   const notes = isRefused ? [REFUSED] : [];
   if (result.missing) notes.push(`${name} does not exist`);
@@ -127,6 +134,8 @@ function readLookupOutcome(
     ...(ignoresSubnet && { ignoresSubnet }),
   };
 
+  // The answer is current if the lookup does not fail, or fails only for the other family. Without
+  // `failingFamily`, a failure concerns both.
   if (failingSince === undefined || (failingFamily ?? family) !== family)
     return { ...answer, state: "ok" };
   const staleUntilMs = failingSince + STALE_MS_MAX;
@@ -150,6 +159,7 @@ function addRegionAnswers(
   const outcomes: LookupOutcome[] = [defaultRegion];
 
   for (const [i, { location, subnet: configuredSubnet }] of by.regions.entries()) {
+    // Null: the map has no public network in the region. Undefined: the map is not published yet.
     const subnet = configuredSubnet ?? subnets?.[i];
     if (subnet === null)
       notes.push(`map ${by.map} has no public network in ${location}; give a subnet`);
@@ -159,8 +169,8 @@ function addRegionAnswers(
       { name: defaultRegion.name, type, location, subnet },
       outside,
     );
-    // Scope 0 is valid for all networks (RFC 7871 §7.2.1), so only the first region is still looked
-    // up.
+    // Scope 0 is valid for all networks (RFC 7871 §7.2.1). If the first regional answer has it, the
+    // default answer serves all regions, and the others are not looked up.
     if (outcome.ignoresSubnet && outcomes.length === 1) {
       notes.push("the answer has scope 0: the target or the resolver ignores client subnets");
       break;
@@ -169,6 +179,8 @@ function addRegionAnswers(
     outcomes.push(outcome);
   }
 
+  // Without a default answer the whole ALIAS waits or fails. A failed region only makes it stale,
+  // because its clients get the default addresses (A2).
   if (defaultRegion.answers.length === 0) return { ...defaultRegion, notes };
   const staleDeadlines = outcomes.flatMap(({ staleUntilMs }) => staleUntilMs ?? []);
   const isStale = outcomes.some(({ state }) => state === "stale" || state === "failed");
