@@ -41,6 +41,7 @@ const STALE_MS_MAX = 86_400_000;
 const RULES_MAX = Math.floor(DATA_SIZE_MAX / at.FORWARD_RULE_SIZE);
 
 export interface CacheKey extends Question {
+  /** The DO and CD bits of the query. */
   readonly dnssecOk: boolean;
   readonly cd: boolean;
   /**
@@ -53,6 +54,7 @@ export interface CacheKey extends Question {
 export interface ClientRule {
   /** Null: any address. */
   readonly prefix: Prefix | null;
+  /** The rule matches only clients that use TLS. */
   readonly tls: boolean;
 }
 
@@ -65,6 +67,7 @@ export interface Cached {
 
 /** `now` is in milliseconds on the wrapping 32-bit clock that packet slots use. */
 export interface AnswerCache {
+  /** The total size of the live entries. */
   readonly octets: number;
   find(key: CacheKey, now: number): Cached | null;
   put(key: CacheKey, answer: CachedAnswer, now: number): void;
@@ -73,6 +76,7 @@ export interface AnswerCache {
   allow(apex: Uint8Array, rules: readonly ClientRule[], now: number): void;
   /** False after `forbid`, and if the rules were evicted. */
   hasRules(apex: Uint8Array): boolean;
+  /** Removes the access list, so that the kernels answer nothing of the zone. */
   forbid(apex: Uint8Array): void;
   /**
    * Removes entries that are too old even for stale answers. Call it regularly: after 49 days the
@@ -100,18 +104,21 @@ export function createAnswerCache(memory: TableViews, seed: number): AnswerCache
       return ring.octets;
     },
     find(key, now) {
+      // A place locates an entry in the ring; 0 means that there is none.
       const place = findEntry(memory, answerKey(key));
       const entry = entryAt(place);
       if (place === 0 || isTooOld(entry, now)) return null;
 
       const from = dataAt(memory, entry);
       const octets = memory.u8.slice(from, from + dataSizeOf(memory, entry));
+      // The low four bits of header octet 3 are the RCODE.
       const answer = cachedAnswerFromOctets(octets, octets[3]! & 15, ttlOf(entry));
       const ageSecs = Math.floor(ageOf(entry, now) / 1000);
       return { answer, ageSecs, isFresh: ageSecs < answer.ttlSecs };
     },
     put: (key, { octets, ttlSecs }, now) => putEntry(ring, answerKey(key), octets, ttlSecs, now),
     remove: (key) => removeEntry(ring, answerKey(key)),
+    /** Rules have a TTL of 0, so `sweep` removes them after STALE_MS_MAX. */
     allow: (apex, rules, now) => putEntry(ring, rulesKey(apex), packRules(rules), 0, now),
     hasRules: (apex) => findEntry(memory, rulesKey(apex)) !== 0,
     forbid: (apex) => removeEntry(ring, rulesKey(apex)),
@@ -123,6 +130,10 @@ export function createAnswerCache(memory: TableViews, seed: number): AnswerCache
   };
 }
 
+/**
+ * Packs the key into the name and two 32-bit words: `question` has type and class, `variant` the
+ * apex labels and the flags.
+ */
 function answerKey({ name, type, class: cls, dnssecOk, cd, apexLabels }: CacheKey): EntryKey {
   const flags = (dnssecOk ? FORWARD_FLAG_DNSSEC_OK : 0) | (cd ? FORWARD_FLAG_CHECKING_DISABLED : 0);
   const [question, variant] = [(type << 16) | cls, (apexLabels << 8) | flags];

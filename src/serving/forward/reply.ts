@@ -28,6 +28,7 @@ const NEGATIVE_TTL_SECS_MAX = 10_800;
 const FAILURE_TTL_SECS = 5;
 /** RFC 8767 §4. */
 const STALE_TTL_SECS = 30;
+/** The Extended DNS Error "Stale Answer" (RFC 8914 §4.4). */
 const EDE_STALE = 3;
 /**
  * Errors that may come without the question, since the server need not have read it. None of them
@@ -73,10 +74,13 @@ export function findReplyMismatch(message: Message, id: number, asked: Question)
  * record or before its OPT, and RFC 2181 §9 has the client ignore the rest.
  */
 export function readTruncatedHead(reply: Uint8Array): Message | null {
+  // 0x02 in octet 2 is the TC bit.
   if (reply.length < HEADER_SIZE || (reply[2]! & 0x02) === 0) return null;
 
+  // QDCOUNT is at offset 4. A question is a name and 4 octets of type and class.
   const questionSize = get16(reply, 4) === 0 ? 0 : nameSize(reply, HEADER_SIZE, reply.length) + 4;
   const head = Uint8Array.from(reply.subarray(0, HEADER_SIZE + questionSize));
+  // Zeroes the three record counts, because the records are cut off.
   const message = readMessage(head.fill(0, 6, HEADER_SIZE));
   return isMessage(message) ? message : null;
 }
@@ -114,6 +118,8 @@ export function cachedAnswerFromOctets(
  * TTL of the SOA, which counts down (RFC 2308 §3).
  */
 function capTtlsAtSoaMinimum(authorities: Message["authorities"]): Message["authorities"] {
+  // A valid SOA has at least 22 octets: two root names and five 32-bit fields. MINIMUM is the last
+  // field.
   const soa = authorities.find(({ type, rdata }) => type === Type.SOA && rdata.length >= 22);
   if (soa === undefined) return authorities;
   const minimum = get32(soa.rdata, soa.rdata.length - 4);
@@ -138,10 +144,12 @@ function computeCacheTtl({ rcode, answers, authorities, additionals }: Message):
 
 /** The offsets of all TTLs in a message from `composeMessage` that has one question. */
 function findTtlOffsets(octets: Uint8Array): Uint16Array {
+  // ANCOUNT, NSCOUNT and ARCOUNT.
   const count = get16(octets, 6) + get16(octets, 8) + get16(octets, 10);
   const offsets = new Uint16Array(count);
   let offset = skipName(octets, HEADER_SIZE) + 4;
   for (let i = 0; i < count; i += 1) {
+    // After the owner come type and class (4 octets), the TTL (4), RDLENGTH (2) and the RDATA.
     offset = skipName(octets, offset) + 4;
     offsets[i] = offset;
     offset += 6 + get16(octets, offset + 4);
@@ -152,6 +160,7 @@ function findTtlOffsets(octets: Uint8Array): Uint16Array {
 function skipName(octets: Uint8Array, from: number): number {
   let offset = from;
   while (octets[offset] !== 0) {
+    // A compression pointer has two octets, and ends the name.
     if (octets[offset]! >= 0xc0) return offset + 2;
     offset += 1 + octets[offset]!;
   }
@@ -166,6 +175,7 @@ export function writeAnswer(
   edns: Edns | null,
   room: number,
 ): Uint8Array {
+  // An answer with a TTL of 0 is not stale for the clients that waited for it, whose age is 0.
   const isStale = ageSecs > 0 && ageSecs >= ttlSecs;
   const opt =
     edns === null ? [] : composeOpt(isStale ? addExtendedError(edns, EDE_STALE) : edns, rcode);
@@ -181,9 +191,12 @@ export function writeAnswer(
 
   const view = new DataView(out.buffer);
   view.setUint16(0, request.id);
+  // Octet 2 has QR, TC and RD. Octet 3 has RA, CD and the low four bits of the RCODE.
   out[2] = 0x80 | (isTruncated ? 0x02 : 0) | (request.rd ? 0x01 : 0);
   out[3] = 0x80 | (request.cd ? 0x10 : 0) | (rcode & 15);
 
+  // A truncated answer has no records, so its three counts are zeroed. Otherwise the TTLs count
+  // down.
   if (isTruncated) out.fill(0, 6, HEADER_SIZE);
   else {
     for (const ttlOffset of ttlsAt) {
@@ -191,6 +204,7 @@ export function writeAnswer(
       view.setUint32(ttlOffset, isStale ? STALE_TTL_SECS : left);
     }
   }
+  // ARCOUNT counts the OPT.
   if (edns !== null) view.setUint16(10, view.getUint16(10) + 1);
   return out;
 }

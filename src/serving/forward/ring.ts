@@ -34,6 +34,11 @@ import type { TableViews } from "../table/reader.ts";
  * give the room.
  */
 const SPARSE_OCTETS = (FORWARD_OCTETS / 4) * 3;
+/**
+ * Indices into `i32` of two positions: that of the oldest entry, and that at which the next one is
+ * written (the "front"). Positions only grow, and wrap at 32 bits. `entryAt` turns a position or a
+ * place into an offset in the memory.
+ */
 const OLDEST = at.FORWARD_RING_OLDEST >> 2;
 const NEXT = at.FORWARD_RING_NEXT >> 2;
 
@@ -103,6 +108,8 @@ function makeRoom(ring: Ring, wanted: number): void {
     const entry = entryAt(oldest);
     const size = sizeAt(memory, entry);
     const way = findWay(memory, oldest + 1);
+    // An entry is moved to the front if it is still in the index, the round is not over, and either
+    // the cache is sparse or a reader has used the entry.
     const getsSecondChance =
       way !== 0 &&
       moved < FORWARD_OCTETS &&
@@ -131,6 +138,8 @@ function claimWay(ring: Ring, hash: number): number {
   for (let way = set; way < set + SET_SIZE; way += at.FORWARD_WAY_SIZE) {
     const place = placeIn(memory, way);
     if (place === 0) return way;
+    // The lowest rank is evicted. It is the distance from the oldest entry, plus a whole ring if
+    // the entry was used.
     const rank = ((place - i32[OLDEST]!) | 0) + u8[way + at.FORWARD_WAY_USED]! * FORWARD_OCTETS;
     if (rank >= lowest) continue;
     chosen = way;
@@ -141,7 +150,7 @@ function claimWay(ring: Ring, hash: number): number {
   return chosen;
 }
 
-/** Publishes the entry that was written at `next`. */
+/** Publishes the entry that was written at the position NEXT, and moves NEXT behind it. */
 function linkEntry(ring: Ring, way: number): void {
   const { u8, u16, i32 } = ring.memory;
   const position = i32[NEXT]!;
@@ -150,6 +159,7 @@ function linkEntry(ring: Ring, way: number): void {
   i32[NEXT] = position + size;
   ring.octets += size;
 
+  // The tag is the upper half of the hash. It lets a reader skip a way without reading its entry.
   u16[(way + at.FORWARD_WAY_TAG) >> 1] = i32[(entry + at.FORWARD_ENTRY_HASH) >> 2]! >>> 16;
   u8[way + at.FORWARD_WAY_USED] = 0;
   Atomics.store(i32, (way + at.FORWARD_WAY_PLACE) >> 2, position + 1);
