@@ -28,6 +28,7 @@ export const KEY_TYPES: ReadonlySet<number> = new Set([Type.DNSKEY, Type.CDS, Ty
 /** SHA-1, no flags, no iterations, no salt: an NSEC3PARAM, and the beginning of each NSEC3. */
 export const NSEC3_PARAMETERS = Uint8Array.of(1, 0, 0, 0, 0);
 
+/** The RDATA that ask the parent to remove the DS (RFC 8078 §4). */
 const DELETE_CDS = Uint8Array.of(0, 0, 0, 0, 0);
 const DELETE_CDNSKEY = Uint8Array.of(0, 0, 3, 0, 0);
 
@@ -36,7 +37,10 @@ export function listKeysWithRole({ keys }: SigningSpec, use: "signsKeys" | "sign
   return keys.filter((key) => key[use]).sort((a, b) => a.algorithm - b.algorithm || a.tag - b.tag);
 }
 
-/** The TTL of negative answers, and so of NSEC and NSEC3. */
+/**
+ * The TTL of negative answers, and so of NSEC and NSEC3: the lower of the SOA's TTL and its last
+ * field, MINIMUM.
+ */
 export function denialTtlOf({ ttl, rdatas: [rdata] }: RRset): number {
   return Math.min(ttl, get32(rdata!, rdata!.length - 4));
 }
@@ -51,6 +55,7 @@ export function checkSigningSpec(spec: SigningSpec, apex: Uint8Array): void {
   for (const key of spec.keys) {
     const { algorithm, tag } = key;
     const dnskey = dnskeyOf(key);
+    // Octet 3 of a DNSKEY's RDATA is its algorithm.
     if (keyTag(dnskey) !== tag || dnskey[3] !== algorithm) {
       refuseKeys(`the key with the tag ${tag} does not match its DNSKEY`);
     }
@@ -84,6 +89,7 @@ export function buildServedApex(
     if (rdatas.length === 0) rrsets.delete(type);
     else rrsets.set(type, { owner, type, ttl, rdatas: canonicalizeRdatas(type, rdatas) });
   };
+  // The records that the source already has. They belong to other providers.
   const foreign = (type: number): readonly Uint8Array[] => node.rrsets.get(type)?.rdatas ?? [];
 
   const soa = rrsets.get(Type.SOA)!;
@@ -92,11 +98,13 @@ export function buildServedApex(
   );
   rrsets.set(Type.SOA, { ...soa, rdatas });
 
+  // Signing changes the zone, so the digest of the source would be wrong.
   if (rrsets.delete(Type.ZONEMD)) {
     warnings.push(
       makeSigningFault("DNSSEC_ZONEMD", `the ZONEMD of ${nameToText(owner)} is not served`),
     );
   }
+  // After `dnssec: off` there are no keys, and only the serial differs from the source.
   if (spec.keys.length === 0) return { ...node, rrsets };
 
   const ttl = spec.dnskeyTtlSecs;
@@ -112,7 +120,8 @@ export function buildServedApex(
     [Type.CDS, digests, DELETE_CDS],
     [Type.CDNSKEY, forParent, DELETE_CDNSKEY],
   ] as const) {
-    // The record that requests removal of the DS must be alone in its RRset.
+    // The record that requests removal of the DS must be alone in its RRset. So that of another
+    // provider is dropped if we have records, and ours replaces all others.
     const others = foreign(type).filter(
       (rdata) => ownRdatas.length === 0 || !sameOctets(rdata, deletion),
     );

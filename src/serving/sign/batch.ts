@@ -59,8 +59,11 @@ export function encodeRrsigFields(
   { inception, expiration }: Window,
 ): Uint8Array {
   const fields = new Uint8Array(RRSIG_FIELDS_SIZE);
+  // The label `*` (0x2a) is not counted in the Labels field.
   const isWildcard = owner[0] === 1 && owner[1] === 0x2a;
 
+  // The layout is that of RFC 4034 §3.1: type covered, algorithm, labels, original TTL, expiration,
+  // inception, key tag.
   putNumber(fields, 0, 2, type);
   fields[2] = key.algorithm;
   fields[3] = labelCount(owner) - (isWildcard ? 1 : 0);
@@ -105,7 +108,8 @@ function putMessage(
   putOctets(w, apex);
   for (const rdata of rdatas) {
     putOctets(w, owner);
-    // TYPE and TTL are copied from the RRSIG fields, and CLASS is IN.
+    // Ten octets follow the owner: TYPE (2), CLASS (2), TTL (4) and RDLENGTH (2). TYPE and TTL are
+    // copied from the RRSIG fields, and CLASS is IN (1).
     const offset = skip(w, 10);
     const { octets } = w;
     octets[offset] = fields[0]!;
@@ -151,6 +155,8 @@ export function signRRset(
 ): Uint8Array[] {
   const { apex } = batch;
   const { owner, type, rdatas } = rrset;
+  // A signature is reused if the records are the same and its fields (key, TTL and window) are too
+  // (B2).
   const isSame =
     before?.rdatas.length === rdatas.length &&
     rdatas.every((rdata, i) => equalRdata(type, rdata, before.rdatas[i]!));
@@ -192,6 +198,7 @@ export function signBatch({ apex, queues, afterwards }: Batch, signer: Signer): 
     const size = signatures.length / ends.length;
     const signatureOf = (i: number): Uint8Array => signatures.subarray(i * size, (i + 1) * size);
 
+    // Verifies the SOA and DNSKEY signatures, or the last signature if there are none (B1).
     for (const i of checked.length > 0 ? checked : [ends.length - 1]) {
       if (signer.verify(key, octets.subarray(ends[i - 1] ?? 0, ends[i]), signatureOf(i))) continue;
       const keyText = `the key with the tag ${key.tag} of ${nameToText(apex)}`;
@@ -217,6 +224,7 @@ export function verifyAtApex(
   rrsig: Uint8Array,
 ): boolean {
   const w = createWriter();
+  // At the apex, the owner is also the signer's name.
   putMessage(
     w,
     rrsig.subarray(0, RRSIG_FIELDS_SIZE),

@@ -38,21 +38,27 @@ export interface SortedKeys {
 /** The published denial segments, which an edit starts from. */
 export interface KeptChain {
   readonly views: TableViews;
+  /** The offsets of the segments in `views`, in the order of their keys. */
   readonly refs: Uint32Array;
   /** The keys that the edit removes, as strings from `apexKey`. */
   readonly removed: ReadonlySet<string>;
 }
 
 export interface Chain {
+  /** Null for a new chain. */
   readonly kept: KeptChain | null;
   readonly added: SortedKeys;
 }
 
-/** Whether a node gets a link. Only NSEC3 has links for empty non-terminals. */
+/**
+ * Whether a node gets a link. An occluded node, one below a cut or a DNAME, gets none. Only NSEC3
+ * has links for empty non-terminals.
+ */
 export function isLink(denial: Denial, flags: number, typeCount: number): boolean {
   return (flags & NODE_FLAG_OCCLUDED) === 0 && (denial === "nsec3" || typeCount > 0);
 }
 
+/** The offset of each label of a name, which has at most 127. */
 const labelAt = new Uint8Array(128);
 const scratch = new Uint8Array(DENIAL_KEY_SIZE_MAX);
 
@@ -80,11 +86,17 @@ export function chainKeyFromName(denial: Denial, name: Uint8Array, apex: Uint8Ar
   return chainKeyFromLabels(denial, name.subarray(0, name.length - apex.length), apex);
 }
 
-/** The inverse of `chainKeyFromName`, for NSEC. In a key, 0 ends a label and 1 escapes the next octet. */
+/**
+ * The inverse of `chainKeyFromName`, for NSEC. A key has the labels below the apex from right to
+ * left. Each ends with 0, and the octets 0 and 1 are escaped as 1 1 and 1 2. So `www.eu` has the
+ * key `eu`, 0, `www`, 0.
+ */
 export function nameFromChainKey(key: Uint8Array, apex: Uint8Array): Uint8Array {
+  // The name is built from its end: the apex first, then each label in front of the last.
   let from = NAME_SIZE_MAX - apex.length;
   scratch.set(apex, from);
   for (let i = 0; i < key.length; i += 1) {
+    // Measures the label, then copies it without the escapes.
     let size = 0;
     for (let k = i; key[k] !== 0; k += key[k] === 1 ? 2 : 1) size += 1;
     from -= 1 + size;
@@ -133,6 +145,8 @@ function findLowestKeyAbove({ kept, added }: Chain, key: Uint8Array | null): Uin
   const nextAdded = findAddedKeyAbove(added, key);
   if (kept === null) return nextAdded;
 
+  // Walks the kept keys above `key`, and returns the first that is not removed, unless `nextAdded`
+  // comes before it.
   const { views, refs, removed } = kept;
   const place = key === null ? null : locateDenialKey(views, refs, key);
   let entry = place === null ? 0 : place.entry + (place.isThere ? 1 : 0);
@@ -171,6 +185,8 @@ function isKeyBelow(key: Uint8Array, other: Uint8Array): boolean {
 export function findKeptKeyBefore({ views, refs }: KeptChain, key: Uint8Array): Uint8Array {
   const { segment, entry } = locateDenialKey(views, refs, key);
   if (entry > 0) return denialEntryKey(views, refs[segment]!, entry - 1);
+  // The key is the first of its segment, so take the last of the segment before. Segment 0 wraps
+  // around to the last one.
   const ref = refs.at(segment - 1)!;
   return denialEntryKey(views, ref, denialEntryCount(views, ref) - 1);
 }
@@ -178,6 +194,8 @@ export function findKeptKeyBefore({ views, refs }: KeptChain, key: Uint8Array): 
 /** The type bitmap of RFC 4034 §4.1.2. `types` must be in ascending order. */
 export function encodeNsecTypeBitmap(types: readonly number[]): number[] {
   const octets: number[] = [];
+  // The bitmap is a series of windows of 256 types. Each has its number, its length and then one
+  // bit for each type. `windowStart` is the offset of the current one.
   let windowStart = -1;
   for (const type of types) {
     if (octets[windowStart] !== type >> 8) windowStart = octets.push(type >> 8, 0) - 2;

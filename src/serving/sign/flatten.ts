@@ -6,8 +6,8 @@
  * They come from the desired steering, as in other zones. But the NSEC or NSEC3 chain lists every
  * type that any version of a policy can give, and a secondary that lacked one could not prove its
  * absence. So if the desired policy sends no records of a type, they are taken from its other
- * public endpoints, from its staged twin, or from the published steering. Endpoints of `net/` and
- * `asn/` rules are never used.
+ * public endpoints, from its staged twin (the version that some clients get during a rollout), or
+ * from the published steering. Endpoints of `net/` and `asn/` rules are never used.
  */
 
 import { typeText } from "../../dns/protocol/iana.ts";
@@ -35,7 +35,10 @@ export interface Flattening {
 /** Cached by the list of states, which all names of a signing job share. */
 const flattenings = new WeakMap<object, Flattening>();
 
-/** `states` ends with the desired state. The result is cached. */
+/**
+ * `states` are the versions of the steering that the zone is signed for, with the desired one last.
+ * The result is cached.
+ */
 export function getCachedFlattening(states: readonly PoolsAndPolicies[]): Flattening {
   const flattening = flattenings.get(states) ?? makeFlattening(states);
   flattenings.set(states, flattening);
@@ -44,6 +47,8 @@ export function getCachedFlattening(states: readonly PoolsAndPolicies[]): Flatte
 
 function makeFlattening(states: readonly PoolsAndPolicies[]): Flattening {
   const records = new Map<string, FlatRecords | null>();
+  // All versions of a policy, the most preferred first: the states from last to first, and in each
+  // the policy before its twin.
   const listByPreference = (policyId: string): readonly FlatPolicy[] =>
     states.toReversed().flatMap((state) => {
       const twin = getPolicyIndex(state).get(policyId)?.staged?.policy;
@@ -80,10 +85,14 @@ function buildFlatRecords(choice: Choice, type: number): FlatRecords {
   const mnemonic = typeText(type);
   const rdatas = listFlattenedRdatas(mnemonic, listEndpointsForType(choice, mnemonic));
   const canonical = rdatas.map((rdata) => canonicalRdata(type, rdata));
+  // `numberSets` sorts the records and drops duplicates.
   return { ttl: choice.ttlSecs, rdatas: numberSets(new Map([[type, canonical]])).rdatas };
 }
 
-/** `SignedFacts.flattened` of a zone with these policies. */
+/**
+ * The version of the flattened records of each policy, for `SignedFacts.flattened`. Undefined if
+ * the zone has no flattened records.
+ */
 export function listFlattenedVersions(
   isFlattened: boolean,
   states: readonly PoolsAndPolicies[],
@@ -110,6 +119,7 @@ const flatPolicyCache = new WeakMap<
 function getFlatPolicy(state: PoolsAndPolicies, policyId: string): FlatPolicy {
   const byId = getPolicyIndex(state);
   const { orders = NO_ORDERS } = state;
+  // Orders are the forced states of endpoints, such as a drain. Other orders empty the cache.
   if (flatPolicyCache.get(byId)?.orders !== orders)
     flatPolicyCache.set(byId, { orders, byPolicy: new Map() });
 
@@ -130,6 +140,7 @@ function makeFlatPolicy(choice: Choice): FlatPolicy {
     const recordTexts = listEndpointsForType(choice, type).flatMap(
       (endpoint) => unitFromEndpoint(endpoint, type)?.split("\n") ?? [],
     );
+    // A name has one CNAME, so only the first counts.
     const texts = type === "CNAME" ? recordTexts.slice(0, 1) : [...new Set(recordTexts)].sort();
     if (texts.length > 0) digests.set(type, textDigest([ttlSecs, texts]));
   }

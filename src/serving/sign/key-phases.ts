@@ -3,6 +3,9 @@
  * The phases of DNSSEC key rollovers as a table: what each phase waits for, which phase follows,
  * and how the keys change at its end.
  *
+ * A key's `side` is "new" if the running rollover brings it in, "old" if it removes it, and
+ * undefined otherwise. A CSK is a single key with the roles of both KSK and ZSK.
+ *
  * RFC 6781 §4.1.1.1 ZSK, §4.1.2 KSK, §4.1.3 single key, §4.1.4 algorithm; RFC 7583 §3 the waits;
  * RFC 8078 §4 removal of the DS.
  */
@@ -38,6 +41,7 @@ function handOverZoneSigning(key: ZoneKey, allKeys: readonly ZoneKey[]): ZoneKey
   );
   if (!hasSuccessor) return key;
 
+  // A CSK that the rollover does not remove is being split into a pair, and goes on as the KSK.
   const staysAsKsk = key.role === "csk" && key.side === undefined;
   return { ...key, signsZone: false, role: staysAsKsk ? "ksk" : key.role };
 }
@@ -136,6 +140,9 @@ export function awaitsParent(state: KeyState): boolean {
  */
 export function computePhaseEnd(state: KeyState): number | null {
   const row = findPhaseRow(state);
+  // `servedAt`: when all servers were seen to serve this phase. `ds.changedAt`: when the parent was
+  // first seen with the DS change. `until`: when the records of the previous phase have left all
+  // caches.
   const { servedAt, zoneTtl, dnskeyTtl, ds, policy } = state;
   if (row === null || servedAt === null) return null;
   if (awaitsParent(state) && ds.changedAt === null) return null;

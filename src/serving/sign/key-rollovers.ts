@@ -21,7 +21,11 @@ import type { PublicKey } from "./types.ts";
  */
 export type Rollover = "zsk" | "ksk" | "algorithm" | "single";
 
-/** A point in a rollover: the phase, and the keys with their jobs in it. */
+/**
+ * A point in a rollover: the phase, and the keys with their jobs in it. The jobs of a key are its
+ * flags `isPublished`, `signsKeys`, `signsZone` and `isForParent`. Its `side` is "new" if the
+ * rollover brings it in, and "old" if the rollover removes it.
+ */
 export type Position = Pick<KeyState, "phase" | "keys">;
 
 /** A key that has to be generated. */
@@ -42,6 +46,7 @@ function listSigningAlgorithms({ keys }: KeyState): number[] {
   return [...new Set(keys.filter(signs).map(({ algorithm }) => algorithm))];
 }
 
+/** Whether a separate ZSK signs the zone. Without `algorithm`, any algorithm counts. */
 function hasZsk({ keys }: KeyState, algorithm?: number): boolean {
   return keys.some(
     (key) => key.role === "zsk" && key.signsZone && key.algorithm === (algorithm ?? key.algorithm),
@@ -63,9 +68,12 @@ export function planNextRollover(state: KeyState): { kind: Rollover; at: number 
   if (policy.algorithm !== undefined && !usesOnlyAlgorithm(state, policy.algorithm)) {
     return { kind: "algorithm", at: since };
   }
+  // `shape` is set when a change of the policy has asked for a pair of keys or a single one. Such a
+  // change is due at once.
   if (shape === "pair" && !hasZsk(state)) return { kind: "zsk", at: since };
   if (shape === "single" && hasZsk(state)) return { kind: "single", at: since };
 
+  // When the oldest of the keys reaches its lifetime; Infinity if there is no lifetime.
   const computeExpiry = (used: readonly ZoneKey[], lifetimeSecs: number | undefined): number =>
     Math.min(...used.map((key) => key.since)) + (lifetimeSecs ?? Number.POSITIVE_INFINITY);
   const zskAt = computeExpiry(
@@ -95,10 +103,12 @@ function canPauseKskRollover({ phase, keys }: KeyState): boolean {
  * it is.
  */
 export function resumeKskRollover(position: Position): Position {
+  // `restingSide` holds a key's side in the paused rollover.
   const pausedKeys = position.keys.filter(({ restingSide }) => restingSide !== undefined);
   if (position.phase !== "steady" || pausedKeys.length === 0) return position;
 
-  // Version 0.3.0 does not resume it, and may have given these keys other jobs since.
+  // Version 0.3.0 does not resume a paused rollover, and may have given these keys other jobs
+  // since. Then the rollover is dropped.
   const isIntact =
     pausedKeys.every(({ role }) => role === "ksk") &&
     pausedKeys.some(({ restingSide }) => restingSide === "new");
@@ -153,17 +163,23 @@ export function buildRolloverStart(
   newKeys: readonly PublicKey[],
   now: number,
 ): Position {
+  // A key of a new algorithm signs the zone before it is published. Any other new key is published
+  // before it signs the zone.
   const jobs =
     kind === "algorithm" ? { isPublished: false, signsKeys: false } : { signsZone: false };
   const added = listRolloverKeyNeeds(state, kind).map(({ role }, i): ZoneKey => {
     return { ...makeActiveKey(newKeys[i]!, role, now), ...jobs, isForParent: false, side: "new" };
   });
 
+  // The keys that the rollover removes: all for `algorithm`, the ZSKs for `zsk` and `single`. For
+  // `ksk`, the KSKs and CSKs, and also idle ZSKs if no ZSK of their algorithm signs, because the
+  // new key is then a CSK.
   const isOld = (key: ZoneKey): boolean => {
     if (kind === "algorithm") return true;
     if (kind === "ksk") return key.role !== "zsk" || !hasZsk(state, key.algorithm);
     return key.role === "zsk";
   };
+  // Whether this is the first KSK or CSK of its algorithm that signs the DNSKEY set.
   const becomesSingleKey = (key: ZoneKey): boolean =>
     key ===
     state.keys.find(
@@ -171,6 +187,7 @@ export function buildRolloverStart(
     );
   const kept = state.keys.map((key): ZoneKey => {
     const { side, ...rest } = key;
+    // Only a key of a KSK rollover that is now being paused has a side already.
     if (side !== undefined) return { ...rest, restingSide: side };
     if (isOld(key)) return { ...key, side: "old" };
     return kind === "single" && becomesSingleKey(key) ? { ...key, role: "csk", side: "new" } : key;

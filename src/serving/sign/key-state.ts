@@ -19,6 +19,11 @@ export const ROLES = ["ksk", "zsk", "csk"] as const;
 /** `csk`: a single key, which has both roles. */
 export type Role = (typeof ROLES)[number];
 
+/**
+ * `signing`: the first keys are on their way into caches. `steady`: no rollover is under way.
+ * `off`: the zone is no longer signed. The others are the steps of the three kinds of rollover
+ * (key-phases.ts).
+ */
 export const PHASES = [
   "signing",
   "steady",
@@ -75,8 +80,11 @@ export interface ParentDs {
  * can show them.
  */
 export interface Obstacles {
+  /** About servers that do not serve the phase yet. */
   readonly servers: readonly string[];
+  /** About the DS at the parent; "" if nothing blocks. */
   readonly parent: string;
+  /** About the keys themselves; "" if nothing blocks. */
   readonly keys: string;
 }
 
@@ -98,15 +106,17 @@ export interface KeyState {
   /** In phase `off`: another signer has taken over, so the parent may still have a DS. */
   readonly isHandedOver?: true | undefined;
   /**
-   * Whether a change of the policy has asked for a single key or a KSK/ZSK pair, until that is
-   * reached.
+   * The keys that a change of the policy has asked for: a single one, or a KSK/ZSK pair. Null if no
+   * change has asked for either. A rollover is due while the keys differ from it.
    */
   readonly shape: "single" | "pair" | null;
   /** When all servers were seen to serve this phase. Its waits begin then. */
   readonly servedAt: number | null;
   /** The signatures of a server that has missed this phase have expired by then. */
   readonly staleUntil: number;
+  /** For the records of the zone and their signatures. */
   readonly zoneTtl: Cached;
+  /** For the DNSKEY set. */
   readonly dnskeyTtl: Cached;
   readonly ds: ParentDs;
   readonly obstacles: Obstacles;
@@ -143,6 +153,7 @@ export function signingSpecFromState(state: KeyState): SigningSpec {
   const hasCds = !isLeaving && state.ds.standing !== "early";
   const spec: SigningSpec = {
     step,
+    /** Drops the fields that only rollovers need. */
     keys: keys.map(({ role, since, side, restingSide, isPublicOnly, ...use }) => {
       return { ...use, isForParent: hasCds && use.isForParent };
     }),
@@ -166,7 +177,7 @@ export function signingKeyIds(state: KeyState): string[] {
   return state.keys.filter(signs).map(({ id }) => id);
 }
 
-/** A published key that has all the jobs of its role. */
+/** A published key that has all the jobs of its role. A "job" is one of the flags of `KeyUse`. */
 export function makeActiveKey(key: PublicKey, role: Role, since: number): ZoneKey {
   const { id, algorithm, tag, dnskey } = key;
   const jobs = {
@@ -186,7 +197,10 @@ export function createFirstKeyState(
   keys: readonly PublicKey[],
   now: number,
 ): KeyState {
+  // The Secure Entry Point flag marks a KSK (RFC 4034 §2.1.1).
   const hasSepFlag = (key: PublicKey): boolean => (flagsOf(dnskeyOf(key)) & 1) === 1;
+  // If an algorithm has keys with and without the flag, they are KSKs and ZSKs. Otherwise each is a
+  // CSK.
   const roleOf = (key: PublicKey): Role => {
     const isPair = keys.some(
       (other) => other.algorithm === key.algorithm && hasSepFlag(other) !== hasSepFlag(key),
@@ -261,6 +275,7 @@ export function createImportedKeyState(
   return {
     ...first,
     denial: policy.denial ?? imported.denial ?? "nsec",
+    /** `>>> 0` wraps the offset to 32 bits, as serials do. */
     schedule: { ...first.schedule, serialOffset: serialOffset >>> 0 },
     keys,
     phase: "steady",

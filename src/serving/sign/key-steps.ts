@@ -57,8 +57,10 @@ export interface ParentView {
   readonly ttlSecs: number | null;
 }
 
+/** How many removed keys are remembered, so that their tags are not used again. */
 const REMOVED_MAX = 8;
 
+/** How far the served serial is ahead of that of the source. */
 function currentSerialOffset(state: KeyState, { apex, now }: Moment): number {
   return serialOffsetAt(signingSpecFromState(state), nameFromText(apex)!, now);
 }
@@ -75,6 +77,7 @@ function raiseStep(before: KeyState, after: KeyState, moment: Moment): KeyState 
 
 function raiseStepIfSpecChanged(before: KeyState, after: KeyState, moment: Moment): KeyState {
   const { validitySecs, renewSecs } = after.policy;
+  // The schedule of `after` is ignored, except for the two durations that its policy asks for.
   const wanted = {
     ...signingSpecFromState(after),
     schedule: { ...before.schedule, validitySecs, renewSecs },
@@ -93,6 +96,7 @@ export function clearKeyObservations(state: KeyState): KeyState {
 }
 
 function enterPhase(state: KeyState, change: Partial<KeyState>, moment: Moment): KeyState {
+  // A server that misses this phase can serve its old signatures until they expire.
   const staleUntil = Math.max(state.staleUntil, moment.now + state.schedule.validitySecs);
   return raiseStepIfSpecChanged(
     state,
@@ -129,6 +133,7 @@ function applyPolicy(state: KeyState, policy: SigningPolicy, moment: Moment): Ke
     denial: policy.denial ?? state.denial,
     shape: shapeOf(policy) === shapeOf(state.policy) ? state.shape : shapeOf(policy),
     dnskeyTtl: raiseTtl(state.dnskeyTtl, policy.dnskeyTtlSecs),
+    /** Signatures that were made with the longer validity stay valid for that long. */
     staleUntil: Math.max(state.staleUntil, isShorter ? moment.now + state.policy.validitySecs : 0),
   };
   return raiseStepIfSpecChanged(state, next, moment);
@@ -164,6 +169,8 @@ export function recordServedByAll(
   now: number,
   providerTtl = 0,
 ): KeyState {
+  // Records that are cached now expire after the larger of the former and the current TTL. From now
+  // on, only the current TTL is given out.
   const startExpiry = ({ ttlSecs, until }: Cached, currentTtlSecs: number): Cached => {
     return {
       ttlSecs: currentTtlSecs,
@@ -193,9 +200,14 @@ export function withParent(state: KeyState, view: ParentView, now: number): KeyS
   const ttlSecs = larger(ds.ttlSecs, view.ttlSecs);
   const observed = updateDs(state, { ttlSecs, standing: deriveDsStanding(state, view) });
   if (!awaitsParent(state)) return observed;
+  // `changedAt` starts the wait for the TTL of the DS. An old DS at any server resets it, even
+  // after the operator's confirmation. Otherwise only a complete view changes it, and only if the
+  // operator has not confirmed.
   if (hasOldDs(state, view)) return updateDs(observed, { changedAt: null, isConfirmed: false });
   if (!view.isComplete || ds.isConfirmed) return observed;
 
+  // While signing is being turned off, no DS is wanted. Otherwise each key with a CDS needs its DS
+  // at all servers.
   const hasNewDs =
     state.isLeaving || keys.every((key) => !key.isForParent || view.atAll.includes(key.id));
   if (!hasNewDs) return updateDs(observed, { changedAt: null });
@@ -205,6 +217,11 @@ export function withParent(state: KeyState, view: ParentView, now: number): KeyS
   return updateDs(observed, { changedAt: ds.changedAt ?? (isFinal ? now : null) });
 }
 
+/**
+ * `seen` once all servers of the parent have the DS of a key that signs the DNSKEY set. Back to
+ * `wanted` if none has the DS of any known key, unless the operator has confirmed it. `early` (no
+ * CDS is published yet) ends only with its phase.
+ */
 function deriveDsStanding({ ds, keys }: KeyState, view: ParentView): ParentDs["standing"] {
   if (!view.isComplete || ds.standing === "early") return ds.standing;
   if (keys.some(({ id, signsKeys }) => signsKeys && view.atAll.includes(id))) return "seen";
@@ -213,6 +230,7 @@ function deriveDsStanding({ ds, keys }: KeyState, view: ParentView): ParentDs["s
   return isLost ? "wanted" : ds.standing;
 }
 
+/** Whether any server of the parent still has a DS that the phase needs removed. */
 function hasOldDs({ isLeaving, phase, keys }: KeyState, view: ParentView): boolean {
   if (isLeaving) return view.algorithms.length > 0;
   const staying = keys.filter(({ side }) => side !== "old").map(({ algorithm }) => algorithm);
@@ -252,6 +270,8 @@ export function applyDsConfirmation(
     return updateDs(next, { ...change, standing, ttlSecs: ttlSecs ?? DS_TTL_UNKNOWN_SECS });
   }
 
+  // No phase waits for the DS now. The confirmation is still recorded, unless the zone is newly
+  // signed or its DS is about to change.
   const isEarly = !["steady", "zsk-published", "zsk-active"].includes(phase);
   if (isEarly) return `no change of the DS is expected in phase ${phase}`;
   return updateDs(next, { standing, ttlSecs });
@@ -270,6 +290,10 @@ export function advanceKeyPhase(state: KeyState, moment: Moment, isParentSeen: b
   return moveToPosition(state, { phase: row.next, keys }, moment);
 }
 
+/**
+ * Enters a phase with these keys, and remembers the keys that are dropped. It also ends the
+ * standing `early`, so that the CDS is published.
+ */
 function moveToPosition(state: KeyState, position: Position, moment: Moment): KeyState {
   const { phase, keys } = resumeKskRollover(position);
   const dropped = state.keys.filter(({ id }) => keys.every((key) => key.id !== id));
@@ -300,7 +324,10 @@ export function abortKeyRollover(state: KeyState, moment: Moment): KeyState | st
   return typeof position === "string" ? position : moveToPosition(state, position, moment);
 }
 
-/** Drops all keys at once, without asking the parent to remove the DS. */
+/**
+ * Drops all keys at once, without asking the parent to remove the DS. `isHandedOver`: another
+ * signer has taken the zone over.
+ */
 export function dropAllZoneKeys(state: KeyState, isHandedOver: boolean, moment: Moment): KeyState {
   const { isHandedOver: _, ...off } = moveToPosition(state, { phase: "off", keys: [] }, moment);
   return raiseStep(state, { ...off, ...(isHandedOver && { isHandedOver }) }, moment);
@@ -352,6 +379,8 @@ export function writtenAt({ since, servedAt, ds }: KeyState): number {
  * begin again.
  */
 export function rewindKeyState(state: KeyState, now: number): KeyState {
+  // Keeps the time that was left when the state was written, but at least `leastSecs`, and counts
+  // it from now. A deadline never moves later.
   const rewindDeadline = (until: number, leastSecs: number): number =>
     Math.min(until, now + Math.max(leastSecs, until - writtenAt(state)));
   const rewindCached = ({ ttlSecs, until }: Cached): Cached => ({

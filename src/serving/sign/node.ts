@@ -49,6 +49,7 @@ import { getPolicyVariants } from "./variants.ts";
 export interface ShardWork {
   readonly draft: Draft;
   readonly batch: Batch;
+  /** The validity period of the shard's signatures. */
   readonly window: Window;
   readonly warnings: Fault[];
 }
@@ -71,9 +72,13 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
   if (node.signatures.length > 0 || node.rrsets.has(Type.NSEC) || node.rrsets.has(Type.NSEC3)) {
     refuseSignedSource(apex, `RRSIG, NSEC or NSEC3 records at ${nameToText(name)}`);
   }
+  // Empty non-terminals and occluded names have nothing to sign. They are the names without an
+  // NSEC, so "nsec" is passed for NSEC3 zones too.
   if (!isLink("nsec", flags, node.rrsets.size + node.steered.length)) return node;
 
   const signatures: RRset[] = [];
+  // SVCB and HTTPS RRsets whose address hints follow steering. They get variants in the place of
+  // one RRSIG.
   const hinted: SteeredType[] = [];
   for (const rrset of node.rrsets.values()) {
     if (!isAuthoritative(flags, rrset.type)) continue;
@@ -93,7 +98,11 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
   return { name, flags, rrsets, signatures, steered, hinted };
 }
 
-/** The record is signed as data, and the chain denies the types that it would answer. */
+/**
+ * Warns of a REFLECT record, which answers with the addresses of the query itself. Such answers
+ * cannot be signed in advance: the record is signed as data, and the chain denies the types that it
+ * would answer.
+ */
 function warnOfReflect({ warnings }: ShardWork, { owner, rdatas }: RRset): void {
   if (rdatas.every((rdata) => readReflectedTypes(rdata).length === 0)) return;
   const detail = `${nameToText(owner)} REFLECT gives no addresses; move it to an unsigned child zone`;
@@ -105,9 +114,12 @@ function signStatic(work: ShardWork, rrset: RRset, flags: number, before: ShardN
   const { owner, type, ttl } = rrset;
   const isKeyRRset = (flags & NODE_FLAG_APEX) !== 0 && KEY_TYPES.has(type);
   const keys = isKeyRRset ? draft.keySigners : draft.zoneSigners;
+  // The signatures of DNSKEY, CDS and CDNSKEY are made anew whenever the signing spec has changed.
   const reusable = isKeyRRset && !draft.isSameSpec ? null : findSignedRecords(before, type);
   const rdatas = signRRset(batch, rrset, keys, window, reusable);
 
+  // Warns if the RRset and its RRSIGs do not fit into one message. Their size is known only after
+  // the batch is signed.
   const room = rrsetSizeMax(owner.length) - sumRecordSizes(rrset.rdatas);
   if (room < SIGNATURES_SIZE_MAX) {
     batch.afterwards.push(() => {
@@ -147,7 +159,9 @@ export function findSignedRecords(node: ShardNode | null, type: number): SignedR
 function isListed({ source, states, flattened }: Basis, { type, policy }: SteeredType): boolean {
   const id = source.built.policies[policy]!;
   if (getPolicyVariants(states, id, type).ends.length > 0) return true;
+  // `flattened` is set if secondaries get static RRsets in the place of steered ones.
   if (flattened !== undefined || type === Type.CNAME) return false;
+  // A hidden policy is that of an ALIAS.
   return isHidden(id) || listPolicyOffers(states, id).some(({ isLookedUp }) => isLookedUp);
 }
 
@@ -163,6 +177,7 @@ function listBitmapTypes(basis: Basis, node: ShardNode): number[] {
 
   if (denial === "nsec") types.push(Type.NSEC);
   if (types.length > 0) types.push(Type.RRSIG);
+  // At a delegation the NS RRset is listed, although it is not signed (RFC 4034 §4.1.2).
   if (!isAuthoritative(flags, Type.NS)) types.push(Type.NS);
   return types.sort((a, b) => a - b);
 }
@@ -242,6 +257,8 @@ function signSteered(work: ShardWork, node: ShardNode, old: ShardNode | null): S
 
     const variants = getPolicyVariants(draft.states, policies[policy]!, type);
     const flat = flattenSteeredType(draft, policy, type);
+    // Queues the static RRset that secondaries get, and returns a function that adds it to the
+    // block of variants.
     const addTransferRRset = signForTransfer(work, { owner, type }, flat, old);
     signVariants(draft, batch, { owner, type, variants, nodata, window, before }, (block) => {
       steered[i] = { type, policy, signed: addTransferRRset(block) };

@@ -2,8 +2,9 @@
 /**
  * Describes all answers that a steering policy can give, so that they can be signed in advance.
  * This description is the policy's "offer": which endpoints may share an answer, and the highest
- * TTL. Offers are cached as long as their configuration lives, and policies with equal offers share
- * one.
+ * TTL. Each possible RRset is a "variant". The "candidates" of a policy are the pools that it can
+ * reach, with its rules for picking from them (bundles.ts). Offers are cached as long as their
+ * configuration lives, and policies with equal offers share one.
  */
 
 import { mixHash } from "../../base/common/hash.ts";
@@ -43,6 +44,7 @@ export interface Offer {
   /** The highest TTL of any plan, in seconds. */
   readonly highestTtl: number;
   readonly endpoints: readonly Endpoint[];
+  /** For some type, only the endpoints of one bundle (`listPoolBundles`) can share an answer. */
   readonly isBundled: boolean;
   /**
    * Endpoints come from discovery or host names. It is no part of `version`, which all releases
@@ -65,7 +67,10 @@ interface Offers {
 /** By the list of policies, then by the list of pools. */
 const offersCache = new WeakMap<object, WeakMap<object, Offers>>();
 
-/** The offers of a policy and of its staged twin in all states: distinct, and sorted by version. */
+/**
+ * The offers of a policy and of its staged twin, the version that some clients get during a
+ * rollout. They come from all states, are distinct, and are sorted by version.
+ */
 export function listPolicyOffers(
   states: readonly PoolsAndPolicies[],
   policyId: string,
@@ -75,9 +80,9 @@ export function listPolicyOffers(
     const offers = getCachedOffers(state);
     const policy = offers.index.byId.get(policyId);
     const twin = offers.index.byId.get(policy?.staged?.policy ?? "");
-    for (const version of [policy, twin]) {
-      if (version === undefined) continue;
-      const offer = getOffer(offers, version);
+    for (const policyOrTwin of [policy, twin]) {
+      if (policyOrTwin === undefined) continue;
+      const offer = getOffer(offers, policyOrTwin);
       byVersion.set(offer.version, offer);
     }
   }
@@ -107,6 +112,7 @@ function getOffer({ index, byPolicy, shared }: Offers, policy: Policy): Offer {
   if (cached !== undefined) return cached;
 
   const candidates = index.candidatesOf(policy);
+  // The policy itself, and those that it can hand a query to.
   const { policies } = collectPolicyReach(policy, index.byId);
   const highestTtl = Math.max(
     ...[...policies].flatMap((reached) => SIGNED_TTL_OPTIONS.map((key) => reached[key] ?? 0)),
@@ -126,6 +132,9 @@ interface MadeOffer {
   readonly offer: Offer;
 }
 
+/**
+ * The latest offer of each policy object. Unlike `offersCache`, it outlives a change of the lists.
+ */
 const lastOffers = new WeakMap<Policy, MadeOffer>();
 
 /**
@@ -152,12 +161,15 @@ function makeOffer(candidates: Candidates, highestTtl: number): Offer {
       // A name has one CNAME, however many endpoints are picked.
       if (type === "CNAME") return [type, makeCliques([endpoints], type, 1)];
       if (candidates.isWhole) return [type, makeWholePoolCliques(candidates.pools, type)];
+      // `bundled` has a flag for each address family whose answers stay within one bundle.
+      // Otherwise any endpoints may share an answer.
       const sets = (candidates.bundled & familyFlagOfType(type)) === 0 ? [endpoints] : bundles;
       return [type, makeCliques(sets, type, candidates.answers)];
     }),
   );
 
-  // Hints have both addresses of one endpoint.
+  // The address hints of SVCB and HTTPS take both addresses from one endpoint, so the pairing is
+  // part of the version.
   const pairs = [...new Set(endpoints.map(({ v4, v6 }) => `${v4} ${v6}`))].sort();
   const counts = new Map(
     [...cliques].map(([type, typeCliques]) => [type, countCliqueVariants(typeCliques)]),
@@ -214,6 +226,7 @@ function distinctCliques(cliques: readonly Clique[]): readonly Clique[] {
  * clique that has it.
  */
 export function countCliqueVariants(cliques: readonly Clique[]): number {
+  // A single unit counts once in all. Each clique adds its subsets of 2 to `answers` units.
   const singles = new Set(cliques.flatMap(({ units }) => units));
   return distinctCliques(cliques).reduce(
     (sum, { units, answers }) => sum + subsetCount(units.length, answers) - units.length,
@@ -227,6 +240,7 @@ export function countCliqueVariants(cliques: readonly Clique[]): number {
  */
 export function textDigest(value: unknown): string {
   const text = JSON.stringify(value);
+  // The seeds are arbitrary: digits of pi.
   let a = 0x243f6a88;
   let b = 0x13198a2e;
   let c = text.length;

@@ -50,7 +50,10 @@ export type Part =
 export interface SignWork {
   readonly kind: "sign";
   readonly draft: Draft;
-  /** `WholePlan.nodes`, for the parts that need them. */
+  /**
+   * For `links` parts: the shard and the offset of each link's node, two words each
+   * (`WholePlan.nodes`). Null if no part needs them.
+   */
   readonly nodes: Uint32Array | null;
   readonly parts: readonly Part[];
 }
@@ -86,12 +89,15 @@ function signShard(
   names: readonly Uint8Array[] | null,
   { signer, digest }: Tools,
 ): SignedPart {
+  // `source` is the unsigned zone. `before` is the published signed zone, or null.
   const { source, before } = draft;
   const { apex, policies } = source.built;
   const batch = createBatch(apex);
+  // The window is the validity period of the signatures. All shards of one slice share it.
   const work = { draft, batch, window: draft.windows[sliceOfShard(draft, shard)]!, warnings: [] };
 
   let variantsBefore = 0;
+  // A null `node` means that the name is removed.
   const signName = (name: Uint8Array, node: ShardNode | null) => {
     const old = before && wholeNode(before.views, before.header, name);
     if (node !== null) variantsBefore += countVariantSignatures(old);
@@ -106,6 +112,7 @@ function signShard(
 
   const target = { apex, policies, digest };
   const nodes = edits.flatMap(({ node }) => node ?? []);
+  // All names make a new shard. Some names are spliced into the published one.
   const built =
     names === null
       ? writeShard(target, nodes)
@@ -131,6 +138,7 @@ export function verifySignedShard(
   shard: number,
   built: BuiltSegment | Fault,
 ): BuiltSegment {
+  // Only a fault has a `key`.
   if ("key" in built) throw new Refusal(built);
 
   const { apex, policies, shardBits } = source.built;
@@ -148,9 +156,11 @@ type Written = Pick<SignedPart, "segment" | "made">;
 function signLinks({ draft, nodes }: SignWork, from: number, to: number, tools: Tools): Written {
   const { source, chain } = draft;
   const keys = Array.from({ length: to - from }, (_, i) => sortedKeyAt(chain.added, from + i));
+  // NSEC records are signed with their nodes, so this segment holds only their order.
   if (draft.denial === "nsec") return { segment: writeDenial(keys, tools.digest), made: 0 };
 
   const records = keys.map((key, i) => {
+    // `nodes` is in the order in which the keys were added, not in their sorted order.
     const pairIndex = 2 * chain.added.order[from + i]!;
     const { views, ref } = locateSourceShard(source, nodes![pairIndex]!);
     const node = readNode(views, ref, ref + nodes![pairIndex + 1]!, source.built.apex);
@@ -168,6 +178,7 @@ function renewLinks(draft: Draft, { views, ref }: Place, tools: Tools): Written 
   const keys = Array.from({ length: denialEntryCount(views, ref) }, (_, i) =>
     denialEntryKey(views, ref, i),
   );
+  // Each link is a pair: the NSEC3 and its RRSIGs.
   const links = keys.map((_, i) => readDenialEntryRRsets(views, ref, i, draft.source.built.apex));
   const records = links.map(([record]) => record!);
   return writeNsec3Segment(draft, keys, records, tools, (i) => links[i]!);
@@ -186,6 +197,7 @@ function writeNsec3Segment(
   );
   const made = signBatch(batch, signer);
 
+  // The callback fills entry `i`: its NSEC3, and right behind that the RRSIGs.
   const segment = writeDenial(hashes, digest, (w, entry, i) => {
     const { ttl, rdatas } = records[i]!;
     put32(w, entry + layout.DENIAL_ENTRY_DATA, putWholeRRset(w, Type.NSEC3, ttl, rdatas));
@@ -205,7 +217,10 @@ export function findPublishedNsec3({ before }: Basis, hash: Uint8Array): readonl
     : [];
 }
 
-/** The RRSIGs of an NSEC3, complete when the batch is signed. */
+/**
+ * The RRSIGs of an NSEC3, complete when the batch is signed. The last argument is the published
+ * NSEC3 with its RRSIGs, or empty.
+ */
 export function signNsec3Record(
   draft: Basis,
   batch: Batch,

@@ -9,8 +9,11 @@
  *   slice with another window     all of its shards, and its hashes
  *   always                        the apex
  *
- * Other keys, another form or TTL of denial, or another number of shards change every node. Then the
- * chain is built anew, and signatures are still reused where they fit.
+ * Other keys, another form or TTL of denial, or another number of shards change every node. Then
+ * the chain is built anew, and signatures are still reused where they fit. The "source" is the
+ * unsigned zone. A "slice" is a share of the zone whose signatures have one validity period, its
+ * "window". A "link" is one NSEC or NSEC3 record, and its "key" is its sort key in the chain.
+ * `apexKey` turns any octets into a string for maps.
  */
 
 import { ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 } from "../../base/layout/gen/enums.ts";
@@ -76,9 +79,13 @@ export interface EditPlan {
 }
 
 export interface PlanInput {
+  /** The source, the signing keys, the windows, and the published zone (`before`). */
   readonly basis: Basis;
+  /** By policy id, the versions of the answers that the policy can give. */
   readonly versions: SignedFacts["versions"];
+  /** The most variants that the zone may have. */
   readonly variantsMax: number;
+  /** Reports the estimated cost of work that the plan causes (effort.ts). */
   readonly spend: Spend;
 }
 
@@ -120,7 +127,9 @@ function planWhole({ basis, variantsMax, spend }: PlanInput): WholePlan {
   const { apex, ownerCount } = source.built;
   const cost = estimateSigningCost(basis.zoneSigners);
 
+  // About two signatures for each name: one RRset and its link.
   spend(2 * ownerCount * cost);
+  // Tailored names are those with steered types or with hints that follow steering.
   const tailored = findTailored(basis, spend);
   checkZoneVariantBudget(basis, tailored, variantsMax);
   for (const { variants } of tailored) spend(variants * cost);
@@ -182,6 +191,7 @@ function planEdit(input: PlanInput, changed: ReadonlyMap<string, Uint8Array>): E
   );
 
   const edit: Edit = { ...input, names: new Map(), resteered: new Set() };
+  // Three RRsets are signed again: DNSKEY, CDS and CDNSKEY.
   if (!basis.isSameSpec) spend(3 * estimateSigningCost(basis.keySigners));
   markForSigning(edit, apex);
   const { inserted, removed, variantsKept } = markChangedNames(edit, changed);
@@ -191,6 +201,8 @@ function planEdit(input: PlanInput, changed: ReadonlyMap<string, Uint8Array>): E
   const predecessors = [...inserted, ...removed].map((key) => findKeptKeyBefore(kept, key));
   const relinked = new Map(predecessors.map((key) => [apexKey(key), key.slice()]));
   for (const key of kept.removed) relinked.delete(key);
+  // An NSEC is part of its node, so that name is signed again. An NSEC3 is in a denial segment, but
+  // a steered name keeps a NODATA copy of it, which `markTailoredNames` looks for.
   if (denial === "nsec") {
     for (const key of relinked.values()) markForSigning(edit, nameFromChainKey(key, apex));
   }
@@ -222,6 +234,7 @@ function markChangedNames(edit: Edit, changed: ReadonlyMap<string, Uint8Array>) 
   let variantsKept = header.signing!.facts.variants;
   for (const [key, name] of changed) {
     markForSigning(edit, name);
+    // `source.kept` is the source that the published zone was signed from.
     const oldNode = zoneNode(views, source.kept!.header, name);
     const newNode = findSourceNode(source, name);
     if (hasLink(oldNode) !== hasLink(newNode)) {
@@ -270,6 +283,8 @@ function markTailoredNames(
   const { header, policies: publishedPolicies } = basis.before!;
   const { versions: signedVersions, flattened } = header.signing!.facts;
 
+  // A policy has changed if its index now means another policy, if it can give other answers, or if
+  // secondaries get other records for it. The lists of versions are compared as text.
   const isPolicyChanged = policies.map(
     (id, i) =>
       id !== publishedPolicies[i] ||
@@ -278,6 +293,7 @@ function markTailoredNames(
   );
 
   const hasChangedPolicy = isPolicyChanged.includes(true);
+  // Hints follow other names of the zone, so any change may affect them.
   const hasNewHints = hinted && (hasChangedPolicy || hasSourceChanged);
   const mayGrow = hasChangedPolicy || hasNewHints || resteered.size > 0;
   if (!mayGrow && relinkedHashes.size === 0) return;

@@ -28,6 +28,7 @@ import { refuseSigning } from "./refusal.ts";
 export type { ZoneInTable };
 
 export interface Source {
+  /** The zone that is to be signed, as the builder has made it. */
   readonly built: BuiltZone;
   /** The published source. It supplies the shards for which `built` has no octets. */
   readonly kept: ZoneInTable | null;
@@ -41,6 +42,7 @@ export interface Place {
 
 /** With a null `built`, the published source is signed again. */
 export function openSource(built: BuiltZone | null, published: ZoneInTable | null): Source {
+  // The header of a zone that Azimuth has signed refers to a second header, that of its source.
   const kept = published && { ...published, header: sourceOf(published.header) };
   if (built !== null) return { built, kept };
   if (kept === null) refuseSigning("TABLE_REFERENCE", "there is no zone to sign");
@@ -81,12 +83,15 @@ const NO_REFS = new Uint32Array(0);
 export function findSourceNode(source: Source, name: Uint8Array): ShardNode | null {
   const { views, ref } = locateSourceShard(source, shardOfName(source, name));
   const { apex } = source.built;
+  // The shard is searched as if it were a zone with only this shard.
   const shardRefs = Uint32Array.of(ref);
   return wholeNode(views, { apex, shardRefs, shardBits: 0, denialRefs: NO_REFS }, name);
 }
 
 /** Calls `visit` with the offset of each node of a shard. */
 export function forEachNode({ views: { u32 }, ref }: Place, visit: (node: number) => void): void {
+  // A shard is a hash table. Each slot has the offset of a node within the shard, or 0 if it is
+  // free.
   const head = ref + layout.SEGMENT_SIZE;
   const first = head + layout.ZONE_SHARD_SIZE;
   const end = first + u32[(head + layout.ZONE_SHARD_SLOT_COUNT) >> 2]! * layout.SLOT_SIZE;
@@ -109,6 +114,10 @@ export function readRelativeLabels(views: TableViews, node: number): Uint8Array 
   return views.u8.subarray(offset, offset + views.u8[node + layout.NODE_OWNER_SIZE]!);
 }
 
+/**
+ * The offset of the entry for the node's type number `i`. It has the type, its flags, and the
+ * offset of its RRset.
+ */
 const rrsetRefAt = (node: number, i: number): number =>
   node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
 
@@ -118,7 +127,10 @@ export function isAuthoritative(flags: number, type: number): boolean {
   return (flags & enums.NODE_FLAG_CUT) === 0 || type === Type.DS;
 }
 
-/** The nodes of a shard that are steered or have hints. */
+/**
+ * The nodes of a shard whose answers depend on the client: they are steered, or have SVCB or HTTPS
+ * address hints that follow steering.
+ */
 export function listTailoredNodes(source: Source, shard: number): ShardNode[] {
   const place = locateSourceShard(source, shard);
   const { views } = place;
@@ -146,6 +158,8 @@ export function findLargestTtlInShard(place: Place): number {
       const ref = rrsetRefAt(node, i);
       if ((u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & enums.RRSET_FLAG_STEERED) !== 0) continue;
       if (!isAuthoritative(flags, u16[(ref + layout.RRSET_REF_TYPE) >> 1]!)) continue;
+      // The first record of the RRset. Its TTL follows 6 octets: a pointer to the owner, the type
+      // and the class.
       const first = place.ref + u32[(ref + layout.RRSET_REF_DATA) >> 2]! + layout.RRSET_SIZE;
       largest = Math.max(largest, get32(u8, first + 6));
     }
@@ -160,12 +174,16 @@ export function listChangedNames(source: Source, shard: number): Uint8Array[] {
   const { apex } = source.built;
   const { views: table, header } = source.kept!;
   const before = octetsAt({ views: table, ref: header.shardRefs[shard]! });
+  // Both versions are put into one memory, the published one first, because `listNodesNotIn`
+  // compares within one.
   const views = viewsOf(concat([before, octetsAt(locateSourceShard(source, shard))]));
   const refs = [0, before.length];
 
   // Overflow records are stored outside their nodes, so a shard with any counts as changed in all
   // names.
   const hasOverflow = refs.some((ref) => readOverflow(views, ref, apex).length > 0);
+  // Each version gives the names of the nodes that the other version lacks, or has with other
+  // octets.
   const labels = refs.flatMap((ref, i) =>
     hasOverflow
       ? [...readNames(views, ref)]

@@ -3,10 +3,13 @@
  * Lists the RRsets that a policy can answer with, its "variants", so that all of them can be signed
  * in advance.
  *
- * A signature covers the set of records and the original TTL, not region, scope or order. So all that
- * matters is which endpoints may share an answer: any of those that the policy reaches, or those of
- * one bundle (src/steering/rules/bundles.ts). Fallbacks, schedules, strategies and forced states only choose
- * among them.
+ * A signature covers the set of records and the original TTL, not region, scope or order. So all
+ * that matters is which endpoints may share an answer: any of those that the policy reaches, or
+ * those of one bundle (src/steering/rules/bundles.ts). Fallbacks, schedules, strategies and forced
+ * states only choose among them. A policy's "offer" (offers.ts) describes this as "cliques": sets
+ * of "units", of which any 1 to `answers` make an RRset. A unit is the records that one endpoint
+ * has of a type. The "staged twin" of a policy is the version that some clients get during a
+ * rollout.
  *
  * Invariants
  *   V1  Every answer that a picker can give is among the variants.
@@ -83,6 +86,8 @@ function listCliques(offers: readonly Offer[], type: number): readonly Clique[] 
 
 function listVariants(offers: readonly Offer[], type: number): TypeVariants {
   const cliques = listCliques(offers, type);
+  // Each distinct RDATA gets a number, and `numbersOf` gives those of a unit. A variant is then a
+  // sorted list of numbers.
   const { rdatas, numbersOf } = numberRdatas(
     type,
     cliques.flatMap(({ units }) => units),
@@ -91,7 +96,8 @@ function listVariants(offers: readonly Offer[], type: number): TypeVariants {
   const sets = new Map<string, readonly number[]>();
   for (const { units, answers } of cliques) {
     const unitRecords = units.map(numbersOf);
-    // Adds every union of `set` with up to `unitsLeft` further units, from index `from` on.
+    // Adds every union of `set` with up to `unitsLeft` further units, from index `from` on. With
+    // the units a, b, c and two answers, the sets are a, ab, ac, b, bc and c.
     const extend = (set: readonly number[], from: number, unitsLeft: number): void => {
       for (let i = from; i < unitRecords.length; i += 1) {
         const larger = union(set, unitRecords[i]!);

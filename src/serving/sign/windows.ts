@@ -4,8 +4,10 @@
  * (their "window"), and the offset that renewals add to the SOA serial of the source.
  *
  * Each period of `renewSecs` has 16 ticks, shifted by a hash of the apex so that zones do not all
- * renew at once. A small zone renews at every 16th tick. A large one has up to 16 slices, which take
- * turns. A record gets the window of its slice, whenever it was edited.
+ * renew at once. Ticks are numbered from 1970. A small zone renews at every 16th tick. A large one
+ * is divided into up to 16 "slices" of shards, which take turns: with 4 slices, slice 0 renews at
+ * the ticks 0, 16, 32 and slice 1 at 4, 20, 36. A record gets the window of its slice, whenever it
+ * was edited.
  *
  * Invariants
  *   W1  Windows and offset follow from spec, apex, size and time, so all signers agree on them.
@@ -50,6 +52,8 @@ function timeOfTick(schedule: Schedule, apex: Uint8Array, tick: number): number 
 
 /** The last tick that is not after `secs`. */
 function tickAt(schedule: Schedule, apex: Uint8Array, secs: number): number {
+  // The inverse of `timeOfTick`. That rounds down, so this finds the first tick that reaches the
+  // next second, and goes back one.
   const passed = Math.floor(secs) + 1 - computeTickShift(schedule, apex);
   return Math.ceil((passed * TICKS) / schedule.renewSecs) - 1;
 }
@@ -72,6 +76,8 @@ export function computeSignatureWindows(
   const backdateSecs = backdatedSecs + Math.min(EARLY_SECS, Math.ceil(schedule.validitySecs / 4));
   return Array.from({ length }, (_, slice) => {
     const firstTick = (slice * TICKS) / length;
+    // The slice renews at `firstTick` and every 16 ticks after it. This is the latest of those
+    // times.
     const renewed = timeOfTick(schedule, apex, firstTick + floorTo(currentTick - firstTick, TICKS));
     return { inception: renewed - backdateSecs, expiration: renewed + schedule.validitySecs };
   });
@@ -115,6 +121,10 @@ export function serialOffsetAt(spec: SigningSpec, apex: Uint8Array, nowSecs: num
   return computeScheduledOffset(spec, apex, TICKS, nowSecs);
 }
 
+/**
+ * The offset at `schedule.since`, plus SERIAL_STEP for each tick from then to the zone's latest
+ * renewal.
+ */
 function computeScheduledOffset(
   { keys, schedule }: SigningSpec,
   apex: Uint8Array,
@@ -161,7 +171,8 @@ export function raiseOffsetAfterFall(
   const serial = serialAdd(sourceSerial, offset);
   if (serialNewer(serial, servedSerial)) return offset;
 
-  // A whole number of steps would look like a renewal, and would not be saved with the keys.
+  // The gain puts the serial just above the served one. If it were a multiple of SERIAL_STEP, it
+  // would look like a renewal, and would not be saved with the keys.
   const gain = ((servedSerial - serial) >>> 0) + 1;
   return offset + gain + (gain % SERIAL_STEP === 0 ? 1 : 0);
 }

@@ -91,6 +91,10 @@ export interface SignInput {
   /** The zone gets a ZONEMD, if it can have one. */
   readonly wantsZonemd?: boolean;
   readonly nowSecs: number;
+  /**
+   * The most variants that the zone may have. A variant is one RRset that a policy can give, and
+   * needs its own signature.
+   */
   readonly variantsMax: number;
 }
 
@@ -100,12 +104,20 @@ export type DoParts = (work: SignWork) => readonly (SignedPart | Fault)[];
 /** Does the signing that was prepared. The table must not have changed meanwhile. */
 export type Finish = (doParts: DoParts) => Result<BuiltZone>;
 
-/** The first results, which zones with and without keys both need. */
+/** The results of `prepareStart`, which zones with and without keys both need. */
 interface Start {
   readonly source: Source;
-  /** The published zone, if it has a source: the result may leave out its segments. */
+  /**
+   * The published header, if this code has produced that zone too. The result leaves out the
+   * segments that equal those of the header.
+   */
   readonly served: ZoneHeader | null;
+  /** The apex as it is served: with the new serial and the key records, not yet signed. */
   readonly apexNode: ShardNode;
+  /**
+   * What the zone is signed with, for its header. `versions`, `largestTtl` and `variants` are
+   * filled in later.
+   */
   readonly facts: SignedFacts;
   readonly warnings: Fault[];
 }
@@ -115,10 +127,12 @@ interface Start {
  * what `spend` and the signer throw.
  */
 export function prepareSigning(input: SignInput, tools: Tools, spend: Spend = () => {}): Finish {
+  // Either the function that finishes the signing, or the fault that has stopped the planning.
   const prepared = catchRefusal(() => planZone(input, tools, spend));
   return (doParts) => {
     const result =
       typeof prepared === "function" ? catchRefusal(() => prepared(doParts)) : prepared;
+    // Only a fault has a `key`.
     return "key" in result ? bad([result]) : result;
   };
 }
@@ -136,7 +150,10 @@ function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
       ? addZonemd(start, { source, zone: result.value!, inForce, basis }, tools, result.faults)
       : result;
 
+  // Without keys nothing is signed, but the serial offset and the ZONEMD still apply.
   if (spec.keys.length === 0) {
+    // After a handover to another signer, our signatures may only be replaced by a source that is
+    // signed too.
     const wasSignedByUs = !!inForce?.header.signing?.facts.windows.length;
     if (spec.isHandedOver && wasSignedByUs && !source.built.signed) refuseUnsigned(apex);
     const result = addZonemdIfWanted(buildZoneWithoutKeys(start, tools, spend), null);
@@ -220,7 +237,10 @@ function chooseSerialOffset(
   const { apex, ownerCount, serial } = source.built;
   const hasKeys = spec.keys.length > 0;
   const publishedFacts = inForce?.header.signing?.facts;
+  // "plain": the published zone has data, and is served as its source. Null: no data is published.
   const served = publishedFacts ?? (inForce?.header.negativeSoa.length ? "plain" : null);
+  // The serial must also rise if secondaries get other static records for steered names, or if a
+  // ZONEMD comes or goes.
   const hasOtherRecords =
     publishedFacts !== undefined &&
     (hasOtherFlattened(source, publishedFacts, flattened) ||
@@ -233,6 +253,7 @@ function chooseSerialOffset(
   return raiseOffsetAfterFall(offset, inForce!.header.serial, serial);
 }
 
+/** Writes the shard of the apex again with the zone's digest, and keeps the other shards. */
 function addZonemd(
   start: Start,
   input: DigestInput,
@@ -269,7 +290,10 @@ function hasOtherFlattened(
   publishedFacts: SignedFacts,
   flattened: SignedFacts["flattened"],
 ): boolean {
+  // The lists of digests are compared as text.
   if (`${flattened}` !== `${publishedFacts.flattened}`) return true;
+  // A new serial of the source announces the change already. Under the same serial, any changed
+  // shard counts.
   if (flattened === undefined || source.built.serial !== source.kept!.header.serial) return false;
   return !sameOctets(source.built.shards.digests, source.kept!.header.shardDigests);
 }
@@ -280,7 +304,8 @@ function buildBasis({ inForce, spec, states }: SignInput, start: Start, { signer
   const publishedFacts = inForce?.header.signing?.facts;
   const isSameSpec = publishedFacts?.spec === facts.spec;
 
-  // An RRSIG names its key only by a tag, which another key may have had before.
+  // An RRSIG names its key only by a tag, which another key may have had before. So each published
+  // signature of the SOA is verified with the current key of its tag.
   const hasSameKeys = ({ views, header }: ZoneInTable): boolean => {
     const node = zoneNode(views, header, header.apex)!;
     const soa = node.rrsets.get(Type.SOA)!;
@@ -327,6 +352,8 @@ function buildZoneWithoutKeys(start: Start, { digest }: Tools, spend: Spend): Re
     denial: copySourceDenial(source),
     signing: { source: built, facts, made: 0 },
   };
+  // The apex of a source that was signed elsewhere is not changed, so the warnings about those
+  // changes do not apply.
   const isShown = ({ key }: Fault): boolean => !built.signed || key === "ZONEMD_NOT_MADE";
   return good(zone, start.warnings.filter(isShown));
 }
@@ -341,6 +368,8 @@ function signPlannedParts(
   const { source, warnings } = start;
   const { apex } = source.built;
   const shards = listShardParts(draft, plan);
+  // An edit changes the published chain here, and leaves only its renewals to the parts. A whole
+  // plan builds the chain from parts.
   const chain = plan.kind === "edit" ? editChain(draft, plan, tools) : null;
   const links = listChainParts(draft, chain);
   const nodes = plan.kind === "whole" && draft.denial === "nsec3" ? plan.nodes : null;
@@ -351,6 +380,7 @@ function signPlannedParts(
     return result;
   });
 
+  // The results are in the order of `parts`: the shards, then the segments of the chain.
   const written = new Map(shards.map(({ shard }, i) => [shard, results[i]!.segment]));
   const segments = [...(chain?.segments ?? [])];
   for (const [i, [segmentIndex]] of links.entries())
@@ -358,6 +388,7 @@ function signPlannedParts(
 
   const sum = (count: (part: SignedPart) => number) =>
     results.reduce((total, part) => total + count(part), 0);
+  // The variant signatures of the names that no part has written again.
   const untouchedVariants =
     plan.kind === "whole" ? 0 : plan.variantsKept - sum((part) => part.variantsBefore);
   const facts = { ...start.facts, variants: untouchedVariants + sum((part) => part.variants) };
@@ -378,6 +409,7 @@ function signPlannedParts(
 function listChainParts(draft: Draft, edited: EditedChain | null): (readonly [number, Part])[] {
   if (edited !== null) return Array.from(edited.due, ([i, place]) => [i, { kind: "renew", place }]);
 
+  // The sorted keys of the chain: key `i` is `octets[at[i], at[i + 1])`.
   const { octets, at, order } = draft.chain.added;
   const runs = splitKeysIntoSegments(order.length, (i) =>
     beginsSegment(octets, at[i]!, at[i + 1]! - at[i]!),
@@ -385,6 +417,10 @@ function listChainParts(draft: Draft, edited: EditedChain | null): (readonly [nu
   return runs.map((run, i) => [i, { kind: "links", ...run }]);
 }
 
+/**
+ * The shards to sign: whole (`names` is null) in a whole plan or if their renewal is due, otherwise
+ * only their changed names.
+ */
 function listShardParts(draft: Draft, plan: WholePlan | EditPlan): (Part & { kind: "shard" })[] {
   const parts: (Part & { kind: "shard" })[] = [];
   for (let shard = 0; shard < shardCount(draft.source); shard += 1) {

@@ -56,6 +56,10 @@ export function dropZonemd(apex: ShardNode): ShardNode {
   return { ...apex, rrsets };
 }
 
+/**
+ * Adds a ZONEMD whose digest is all zeros. Its RDATA is the serial (4 octets), the scheme, the hash
+ * algorithm and the digest.
+ */
 export function addPlaceholder(apex: ShardNode): ShardNode {
   const { owner, ttl, rdatas } = apex.rrsets.get(Type.SOA)!;
   const rdata = new Uint8Array(ZONEMD_HEAD_SIZE + SHA384_SIZE);
@@ -70,8 +74,9 @@ export interface DigestInput {
   readonly source: Source;
   /** With the placeholder. Segments without octets are those of `inForce`. */
   readonly zone: BuiltZone;
+  /** The published zone. */
   readonly inForce: ZoneInTable | null;
-  /** Null if the zone is not signed. */
+  /** The keys and validity periods to sign with; null if the zone is not signed. */
   readonly basis: Basis | null;
 }
 
@@ -90,6 +95,8 @@ export function writeZonemd(input: DigestInput, tools: Tools): BuiltSegment {
   const zonemd = { ...placeholder, rdatas: [rdata] };
 
   const rrsets = new Map(node.rrsets).set(Type.ZONEMD, zonemd);
+  // Only the RRSIGs of the ZONEMD are made again. An unsigned zone has none, so `basis` is not
+  // needed then.
   const signatures = node.signatures.map((set) =>
     coveredBy(set) === Type.ZONEMD ? signZonemd(basis!, shard, zonemd, tools) : set,
   );
@@ -104,6 +111,10 @@ function locateShard({ zone, inForce }: DigestInput, shard: number): Place {
   return { views: inForce!.views, ref: inForce!.header.shardRefs[shard]! };
 }
 
+/**
+ * Passes every record of the zone to `add`: those of the shards, then the NSEC3 records, which only
+ * the denial segments have.
+ */
 function listRecords(input: DigestInput, add: AddRecord): void {
   const { apex, shardBits, denial } = input.zone;
   const addAll = (rrsets: Iterable<RRset>): void => {
