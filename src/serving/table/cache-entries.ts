@@ -40,6 +40,10 @@ import {
 import type { TableViews } from "./reader.ts";
 
 export const SET_SIZE = FORWARD_WAYS * FORWARD_WAY_SIZE;
+/**
+ * The memory has three parts: the ring's header, the ways from WAYS_AT, and the entries from
+ * ENTRIES_AT.
+ */
 export const WAYS_AT = FORWARD_RING_SIZE;
 export const ENTRIES_AT = WAYS_AT + FORWARD_SETS * SET_SIZE;
 export const DATA_SIZE_MAX = 0xffff;
@@ -54,16 +58,21 @@ export interface EntryKey {
   readonly name: Uint8Array;
   from: number;
   to: number;
+  /** Type << 16 | class; 0 for the access list of a zone. */
   question: number;
+  /** The number of labels of the apex << 8 | FORWARD_FLAG_ bits. */
   variant: number;
 }
 
+/** The size of an entry, rounded up to a multiple of 4. */
 export function entrySize(nameSize: number, dataSize: number): number {
   return (FORWARD_ENTRY_SIZE + nameSize + dataSize + 3) & ~3;
 }
 
 /** Offset in the memory of the entry at a position or a place. */
 export function entryAt(place: number): number {
+  // FORWARD_OCTETS is a power of two, and positions are multiples of 4. So the mask both wraps
+  // around the ring and drops the 1 of a place.
   return ENTRIES_AT + (place & (FORWARD_OCTETS - 4));
 }
 
@@ -93,6 +102,7 @@ export function findEntry(memory: TableViews, key: EntryKey): number {
   const hash = hashEntryKey(memory, key);
   const set = setAt(hash);
   for (let way = set; way < set + SET_SIZE; way += FORWARD_WAY_SIZE) {
+    // The tag is the upper half of the hash. It saves reading the entries of other keys.
     if (u16[(way + FORWARD_WAY_TAG) >> 1] !== hash >>> 16) continue;
     const place = Atomics.load(i32, (way + FORWARD_WAY_PLACE) >> 2);
     if (place === 0 || !hasKey(memory, entryAt(place), key)) continue;
@@ -120,6 +130,8 @@ const fence = new Int32Array(new SharedArrayBuffer(4));
 export function isIntact({ i32 }: TableViews, place: number): boolean {
   // JavaScript has no fence. On arm64 earlier reads may pass an atomic load, but not this pair.
   Atomics.store(fence, 0, 0);
+  // The entry is intact while the position of the oldest entry has not passed it. `| 0` keeps the
+  // difference right when positions wrap at 32 bits.
   return ((place - Atomics.load(i32, FORWARD_RING_OLDEST >> 2)) | 0) > 0;
 }
 
@@ -134,6 +146,7 @@ export function clearEntries({ i32 }: TableViews): void {
   setOldest(i32, next);
 }
 
+/** Announces that all entries before `position` may now be overwritten (C2). */
 export function setOldest(i32: Int32Array, position: number): void {
   Atomics.store(i32, FORWARD_RING_OLDEST >> 2, position);
   // As in isIntact: later writes cannot pass the pair.

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reads the entries of denial segments (a zone's sorted NSEC or NSEC3 chain) back from the table,
- * and finds them by their keys. It assumes that the segments are valid.
+ * and finds them by their keys. The key is the hash for NSEC3, and the encoded owner for NSEC.
+ * `ref` is the offset of a segment, and the offsets in its entries count from there. It assumes
+ * that the segments are valid.
  */
 import { compareOctets } from "../../base/common/octets.ts";
 import * as layout from "../../base/layout/gen/table.ts";
@@ -52,6 +54,7 @@ export function readDenialEntryRRsets(
     apex,
   );
   const nsec3 = readRRset(views, ref + data, owner, apex);
+  // The only flag of an entry says that RRSIGs follow.
   if (views.u16[(entry + layout.DENIAL_ENTRY_FLAGS) >> 1] === 0) return [nsec3];
   return [nsec3, readRRset(views, signaturesAt(views, ref + data), owner, apex)];
 }
@@ -100,12 +103,16 @@ function countBelow(count: number, compare: (i: number) => number): number {
  * of its segment.
  */
 export interface KeyPlace {
+  /** An index into the list of segments. */
   readonly segment: number;
   readonly entry: number;
   readonly isThere: boolean;
 }
 
-/** `refs` has at least one segment. */
+/**
+ * Searches the segments by their first keys, and then the entries of one. `refs` has at least one
+ * segment.
+ */
 export function locateDenialKey(views: TableViews, refs: Uint32Array, key: Uint8Array): KeyPlace {
   const compareFirst = (i: number): number => compareEntry(views, refs[i]!, 0, key);
   const next = countBelow(refs.length, compareFirst);
@@ -113,6 +120,8 @@ export function locateDenialKey(views: TableViews, refs: Uint32Array, key: Uint8
     return { segment: next, entry: 0, isThere: true };
   }
 
+  // `next` is the first segment that begins above the key, so the key belongs to the one before. A
+  // key below all others belongs to segment 0.
   const segment = Math.max(0, next - 1);
   const ref = refs[segment]!;
   const count = denialEntryCount(views, ref);
@@ -127,6 +136,7 @@ export function findNsec3ByOwner(
   owner: Uint8Array,
 ): RRset[] {
   const hash = denialRefs.length === 0 ? null : hashOfLabel(owner, 0);
+  // The owner of an NSEC3 is a hash label directly below the apex.
   if (hash === null || !equalName(owner.subarray(1 + owner[0]!), apex)) return [];
   const { segment, entry, isThere } = locateDenialKey(views, denialRefs, hash);
   return isThere ? readDenialEntryRRsets(views, denialRefs[segment]!, entry, apex) : [];
@@ -143,7 +153,9 @@ export function* listNsec3NotIn(
   others: Uint32Array,
 ): Generator<RRset> {
   for (const ref of refs) {
+    // Entries without data mean a chain of NSEC, which has no NSEC3 at all.
     if (views.u32[(denialEntryAt(ref, 0) + layout.DENIAL_ENTRY_DATA) >> 2] === 0) return;
+    // Looks each entry up in `others`, and skips the whole run of equal entries that begins there.
     for (let i = 0; i < denialEntryCount(views, ref); ) {
       const place =
         others.length === 0 ? null : locateDenialKey(views, others, denialEntryKey(views, ref, i));
@@ -166,6 +178,7 @@ function countEqualEntries(views: TableViews, a: number, i: number, b: number, k
   const [aFrom, bFrom] = [bodyAt(views, a, i), bodyAt(views, b, k)];
   const size = Math.min(segmentLength(views, a) - aFrom, segmentLength(views, b) - bFrom);
 
+  // Compares the bodies of both segments as one run of words, up to the first difference.
   let equalOctets = 0;
   while (
     equalOctets < size &&
@@ -173,6 +186,7 @@ function countEqualEntries(views: TableViews, a: number, i: number, b: number, k
   )
     equalOctets += 4;
 
+  // An entry is equal if its body ends within the equal octets, and at the same place in both.
   let same = 0;
   for (; same < count; same += 1) {
     const end = bodyAt(views, a, i + same + 1) - aFrom;

@@ -22,6 +22,7 @@ export function findZoneHeader(views: TableViews, root: number, apex: Uint8Array
   const { u32 } = views;
   const directory = root + layout.SEGMENT_SIZE;
   const hash = nameHash(apex, 0, apex.length);
+  // The top bits of the mixed hash choose the index shard, and its low bits the first slot to try.
   const list = (root + u32[(directory + layout.DIRECTORY_INDEX_SHARDS) >> 2]!) >> 2;
   const shard = shardOf(mixHash(hash), u32[(directory + layout.DIRECTORY_INDEX_BITS) >> 2]!);
 
@@ -46,6 +47,8 @@ export function findZoneHeader(views: TableViews, root: number, apex: Uint8Array
  */
 export function listChangedZones(views: TableViews, before: number, now: number): Uint8Array[] {
   const [old, present] = [indexShards(views, before), indexShards(views, now)];
+  // A changed header has a new ref, and so has its index shard. So only shards whose refs differ
+  // are read.
   const headersOnlyIn = (shards: Uint32Array, otherShards: Uint32Array): number[] =>
     [...shards].flatMap((shard, i) =>
       shard === otherShards[i] ? [] : listHeadersInShard(views, shard),
@@ -55,7 +58,10 @@ export function listChangedZones(views: TableViews, before: number, now: number)
   return fresh.map((zone) => apexAt(views, zone));
 }
 
-/** The apexes of the zones that have signatures of Azimuth, as views of the table. */
+/**
+ * The apexes of the zones that Azimuth has signed, as views of the table. After `dnssec: off` a
+ * zone still has a source but no signatures, and is not listed.
+ */
 export function listZonesSignedHere(views: TableViews, root: number): Uint8Array[] {
   const isSigned = (zone: number): boolean =>
     sourceAt(views, zone) !== 0 &&
@@ -70,6 +76,7 @@ export function listZonesSignedElsewhere(views: TableViews, root: number): numbe
   const headers: number[] = [];
   const visit = (zone: number): void => {
     const flags = views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
+    // Signed, but without the unsigned source that Azimuth stores beside a zone that it signs.
     if ((flags & (ZONE_FLAG_SIGNED | ZONE_FLAG_SOURCE)) === ZONE_FLAG_SIGNED) headers.push(zone);
   };
   for (const shard of indexShards(views, root)) forEachSlot(views, shard, visit);
@@ -137,7 +144,10 @@ export function hasApex(views: TableViews, zone: number, apex: Uint8Array): bool
 /** The offset of the Signing struct in a zone header. */
 export const SIGNING_AT = layout.SEGMENT_SIZE + layout.ZONE_SIZE;
 
-/** The header of the source of the zone at `zone`; 0 unless Azimuth has signed it. */
+/**
+ * The header of the unsigned zone (the "source") from which Azimuth has signed the zone at `zone`;
+ * 0 if it has not.
+ */
 export function sourceAt({ u16, u32 }: TableViews, zone: number): number {
   const flags = u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
   return flags & ZONE_FLAG_SOURCE ? u32[(zone + SIGNING_AT + layout.SIGNING_SOURCE) >> 2]! : 0;

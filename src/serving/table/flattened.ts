@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Stores and reads "flattened" RRsets: the static RRset, with its signatures, that a transfer sends
- * in the place of a steered or hinted one in a zone that Azimuth signs. It is appended to the
- * type's block of variants, where no kernel reads it. The file also finds the nodes of a shard by
- * flag or type.
+ * in the place of a steered or hinted one in a zone that Azimuth signs. A hinted RRset is an SVCB
+ * or HTTPS whose address hints follow steering. The flattened RRset is appended to the type's
+ * "block of variants", which has the signatures of all its possible answers. No kernel reads it
+ * there. The file also finds the nodes of a shard by flag or type.
  *
  *   u32 TTL │ for each record: u16 type, u16 size, RDATA │ zeros up to a multiple of 4
  *
@@ -25,6 +26,7 @@ export interface FlattenedRRset extends Pick<RRset, "ttl" | "rdatas"> {
 }
 
 const TTL_SIZE = 4;
+/** The type and the size in front of each RDATA. */
 const HEAD_SIZE = 4;
 
 const viewOf = (octets: Uint8Array) =>
@@ -76,6 +78,7 @@ type Header = Pick<ZoneHeader, "signing" | "policies" | "hinted">;
 
 /** Azimuth has signed it, and `dnssec: off` has not removed the signatures. */
 export function hasOwnSignatures({ signing }: Header): boolean {
+  // A window is the validity period of signatures. A zone without keys has none.
   return (signing?.facts.windows.length ?? 0) > 0;
 }
 
@@ -85,6 +88,8 @@ export function hasOwnSignatures({ signing }: Header): boolean {
  */
 export function isWholeInTable(header: Header): boolean {
   const isSteered = header.policies.length > 0;
+  // Without our signatures, no flattened RRsets are stored. With them, hinted RRsets always have
+  // one, and steered ones only if the zone was signed for transfers.
   if (!hasOwnSignatures(header)) return !isSteered && !header.hinted;
   return !isSteered || header.signing!.facts.flattened !== undefined;
 }
@@ -93,6 +98,7 @@ export function isWholeInTable(header: Header): boolean {
 export function listTransferredRRsets(node: ShardNode): RRset[] {
   const { rrsets, signatures, steered, hinted } = node;
   if (steered.length === 0 && hinted === undefined) return [...rrsets.values(), ...signatures];
+  // A hinted RRset is replaced by its flattened form.
   const plain = rrsets.values().filter(({ type }) => !hinted?.some((entry) => entry.type === type));
   return [...plain, ...signatures, ...listFlattenedRRsets(node)];
 }

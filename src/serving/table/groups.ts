@@ -40,10 +40,16 @@ import type { MemberShare } from "../../steering/rules/strength.ts";
 
 const HEAD_WORDS = at.GROUP_SIZE >> 2;
 const MEMBER_WORDS = at.GROUP_MEMBER_SIZE >> 2;
+/**
+ * Two of a member's words. SHARE is weight | answers << 21 | own << 24, where `own` has a bit for
+ * each family (IPv4, IPv6, other types) that the endpoint has, and `answers` for each that it
+ * answers with now. ACCEPT is accept | next << 16, where `next` is the next member of its bundle.
+ */
 const SHARE = at.GROUP_MEMBER_SHARE >> 2;
 const ACCEPT = at.GROUP_MEMBER_ACCEPT >> 2;
 const ANSWERS_SHIFT = 21;
 const OWN_SHIFT = 24;
+/** The `accept` of a member that takes every draw. */
 const ACCEPT_ALL = 0x8000;
 const NEXT_SHIFT = 16;
 /** The largest fraction of slots in use (L2), for a fixed and for a changing set of members. */
@@ -126,6 +132,8 @@ function buildSlotTable(
   const slots = new Uint16Array(2 ** slotBits);
   members.forEach((member, i) => {
     for (let n = countSlots(member, unit); n > 0; n -= 1) {
+      // Slot number `n` of the member gets a hash of its own. The factor is 2^32 divided by the
+      // golden ratio.
       let slot = mixHash(member.seed ^ Math.imul(n, 0x9e3779b1)) >>> (32 - slotBits);
       while (slots[slot] !== 0) slot = (slot + 1) % slots.length;
       slots[slot] = i + 1;
@@ -152,6 +160,8 @@ export function setGroup(
   const sums = [0, 0, 0];
   let changed = 0;
   members.forEach((member, i) => {
+    // `ramp` is the progress of slow start, of RAMP_STEPS. `part` is set for an address of a host
+    // endpoint, and replaces weight × ramp.
     const { ramp, answers, part } = shares[i]!;
     assert(ramp >= 1 && ramp <= RAMP_STEPS && (answers & ~member.own) === 0, "share of a member");
 
@@ -165,6 +175,8 @@ export function setGroup(
 
     // A member that is down keeps its `accept` (L3), so that the picker `name` still finds it in its slots.
     const slots = (answers === 0 ? member.weight * ramp : weight) / RAMP_STEPS / unit;
+    // `slots` is the number of slots that the current weight would fill. `drawn` is its ratio to
+    // the slots that the member has, scaled to ACCEPT_ALL.
     const drawn = slotBits === 0 ? 0 : (slots / countSlots(member, unit)) * 0x8000;
     const accept = Math.min(ACCEPT_ALL, Math.ceil(drawn));
     changed += storeWord(words, memberAt + ACCEPT, accept | ((member.next ?? i) << NEXT_SHIFT));
@@ -186,7 +198,9 @@ export interface GroupRow {
     readonly endpoint: number;
     /** In 16ths of the configured weight. */
     readonly weight: number;
+    /** The families that it answers with now, one bit each. */
     readonly answers: number;
+    /** The families that the endpoint has. */
     readonly own: number;
   }[];
 }

@@ -57,15 +57,18 @@ const USED = 20;
 const PLAN_ROWS = 24;
 const TIME_LOW = 28;
 const TIME_HIGH = 32;
+/** Unused, and always 0. */
 const SPARE = 36;
 const DIGEST = 40;
 
 export interface ImageHeader {
+  /** The offset of the directory in table memory. */
   readonly root: Ref;
   /** Octets of table memory that follow the header. */
   readonly used: number;
   /** Rows of plan memory that follow those. */
   readonly planRows: number;
+  /** Several policies use the same plan rows (shared-rows.ts). */
   readonly sharesRows?: true;
   /** UNIX time of saving, in seconds: the data is at least that old. */
   readonly savedAtSecs: number;
@@ -112,6 +115,8 @@ export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageO
 
 /** Whether several policies use the same plan rows. */
 export function sharesRows({ planRows }: Pick<TableImage, "planRows">): boolean {
+  // `planRows` of a `TableImage` is no count: it has each policy's first row, or the place of its
+  // index of shared rows.
   return planRows.some(isRowIndex);
 }
 
@@ -142,6 +147,7 @@ function encodeHeaderFields(
   const { root, used, planRows } = outline;
   const time = [savedAtSecs >>> 0, Math.floor(savedAtSecs / 2 ** 32)];
   const version = outline.sharesRows ? SHARED_ROWS_VERSION : IMAGE_VERSION;
+  // The words are in the order of the offsets above.
   [...MAGIC, version, layout, root, used, planRows, ...time].forEach((word, i) => {
     view.setUint32(i * 4, word, true);
   });

@@ -23,6 +23,7 @@ export const INCREMENT_HEAD_SIZE = 8;
 /** A larger change saves the whole table. An increment is copied and hashed at once, in some milliseconds. */
 export const INCREMENT_SIZE_MAX = 4 * 1024 * 1024;
 
+/** The offsets of the previous digest, which follows seven words, and of the first range. */
 const PREVIOUS = 28;
 const RANGES = PREVIOUS + DIGEST_SIZE;
 const RANGE_HEAD_SIZE = 12;
@@ -86,7 +87,9 @@ export function readIncrementSize(
 ): number | "unfinished" | "damaged" {
   if (left < INCREMENT_HEAD_SIZE) return "unfinished";
   const [size = 0, inverse = 0] = readWords(head, 0, 2);
+  // A head of zeros was not written yet, unless more follows than one increment can have.
   if (size === 0 && inverse === 0 && left <= INCREMENT_SIZE_MAX) return "unfinished";
+  // The second word is the first with all bits inverted, so that a damaged size is noticed.
   if (size !== ~inverse >>> 0 || size < SIZE_MIN || size > INCREMENT_SIZE_MAX) return "damaged";
   return size > left ? "unfinished" : size;
 }
@@ -105,6 +108,7 @@ export function readHeaderAfterIncrement(
     equalDigests(octets, PREVIOUS, before.digest, 0) &&
     equalDigests(octets, end, digest(octets.subarray(0, end)), 0);
 
+  // The five words behind the size and its inverse.
   const [root = 0, used = 0, planRows = 0, low = 0, high = 0] = readWords(octets, 8, 5);
   if (!isSound || used % 4 !== 0 || root % SEGMENT_ALIGN !== 0) return null;
   if (used < before.used || planRows < before.planRows) return null;
@@ -126,7 +130,10 @@ export function applyIncrement(
   const last = octets.length - DIGEST_SIZE;
   for (let from = RANGES; from < last; ) {
     const [memory = 0, at = 0, size = 0] = readWords(octets, from, 3);
+    // From here on, `from` is the end of this range's octets.
     from += RANGE_HEAD_SIZE + size;
+    // The range must end within the increment and within its memory. An unknown memory has no end,
+    // and always fails.
     if (from > last || at + size > (ends[memory] ?? -1)) return false;
     memories[memory]!.set(octets.subarray(from - size, from), at);
   }

@@ -52,7 +52,10 @@ export const LAYOUT_OF_CANDIDATES = 0xf6072020;
 
 interface Migration {
   readonly plans: Pick<Plans, "words">;
-  /** endpointFlags and hashSeed by index. */
+  /**
+   * By endpoint index: the families that it has (IPv4, IPv6, other types; one bit each), and its
+   * hash seed.
+   */
   readonly endpoints: readonly { readonly own: number; readonly seed: number }[];
   /** First row of each group, by its members. */
   readonly groups: Map<string, number>;
@@ -68,6 +71,8 @@ export function migrateTable(
 ): ImageHeader | null {
   const word = (offset: number): number => views.u32[offset >> 2] ?? 0;
   const head = header.root + layout.SEGMENT_SIZE;
+  // The later layouts differ only in fields that were added, so the new fingerprint is all that
+  // they need.
   if (header.layout !== LAYOUT_OF_CANDIDATES) {
     views.u32[(head + layout.DIRECTORY_FINGERPRINT) >> 2] = TABLE_FINGERPRINT;
     return header;
@@ -84,6 +89,8 @@ export function migrateTable(
   const policies = steering + word(steering + layout.SEGMENT_SIZE + layout.STEERING_POLICIES);
   const list = header.root + word(head + layout.DIRECTORY_PLAN_ROWS);
   const policyCount = steering === 0 ? 0 : word(head + layout.DIRECTORY_POLICY_COUNT);
+  // The policies together cannot have more rows than were saved. This bounds the work on a damaged
+  // file (H1).
   let rowsLeft = header.planRows;
   for (let policy = 0; policy < policyCount; policy += 1) {
     const first = word(list + policy * 4);
@@ -113,6 +120,7 @@ function readEndpoints(views: TableViews, steering: number): Migration["endpoint
 }
 
 interface Candidate extends GroupMember {
+  /** The lowest rank is preferred. */
   readonly rank: number;
 }
 
@@ -120,6 +128,9 @@ interface Candidate extends GroupMember {
 function migrateRow(migration: Migration, row: number): boolean {
   const { words } = migration.plans;
   const base = row * PLAN_ROW_WORDS;
+  // An old row begins with the TTL, the settings (picker | answers << 8 | allDown << 16 |
+  // candidates << 24) and the state. Each candidate has two words: its endpoint, and weight | rank
+  // << 16.
   const [ttl = 0, settings = 0, state = 0] = words.subarray(base, base + FIRST_CANDIDATE);
   const count = settings >>> 24;
   if (count > CANDIDATES_MAX) return false;
@@ -132,6 +143,7 @@ function migrateRow(migration: Migration, row: number): boolean {
     candidates.push({ endpoint, ...stored, weight: share & WEIGHT_MAX, rank: share >>> 16 });
   }
 
+  // If no candidate has weight, all count as equal.
   const allDown = candidates.every(({ weight }) => weight === 0);
   const usable = allDown
     ? candidates.map((candidate) => ({ ...candidate, weight: 1 }))

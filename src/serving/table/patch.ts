@@ -10,7 +10,10 @@
  *   5 directory             always, unless nothing changed at all: then the revision stays, too
  *
  * It copies paths and does not patch in place: readers of the old root see the old table unchanged
- * until they report that they have left it.
+ * until they report that they have left it. To "place" a segment is to copy it into the arena, the
+ * allocator of table memory. A replaced segment is "retired", and freed once all readers have left
+ * it. The `image` is the control thread's record of the published table. A "packed" zone is a small
+ * one that is ready to be copied as a whole, and a "pack" is the buffer that has several.
  *
  * Invariants
  *   C1  All or nothing: after a fault, the arena and the control side's index are as before.
@@ -127,6 +130,7 @@ interface Draft {
   readonly retired: Extent[];
   maps: TableImage["maps"];
   steering: TableImage["steering"];
+  /** The changes of the index of zones. */
   readonly zones: IndexDraft;
   /** Published headers that the change has put again, unchanged. */
   readonly confirmed: Set<number>;
@@ -233,7 +237,8 @@ function placeZones(draft: Draft): void {
   const { image, change } = draft;
   for (const apex of change.remove ?? []) removeZone(draft, apex);
 
-  // The header of a packed zone has no room for a list of clients.
+  // A packed zone is copied as it is, unless it is private: its header has no room for a list of
+  // clients. Then it is unpacked and placed like any other.
   const isCopied = (zone: ReadyZone): zone is PackedZone =>
     zone instanceof PackedZone && wantedAccess(draft, apexAt(zone.pack, zone.at)).length === 0;
   const others: ReadyZone[] = [];
@@ -249,6 +254,7 @@ function placeZones(draft: Draft): void {
       putZone(draft, buildEmptyZone(apex, change.digest));
   }
   for (const { apex, list } of change.access?.values() ?? []) changeAccess(draft, apex, list);
+  // The lists are compared by identity: `placeSteering` keeps the old one if it is equal.
   if (draft.steering?.policyIds !== image.steering?.policyIds) renumberPolicies(draft);
 }
 
@@ -365,6 +371,10 @@ function removeZone(draft: Draft, apex: Uint8Array): void {
   dropZone(draft, zone, hash);
 }
 
+/**
+ * Retires the header at `zone` and all its segments. Unlike `removeZone`, it does not free the
+ * zone's counter.
+ */
 function dropZone(draft: Draft, zone: number, hash: number): void {
   const { views } = draft.image;
   forEachChild(views, zone, (word) => retireSegment(draft, views.u32[word]!));
@@ -378,6 +388,7 @@ function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
   const apex = apexAt(pack, at);
   const hash = nameHashOf(apex);
   const old = findDraftHeader(draft.zones, apex, hash);
+  // A zone keeps its counter. A new zone, or one that has none, asks for one.
   const tally = (old && views.u16[tallyAt(old)]) || (draft.change.tallies?.take(apex) ?? 0);
 
   if (old !== 0) {
@@ -391,6 +402,7 @@ function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
   views.u8.set(pack.u8.subarray(at, end), zone);
   views.u16[tallyAt(zone)] = tally;
   draft.placed.push(extentAt(draft, zone));
+  // The refs in the header count from the start of the pack, and are moved to the new place.
   forEachChild(views, zone, (word) => {
     views.u32[word]! += zone - at;
     draft.placed.push(extentAt(draft, views.u32[word]!));
@@ -405,12 +417,16 @@ function putZone(draft: Draft, zone: BuiltZone): void {
   const oldRef = findDraftHeader(draft.zones, zone.apex, hash);
   const old = oldRef === 0 ? null : readZoneHeader(views, oldRef);
   const tally = old?.tally || (draft.change.tallies?.take(zone.apex) ?? 0);
+  // A zone that Azimuth signs has two headers: the signed one in the index, and that of its
+  // unsigned "source". `oldSource` is 0 if the published zone has only one.
   const oldSource = old === null ? 0 : sourceAt(views, oldRef);
 
   // The new unsigned segments replace the old unsigned ones, also when signing begins or ends.
   const unsigned = placeParts(draft, zone.signing?.source ?? zone, old && sourceOf(old));
   const oldSigned = oldSource === 0 ? null : old;
   let input: ZoneHeaderInput = { ...unsigned, tally };
+  // A signed zone places its second set of segments. If signing has ended, that set and the
+  // source's header are retired.
   if (zone.signing !== undefined) {
     const source = placeSource(draft, unsigned, oldSource);
     const signedFrom = { source, facts: zone.signing.facts };
@@ -425,8 +441,8 @@ function putZone(draft: Draft, zone: BuiltZone): void {
   );
   const isSame =
     old?.tally === tally && equalDigests(views.u8, oldRef + layout.SEGMENT_DIGEST, built.digest, 0);
-  // The header has only the numbers of its policies, which are already the new ones. So it must not
-  // be renumbered.
+  // An equal header is kept. Its policy numbers are then right for the new steering already, so
+  // `renumberPolicies` must leave it alone.
   if (isSame) draft.confirmed.add(oldRef);
   else replaceHeader(draft, oldRef, built, hash);
 }
@@ -444,6 +460,7 @@ function changeAccess(draft: Draft, apex: Uint8Array, list: Uint8Array): void {
   const zone = findDraftHeader(draft.zones, apex);
   if (zone === 0 || hasAccess(image.views, zone, list)) return;
 
+  // The zone is read back without the octets of its segments, so `putZone` keeps them all.
   const readBuiltZone = (headerRef: number): BuiltZone => {
     const header = readZoneHeader(image.views, headerRef);
     return builtZoneFromTable({
@@ -474,6 +491,7 @@ function placeParts(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): Zone
 
 function placeShards(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): Uint32Array {
   const { shards } = zone;
+  // Shards can be compared one by one only if their number is the same.
   const isComparable = old !== null && old.shardBits === zone.shardBits;
   const shardRefs = new Uint32Array(2 ** zone.shardBits);
   for (let i = 0; i < shardRefs.length; i += 1) {
@@ -526,15 +544,18 @@ function replaceHeader(draft: Draft, before: number, built: BuiltSegment, hash: 
 function placeDenials(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): Uint32Array {
   const { segments } = zone.denial;
   const oldRefs = old?.denialRefs ?? new Uint32Array(0);
+  // Counted from the end, new segment `i` corresponds to old segment `i + shift`.
   const shift = oldRefs.length - segments.length;
   const equalsOld = (i: number, oldIndex: number): boolean =>
     equalDigests(old!.denialDigests, oldIndex * DIGEST_SIZE, segments[i]!.digest, 0);
 
-  // The equal segments at the start and at the end need no search.
+  // The equal segments at the start and at the end need no search. What remains is [from, to) of
+  // the new list, and [from, to + shift) of the old one.
   let [from, to] = [0, segments.length];
   while (from < Math.min(to, oldRefs.length) && equalsOld(from, from)) from += 1;
   while (from < Math.min(to, to + shift) && equalsOld(to - 1, to - 1 + shift)) to -= 1;
 
+  // The remaining old segments by digest. Those that no new segment takes are retired.
   const unmatched = new Map<string, number>();
   for (let i = from; i < to + shift; i += 1) {
     unmatched.set(digestKey(old!.denialDigests, i * DIGEST_SIZE), oldRefs[i]!);
@@ -584,6 +605,7 @@ function lookUpPolicyNumbers(draft: Draft, apex: Uint8Array, ids: readonly strin
 function renumberPolicies(draft: Draft): void {
   const { image, steering } = draft;
   const { views } = image;
+  // The new number of each policy, by its old number; −1 if it is gone.
   const numbers = image.steering?.policyIds.map((id) => steering?.policyIndex.get(id) ?? -1) ?? [];
   if (numbers.every((number, i) => number === i)) return;
 
@@ -631,6 +653,8 @@ function placeRenumbered(draft: Draft, old: number, numbers: readonly number[]):
 
 function placeIndex(draft: Draft): readonly PlacedSegment[] {
   const { index, views } = draft.image;
+  // An unchanged index shard is undefined in this list. If the number of shards changes, all are
+  // replaced.
   const shards = listChangedIndexShards(draft.zones);
   for (const [i, old] of index.entries()) {
     if (shards.length !== index.length || shards[i] !== undefined) draft.retired.push(old);

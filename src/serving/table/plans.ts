@@ -52,9 +52,17 @@ const SETTINGS = at.PLAN_SETTINGS >> 2;
 const STATE = at.PLAN_STATE >> 2;
 const TALLY = at.PLAN_TALLY >> 2;
 const ENTRIES = at.PLAN_SIZE >> 2;
-/** The first word after the fixed entries of the families. Further groups are listed from here. */
+/**
+ * The first word after the fixed entries of the families. Further groups, which share a family's
+ * clients with its first group, are listed from here. It has nothing to do with shared rows.
+ */
 const SHARED = ENTRIES + PLAN_FAMILIES;
+/** An entry is group | families << PLAN_ROW_BITS | part << 25. */
 const PART_SHIFT = 25;
+/**
+ * The STATE word is state | share << 8 | policy << 16. The last two are the "stage": during a
+ * rollout, that policy answers `share` 256ths of the clients.
+ */
 const STAGE_SHARE_SHIFT = 8;
 const STAGE_POLICY_SHIFT = 16;
 /** A row stores a policy's number in 16 bits, for a stage or a branch. */
@@ -154,13 +162,18 @@ export function setPlan(
   return storePlan(plans.words, row, encodePlan(rule, content), rule.tally);
 }
 
-/** The words of a row, without its tally and the unused entries at its end. Many rows can use one encoding. */
+/**
+ * The words of a row, without its tally (the number of its statistics counter) and the unused
+ * entries at its end. Many rows can use one encoding.
+ */
 export type EncodedPlan = readonly number[];
 
 export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent): EncodedPlan {
   const { branches } = content;
   const { own, shared } =
     branches === undefined ? encodeEntries(content.entries) : encodeBranches(branches);
+  // The number of entries in use. It stays 0 while only the fixed entries are, because those are
+  // always read.
   const count = branches?.length ?? (shared.length === 0 ? 0 : PLAN_FAMILIES + shared.length);
 
   // Endpoints that are still being looked up are unknown. Resolvers would cache an empty answer too long.
@@ -170,6 +183,8 @@ export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent):
   const words = new Array<number>(ENTRIES).fill(0);
   words[TTL] = wireWord(content.ttlSecs);
   words[STATE] = content.state | stageBits(rule.stage);
+  // `picker` is the way of choosing endpoints, `answers` how many are chosen, and `allDown` the
+  // answer if none is healthy.
   words[SETTINGS] = rule.picker | (rule.answers << 8) | (allDown << 16) | (count << 24);
   words[SETTINGS] |= (content.withheld ?? 0) << PLAN_WITHHELD_SHIFT;
 
@@ -252,6 +267,7 @@ function encodeBranches(branches: readonly PlanBranch[]): { own: number[]; share
 
 /** Whether the entries of the row that begins at word `base` are branches. */
 export function hasBranches(words: Int32Array, base: number): boolean {
+  // The pickers from SHARES on are those of rows with shares.
   return (words[base + SETTINGS]! & 0xff) >= pickers.SHARES;
 }
 
@@ -304,6 +320,7 @@ export function groupRuns(words: Int32Array, rows: readonly RowRun[]): RowRun[] 
       if (hasBranches(words, base)) continue;
       for (let i = 0; i < PLAN_ENTRIES_MAX; i += 1) {
         const entry = words[base + ENTRIES + i]!;
+        // The low bits of an entry are the first row of its group.
         if (entry !== 0) groups.add(entry & (2 ** PLAN_ROW_BITS - 1));
       }
     }

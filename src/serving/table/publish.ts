@@ -5,8 +5,8 @@
  * its epoch.
  *
  * It uses quiescent states and not reference counts: a reader reports once per batch which epoch it
- * is in. This costs two loads and one store for any number of segments. A sleeping reader delays
- * nothing.
+ * is in. This costs two loads and one store for any number of segments. A sleeping reader is
+ * "offline", and delays nothing.
  *
  *        control                          reader, between batches
  *        root  = new                      e        = epoch
@@ -35,6 +35,10 @@ import { EPOCH_MAX, WORKERS_MAX } from "../../base/layout/limits.ts";
 /** Octets of the control block with the words of all readers. */
 export const CONTROL_MEMORY_SIZE = at.CONTROL_BLOCK_SIZE + WORKERS_MAX * at.READER_SIZE;
 
+/**
+ * Indices into the block, in words. READER is the size of one reader's part, and OBSERVED the word
+ * in which reader 0 reports.
+ */
 const EPOCH = at.CONTROL_BLOCK_EPOCH >> 2;
 const ERA = at.CONTROL_BLOCK_ERA >> 2;
 const ROOT = at.CONTROL_BLOCK_ROOT >> 2;
@@ -55,11 +59,13 @@ const ERA_EPOCHS = 2 ** 27;
 /** The word first wraps at this epoch, so that every test and drill passes a wrap. */
 const FIRST_WRAP = 4;
 
+/** The 30-bit word that stands for an epoch in the block. */
 export const encodeEpoch = (epoch: number): number => (epoch - FIRST_WRAP) & WORD_MASK;
 
 /** The epoch with this word that is nearest to the start of the era. */
 function decodeEpoch(block: Int32Array, word: number): Epoch {
   const start = block[ERA]! * ERA_EPOCHS;
+  // The two shifts read the 30-bit difference as a signed number.
   const distance = ((word - encodeEpoch(start)) << 2) >> 2;
   return (start + distance) as Epoch;
 }
@@ -108,6 +114,7 @@ export function observeEpoch(block: Int32Array, worker: number, epoch: Epoch): v
 
 /** Announces that the reader holds nothing: before it sleeps, or on its behalf when it has died (P4). */
 export function goOffline(block: Int32Array, worker: number): void {
+  // EPOCH_MAX marks an offline reader. It is not the word of any epoch.
   Atomics.store(block, OBSERVED + worker * READER, EPOCH_MAX);
 }
 

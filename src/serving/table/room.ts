@@ -30,6 +30,7 @@ export interface Room {
 
 /** The room that a change needs, in octets. */
 export interface Need {
+  /** What stays in use afterwards. Negative if the change frees room. */
   readonly growth: number;
   /** Segments that are rewritten, whose old versions are freed after the publication. */
   readonly copies: number;
@@ -37,7 +38,10 @@ export interface Need {
   readonly reserveShare?: number;
 }
 
-/** With the default size of the table, it holds two maps of the built-in database. */
+/**
+ * The share of the table that growth may not use. With the default size of the table, it holds two
+ * maps of the built-in database.
+ */
 const RESERVE_RATIO = 1 / 32;
 
 /** A map without a database: the index of both families, and a little for its networks. */
@@ -52,8 +56,10 @@ export function measureRoom({ arena }: Pick<TableImage, "arena">): Room {
 export function describeShortage({ total, free }: Room, need: Need): string | null {
   const { growth, copies, reserveShare = 1 } = need;
   const reserve = growth > 0 ? total * RESERVE_RATIO * reserveShare : 0;
+  // The copies are needed only briefly, so they may use the reserve.
   if (growth + Math.max(copies, reserve) <= free) return null;
 
+  // The message counts the copies only if they, and not the reserve, are the limit.
   const [needed, available] = copies > reserve ? [growth + copies, free] : [growth, free - reserve];
   return `the change needs about ${sizeText(needed)} of the table, but only ${sizeText(available)} are free for it: remove something, or raise node.limits.tableMiB`;
 }
@@ -68,7 +74,7 @@ function sizeText(octets: number): string {
  * shard has few free slots.
  */
 const OVERHEAD = { owner: 28, rrset: 16, record: 12 };
-/** An RRSIG with ECDSA, without the name of the signer. */
+/** An RRSIG with ECDSA, without the name of the signer: 18 octets of fields and 64 of signature. */
 const SIGNATURE_SIZE = OVERHEAD.rrset + OVERHEAD.record + 18 + 64;
 /** An NSEC record with its entry in the chain, without its signature. */
 const DENIAL_SIZE = 80;
@@ -94,6 +100,7 @@ function estimateRecords(sets: readonly RRset[], apex: Uint8Array, isSigned: boo
 
 /** The signed version of a zone, which the table has beside the unsigned one. */
 function estimateSigned(size: number, rrsets: number, owners: number, apex: Uint8Array): number {
+  // A copy of the records, a signature for each RRset and each NSEC, and an NSEC for each owner.
   return size + (rrsets + owners) * (SIGNATURE_SIZE + apex.length) + owners * DENIAL_SIZE;
 }
 
@@ -104,6 +111,7 @@ export function estimateNewZone(sets: readonly RRset[], apex: Uint8Array, isSign
 /** For the first signing of the zone whose header is at `zone`. */
 export function estimateSigning(views: TableViews, zone: number, apex: Uint8Array): Need {
   const owners = headerWord(views, zone, ZONE_OWNER_COUNT);
+  // It assumes one RRset for each owner.
   return { growth: estimateSigned(measureZone(views, zone), owners, owners, apex), copies: 0 };
 }
 
@@ -151,6 +159,7 @@ function estimateEdit(
 const countShards = (owners: number): number =>
   2 ** Math.ceil(Math.log2(Math.max(1, owners / SHARD_OWNERS_MAX)));
 
+/** The octets of all segments below the header at `zone`, with those of its unsigned source. */
 function measureZone(views: TableViews, zone: number): number {
   let size = 0;
   forEachChild(views, zone, (word) => {
@@ -179,6 +188,7 @@ export function listUnfitMaps(image: TableImage, maps: readonly BuiltMap[]): Unf
   });
 
   const { total, free } = measureRoom(image);
+  // Every map first gets the room of a bare one. What it needs beyond that is its growth.
   let remaining = free - lacking.length * BARE_MAP_SIZE;
   const unfit: UnfitMap[] = [];
   for (const { id, octets } of lacking.toSorted((a, b) => a.octets.length - b.octets.length)) {

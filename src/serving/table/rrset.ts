@@ -121,6 +121,10 @@ function getTypeTraits(source: RRsetSource, record: number): TypeTraits {
   return computed;
 }
 
+/**
+ * Scratch of the RRset that is being written: its fix-ups, and the suffixes of its names that later
+ * names can point to.
+ */
 const fixups = new Uint16Array(RRSET_SIZE_MAX);
 const ends = createNameEnds();
 
@@ -156,6 +160,7 @@ export function putSigned(
 ): number {
   const rrset = putRRset(w, source, order, from, to, ttlCap);
   if (rrset < 0 || signed === signedTo) return rrset;
+  // The TTL of the first RR, which follows the owner pointer, the type and the class.
   const ttl = w.view.getUint32(rrset + layout.RRSET_SIZE + 6);
   return putTemplate(w, source, order, signed, signedTo, ttl) < 0 ? -1 : rrset;
 }
@@ -180,6 +185,10 @@ export function putWholeRRset(
   return rrset;
 }
 
+/**
+ * Appends the records `order[from, to)` with this TTL. Returns the offset of the RRset, or −1 if it
+ * is too large.
+ */
 function putTemplate(
   w: Writer,
   source: RRsetSource,
@@ -212,7 +221,8 @@ function putTemplate(
   }
 
   const length = w.at - first;
-  // The owner is measured only where it can matter.
+  // An RRset that fits with the longest possible owner fits with any. Only a larger one needs the
+  // size of its real owner.
   if (length > rrsetSizeMax(NAME_SIZE_MAX) && length > sizeMaxOf(zone, order[from]!)) return -1;
   put16(w, rrset + layout.RRSET_COUNT, to - from);
   put16(w, rrset + layout.RRSET_LENGTH, length);
@@ -230,6 +240,7 @@ function sizeMaxOf(zone: ZoneValue, record: number): number {
   return rrsetSizeMax(nameSize(zone.octets, recordOwnerAt(zone, record), zone.octets.length));
 }
 
+/** Writes the front of an RR, as the head of this file shows it. RDLENGTH is filled in later. */
 function putFixed(w: Writer, rr: number, type: number, ttl: number): void {
   const { octets } = w;
   octets[rr] = 0xc0;
@@ -258,8 +269,8 @@ function copyOctets(w: Writer, octets: Uint8Array, at: number, size: number): vo
 }
 
 /**
- * Writes RDATA with compressed names (T4c), and returns the new number of fix-ups. The caller has
- * reserved the room.
+ * Writes RDATA with compressed names (T4c), and returns the new number of fix-ups. `first` is the
+ * offset of the RRset's first RR in the writer. The caller has reserved the room.
  */
 function putCompressedRdata(
   w: Writer,
@@ -272,9 +283,14 @@ function putCompressedRdata(
   const { octets } = zone;
   const at = recordRdataAt(zone, record);
   const end = at + recordRdataSize(zone, record);
+  // The first octet of the RDATA that is not written yet.
   let from = at;
   let count = fixupCount;
 
+  // If a suffix of the name can be replaced, writes the RDATA up to it, and a pointer in its place.
+  // `place` is the target of the pointer, or −1. In the zone example.com, `mail.example.com`
+  // becomes `mail` and a pointer to the apex. A later `a.mail.example.com` becomes `a` and a
+  // pointer to that `mail`.
   const compressName = (nameAt: number, nameEnd: number): void => {
     // Find a suffix that is the apex or the owner.
     let tailAt = nameAt;
@@ -285,8 +301,10 @@ function putCompressedRdata(
       tailAt += 1 + octets[tailAt]!;
     }
 
+    // The size of that suffix, or 0. Without one, `tailAt` is at the root label.
     const tail = place < 0 ? 0 : nameEnd - tailAt;
-    // Prefer a longer suffix that an earlier name of the RRset has.
+    // Prefer a longer suffix that an earlier name of the RRset has. Suffixes that are new are
+    // remembered, with the offset that they will have. `cut` ends where the pointer goes.
     let cut = nameAt;
     while (cut < tailAt) {
       const earlierPlace = findNameEnd(ends, octets, cut, nameEnd - cut, tail);

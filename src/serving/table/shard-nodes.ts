@@ -3,7 +3,9 @@
  * Decodes a zone shard of the table into objects: its nodes with all their records.
  *
  * This is the inverse of build-zone.ts, for edits of a part of a shard. It trusts the segment,
- * which was verified before it was published (open-zone.ts).
+ * which was verified before it was published (open-zone.ts). A shard is a hash table whose slots
+ * lead to nodes. An RRset is stored as a "template", in wire form with compressed names (rrset.ts).
+ * A "block of variants" has the signatures of all answers that steering can give for one type.
  *
  * Invariants
  *   Y1  Names are complete: the suffixes that a template compresses are restored, apex and owner in
@@ -37,7 +39,10 @@ export interface ShardNode {
   readonly signatures: readonly RRset[];
   /** The steered types. Their blocks of variants are views into the table, not copies. */
   readonly steered: readonly SteeredType[];
-  /** The blocks of static RRsets with hints, if there are any; likewise not copied. */
+  /**
+   * The blocks of static SVCB and HTTPS RRsets whose address hints follow steering, if there are
+   * any. They are views too.
+   */
   readonly hinted?: readonly SteeredType[];
 }
 
@@ -57,6 +62,8 @@ export function readShard(
     nodes.set(apexKey(node.name), node);
   }
 
+  // The records of an RRset that do not fit into an answer are stored apart, in the shard's
+  // overflow.
   for (const { owner, type, rdatas } of readOverflow(views, ref, apex)) {
     const node = nodes.get(apexKey(owner));
     const inTemplate = node?.rrsets.get(type);
@@ -150,6 +157,8 @@ export function readNode(
     const ref = refs + i * layout.RRSET_REF_SIZE;
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
     const flags = views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]!;
+    // The number of a policy for a steered type, and otherwise the offset of the template in the
+    // shard.
     const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
 
     const signed =
@@ -196,6 +205,8 @@ export function readRRset(
   const length = u16[(at + layout.RRSET_LENGTH) >> 1]!;
   const fixupCount = u16[(at + layout.RRSET_FIXUP_COUNT) >> 1]!;
   const first = at + layout.RRSET_SIZE;
+  // The list of fix-ups, as an index into `u16`. It follows the records, and has the offsets of
+  // their compression pointers.
   const list = (first + length + (length & 1)) >> 1;
 
   const rdatas: Uint8Array[] = [];
@@ -203,6 +214,7 @@ export function readRRset(
   let rr = first;
   for (let i = 0; i < count; i += 1) {
     const rdata = rr + RR_FIXED_SIZE;
+    // An RR has its type at offset 2, its TTL at 6, and RDLENGTH at 10.
     const end = rdata + ((u8[rr + 10]! << 8) | u8[rr + 11]!);
     const pointers: number[] = [];
     for (; fixup < fixupCount && first + u16[list + fixup]! < end; fixup += 1) {
@@ -216,6 +228,7 @@ export function readRRset(
   const ttl =
     ((u8[first + 6]! << 24) | (u8[first + 7]! << 16) | (u8[first + 8]! << 8) | u8[first + 9]!) >>>
     0;
+  // A real ALIAS is stored as a steered type. A static RRset of this type number is plain data.
   return { owner, type, ttl, rdatas, ...(type === Type.ALIAS && { isOpaque: true }) };
 }
 

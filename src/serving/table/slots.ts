@@ -3,16 +3,16 @@
  * Lays out the hash tables of the table (zone shards and index shards): it chooses the slot of each
  * entry so that searches are short and bounded. A "mixed" hash is a name's hash after `mixHash`.
  *
- * Open addressing with robin-hood order: an entry that is further from its home slot takes the
- * place of one that is nearer. This keeps the longest search short at a load of 0.8. A search for a
- * missing entry ends as soon as it finds an entry nearer to its home than the search is. The length
- * of the longest search is stored and bounded by PROBE_MAX, so a hostile name costs a bounded
- * number of steps.
+ * Open addressing with robin-hood order. The "home" of an entry is the slot that its hash selects.
+ * An entry that is further from its home takes the place of one that is nearer. This keeps the
+ * longest search short at a load of 0.8. A search for a missing entry ends as soon as it finds an
+ * entry nearer to its home than the search is. The length of the longest search is stored and
+ * bounded by PROBE_MAX, so a hostile name costs a bounded number of steps.
  *
  * Invariants
  *   K1  Entries come in canonical order (mixed hash, hash, octets), so equal sets give equal slots.
- *   K2  Every slot between an entry's home and its position is taken by an entry at least as far
- *       from its own home as that slot is from the searched entry's home.
+ *   K2  Say that an entry is d slots behind its home. Then for each k below d, the slot k behind
+ *       that home is taken by an entry that is at least k slots from its own home.
  */
 import { PROBE_MAX } from "../../base/layout/limits.ts";
 
@@ -66,6 +66,8 @@ function tryPlace(entries: Int32Array, mixed: Uint32Array, from: number, to: num
     let entry = i;
     let distance = 0;
     let slot = mixed[i]! & mask;
+    // Walks on to a free slot. Where the occupant is nearer to its home than `entry` is, they swap,
+    // and the walk goes on with the occupant.
     for (;;) {
       const occupant = entries[slot]!;
       if (occupant < 0) break;
@@ -133,6 +135,8 @@ export function sortByHash(mixed: Uint32Array, count: number): HashOrder {
   const starts = new Uint32Array(2049);
   for (let i = 0; i < count; i += 1) order[i] = i;
 
+  // Each pass sorts by an 11-bit digit, which has 2048 values: it counts them, turns the counts
+  // into start positions, and moves each key to its place.
   for (let shift = 0; shift < 33; shift += 11) {
     starts.fill(0);
     for (let i = 0; i < count; i += 1) starts[((keys[i]! >>> shift) & 0x7ff) + 1]! += 1;

@@ -27,6 +27,7 @@ interface RetiredRun {
 
 /** The bookkeeping of one memory. Made by createSpace; not to be written from outside. */
 export interface Space {
+  /** The units that it manages: [first, end). */
   readonly first: number;
   readonly end: number;
   /** Start of a free run → its units. */
@@ -41,6 +42,7 @@ export interface Space {
   retiredUnits: number;
 }
 
+/** Each power of two is divided into 2^3 classes. */
 const STEPS_LOG2 = 3;
 const CLASS_COUNT = 32 << STEPS_LOG2;
 /** How many runs of the request's own class are examined for the best fit. */
@@ -153,9 +155,12 @@ export function reclaimRuns(
 function classOf(units: number): number {
   const log2 = 31 - Math.clz32(units);
   if (log2 < STEPS_LOG2) return units;
+  // The power of two, and then the three bits below the highest one. So 64 to 71 are one class, and
+  // 72 to 79 the next.
   return (log2 << STEPS_LOG2) + ((units >>> (log2 - STEPS_LOG2)) & ((1 << STEPS_LOG2) - 1));
 }
 
+/** The start of a free run of at least `units`; −1 if there is none. */
 function findRun(space: Space, units: number): number {
   const sizeClass = classOf(units);
   let best = -1;
@@ -172,6 +177,7 @@ function findRun(space: Space, units: number): number {
   }
   if (best >= 0) return best;
 
+  // Any run of a larger class fits, so the first is taken.
   for (let c = sizeClass + 1; c < CLASS_COUNT; c += 1) {
     if (space.classes[c]!.size === 0) continue;
     for (const at of space.classes[c]!) return at;

@@ -62,6 +62,7 @@ export interface SteeringEntry extends PlacedSegment {
 
 /** Changed by applyChange (patch.ts) alone. */
 export interface TableImage {
+  /** The allocator of table memory. */
   readonly arena: Arena;
   readonly views: TableViews;
   zoneCount: number;
@@ -73,6 +74,7 @@ export interface TableImage {
   steering: SteeringEntry | null;
   /** First plan row of each policy. */
   planRows: readonly number[];
+  /** The revision of the configuration that the table was built from. */
   revision: number;
   /** Null before the first change. */
   directory: PlacedSegment | null;
@@ -156,24 +158,30 @@ export function placedAt(views: TableViews, ref: number): PlacedSegment {
 export interface ZoneHeader {
   readonly serial: number;
   readonly ownerCount: number;
+  /** The zone has 2^shardBits shards. */
   readonly shardBits: number;
   /** The statistics counter of its answers. */
   readonly tally: number;
   readonly shardRefs: Uint32Array;
   /** DIGEST_SIZE octets per shard. */
   readonly shardDigests: Uint8Array;
-  /** Empty if the zone has no data. */
+  /** The SOA as negative answers have it, with its signatures. Empty if the zone has no data. */
   readonly negativeSoa: Uint8Array;
   readonly signed: boolean;
+  /** Some SVCB or HTTPS record has address hints that follow steering. */
   readonly hinted: boolean;
   /** ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0. */
   readonly denialFlag: number;
+  /** The segments of the NSEC or NSEC3 chain, in order. */
   readonly denialRefs: Uint32Array;
   readonly denialDigests: Uint8Array;
   readonly nsec3: Nsec3Form;
+  /** The numbers of its policies in the Steering segment. */
   readonly policies: Uint32Array;
   readonly apex: Uint8Array;
-  /** Only if Azimuth has signed it. */
+  /**
+   * Only if Azimuth has signed it: the header of the unsigned zone, and what it was signed with.
+   */
   readonly signing?: { readonly source: ZoneHeader; readonly facts: SignedFacts } | undefined;
 }
 
@@ -259,6 +267,7 @@ function readChildDigests(
   const key = `${list} ${digestText(segmentDigestAt(views, zone))}`;
   const digests = recentDigests.get(key) ?? digestsAt(views, refs);
   recentDigests.set(key, digests);
+  // Drops the oldest entry: a Map keeps the order of insertion.
   if (recentDigests.size > RECENT_LISTS_MAX)
     recentDigests.delete(recentDigests.keys().next().value!);
   return digests.slice();
@@ -275,7 +284,10 @@ function digestsAt(views: TableViews, refs: Uint32Array): Uint8Array {
   return new Uint8Array(words.buffer);
 }
 
-/** The record of a table that open.ts has verified; `root` is its Directory. */
+/**
+ * The record of a table that open.ts has verified; `root` is its Directory. With `poison`, the
+ * arena overwrites memory that it frees, so that a late reader is noticed.
+ */
 export function restoreImage(
   memory: Uint8Array,
   root: Ref,
@@ -300,6 +312,8 @@ export function restoreImage(
   };
   for (const { ref } of index) forEachSlot(views, ref, countDepth);
 
+  // The real arena needs the list of live segments, which is read through the record. So the record
+  // gets an empty arena first.
   const image: TableImage = {
     ...createImage(createArena(new Uint8Array(0))),
     views,
@@ -376,6 +390,8 @@ export function liveRows(image: TableImage, plans: Int32Array): RowRun[] {
   const runs = image.planRows
     .map((row, i) => ({ row, count: counts[i] ?? 0 }))
     .filter((run) => run.count > 0);
+  // A policy has either rows of its own, or an index into one run of rows that all such policies
+  // share (shared-rows.ts).
   const unshared = runs.filter(({ row }) => !isRowIndex(row));
   const shared = findSharedRows(plans, runs);
   if (shared === null) return [...unshared, ...groupRuns(plans, unshared)];

@@ -5,8 +5,11 @@
  *
  *   Variants │ VariantKeys │ pilots │ VariantEntries, each with its signatures │ NODATA record
  *
- * The records themselves are not in it: a kernel has just written them, and a signer knows them.
- * Reading assumes a valid block, which is verified with its shard (open-variants.ts).
+ * A "variant" is one of these RRsets. Its records are not in the block: a kernel has just written
+ * them, and a signer knows them. Its entry is found by a 64-bit hash of the records, in a perfect
+ * hash table. The hash selects a bucket, and that bucket's "pilot" is a number that sends each of
+ * its variants to an entry of its own (variant-index.ts). Reading assumes a valid block, which is
+ * verified with its shard (open-variants.ts).
  */
 import { assert } from "../../base/common/assert.ts";
 import * as layout from "../../base/layout/gen/table.ts";
@@ -45,10 +48,12 @@ export function buildVariants(
   keys: readonly KeySignatures[],
   nodata: NodataRecord | null,
 ): Uint8Array {
+  // Each variant has two words in `hashes`, and the number of its entry in `places`.
   const { hashes, places, pilots } = index;
   const count = places.length;
   const sizes = keys.map(({ signatures }) => (count === 0 ? 0 : signatures.length / count));
   assert(sizes.every(Number.isInteger), "each variant has a signature of each key");
+  // An entry has the hash and one signature of each key, and is padded to a multiple of 4.
   const entrySize = (sizes.reduce((sum, size) => sum + size, layout.VARIANT_ENTRY_SIZE) + 3) & ~3;
 
   const w = createWriter(pilots.byteLength + count * entrySize + 512 * keys.length);
@@ -85,6 +90,7 @@ export function buildVariants(
 }
 
 function putNodata(w: Writer, { hash, ttl, rdata, signatures }: NodataRecord): void {
+  // The room for the hash is there for an NSEC too, and stays zero.
   const at = skip(w, NSEC3_HASH_SIZE);
   put32(w, layout.VARIANTS_NODATA, at);
   if (hash !== null) w.octets.set(hash, at);
@@ -115,6 +121,7 @@ export function readVariants(block: Uint8Array): ReadVariants {
   const { u8, u16, i32 } = views;
   const seed = i32[layout.VARIANTS_SEED >> 2]!;
   let end = layout.VARIANT_ENTRY_SIZE;
+  // For each key: its RRSIG fields, and the range [from, to) of its signature within every entry.
   const keys = Array.from({ length: u16[layout.VARIANTS_KEY_COUNT >> 1]! }, (_, i) => {
     const key = layout.VARIANTS_SIZE + i * layout.VARIANT_KEY_SIZE;
     const from = end;
@@ -126,6 +133,7 @@ export function readVariants(block: Uint8Array): ReadVariants {
   const signaturesOf = (rdatas: readonly Uint8Array[]): Uint8Array[] | null => {
     const sum = new Int32Array(2);
     for (const rdata of rdatas) addRecordToHash(sum, seed, rdata, 0, rdata.length);
+    // The block is at offset 0 of `views`. The result is 0 if no variant has this hash.
     const entry = findVariantEntry(views, 0, sum);
     return entry === 0 ? null : keys.map(({ from, to }) => u8.subarray(entry + from, entry + to));
   };
@@ -141,6 +149,7 @@ export function readVariants(block: Uint8Array): ReadVariants {
       ) ?? null,
     signaturesFor(index, key) {
       const { from, to } = keys[key]!;
+      // The hashes must be made with the seed of this block.
       const hashes = index.seed === seed ? index.hashes : hashVariants(index.sets, seed);
       const signatures = new Uint8Array(index.places.length * (to - from));
       const missing: number[] = [];

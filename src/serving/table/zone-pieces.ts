@@ -21,6 +21,7 @@ import { segmentRefs, sourceOf, type ZoneHeader } from "./table-image.ts";
  */
 export const PIECES_FORMAT = 1;
 
+/** The fields of a header that are the same on every server. */
 type HeaderFields = Omit<ZoneHeader, "tally" | "shardRefs" | "denialRefs" | "policies" | "signing">;
 
 export interface Outline {
@@ -43,6 +44,7 @@ export type Pieces = ReadonlyMap<string, Uint8Array>;
 
 const NO_OCTETS = new Uint8Array(0);
 
+/** The digest at `at` as a string, for use as a key of maps. */
 export function pieceKey(digests: Uint8Array, at = 0): string {
   return Reflect.apply(String.fromCharCode, null, digests.subarray(at, at + DIGEST_SIZE));
 }
@@ -64,6 +66,7 @@ function pickHeaderFields(header: ZoneHeader): HeaderFields {
   return parts;
 }
 
+/** The refs of all pieces of a published zone; none unless Azimuth has signed it. */
 export function pieceRefs(header: ZoneHeader): number[] {
   return header.signing ? [...segmentRefs(header), ...segmentRefs(header.signing.source)] : [];
 }
@@ -80,6 +83,8 @@ export function listLackingPieces(
   const add = (digests: Uint8Array, at: number, shard: number): void =>
     void lacking.set(pieceKey(digests, at), { digest: digests.slice(at, at + DIGEST_SIZE), shard });
 
+  // A shard must be at the same index of an equal number of shards. A denial segment may be
+  // anywhere in the chain.
   const compare = (
     { shardBits, shardDigests, denialDigests }: HeaderFields,
     old: HeaderFields | null,
@@ -109,6 +114,7 @@ function findNewDigests(digests: Uint8Array, old: Uint8Array): number[] {
       if (!equalDigests(list, at, other, at)) places.push(at);
     return places;
   };
+  // The old digests that are not at the same offset in the new list. They may only have moved.
   const displaced = new Set(listDiffering(old, digests).map((at) => pieceKey(old, at)));
   return listDiffering(digests, old).filter((at) => !displaced.has(pieceKey(digests, at)));
 }
@@ -149,6 +155,8 @@ export function joinPieces(outline: Outline, pieces: Pieces): BuiltZone {
   // A filter on the first two octets. An edit has few pieces, and a key for each digest of a large
   // zone would take milliseconds.
   const starts = new Set(pieces.keys().map((key) => key.charCodeAt(0) | (key.charCodeAt(1) << 8)));
+  // The octets of a received piece. Empty for any other, which tells the publication to keep the
+  // segment that it has.
   const octetsOf = (digest: Uint8Array): Uint8Array =>
     (starts.has(digest[0]! | (digest[1]! << 8)) && pieces.get(pieceKey(digest))) || NO_OCTETS;
 

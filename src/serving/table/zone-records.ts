@@ -23,7 +23,10 @@ import { readZoneHeader, sourceOf, type ZoneHeader } from "./table-image.ts";
 
 /** The fields of a zone header that locate its records. */
 export type ZonePlace = Pick<ZoneHeader, "apex" | "shardRefs" | "shardBits" | "denialRefs"> & {
-  /** The ids of its policies, if its ALIAS records are to be read as records. */
+  /**
+   * An ALIAS is stored as a steered type whose policy id encodes its target. With the ids of the
+   * zone's policies here, it is read back as an ALIAS record.
+   */
   readonly aliases?: readonly string[] | undefined;
 };
 
@@ -77,6 +80,7 @@ export function wholeNode(views: TableViews, zone: ZonePlace, owner: Uint8Array)
 
   const rrsets = new Map(node.rrsets);
   for (const overflow of readOverflow(views, ref, zone.apex)) {
+    // The part of the same RRset that fits into an answer, and is stored at the node.
     const inTemplate = equalName(overflow.owner, owner) ? rrsets.get(overflow.type) : undefined;
     if (inTemplate)
       rrsets.set(overflow.type, {
@@ -120,6 +124,8 @@ export function sourceZone(
   apex: Uint8Array,
 ): (ZoneHeader & ZonePlace) | null {
   const header = servedZone(views, root, apex);
+  // The ids of the zone's policies if any of them is that of an ALIAS. Readers need them to restore
+  // those records.
   const aliases = header && readPolicyIdsIfAlias(views, root, header.policies);
   return aliases ? { ...sourceOf(header), aliases } : header && sourceOf(header);
 }

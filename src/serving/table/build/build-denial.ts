@@ -3,9 +3,10 @@
  * Builds denial segments: the NSEC or NSEC3 chain of a signed zone, sorted so that a kernel can
  * search for the record that proves a name's absence.
  *
- * An NSEC belongs to its owner and is stored at the owner's node. Its denial segment has only the
- * owner's key, to find the record that covers a name. An NSEC3 is stored only in its denial
- * segment, because its owner is not a name of the zone (RFC 5155 §7.2.8).
+ * The "key" of an owner is what the chain is sorted by: its hash for NSEC3, its encoded name for
+ * NSEC (denial-key.ts). An NSEC belongs to its owner and is stored at the owner's node. Its denial
+ * segment has only the owner's key, to find the record that covers a name. An NSEC3 is stored only
+ * in its denial segment, because its owner is not a name of the zone (RFC 5155 §7.2.8).
  *
  * Invariants
  *   DN1  A key begins a new segment if its hash says so, regardless of its position. So an edit
@@ -59,6 +60,7 @@ export interface BuiltDenial {
   readonly flag: number;
   /** After an edit, a segment that is already in the table has no octets. */
   readonly segments: readonly BuiltSegment[];
+  /** The hash parameters of NSEC3; 0 and empty for other zones. */
   readonly iterations: number;
   readonly salt: Uint8Array;
 }
@@ -87,6 +89,7 @@ export function buildDenial(
   if (form === null) return NO_DENIAL;
 
   const segments = buildChain(zone, index, form, digest);
+  // This `key` is the field by which a fault is recognized, not a key of the chain.
   if ("key" in segments) return segments;
   if (segments.length === 0) return NO_DENIAL;
 
@@ -146,12 +149,15 @@ function keySizeAt(keyAt: Uint32Array, i: number): number {
 /** Whether this key starts a segment, which depends on its hash alone (DN1). */
 export function beginsSegment(keys: Uint8Array, at: number, size: number): boolean {
   const hash = hashLabel(NAME_HASH_ROOT, keys, at, size);
+  // True for one key in DENIAL_ENTRIES_MEAN, which is a power of two.
   return (mixHash(hash) & (DENIAL_ENTRIES_MEAN - 1)) === 0;
 }
 
+/** The offset of each label of a name, which has at most 127. */
 const labelAt = new Uint16Array(128);
 const keyBuffer = new Uint8Array(DENIAL_KEY_SIZE_MAX);
 
+/** Collects the owners that have a record of the chain, with their keys, not yet sorted. */
 function gatherChain(zone: ZoneValue, index: ZoneIndex, form: DenialForm): Chain {
   const owners: number[] = [];
   const keyAt: number[] = [0];
@@ -189,6 +195,7 @@ function putNsecKey(zone: ZoneValue, index: ZoneIndex, owner: number): number {
  * apex.
  */
 function putNsec3Key(zone: ZoneValue, index: ZoneIndex, owner: number, form: DenialForm): number {
+  // 32 characters and the label's length octet.
   if (index.ownerSize[owner]! !== zone.apex.length + 33) return -1;
   if (listChainRecords(zone, index, owner, form).length === 0) return -1;
   const hash = hashOfLabel(zone.octets, index.ownerAt[owner]!);
@@ -218,6 +225,7 @@ interface Job {
   readonly chain: Chain;
 }
 
+/** Writes one segment. `entries` are indices into the chain, in the order of their keys. */
 function putSegment(job: Job, entries: Uint32Array, digest: Digest): BuiltSegment | Fault {
   const { keys, keyAt, owners } = job.chain;
   let fault: Fault | null = null;
@@ -244,6 +252,7 @@ export function writeDenial(
   for (const [i, octets] of keys.entries()) {
     const entry = list + i * layout.DENIAL_ENTRY_SIZE;
     put16(w, entry + layout.DENIAL_ENTRY_KEY_SIZE, octets.length);
+    // The first octets of the key as a number, so that a search seldom reads the key itself.
     put32(w, entry + layout.DENIAL_ENTRY_PREFIX, keyPrefix(octets, 0, octets.length));
     put32(w, entry + layout.DENIAL_ENTRY_KEY, putOctets(w, octets));
     align(w, 4);
@@ -262,6 +271,8 @@ function putNsec3(job: Job, w: Writer, entry: number, owner: number): Fault | nu
   const [from, to] = findSignatureRange(zone, index, owner, Type.NSEC3);
   const order = Uint32Array.from([...records, ...index.order.subarray(from, to)]);
   const signaturesStart = records.length;
+  // The two ranges of `order` are the NSEC3 records and their RRSIGs. The result is the offset of
+  // the RRset, or negative if it is too large.
   const rrset = putSigned(w, source, order, [0, signaturesStart], [signaturesStart, order.length]);
 
   if (rrset < 0) {

@@ -75,6 +75,7 @@ export interface ZoneHeaderInput {
   readonly apex: Uint8Array;
   readonly serial: number;
   readonly ownerCount: number;
+  /** The zone has 2^shardBits shards. */
   readonly shardBits: number;
   /** The statistics counter of its answers; 0 is shared by all zones without their own. */
   readonly tally: number;
@@ -101,7 +102,10 @@ export interface ZoneHeaderInput {
   readonly policies: readonly number[];
   /** From `encodeAccess`; missing or empty for a public zone. */
   readonly access?: Uint8Array;
-  /** If Azimuth has signed it: the header of its source, and the facts. */
+  /**
+   * Set if Azimuth has signed the zone: the header of the unsigned zone (its "source"), and what it
+   * was signed with.
+   */
   readonly signedFrom?: { readonly source: PlacedSegment; readonly facts: SignedFacts } | undefined;
 }
 
@@ -133,13 +137,15 @@ export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSe
   putOctets(w, access);
   const privacy = access.length === 0 ? 0 : ZONE_FLAG_PRIVATE;
 
-  // The digest leaves out these words, which differ from process to process (I1).
+  // The digest leaves out these words, which differ from process to process (I1). A run is `count`
+  // words, the first at `at`, `step` octets apart.
   const masked: WordRun[] = [
     { at: shards, count: input.shardRefs.length, step: 4 },
     ZONE_TALLY_RUN,
     ...sourceRuns,
   ];
   if (input.denialRefs.length > 0) masked.push(putDenial(w, head, input));
+  // A zone without a SOA has no data, and is marked as expired.
   if (input.negativeSoa.length > 0) {
     const signed = input.signed ? ZONE_FLAG_SIGNED : 0;
     const hinted = input.hinted ? ZONE_FLAG_HINTS : 0;
@@ -160,12 +166,15 @@ export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSe
 export function resealZoneHeader(views: TableViews, zone: number, digest: Digest): void {
   const { u8, u32 } = views;
   const size = segmentLength(views, zone);
+  // The words of the header that hold refs of its children, as indices into `u32`.
   const refs: number[] = [];
   forEachChild(views, zone, (word) => {
     // Words outside this segment belong to the header of its source.
     if (word * 4 >= zone && word * 4 < zone + size) refs.push(word);
   });
 
+  // The input of the digest: the header with its own digest, its tally and its refs zeroed,
+  // followed by the digest of each child.
   const input = scratchOctets(size + refs.length * DIGEST_SIZE);
   input.set(u8.subarray(zone, zone + size));
   input.fill(0, layout.SEGMENT_DIGEST, layout.SEGMENT_DIGEST + DIGEST_SIZE);
@@ -236,8 +245,10 @@ export function buildIndexShard(
   put32(w, head + layout.INDEX_SHARD_PROBE_MAX, probeMax);
   const slots = skip(w, slotCount * layout.SLOT_SIZE);
 
+  // The digests of the zone headers, in the order of their slots.
   const children = new Uint32Array((count * DIGEST_SIZE) / 4);
   for (let slot = 0, word = 0; slot < slotCount; slot += 1) {
+    // An entry is an index into `inOrder`, or negative for a free slot.
     if (entries[slot]! < 0) continue;
     const zone = order[entries[slot]!]!;
     const slotAt = slots + slot * layout.SLOT_SIZE;
@@ -265,6 +276,7 @@ export interface DirectoryInput {
   readonly zoneCount: number;
   /** Bit n of word n >> 5: some apex has n labels. */
   readonly apexDepths: ArrayLike<number>;
+  /** There are 2^indexBits index shards. */
   readonly indexBits: number;
   readonly indexShards: readonly PlacedSegment[];
   /** Sorted by id. */
@@ -294,6 +306,7 @@ export function buildDirectory(input: DirectoryInput, digest: Digest): BuiltSegm
     indexShards.map((shard) => shard.ref),
   );
   put32(w, head + layout.DIRECTORY_INDEX_SHARDS, shardList);
+  // The digest leaves out the revision, all refs and the plan rows.
   const masked: WordRun[] = [
     { at: head + layout.DIRECTORY_REVISION_LOW, count: 2, step: 4 },
     { at: shardList, count: indexShards.length, step: 4 },

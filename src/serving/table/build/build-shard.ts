@@ -104,8 +104,8 @@ export function estimateShardOctets(records: number, nodes: number): number {
 }
 
 /**
- * Writes the shards of one range and verifies them. It uses `memory`, which must be zeroed, if that
- * is large enough.
+ * Writes the shards of one range and verifies them. `pieces` hold the zone's nodes, grouped by
+ * range (zone-draft.ts). It uses `memory`, which must be zeroed, if that is large enough.
  */
 export function buildRange(
   input: ShardInput,
@@ -118,6 +118,7 @@ export function buildRange(
   const { apex } = input.zone;
   const nodes = gatherRange(input.zone, draft, pieces, range);
 
+  // The number of shards in a range, and the first shard of this one.
   const count = 2 ** (draft.bits - draft.rangeBits);
   const first = range * count;
   const ends = new Uint32Array(count);
@@ -132,9 +133,12 @@ export function buildRange(
     policyCount: draft.nodes.policies.length,
     shardBits: draft.bits,
   };
+  // `known` can be compared only if the published zone has the same number of shards.
   const knownSize = DIGEST_SIZE * 2 ** draft.bits;
   let views = viewsOf(w.octets);
 
+  // The nodes are sorted by their mixed hash, whose top bits choose the shard. So each shard has a
+  // run of nodes, [from, to).
   for (let shard = first, from = 0; shard < first + count; shard += 1) {
     const start = w.at;
     let to = from;
@@ -147,9 +151,12 @@ export function buildRange(
     octets.set(shardDigest, layout.SEGMENT_DIGEST);
     digests.set(shardDigest, (shard - first) * DIGEST_SIZE);
     if (known?.length === knownSize && equalDigests(known, shard * DIGEST_SIZE, shardDigest, 0)) {
+      // The shard is published already, so it is taken back. The writer needs its unused octets to
+      // be zero.
       octets.fill(0);
       w.at = start;
     } else {
+      // The writer may have grown into a new buffer.
       if (views.u8.buffer !== w.octets.buffer) views = viewsOf(w.octets);
       const part = { views, ref: start, length: w.at - start };
       const checkFault = checkShard(part, { ...context, shard });
@@ -255,14 +262,18 @@ function putOverflowRecords({ w, nodes }: Job, from: number, to: number): Overfl
     let size = 0;
     for (let i = nodes.first[node]!; i < end; i += 1)
       size += RR_FIXED_SIZE + recordRdataSize(zone, i);
+    // If all records of the node fit into an answer even with the longest owner, each of its RRsets
+    // does.
     if (size <= rrsetSizeMax(NAME_SIZE_MAX)) continue;
 
     const owner = zone.octets.subarray(nodes.at[node]!, nodes.at[node]! + nodes.size[node]!);
+    // Each round takes one RRset: the records [i, next).
     for (let i = nodes.first[node]!, next = i; i < end; i = next) {
       const type = recordType(zone, i);
       while (next < end && recordType(zone, next) === type) next += 1;
       const records = recordOrder.subarray(i, next);
       const beyond = type === Type.RRSIG ? [] : recordsBeyond(zone, records, owner.length);
+      // An RRset of which no record fits is left as it is, and `putNode` reports it as too large.
       if (beyond.length === 0 || beyond.length === records.length) continue;
       for (const record of beyond) overflow.add(record);
       const rdatas = beyond.map((record) => recordRdata(zone, record));
@@ -278,7 +289,10 @@ function lowestTtl(zone: ZoneValue, records: Uint32Array): number {
   return records.reduce((ttl, record) => Math.min(ttl, recordTtl(zone, record)), TTL_MAX);
 }
 
-/** As putSigned, without the records that are in the overflow. */
+/**
+ * Like `putSigned`, without the records that are in the overflow. `run` and `signatures` are the
+ * ranges [from, to) of the RRset's records and of its RRSIGs.
+ */
 function putWithoutOverflow(
   { w, nodes: { zone, recordOrder }, source }: Job,
   overflow: ReadonlySet<number>,
@@ -294,10 +308,17 @@ function putWithoutOverflow(
 
 const NONE: readonly SteeredType[] = [];
 
-/** Writes a node, its refs and its own labels; then its RRsets and blocks of variants. */
+/**
+ * Writes a node, its refs and its own labels; then its RRsets and blocks of variants. Here a "ref"
+ * is the node's entry for one type: type, flags, and the offset of the RRset or the number of the
+ * policy. A "block" has the signatures of all answers that steering can give for a type. `start` is
+ * the offset of the shard.
+ */
 function putNode(job: Job, start: number, node: number, overflow: OverflowRecords): Fault | null {
   const { w, nodes, source } = job;
   const { zone, recordOrder: order } = nodes;
+  // `tailored` may also have entries with NO_POLICY, which only carry the block of a static RRset
+  // with hints. `steered` leaves them out, because that RRset has a ref already.
   const tailored = nodes.steered?.[node] ?? NONE;
   const hasBlocks = tailored !== NONE && tailored.some(({ signed }) => signed !== undefined);
   const steered = hasBlocks ? tailored.filter(({ policy }) => policy !== NO_POLICY) : tailored;
@@ -316,9 +337,11 @@ function putNode(job: Job, start: number, node: number, overflow: OverflowRecord
   if (count > NODE_TYPES_MAX)
     return zoneFault("TABLE_NODE_TOO_FULL", zone, first, `${count} RR types`);
 
+  // Only the labels in front of the apex are stored.
   const ownerSize = nodes.size[node]! - zone.apex.length;
   const nodeAt = skip(w, layout.NODE_SIZE + count * layout.RRSET_REF_SIZE + ownerSize);
   align(w, 4);
+  // One word for each type: the offset of its block from the node, or 0.
   const blockList = hasBlocks ? skip(w, count * 4) : 0;
   put16(w, nodeAt + layout.NODE_FLAGS, nodes.flags[node]!);
   put8(w, nodeAt + layout.NODE_RRSET_COUNT, count);
@@ -362,10 +385,12 @@ function putNode(job: Job, start: number, node: number, overflow: OverflowRecord
     if (hints !== 0) job.hinted = true;
     const flags = rrsetFlagsOf(source, i) | hints | (rrsigFrom < rrsigTo ? RRSET_FLAG_SIGNED : 0);
     ref = putRef(w, ref, type, flags, rrset - start);
+    // RRSIGs are sorted by the type that they cover, so the next search can begin behind these.
     signaturesStart = rrsigTo;
     i = to;
   }
 
+  // The steered types above the last static one.
   for (; nextSteered < steered.length; nextSteered += 1) {
     ref = putRef(
       w,
@@ -395,6 +420,7 @@ function putBlocks(w: Writer, node: number, list: number, tailored: readonly Ste
   }
 }
 
+/** Fills the ref at `at`, and returns the offset of the next one. */
 function putRef(w: Writer, at: number, type: number, flags: number, data: number): number {
   put16(w, at + layout.RRSET_REF_TYPE, type);
   put16(w, at + layout.RRSET_REF_FLAGS, flags);

@@ -69,6 +69,7 @@ export interface BuiltSteering extends BuiltSegment {
   readonly endpointSeeds: readonly number[];
   /** The number of plan rows of each policy, in the order of policyIndex. */
   readonly policyRows: readonly number[];
+  /** What the next build needs to copy unchanged policies from this segment. */
   readonly written: WrittenPolicies;
 }
 
@@ -83,6 +84,7 @@ export function buildSteering(
   digest: Digest,
   before?: BuiltSteering,
 ): Result<BuiltSteering> {
+  // A policy with shares is expanded into further policies, its "branches" (shares.ts).
   const policies = withBranches(state.policies);
   const pops = sortById(state.pops, (pop) => pop.id);
   const endpoints = sortById(
@@ -112,6 +114,7 @@ export function buildSteering(
   put32(w, head + layout.STEERING_POP_COUNT, pops.length);
   put32(w, head + layout.STEERING_POPS, skip(w, pops.length * layout.POP_SIZE));
 
+  // Reads back the offset of one of the three lists that were reserved above.
   const listAt = (field: number): number => w.view.getUint32(head + field, true);
   const records: RecordWriter = { w, known: new Map() };
   const input = { state, maps: sortedMaps, digest, before };
@@ -180,6 +183,8 @@ function findReferenceFaults(
     faults.push(tableFault("TABLE_REFERENCE", detail));
   };
 
+  // Policies of one "kind" have the same map, so one sample of each shows whether any must be
+  // reported.
   const lacksMap = listPolicyKinds(policies).some(({ sample }) => !mapIndex.has(sample.map));
   for (const policy of lacksMap ? sortById(policies, ({ id }) => id) : []) {
     if (!mapIndex.has(policy.map)) report(`the policy ${policy.id} names the map ${policy.map}`);
@@ -213,6 +218,7 @@ const seeds = new WeakMap<Endpoint, { readonly id: string; readonly seed: number
 function getEndpointSeed(id: string, endpoint: Endpoint, digest: Digest): number {
   const cached = seeds.get(endpoint);
   if (cached?.id === id) return cached.seed;
+  // `plainId` removes the mark of a staged rollout, so both versions of an endpoint have one seed.
   const seed = hashSeed(plainId(seedName(id, endpoint)), digest);
   seeds.set(endpoint, { id, seed });
   return seed;
@@ -228,8 +234,8 @@ function putEndpoint(
 ): void {
   const v4 = endpoint.v4 === null ? null : addressFromText(endpoint.v4);
   const v6 = endpoint.v6 === null ? null : addressFromText(endpoint.v6);
-  // The format has no endpoint without data, so such a one gets the root as its target. It is never
-  // in an answer.
+  // The format has no endpoint without data, so one without addresses, records and target gets the
+  // root as its target. It is never in an answer.
   const isBare = (endpoint.v4 ?? endpoint.v6 ?? endpoint.records) === undefined;
   const name = endpoint.target ?? (isBare ? "." : null);
   const target = name === null ? null : nameFromText(name);
@@ -248,6 +254,7 @@ function putEndpoint(
   const refs = (endpoint.records ?? []).map((row) => putRecords(records, row));
   if (target !== null || refs.length > 0) {
     flags |= ENDPOINT_FLAG_OTHER;
+    // Without a target, the field still marks where the node of the records begins.
     put32(w, at + layout.ENDPOINT_TARGET, target === null ? w.at : putOctets(w, lowerName(target)));
     put16(w, at + layout.ENDPOINT_TARGET_SIZE, target?.length ?? 0);
     align(w, 4);
@@ -269,11 +276,14 @@ interface NamedEndpoint {
 }
 
 /**
- * Returns a function that gives the stored weight of an endpoint. An endpoint with a host name has
- * a member for each address, and those of one family share its weight. If each had the whole
- * weight, the picker `name` would mistake it for an endpoint in slow start.
+ * Returns a function that gives the stored weight of an endpoint. An endpoint with a host name is
+ * replaced by a "member" for each address, and the members of one family share its weight. If each
+ * had the whole weight, the picker `name` would mistake it for an endpoint in slow start.
  */
 function createWeightLookup(endpoints: readonly NamedEndpoint[]): (named: NamedEndpoint) => number {
+  // Only a member has a `seat`, its number within the endpoint. Its id is that of the endpoint, `@`
+  // and a suffix. The result is equal for the members of one endpoint and family, and null for
+  // other endpoints.
   const familyOf = ({ id, endpoint: { from, v4 } }: NamedEndpoint): string | null =>
     from !== undefined && "seat" in from
       ? `${v4 === null} ${id.slice(0, id.lastIndexOf("@"))}`

@@ -9,9 +9,10 @@
  *   buildRange    the shards of a range (build-shard.ts)           by any threads, in any order
  *   joinRanges    the zone                                         once
  *
- * All shards of a range are in one buffer: a million owners make four thousand shards, and as many
- * buffers would cost more than their content. The header is not completed here, since it has refs
- * that only the arena can assign, and policy numbers that only the steering segment knows.
+ * A "range" is a run of consecutive shards, and a "piece" a run of the zone's nodes. All shards of
+ * a range are in one buffer: a million owners make four thousand shards, and as many buffers would
+ * cost more than their content. The header is not completed here, since it has refs that only the
+ * arena can assign, and policy numbers that only the steering segment knows.
  *
  * Invariants
  *   B1  Equal zone values and steered owners give equal octets, whatever the order of records and
@@ -88,6 +89,7 @@ export interface BuiltShards {
 export function shardOctets({ parts, at }: BuiltShards, i: number): Uint8Array {
   const perPart = (at.length - 1) / parts.length;
   const part = Math.floor(i / perPart);
+  // `at` counts over all parts, so the start of this part is subtracted.
   const from = at[part * perPart]!;
   return parts[part]!.subarray(at[i]! - from, at[i + 1]! - from);
 }
@@ -110,6 +112,7 @@ export interface BuiltZone {
   readonly signed: boolean;
   /** Some RRset has hints that are filled in for each answer. */
   readonly hinted: boolean;
+  /** The NSEC or NSEC3 chain. */
   readonly denial: BuiltDenial;
   /** Ids of the policies that the zone uses, sorted. */
   readonly policies: readonly string[];
@@ -118,7 +121,9 @@ export interface BuiltZone {
 }
 
 export interface BuiltSigning {
+  /** The unsigned zone. */
   readonly source: BuiltZone;
+  /** What it was signed with. */
   readonly facts: SignedFacts;
   /** Signatures that this server has made for this version; the others were reused. */
   readonly made?: number;
@@ -127,6 +132,7 @@ export interface BuiltSigning {
 export interface ZoneInput {
   readonly zone: ZoneValue;
   readonly index: ZoneIndex;
+  /** The names and types that policies answer for. */
   readonly steered: Steered;
   readonly digest: Digest;
   /**
@@ -140,6 +146,7 @@ export interface ZoneInput {
 export function buildZone(input: ZoneInput): Result<BuiltZone> {
   const served = { ...input, ...selectNodeRecords(input.zone, input.index) };
   const draft = prepareZone(served);
+  // Only a fault has a `key`.
   if ("key" in draft) return bad([draft]);
 
   const pieces = [dealNodes(served.zone, served.index, draft, 0, draft.nodes.count)];
@@ -172,6 +179,7 @@ export function prepareZone(
   const { zone, index } = input;
   const apex = index.find(zone.apex, 0, zone.apex.length);
   if (findRRset(zone, index, apex, Type.SOA) < 0) {
+    // −1: the fault concerns no single record.
     return zoneFault("TABLE_NO_SOA", zone, -1, nameToText(zone.apex));
   }
   return createZoneDraft(gatherNodes(zone, index, input.steered, makeWords));
@@ -247,6 +255,7 @@ export type SoaFields = Pick<BuiltZone, "serial" | "negativeSoa" | "signed">;
 /** What a zone header takes from these RRsets: a SOA, and its signatures if it has any. */
 export function soaFields(apex: Uint8Array, soa: readonly RRset[]): SoaFields {
   const zone = zoneOfRRsets(apex, soa);
+  // The apex is the only owner here, so its index is 0.
   return describeSoa(zone, indexZone(zone), 0);
 }
 
@@ -255,6 +264,7 @@ function describeSoa(zone: ZoneValue, index: ZoneIndex, apex: number): SoaFields
   const soa = findRRset(zone, index, apex, Type.SOA);
   const negative = writerOver(scratchOctets(512));
   const rdata = recordRdata(zone, index.order[soa]!);
+  // The last field of the SOA, MINIMUM, limits the TTL of negative answers (RFC 2308 §3).
   const minimum = Math.min(get32(rdata, rdata.length - 4), TTL_MAX);
   const signatures = findSignatureRange(zone, index, apex, Type.SOA);
   putSigned(negative, createRRsetSource(zone), index.order, [soa, soa + 1], signatures, minimum);

@@ -41,13 +41,13 @@ export type MapSize = Readonly<{ id: string; regionCount: number }>;
 
 /** The policies of one segment, for the next one to copy. */
 export interface WrittenPolicies {
-  /** With their branches, sorted by id. */
+  /** Sorted by id. They include the "branches", which are generated for policies with shares. */
   readonly policies: readonly Policy[];
   /** The number of regions of each policy, which is its number of plan rows. */
   readonly rows: readonly number[];
   /**
-   * Everything that an entry depends on, apart from its policy and the policies that this refers
-   * to. If it changes, no entry is copied.
+   * Everything that an entry depends on, apart from its own policy and the policies which that one
+   * names. If it changes, no entry is copied.
    */
   readonly basis: unknown;
   /** Offset of the list of entries. */
@@ -61,6 +61,7 @@ export interface PolicyInput {
   /** Sorted by id. The map of each policy is among them. */
   readonly maps: readonly MapSize[];
   readonly digest: Digest;
+  /** The earlier segment. */
   readonly before?: { readonly octets: Uint8Array; readonly written: WrittenPolicies } | undefined;
 }
 
@@ -70,6 +71,8 @@ const idOf = ({ id }: Policy): string => id;
 export function putPolicies(w: Writer, listAt: number, input: PolicyInput): WrittenPolicies {
   const { state, maps, before } = input;
   const old = before?.written.policies ?? [];
+  // Sorts the new policies by applying their differences to the earlier list, which is sorted
+  // already.
   const policies = arrayWithChanges(
     old,
     diffSortedLists(old, withBranches(state.policies), idOf),
@@ -80,17 +83,22 @@ export function putPolicies(w: Writer, listAt: number, input: PolicyInput): Writ
     ({ sample }) => sample.picker === "name",
   );
   const sizes = maps.map(({ id, regionCount }) => [id, regionCount]);
+  // The pools matter only if some policy may keep its answers within a bundle of endpoints
+  // (bundles.ts).
   const basis = [picksByName, sizes, mayBundle(state.policies) && state.pools];
 
   // For each policy its index in the earlier segment, or −1 if it must be written anew.
   const oldIndices = alignRows(sameValue(basis, before?.written.basis) ? old : [], policies, idOf);
-  // The flags of a chain also depend on the policies that it names.
+  // A policy that hands queries on to other policies is always written anew, because its flags
+  // depend on them too.
   for (const { id } of listOuterPolicies(state.policies))
     oldIndices[findLowerBound(policies, id, idOf)] = -1;
 
   const rows: number[] = [];
   const written = { policies, rows, basis, listAt, tails: new Uint32Array(policies.length + 1) };
   const putPolicy = createPolicyWriter(w, input, picksByName);
+  // Each round writes one policy, or copies a run of unchanged ones. Both append to `rows`, so its
+  // length is the next index.
   for (let i = 0; i < policies.length; i = rows.length) {
     const from = oldIndices[i]!;
     if (from < 0) {
@@ -120,6 +128,7 @@ function copyPolicies(
   const entries = octets.subarray(source, source + count * layout.POLICY_SIZE);
   w.octets.set(entries, listAt + to * layout.POLICY_SIZE);
   const tail = old.tails[from]!;
+  // How far the ids have moved from their place in the earlier segment.
   const shift = putOctets(w, octets.subarray(tail, old.tails[from + count])) - tail;
 
   for (let i = 0; i < count; i += 1) {
@@ -138,11 +147,15 @@ function createPolicyWriter(w: Writer, { state, maps, digest }: PolicyInput, pic
   const bundledOf = createBundledFamiliesFinder(state);
 
   return (at: number, policy: Policy): number => {
+    // The policy of an ALIAS has a `target`. The picker `name` hashes that name, so its hash is
+    // stored right in front of the id.
     const target = picksByName && policy.target !== undefined ? nameFromText(policy.target) : null;
     if (target !== null) put32(w, skip(w, 4), nameHash(target, 0, target.length) >>> 0);
 
     const map = mapIndex.get(policy.map)!;
     const regionCount = countRegions(policy, maps[map]);
+    // `bundledOf` gives one bit for each address family. The product shifts them to the flags that
+    // begin at POLICY_FLAG_BUNDLED_V4.
     const bundled = bundledOf(policy) * POLICY_FLAG_BUNDLED_V4;
     const named = target === null ? 0 : POLICY_FLAG_TARGET_HASH;
     put16(w, at + layout.POLICY_MAP, map);
@@ -172,6 +185,7 @@ const seeds = new WeakMap<Policy, number>();
  * have thousands.
  */
 function findSeed(policy: Policy, digest: Digest): number {
+  // A copy for an ALIAS and a staged version have the seed of their original, so they pick alike.
   return getOrCompute(seeds, policy, () => hashSeed(plainId(policy.copyOf ?? policy.id), digest));
 }
 

@@ -5,7 +5,8 @@
  *
  * A builder writes a segment from its first octet to its last and keeps offsets, never pointers, so
  * the memory may move while it grows. One writer may contain several segments, one behind the
- * other; refs are then relative to the start of each.
+ * other; refs are then relative to the start of each. `put8`, `put16` and `put32` fill room that
+ * was skipped before, in little-endian order. The other `put` functions append.
  *
  * Invariants
  *   W1  Skipped octets are zero: padding is the same on every machine, so digests are equal.
@@ -86,7 +87,10 @@ export function putWords(w: Writer, words: ArrayLike<number>): number {
   return offset;
 }
 
-/** Appends a Text and gives its offset. */
+/**
+ * Appends a text as the table stores it (its length, its UTF-8 octets, padding), and gives its
+ * offset.
+ */
 export function putText(w: Writer, text: string): number {
   const offset = skip(w, at.TEXT_SIZE);
   // Nearly all texts are ids, which are ASCII. The encoder takes a microsecond for each.
@@ -119,9 +123,13 @@ export interface BuiltSegment {
   readonly digest: Uint8Array;
 }
 
-/** Takes a finished leaf segment out of its writer, and stores its digest in it. */
+/**
+ * Takes a finished leaf segment, one that refers to no other, out of its writer, and stores its
+ * digest in it.
+ */
 export function sealLeaf(w: Writer, digest: Digest): BuiltSegment {
-  // A copy of a map would take many megabytes for a moment, to save a few kilobytes.
+  // The octets are copied to free the unused room, unless there is hardly any. A copy of a geo map
+  // would take many megabytes for a moment, to save a few kilobytes.
   const isNearlyFull = w.at > 0.99 * w.octets.length;
   const octets = isNearlyFull ? w.octets.subarray(0, w.at) : w.octets.slice(0, w.at);
   const value = leafDigest(octets, digest);

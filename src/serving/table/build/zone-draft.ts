@@ -49,8 +49,9 @@ export interface ZoneDraft {
 }
 
 /**
- * The words of a dealt node: hash, offset of its name, size (low octet) and flags, number of
- * records, index into `steeredKinds`.
+ * The words of a node that `dealNodes` has copied: the hash of its name; the offset of its name;
+ * the size of its name (low octet) with its flags above; its number of records; its index into
+ * `steeredKinds`.
  */
 const DEALT_WORDS = 5;
 const DEALT_HASH = 0;
@@ -75,6 +76,7 @@ export interface DealtNodes {
 /** Allocates `length` zeroed words. */
 export type MakeWords = (length: number) => Uint32Array;
 
+/** The default allocator, for a build on one thread. */
 export const ownWords: MakeWords = scratchMemory;
 
 /**
@@ -113,9 +115,11 @@ export function dealNodes(
 
   // Count the nodes, octets and records of each range.
   for (let node = from; node < to; node += 1) {
+    // Range `i` is counted at index `i + 1`, so that the running sums below become its start.
     const next = shardOf(nodes.mixed[node]!, rangeBits) + 1;
     nodeStarts[next]! += 1;
     octetStarts[next]! += nodes.size[node]!;
+    // The nodes from `owners` on have no records: they are empty non-terminals, or only steered.
     if (node >= owners) continue;
     const end = start[node + 1]!;
     recordStarts[next]! += end - start[node]!;
@@ -127,7 +131,8 @@ export function dealNodes(
   // Turn the counts into start offsets.
   for (let i = 0; i < ranges; i += 1) {
     nodeStarts[i + 1]! += nodeStarts[i]!;
-    // The engine copies shared memory octet by octet unless both sides are aligned alike.
+    // Each range begins at a multiple of 8. The engine copies shared memory octet by octet unless
+    // both sides are aligned alike.
     octetStarts[i + 1] = (octetStarts[i + 1]! + octetStarts[i]! + 7) & ~7;
     recordStarts[i + 1]! += recordStarts[i]!;
   }
@@ -151,6 +156,7 @@ export function octetsIn({ buffer, byteOffset }: Uint32Array, size: number): Uin
 }
 
 function rdataSizeOf(records: Uint32Array, record: number): number {
+  // The size is the low half of the word, which it shares with the number of the file.
   return records[record * RECORD_WORDS + RECORD_FILE_RDATA_SIZE]! & 0xffff;
 }
 
@@ -166,6 +172,7 @@ function copyNodes(
   const { owners } = nodes;
   const ranges = out.nodeStarts.length - 1;
   const rangeBits = Math.log2(ranges);
+  // The next free position of each range in the three arrays.
   const nodeNext = out.nodeStarts.slice();
   const octetNext = out.octetStarts.slice();
   const recordNext = out.recordStarts.slice();
@@ -179,6 +186,8 @@ function copyNodes(
     const pool = node < owners ? zone.octets : namePoolOf(nodes, node);
     copyOctets(octets, nameAt, pool, nodes.at[node]!, size);
 
+    // The RDATA follow the name. Each record is copied, and its offsets are made relative to the
+    // range.
     let writeAt = nameAt + size;
     let count = 0;
     if (node < owners) {
@@ -278,6 +287,7 @@ export function gatherRange(
     const sizeFlags = words[word + DEALT_SIZE_FLAGS]!;
     out.hash[i] = words[word + DEALT_HASH]!;
     out.at[i] = words[word + DEALT_AT]!;
+    // The array has octets, so it keeps only the size.
     out.size[i] = sizeFlags;
     out.flags[i] = sizeFlags >>> 8;
     out.first[i] = first[node]!;
@@ -289,7 +299,8 @@ export function gatherRange(
 
 /**
  * Buffers that are reused for each range, because allocating fresh memory costs as much as the work
- * on it. They are not zeroed.
+ * on it. They are not zeroed. Number 0 holds the words of the nodes, 1 the records, 2 each node's
+ * first record, and 3 `recordOrder`.
  */
 const scratch = [new Uint32Array(0), new Uint32Array(0), new Uint32Array(0), new Uint32Array(0)];
 let octetScratch = new Uint8Array(0);
@@ -316,6 +327,7 @@ function joinPieces(zone: ZoneValue, pieces: readonly DealtNodes[], range: numbe
   first[0] = 0;
   const octets = scratchOctets(sum((piece) => piece.octetStarts));
 
+  // How many nodes, octets and records the earlier pieces have added.
   let node = 0;
   let octetBase = 0;
   let record = 0;
@@ -332,6 +344,7 @@ function joinPieces(zone: ZoneValue, pieces: readonly DealtNodes[], range: numbe
     const recordWords = piece.records.subarray(...part(recordStarts, RECORD_WORDS));
     records.set(recordWords, record * RECORD_WORDS);
 
+    // The piece's offsets counted from its own part of the range, which now begins at `octetBase`.
     const nodeEnd = node + nodeStarts[range + 1]! - nodeStarts[range]!;
     for (let next = record; node < nodeEnd; node += 1) {
       words[node * DEALT_WORDS + DEALT_AT]! += octetBase;

@@ -103,10 +103,14 @@ export function gatherNodes(
   const extras = createExtras(steered.count);
 
   const { starts, kindOf } = steered;
+  // First the steered owners get their nodes. A "kind" is a list of steered types that owners
+  // share.
   for (let owner = 0; owner < steered.count; owner += 1) {
+    // Index 0 of `steeredKinds` means "not steered".
     const kind = kindOf[owner]! + 1;
     if (nodes.steeredKinds[kind]!.length === 0) continue;
     const nameAt = starts[owner]!;
+    // Pool 1 has the names of the steered owners.
     nodes.steered[ensureNode(nodes, index, extras, 1, nameAt, starts[owner + 1]! - nameAt)] = kind;
   }
 
@@ -137,6 +141,7 @@ function createNodes(
   makeWords: (length: number) => Uint32Array,
 ): ZoneNodes {
   const owners = index.ownerCount;
+  // 64 is spare room for empty non-terminals. `growNodes` adds more.
   const capacity = owners + steered.count + 64;
   const policies = [...new Set(steered.kinds.flat().map(({ policy }) => policy))].sort();
   const numbers = new Map(policies.map((id, i) => [id, i]));
@@ -180,6 +185,7 @@ function createNodes(
  * steered.
  */
 interface Extras {
+  /** The number of a node, or −1 for a free slot. Linear probing; at most half full. */
   slots: Int32Array;
 }
 
@@ -187,7 +193,10 @@ function createExtras(expected: number): Extras {
   return { slots: new Int32Array(2 ** Math.ceil(Math.log2(2 * expected + 16))).fill(-1) };
 }
 
-/** Returns the node of a name, and creates it if it is missing. */
+/**
+ * Returns the node of a name, and creates it if it is missing. The name is the `size` octets at
+ * `at` in `nodes.pools[pool]`.
+ */
 function ensureNode(
   nodes: ZoneNodes,
   index: ZoneIndex,
@@ -293,6 +302,10 @@ function linkParents(nodes: ZoneNodes, index: ZoneIndex, extras: Extras, apexSiz
   }
 }
 
+/**
+ * Sets the flags that follow from a node's types. NODE_FLAG_ALIAS means a CNAME, static or steered,
+ * and not an ALIAS record.
+ */
 function markTypes(nodes: ZoneNodes, zone: ZoneValue, index: ZoneIndex): void {
   nodes.flags[nodes.apex]! |= NODE_FLAG_APEX;
   for (let owner = 0; owner < nodes.owners; owner += 1) {
@@ -330,6 +343,7 @@ function markOccluded(nodes: ZoneNodes): void {
       undecided.push(ancestor);
       ancestor = nodes.parent[ancestor]!;
     }
+    // Then it goes down again, so each parent is decided before its child.
     while (undecided.length > 0) {
       const child = undecided.pop()!;
       const parentFlags = nodes.flags[nodes.parent[child]!]!;

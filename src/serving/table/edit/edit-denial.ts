@@ -85,6 +85,7 @@ export function editDenial(input: DenialEditInput): BuiltDenial | null {
       continue;
     }
 
+    // `runs` collects the entries of adjacent changed segments.
     runs = runs.concat(applyChanges(views, ref, segmentChanges));
     // Adjacent changed segments are split anew together, since their borders may move.
     if (changes.has(i + 1)) continue;
@@ -96,6 +97,10 @@ export function editDenial(input: DenialEditInput): BuiltDenial | null {
   return segments.length === 0 ? null : { flag: header.denialFlag, segments, ...header.nsec3 };
 }
 
+/**
+ * The changes by the index of their segment. Null if a link is too large, or one of `before` is not
+ * in the chain.
+ */
 function groupChangesBySegment(input: DenialEditInput): Map<number, Change[]> | null {
   const { views, header } = input;
   const removed = buildLinkRuns(input, input.before);
@@ -116,7 +121,8 @@ function groupChangesBySegment(input: DenialEditInput): Map<number, Change[]> | 
     const { segment, entry, isThere } = locateDenialKey(views, header.denialRefs, firstKeyOf(link));
     if (!isThere) return null;
     ensureChanges(segment).push({ entry, link: null });
-    // Without its first key a segment joins the one before it.
+    // Without its first key a segment joins the one before it. So that one counts as changed too,
+    // even with an empty list.
     if (segment > 0 && entry === 0) ensureChanges(segment - 1);
   }
   return changes;
@@ -134,6 +140,7 @@ function buildLinkRuns(
   if (rrsets.length === 0) return [];
   const zone = zoneOfRRsets(header.apex, rrsets);
   const built = buildChain(zone, indexZone(zone), denialFormOf(header), digest);
+  // This `key` is the field by which a fault is recognized.
   if ("key" in built) return null;
   return built.flatMap(({ octets }) => {
     const views = viewsOf(octets);
@@ -145,6 +152,7 @@ function buildLinkRuns(
 /** The entries of a segment after its changes. */
 function applyChanges(views: TableViews, ref: number, changes: readonly Change[]): Run[] {
   const runs: Run[] = [];
+  // The first published entry that is neither copied nor removed yet.
   let from = 0;
   for (const { entry, link } of changes.toSorted((a, b) => a.entry - b.entry)) {
     runs.push({ views, ref, from, to: entry });
@@ -169,6 +177,11 @@ function splitIntoSegments(runs: readonly Run[]): Run[][] {
   return segments;
 }
 
+/**
+ * A segment has a list of fixed-size entries, and behind it their bodies: key and data. Both parts
+ * of each run are copied, and the offsets in its entries are moved by as much as the bodies have
+ * moved.
+ */
 function writeSegment(runs: readonly Run[], digest: Digest): BuiltSegment {
   const count = runs.reduce((sum, { from, to }) => sum + to - from, 0);
   const w = createWriter(count * 256);
@@ -189,6 +202,7 @@ function writeSegment(runs: readonly Run[], digest: Digest): BuiltSegment {
         writeAt + layout.DENIAL_ENTRY_KEY,
         u32[(entry + layout.DENIAL_ENTRY_KEY) >> 2]! + shift,
       );
+      // An entry of NSEC has no data, and keeps its 0.
       if (data !== 0) put32(w, writeAt + layout.DENIAL_ENTRY_DATA, data + shift);
       writeAt += layout.DENIAL_ENTRY_SIZE;
     }

@@ -32,7 +32,8 @@ import { readNames, type ShardNode } from "../shard-nodes.ts";
 import { apexKey, type ZoneHeader } from "../table-image.ts";
 
 /**
- * The number of nodes directly below each node, by apexKey. Nodes without children are left out.
+ * The number of nodes directly below each node, by `apexKey`, which turns any name into a string.
+ * Nodes without children are left out.
  */
 export type ChildCounts = Map<string, number>;
 
@@ -52,6 +53,7 @@ export interface NodeTree {
 }
 
 const OCCLUDING_FLAGS = NODE_FLAG_CUT | NODE_FLAG_DNAME;
+/** NODE_FLAG_ALIAS means a CNAME, not an ALIAS record. */
 const FLAGS_FROM_TYPES = OCCLUDING_FLAGS | NODE_FLAG_ALIAS;
 
 /** Counts the children of all nodes of a zone. */
@@ -61,6 +63,7 @@ export function countChildren(views: TableViews, { shardRefs, apex }: ZoneHeader
   let belowApex = 0;
   for (const ref of shardRefs) {
     for (const labels of readNames(views, ref)) {
+      // The labels are relative to the apex, so the apex itself has none.
       if (labels.length === 0) continue;
       const parent = labels.subarray(1 + labels[0]!);
       if (parent.length === 0) {
@@ -110,6 +113,8 @@ export function steerOwner(
   owner: Uint8Array,
   steered: readonly SteeredType[],
 ): boolean {
+  // The closest existing node at or above the owner. It must be neither a cut or a DNAME, nor below
+  // one.
   let nearest = owner;
   while (tree.get(nearest) === undefined) nearest = nearest.subarray(1 + nearest[0]!);
   if ((tree.get(nearest)!.flags & (OCCLUDING_FLAGS | NODE_FLAG_OCCLUDED)) !== 0) return false;
@@ -118,6 +123,7 @@ export function steerOwner(
   const node = tree.get(owner)!;
   const types = [...node.rrsets.keys(), ...steered.map(({ type }) => type)];
   const hasCname = types.includes(Type.CNAME);
+  // A type must not be both static and steered, and a CNAME must be alone.
   if (new Set(types).size < types.length || types.length > (hasCname ? 1 : NODE_TYPES_MAX)) {
     return false;
   }
@@ -128,7 +134,10 @@ export function steerOwner(
   return true;
 }
 
-/** Hints make one owner depend on another. */
+/**
+ * Whether an SVCB or HTTPS RRset has `auto` address hints. They are taken from the target, and so
+ * make one owner depend on another.
+ */
 function hasHints({ type, rdatas }: RRset): boolean {
   return (type === Type.SVCB || type === Type.HTTPS) && rdatas.some(hasAutoHint);
 }
@@ -180,6 +189,7 @@ export function updateChildCounts({ counts }: Children, deltas: ReadonlyMap<stri
   }
 }
 
+/** Whether the first label is `*` (0x2a). */
 function isWildcard(owner: Uint8Array): boolean {
   return owner[0] === 1 && owner[1] === 0x2a;
 }

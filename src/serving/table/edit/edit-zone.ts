@@ -8,9 +8,11 @@
  * into records, changed, and written by the same code as before. The other owners of its shard are
  * copied (splice-shard.ts).
  *
- * Null is not an error. It means that the whole zone has to be built: the edit creates or removes
- * an empty non-terminal, affects cuts, aliases or the records of steered owners, or changes the number
- * of shards.
+ * Null is not an error. It means that the whole zone has to be built. There are two kinds of edit.
+ * One without `children` has not been checked against the rest of the zone, so it gives null if it
+ * creates or removes an empty non-terminal, or affects cuts, CNAMEs or the records of steered
+ * owners. A "checked" edit, one with `children`, may do more (X3). Both give null if the number of
+ * shards changes.
  *
  * Invariants
  *   X1  If the result is not null, its digests are those of buildZone of the edited zone.
@@ -67,11 +69,14 @@ export interface ZoneEditInput {
   /** Records of plain types (zone/edit.ts), by owner and type. */
   readonly removed: readonly RRset[];
   readonly added: readonly RRset[];
-  /** The apexKeys of owners that an edit must not touch: the name servers of the zone. */
+  /**
+   * Owners that an edit must not touch: the name servers of the zone. They are given by `apexKey`,
+   * which turns any name into a string.
+   */
   readonly fixed: ReadonlySet<string>;
   /**
-   * Given only for an edit that was already checked, which may then change anything (X3). It is
-   * updated if the edit succeeds.
+   * The number of children of each node. It is given only for an edit that was already checked,
+   * which may then change anything (X3). It is updated if the edit succeeds.
    */
   readonly children?: Children;
   /** Changes of steered types, which are applied after those of the records. */
@@ -85,6 +90,9 @@ export interface SteeringEdit {
   readonly types: readonly SteeredType[];
 }
 
+/**
+ * True for NSEC3 records and their RRSIGs. They are stored in the denial segments, not at nodes.
+ */
 const isOfNsec3 = (rrset: RRset): boolean => coveredBy(rrset) === Type.NSEC3;
 
 /** A zone while it is edited. */
@@ -144,6 +152,7 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
   for (const [shard, edits] of draft.edits) {
     const target = { apex: header.apex, policies: input.policies, digest: input.digest };
     const built = editShard(target, input.views, header.shardRefs[shard]!, [...edits.values()]);
+    // Only a fault has a `key`.
     if ("key" in built) return null;
     written.set(shard, built);
   }
@@ -173,6 +182,7 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
 export function verifyEditedShards(built: BuiltZone): BuiltZone {
   const { shards } = built;
   const isSound = (end: number, shard: number): boolean => {
+    // A shard without octets is unchanged.
     if (end === shards.at[shard]) return true;
     const octets = shardOctets(shards, shard);
     return checkShard({ views: viewsOf(octets), ref: 0, length: octets.length }, null) === null;
@@ -187,10 +197,12 @@ function keepsSigning({ header, removed, added, children }: ZoneEditInput): bool
     return header.denialFlag === 0 && !changed.some(({ type }) => SIGNING_TYPES.has(type));
   }
 
+  // A signed zone needs a checked edit and a chain, and its NSEC3 parameters must stay.
   if (children === undefined || header.denialFlag === 0) return false;
   if (changed.some(({ type }) => type === Type.NSEC3PARAM)) return false;
   if (header.denialFlag === ZONE_FLAG_NSEC3) return true;
 
+  // A zone with NSEC must get no NSEC3, and must not lose the NSEC of its apex.
   const isApexNsec = ({ owner, type }: RRset): boolean =>
     type === Type.NSEC && owner.length === header.apex.length;
   return !changed.some(isOfNsec3) && (added.some(isApexNsec) || !removed.some(isApexNsec));
@@ -208,7 +220,8 @@ function editChain(draft: Draft): BuiltDenial | null {
       : findNsec3ByOwner(views, header, edit.owner);
     const edited = editRecords(old, edit);
     if (edited === null) return null;
-    // The segments of NSEC have only the owners.
+    // The segments of NSEC have only the owners. So they change only if an owner gains or loses its
+    // NSEC.
     if (isNsec && old.length === edited.rrsets.size) continue;
     before.push(...old);
     after.push(...edited.rrsets.values(), ...edited.signatures);
@@ -242,6 +255,10 @@ function groupByOwner(
   return [...losing.reverse(), ...sorted.filter((edit) => edit.added.length > 0)];
 }
 
+/**
+ * The node as the edit has left it so far, or else the published one. Undefined if there is none,
+ * or the edit has removed it.
+ */
 function findDraftNode(draft: Draft, owner: Uint8Array): ShardNode | undefined {
   const edit = draft.edits.get(shardOfOwner(draft, owner))?.get(apexKey(owner));
   return (
@@ -265,6 +282,8 @@ function editOwner(draft: Draft, edit: OwnerEdit): boolean {
   if (draft.fixed.has(apexKey(owner))) return false;
 
   const isChecked = draft.children !== undefined;
+  // In a checked edit, `putOwner` creates a missing node. Otherwise only a plain leaf can be
+  // created, and only a plain node changed.
   const node = findDraftNode(draft, owner) ?? (isChecked ? null : createLeafNode(draft, owner));
   if (!isChecked && (node === null || !isPlainNode(node))) return false;
 
@@ -274,6 +293,7 @@ function editOwner(draft: Draft, edit: OwnerEdit): boolean {
 
   const isApex = owner.length === draft.header.apex.length;
   const soa = rrsets.get(Type.SOA);
+  // The apex must have exactly one SOA, and other owners none.
   if (isApex !== (soa !== undefined) || (soa !== undefined && soa.rdatas.length !== 1)) {
     return false;
   }
@@ -287,6 +307,7 @@ function editOwner(draft: Draft, edit: OwnerEdit): boolean {
   return true;
 }
 
+/** Whether a node is not steered, has no CNAME, and is neither a cut or a DNAME nor below one. */
 function isPlainNode({ flags, steered }: ShardNode): boolean {
   return (flags & (OCCLUSION_FLAGS | NODE_FLAG_ALIAS)) === 0 && steered.length === 0;
 }
@@ -295,6 +316,8 @@ function isPlainNode({ flags, steered }: ShardNode): boolean {
 function editRecords(before: readonly RRset[], edit: OwnerEdit): OwnerRecords | null {
   const rrsets = new Map<number, RRset>();
   const signatures = new Map<number, RRset>();
+  // The map that an RRset belongs in, and its key there: its type, or for RRSIGs the type that they
+  // cover.
   const placeOf = (rrset: RRset) =>
     [rrset.type === Type.RRSIG ? signatures : rrsets, coveredBy(rrset)] as const;
 
@@ -336,6 +359,7 @@ function createNodeTree(draft: Draft): NodeTree {
     get: (owner) => findDraftNode(draft, owner),
     children: (owner) => countOf(apexKey(owner)),
     set(owner, node) {
+      // 1 if the node is new, −1 if it is removed, and 0 if it is replaced.
       const delta = (node === null ? 0 : 1) - (findDraftNode(draft, owner) === undefined ? 0 : 1);
       setNode(draft, owner, node);
       if (delta !== 0) countNode(draft, owner, delta);

@@ -47,6 +47,7 @@ interface Piece {
   /** Its offset in the shard. */
   readonly from: number;
   readonly size: number;
+  /** The hash of its name, and the same after `mixHash`. Nodes are sorted by the second. */
   readonly hash: number;
   readonly mixed: number;
 }
@@ -57,6 +58,8 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
   const added = viewsOf(input.added);
   if (readOverflow(views, ref, apex).length + readOverflow(added, 0, apex).length > 0) return null;
 
+  // `findNode` gives 0 for a name that the shard lacks, and the negative offset then matches no
+  // node.
   const droppedOffsets = new Set(
     input.dropped.map((name) => findNode(views, ref, apex, name) - ref),
   );
@@ -64,6 +67,8 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
   const pieces = [...kept, ...listPieces(added, 0)].sort((a, b) => a.mixed - b.mixed);
   const mixed = new Uint32Array(pieces.length);
   for (const [i, piece] of pieces.entries()) {
+    // An old and a new node with the same hash would have to be ordered by their names, which
+    // pieces do not have.
     if (i > 0 && mixed[i - 1] === piece.mixed && pieces[i - 1]!.views !== piece.views) return null;
     mixed[i] = piece.mixed;
   }
@@ -82,6 +87,7 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
   const targets = pieces.map((piece) => putPiece(w, piece));
 
   for (let slot = 0; slot < slotCount; slot += 1) {
+    // The index of the slot's piece; negative for a free slot.
     const i = entries[slot]!;
     if (i < 0) continue;
     put32(w, slots + slot * layout.SLOT_SIZE + layout.SLOT_HASH, pieces[i]!.hash);
@@ -106,6 +112,7 @@ export function listNodesNotIn(views: TableViews, ref: number, other: number): n
       if (otherBounds[k + 1]! - otherBounds[k]! !== size) continue;
       if (isSameNode(views, ref + bounds[i]!, other + otherBounds[k]!, size)) break;
     }
+    // If the search has not run to the end, node `k` is the match.
     if (k + 1 < otherBounds.length) next = k + 1;
     else differing.push(ref + bounds[i]!);
   }
@@ -117,6 +124,7 @@ function isSameNode({ u8, u16, u32 }: TableViews, a: number, b: number, size: nu
   const refsEnd = layout.NODE_SIZE + u8[a + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE;
   for (let offset = 0; offset < size; offset += 4) {
     if (u32[(a + offset) >> 2] === u32[(b + offset) >> 2]) continue;
+    // A word may differ only if it is the data field of one of the node's RRset entries.
     const field = (offset - layout.NODE_SIZE) % layout.RRSET_REF_SIZE;
     if (offset >= refsEnd || field !== layout.RRSET_REF_DATA) return false;
     // For a steered type this word is no offset but the number of a policy, and must be equal.
@@ -155,6 +163,7 @@ function listPieces(views: TableViews, ref: number): Piece[] {
     if (target !== 0) keys[count++] = target * slotCount + slot;
   }
 
+  // From the last node to the first, because each ends where the next begins.
   const pieces: Piece[] = [];
   let end = segmentLength(views, ref);
   for (const key of keys.sort().reverse()) {
@@ -176,6 +185,7 @@ function putPiece(w: Writer, { views: { u8, u16, u32 }, ref, from, size }: Piece
 
   for (let i = 0; i < u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
     const rrsetRef = layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+    // The data of a steered type is the number of a policy, not an offset.
     if ((u16[(node + rrsetRef + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0)
       continue;
     const data = rrsetRef + layout.RRSET_REF_DATA;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies a Map: aligned networks cover both address spaces without gap or overlap, the buckets
- * lead to them, and every leaf names a region.
+ * Verifies a Map, which gives the region of each client address: aligned networks cover both
+ * address spaces without gap or overlap, the buckets lead to them, and every leaf names a region. A
+ * "bucket" has the networks with the same top 16 bits; its word is the index of the first. A "leaf"
+ * is the word of one network: region | prefix length << 16 | layer << 24. The layer says what kind
+ * of data has placed it.
  *
  * One pass over the networks is enough: each must begin where the previous one ended. So every
  * address has exactly one leaf, and a search cannot miss.
@@ -35,6 +38,7 @@ export function checkMap(part: Part): Fault | null {
 
 /** Whether a word holds at most `limit` degrees in either direction, or the mark for unknown. */
 export function isDegrees(value: number, limit: number): boolean {
+  // The word is signed, in millionths of a degree.
   return value === DEGREES_UNKNOWN || Math.abs(value | 0) <= limit * 1e6;
 }
 
@@ -72,6 +76,7 @@ function checkV4(part: Part, regionCount: number): Fault | null {
     const to = word(part, buckets + bucket * 4 + 4);
     for (let i = word(part, buckets + bucket * 4); i < to; i += 1) {
       const leaf = word(part, leaves + i * 4);
+      // The key has the low 16 bits of the network's first address.
       const start = bucket * 0x10000 + half(part, keys + i * 2);
       if (!isLeaf(leaf, regionCount, 32)) return bad(`network ${i} has no leaf`);
       const size = 2 ** (32 - ((leaf >>> 16) & 0xff));
@@ -110,6 +115,8 @@ function checkV6(part: Part, regionCount: number): Fault | null {
     if (high !== endHigh || low !== endLow) return bad(`network ${i} leaves a gap`);
 
     const length = (leaf >>> 16) & 0xff;
+    // A network of /32 or shorter ends in the high word. A longer one ends in the low word, which
+    // may carry.
     if (length <= 32) {
       const size = 2 ** (32 - length);
       if (low !== 0 || high % size !== 0) return bad(`network ${i} is not aligned`);
@@ -134,6 +141,7 @@ function checkV6(part: Part, regionCount: number): Fault | null {
  * verified first.
  */
 function checkSliceIndex(part: Part): boolean {
+  // The index lies in front of the IPv4 buckets. If they leave no room for it, there is none.
   if (field(part, layout.MAP_V4_BUCKETS) <= SLICE_INDEX_AT) return true;
   const words = countSliceWords(field(part, layout.MAP_V6_COUNT));
   if (!holds(part, SLICE_INDEX_AT, words, 4)) return false;
@@ -146,6 +154,8 @@ function checkSliceIndex(part: Part): boolean {
     const slices = countSlices(end - first);
     if (slices < 1) continue;
 
+    // A slice is an equal part of a bucket's addresses. Its word must be the index of the first
+    // network that does not start before it.
     let i = first;
     for (let slice = 0; slice <= slices; slice += 1) {
       while (i < end && findSlice(word(part, highs + i * 4), slices) < slice) i += 1;

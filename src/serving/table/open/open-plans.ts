@@ -29,7 +29,7 @@ import { findRow } from "../shared-rows.ts";
 /** The data that rows and groups are checked against. */
 interface PlanContext {
   readonly words: Int32Array;
-  /** endpointFlags by index. */
+  /** By endpoint index, the families that it has (`endpointFlags`). */
   readonly endpoints: readonly number[];
   /** The first rows of the groups that have passed, so that each is checked only once. */
   readonly groups: Set<number>;
@@ -59,12 +59,16 @@ export function verifyPlanRows(views: TableViews, root: number, words: Int32Arra
   );
 
   const context: PlanContext = { words, endpoints, groups: new Set(), regions };
-  /** By row: the number of regions that it was checked for. */
+  /**
+   * By row: the number of regions that it was checked for. Policies may share a row, which is
+   * checked again only for another number.
+   */
   const checked = new Uint32Array(Math.floor(words.length / PLAN_ROW_WORDS));
   for (let policy = 0; policy < policyCount; policy += 1) {
     const start = word(root + word(head + layout.DIRECTORY_PLAN_ROWS) + policy * 4);
     const rows = regions[policy]!;
     for (let region = 0; region < rows; region += 1) {
+      // `start` is the policy's first row, or the place of its index of shared rows.
       const row = findRow(words, start, region) >>> 0;
       if (checked[row] === rows) continue;
       checked[row] = rows;
@@ -79,14 +83,22 @@ export function verifyPlanRows(views: TableViews, root: number, words: Int32Arra
   return null;
 }
 
+/**
+ * Checks the row that begins at word `base`, for a policy with `rows` regions. Returns the error,
+ * or null.
+ */
 function findRowError(context: PlanContext, base: number, rows: number): string | null {
   const { words, regions } = context;
   if (base + PLAN_ROW_WORDS > words.length) return "it lies outside of plan memory";
 
+  // The settings are picker | answers << 8 | allDown << 16 | entries << 24. Each constant below is
+  // the highest valid value.
   const settings = words[base + (plan.PLAN_SETTINGS >> 2)]!;
   if ((settings & 0xff) > PICKER_SHARES_RANDOM) return "unknown picker";
   if (((settings >>> 16) & 0xf) > ALL_DOWN_SERVFAIL) return "unknown all-down rule";
   if (settings >>> 24 > PLAN_ENTRIES_MAX) return `${settings >>> 24} entries`;
+  // The state is state | share << 8 | policy << 16. That policy, the "stage", answers a share of
+  // the clients during a rollout.
   const state = words[base + (plan.PLAN_STATE >> 2)]!;
   if ((state & 0xff) > PLAN_STATE_RECOVERING) return "unknown state";
   if (state >>> 16 >= regions.length) return "its stage refers to no policy";
@@ -94,6 +106,8 @@ function findRowError(context: PlanContext, base: number, rows: number): string 
   for (let i = 0; i < PLAN_ENTRIES_MAX; i += 1) {
     const entry = words[base + (plan.PLAN_SIZE >> 2) + i]!;
     if (entry === 0) continue;
+    // In a row with shares, an entry names a "branch": another policy, whose row for the same
+    // region is followed. Otherwise its low bits are the first row of a group.
     if (hasBranches(words, base)) {
       if (regions[entry >>> BRANCH_POLICY_SHIFT] === rows) continue;
       return "a branch is no policy with the same regions";
@@ -110,12 +124,14 @@ function findRowError(context: PlanContext, base: number, rows: number): string 
 
 function findGroupError({ words, endpoints }: PlanContext, base: number): string | null {
   if (base >= words.length) return "it lies outside of plan memory";
+  // The first word is members | slot bits << 16.
   const size = words[base]!;
   const members = size & 0xffff;
   const slotBits = size >>> 16;
   if (members === 0) return "it has no members";
   if (slotBits > GROUP_SLOT_BITS_MAX) return `${slotBits} bits of slots`;
   if (base + groupSize(size) > words.length) return "it is cut off";
+  // A group without slots is scanned, and so must be small. One with slots has at least four.
   if (slotBits === 0 ? members > GROUP_SCAN_MAX : slotBits < 2) return `${slotBits} bits of slots`;
 
   const first = base + (plan.GROUP_SIZE >> 2);
@@ -125,10 +141,13 @@ function findGroupError({ words, endpoints }: PlanContext, base: number): string
     const flags = endpoints[endpoint];
     if (flags === undefined) return `member ${i} is no endpoint`;
     const share = words[member + (plan.GROUP_MEMBER_SHARE >> 2)]!;
+    // Bits 21 to 23 are the families that the member answers with, and the bits from 24 those that
+    // it has.
     const families = ((share >>> 21) & 7) | (share >>> 24);
     if ((families & ~flags) !== 0) return `member ${i} has no such address`;
   }
 
+  // Each word has two slots. A slot is the number of a member, from 1, or 0.
   const slots = first + members * (plan.GROUP_MEMBER_SIZE >> 2);
   for (let i = 0; slotBits !== 0 && i < 2 ** slotBits / 2; i += 1) {
     const pair = words[slots + i]!;

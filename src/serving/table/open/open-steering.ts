@@ -28,7 +28,10 @@ import {
   word,
 } from "./part.ts";
 
-/** Any of these may be set. */
+/**
+ * The flags that may be set in any combination. Of the other two, IGNORE_ECS and SITE, a policy has
+ * at most one.
+ */
 const POLICY_FLAGS_FREE =
   enums.POLICY_FLAG_BUNDLED_V4 |
   enums.POLICY_FLAG_BUNDLED_V6 |
@@ -59,6 +62,7 @@ export function checkSteering(part: Part, regionCounts: readonly number[] | null
     return bad("a list is cut off");
   }
 
+  // The offset of the previous policy's id; 0 before the first.
   let previousName = 0;
   for (let i = 0; i < policyCount; i += 1) {
     const policy = policies + i * layout.POLICY_SIZE;
@@ -92,6 +96,7 @@ function isPolicy(part: Part, at: number, regionCounts: readonly number[] | null
   // segment.
   if (word(part, at + layout.POLICY_NAME) < layout.SEGMENT_SIZE) return false;
   const flags = half(part, at + layout.POLICY_FLAGS) & ~POLICY_FLAGS_FREE;
+  // What remains must be 0, IGNORE_ECS (1) or SITE (2).
   if (flags > enums.POLICY_FLAG_SITE) return false;
   if (octet(part, at + layout.POLICY_STICKY_V4_BITS) > ECS_V4_BITS_MAX) return false;
   if (octet(part, at + layout.POLICY_STICKY_V6_BITS) > ECS_V6_BITS_MAX) return false;
@@ -99,6 +104,7 @@ function isPolicy(part: Part, at: number, regionCounts: readonly number[] | null
   if (regionCounts === null) return true;
   const regions = regionCounts[half(part, at + layout.POLICY_MAP)];
   if (regions === undefined) return false;
+  // With `client: site`, a policy has one more row, for the site of the server.
   const rows = flags === enums.POLICY_FLAG_SITE ? regions + 1 : regions;
   return rows === word(part, at + layout.POLICY_REGION_COUNT);
 }
@@ -112,9 +118,11 @@ function isEndpoint(part: Part, at: number, popCount: number): boolean {
   const target = word(part, at + layout.ENDPOINT_TARGET);
   const size = half(part, at + layout.ENDPOINT_TARGET_SIZE);
   const hasRecords = (flags & enums.ENDPOINT_FLAG_RECORDS) !== 0;
+  // ENDPOINT_FLAG_OTHER means that the endpoint has a CNAME target, other records, or both.
   if ((flags & enums.ENDPOINT_FLAG_OTHER) === 0) return target === 0 && size === 0 && !hasRecords;
   // An endpoint with records needs no target.
   if ((size !== 0 || !hasRecords) && !holdsName(part, target, size)) return false;
+  // The node of the records is at the next multiple of 4 behind the target.
   return !hasRecords || holdsRecords(part, target + Math.ceil(size / 4) * 4);
 }
 
@@ -134,7 +142,10 @@ function holdsRecords(part: Part, node: number): boolean {
     const flags = half(part, ref + layout.RRSET_REF_FLAGS);
     const data = word(part, ref + layout.RRSET_REF_DATA);
     if (type <= lastType || (flags & ~enums.RRSET_FLAG_ADDITIONAL) !== 0) return false;
+    // The only allowed flag says that the RDATA has a target name. The last argument is the size of
+    // the apex: the root, since these records belong to no zone.
     if (checkRRset(part, data, type, flags !== 0, 1) !== null) return false;
+    // No name may be compressed.
     if (half(part, data + layout.RRSET_FIXUP_COUNT) !== 0) return false;
     if (half(part, data + layout.RRSET_COUNT) > ENDPOINT_RECORDS_MAX) return false;
     if (half(part, data + layout.RRSET_LENGTH) > ENDPOINT_RECORDS_SIZE_MAX) return false;

@@ -5,7 +5,9 @@
  * Everything that a kernel uses without a check is verified here: every ref leads to a complete
  * object, every search ends within probeMax, every name ends, every pointer that will be patched is
  * inside its RRset. The data is not trusted even though our own builder wrote it, because the saved
- * table comes from a disk.
+ * table comes from a disk. A `Part` is one segment. `octet`, `half` and `word` read 8, 16 and 32
+ * bits of it, `field` reads a word of its own struct, and `holds(part, at, count, width)` checks
+ * that a list lies inside it.
  */
 import type { Fault } from "../../../base/common/faults.ts";
 import { hashLabel, mixHash, nameHash } from "../../../base/common/hash.ts";
@@ -80,12 +82,15 @@ export function checkSlots(
 
   const mask = slotCount - 1;
   let longest = 0;
+  // The slots form a ring, so the last one, number `mask`, comes before the first.
   let previousDistance = distanceAt(part, slots, mask, mask);
   for (let slot = 0; slot < slotCount; slot += 1) {
     const distance = distanceAt(part, slots, mask, slot);
     if (distance < 0 && word(part, slots + slot * layout.SLOT_SIZE) !== 0) {
       return bad(`the empty slot ${slot} has a hash`);
     }
+    // An entry can be at most one step further from its home than the entry before it. Otherwise a
+    // search would stop too early.
     if (distance > previousDistance + 1) return bad(`the entry in slot ${slot} is not found`);
     longest = Math.max(longest, distance + 1);
     previousDistance = distance;
@@ -145,8 +150,9 @@ function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | nul
     if (ownerSize + zone.apexSize > NAME_SIZE_MAX) return bad("the owner is too long");
   }
 
-  // The RRsets of a wildcard are answered for owners of any length.
+  // The RRsets of a wildcard are answered for owners of any length. 0x012a is the label `*`.
   const isWildcard = ownerSize > 1 && readWire16(part, owner) === 0x012a;
+  // The flags that the types imply, to be compared with the stored ones.
   let typeFlags = 0;
   for (let i = 0, lastType = 0; i < count; i += 1) {
     const ref = refs + i * layout.RRSET_REF_SIZE;
@@ -198,7 +204,10 @@ const RRSET_FLAGS_ALL =
   enums.RRSET_FLAG_SIGNED |
   enums.RRSET_FLAG_HINTS;
 
-/** `labelsSize`: octets of the owner in front of the apex. */
+/**
+ * Verifies a node's entry for one type: a static RRset with its hints or signatures, or the policy
+ * of a steered type. `labelsSize`: octets of the owner in front of the apex.
+ */
 function checkRef(
   part: Part,
   ref: number,
@@ -213,6 +222,7 @@ function checkRef(
 
   if ((flags & enums.RRSET_FLAG_STEERED) === 0) {
     const hasTarget = (flags & enums.RRSET_FLAG_ADDITIONAL) !== 0;
+    // Without the zone, the shortest apex is assumed: the root.
     const apexSize = zone?.apexSize ?? 1;
     const rrsetFault = checkRRset(part, data, type, hasTarget, apexSize, labelsSize + apexSize);
     if (rrsetFault !== null) return rrsetFault;
@@ -233,7 +243,7 @@ function checkRef(
       `a steered RRset names the policy ${data} of its zone`,
     );
   }
-  // Kernels copy these without looking at the flags.
+  // Kernels copy RRsets of these types without looking at the flags.
   const isStructure =
     type === Type.NS || type === Type.DS || type === Type.DNAME || type === Type.NSEC;
   return isStructure
@@ -241,11 +251,15 @@ function checkRef(
     : null;
 }
 
-/** Verifies the NODATA record of a block that checkVariants has passed. */
+/**
+ * Verifies the NODATA record in a block of variants that `checkVariants` has passed. It is the NSEC
+ * or NSEC3 that denies a steered type: room for a hash, the RRset, and its signatures.
+ */
 function checkNodata(part: Part, node: number, ref: number): Fault | null {
   const block = variantsAt(part.views, part.ref + node, part.ref + ref) - part.ref;
   const nodata = word(part, block + layout.VARIANTS_NODATA);
   if (nodata === 0) return null;
+  // The record must end within the block, not only within the shard.
   const blockPart = { ...part, length: block + word(part, block + layout.VARIANTS_LENGTH) };
   const at = block + nodata + NSEC3_HASH_SIZE;
   const bad = (detail: string): Fault => makeSegmentFault("TABLE_RRSET", part, at, detail);
@@ -253,6 +267,7 @@ function checkNodata(part: Part, node: number, ref: number): Fault | null {
     return bad("the RRset is cut off");
 
   const type = readWire16(part, at + layout.RRSET_SIZE + 2) === Type.NSEC ? Type.NSEC : Type.NSEC3;
+  // The record has no target name, and is checked with the root (size 1) as its apex.
   const fault = checkRRset(blockPart, at, type, false, 1) ?? checkSignatures(blockPart, at, 1);
   if (fault !== null) return fault;
 
@@ -288,6 +303,7 @@ export function checkRRset(
   const length = half(part, at + layout.RRSET_LENGTH);
   const fixupCount = half(part, at + layout.RRSET_FIXUP_COUNT);
   const first = at + layout.RRSET_SIZE;
+  // The list of fix-ups follows the records, at an even offset.
   const fixupList = first + length + (length & 1);
   if (length > RRSET_SIZE_MAX || count === 0) return bad("no RRs, or too many octets of them");
   if (!holds(part, first, fixupList - first + fixupCount * 2, 1))
@@ -302,6 +318,8 @@ export function checkRRset(
 
   const end = first + length;
   const names = { first, apexSize, ownerSize };
+  // An RR is an owner pointer (0xc00c), the type at offset 2, the class at 4, the TTL at 6,
+  // RDLENGTH at 10, and the RDATA.
   const ttl = ttlAt(part, first + 6);
   let rr = first;
   let fixup = 0;
@@ -316,6 +334,8 @@ export function checkRRset(
     if (type === Type.A && rr - rdata !== 4) return bad("an A has four octets");
     if (type === Type.AAAA && rr - rdata !== 16) return bad("an AAAA has sixteen octets");
 
+    // The fix-ups that lie in this RR. The list ascends, so the first one beyond it belongs to a
+    // later RR.
     for (; fixup < fixupCount; fixup += 1) {
       const pointer = first + half(part, fixupList + fixup * 2);
       if (pointer + 2 > rr) break;
@@ -350,6 +370,8 @@ function holdsTargetName(part: Part, at: number, end: number, names: Names): boo
   const stop = walkLabels(part, at, end, true);
   if (stop < 0 || stop >= end) return false;
   if (octet(part, stop) === 0) return true;
+  // The labels stop at a pointer. It must be complete, lead to a valid end, and be listed as a
+  // fix-up.
   const rest = stop > names.first && stop + 2 <= end ? sizeBehindPointer(part, stop, names) : -1;
   return rest >= 0 && stop - at + rest <= NAME_SIZE_MAX && isFixup(part, names.first, stop);
 }
@@ -361,6 +383,8 @@ function sizeBehindPointer(
   { first, apexSize, ownerSize }: Names,
 ): number {
   let size = 0;
+  // Follows the pointers. The low 14 bits of each name the apex, the owner, or an offset from the
+  // first RR, where more labels follow.
   for (let at = pointer; size < NAME_SIZE_MAX; ) {
     const place = readWire16(part, at) & 0x3fff;
     if (place === PLACE_APEX) return size + apexSize;
@@ -423,6 +447,7 @@ export function checkZone(part: Part): Fault | null {
 
   const policyCount = field(part, layout.ZONE_POLICY_COUNT);
   const policies = field(part, layout.ZONE_POLICIES);
+  // An empty list must have the offset 0.
   if (policyCount === 0 ? policies !== 0 : !holds(part, policies, policyCount, 4)) {
     return bad("the list of policies is cut off");
   }
@@ -466,6 +491,7 @@ const ZONE_FLAGS_ALL =
   enums.ZONE_FLAG_PRIVATE;
 
 function isAccessListComplete(part: Part, apexEnd: number): boolean {
+  // The list begins at the next multiple of 4 behind the apex.
   const access = (apexEnd + 3) & ~3;
   if (!holds(part, access, 1, layout.ACCESS_SIZE)) return false;
 
@@ -474,6 +500,10 @@ function isAccessListComplete(part: Part, apexEnd: number): boolean {
   return count <= ACCESS_ROWS_MAX && holds(part, access, 1, size);
 }
 
+/**
+ * Whether Azimuth has signed the zone. Its header then refers to the unsigned zone, and has the
+ * "facts" that it was signed with.
+ */
 export function hasSource(part: Part): boolean {
   return (half(part, layout.SEGMENT_SIZE + layout.ZONE_FLAGS) & enums.ZONE_FLAG_SOURCE) !== 0;
 }

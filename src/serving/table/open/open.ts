@@ -7,7 +7,9 @@
  *   verifyTable     the whole tree from the root: for a table that was loaded from a disk
  *
  * Verification happens before use and not in the hot path: checks on every access would cost each
- * query as much as one complete verification costs once.
+ * query as much as one complete verification costs once. A `Part` is one segment whose bounds are
+ * known. `octet`, `half` and `word` read 8, 16 and 32 bits of it, and `field` a word of its own
+ * struct (part.ts).
  *
  * Invariants
  *   O1  No input makes it throw, loop or read outside of the memory; the result is a fault.
@@ -87,6 +89,7 @@ function readSegmentHead(views: TableViews, ref: number, kind: number): Part | F
  */
 export function verifySegment(views: TableViews, ref: number): Fault | null {
   const part = readSegmentHead(views, ref, 0);
+  // Only a fault has a `key`.
   if ("key" in part) return part;
   switch (word(part, layout.SEGMENT_KIND)) {
     case enums.SEGMENT_KIND_ZONE_SHARD:
@@ -118,10 +121,13 @@ interface Walk {
   readonly views: TableViews;
   readonly options: OpenOptions;
   readonly faults: Fault[];
+  /** The refs of the segments in `parts`. */
   readonly seen: Set<number>;
+  /** All segments reached so far. */
   readonly parts: Part[];
   /** Keys of the apexes met so far. */
   readonly apexes: Set<string>;
+  /** The number of policies in the table, from the directory. */
   policyCount: number;
 }
 
@@ -192,6 +198,7 @@ function walkDirectory(walk: Walk, root: number): void {
 function walkMaps(walk: Walk, directory: Part): number[] {
   const regionCounts: number[] = [];
   const count = field(directory, layout.DIRECTORY_MAP_COUNT);
+  // The offset of the previous map's id; 0 before the first.
   let previousName = 0;
   for (const ref of readRefList(directory, layout.DIRECTORY_MAPS, count)) {
     const map = enterSegment(walk, ref, enums.SEGMENT_KIND_MAP);
@@ -229,6 +236,7 @@ function walkSteering(walk: Walk, directory: Part, regionCounts: readonly number
 /** Walks all zones, and compares their number and the depths of their apexes with the directory. */
 function walkIndex(walk: Walk, directory: Part): void {
   const bits = field(directory, layout.DIRECTORY_INDEX_BITS);
+  // 128 bits. Bit n is set if some apex has n labels.
   const depths = new Uint32Array(4);
   let zones = 0;
   readRefList(directory, layout.DIRECTORY_INDEX_SHARDS, 2 ** bits).forEach((ref, i) => {
@@ -323,6 +331,8 @@ function walkSource(walk: Walk, zone: Part, apexHash: number): void {
 
   const isSame = (offset: number): boolean => field(source, offset) === field(zone, offset);
   const fits = isSame(layout.ZONE_OWNER_COUNT) && isSame(layout.ZONE_POLICY_COUNT);
+  // The source must have the same apex and the same numbers of names and policies. It must have
+  // data, and no source of its own.
   if (fits && !hasSource(source) && !isExpired(source) && apexHashOf(source) === apexHash) {
     walkZone(walk, source, apexHash);
   } else
@@ -332,6 +342,7 @@ function walkSource(walk: Walk, zone: Part, apexHash: number): void {
     );
 }
 
+/** Walks the shards and denial segments of a zone whose header has passed `checkZone`. */
 function walkZone(walk: Walk, zone: Part, apexHash: number): void {
   const shardBits = half(zone, layout.SEGMENT_SIZE + layout.ZONE_SHARD_BITS);
   const apexSize = octet(zone, layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE);
@@ -417,6 +428,7 @@ function checkDirectory(part: Part): Fault | null {
   ] as const;
   for (const [refs, count] of lists) {
     const at = field(part, refs);
+    // An empty list must have the offset 0.
     if (count === 0 ? at !== 0 : !holds(part, at, count, 4)) return bad("a list is cut off");
   }
   return null;
@@ -450,6 +462,10 @@ function checkDigests(walk: Walk): void {
   }
 }
 
+/**
+ * Whether the segment refers to others. Its digest then covers their digests in the place of their
+ * refs.
+ */
 function isInner(part: Part): boolean {
   const kind = word(part, layout.SEGMENT_KIND);
   return (
@@ -459,7 +475,10 @@ function isInner(part: Part): boolean {
   );
 }
 
-/** The positions of the absolute refs in an inner segment, in the order of its children. */
+/**
+ * The positions of the absolute refs in an inner segment, in the order of its children. A run is
+ * `count` words, the first at `at`, `step` octets apart.
+ */
 function listRefRuns(part: Part): WordRun[] {
   const kind = word(part, layout.SEGMENT_KIND);
   if (kind === enums.SEGMENT_KIND_ZONE) {
