@@ -64,6 +64,7 @@ export function readCatalog(apex: Uint8Array, rrsets: Iterable<RRset>): Catalog 
       version = txtToText(rdatas[0]!);
     }
 
+    // A member is `LABEL.zones.APEX`, and its properties are `PROPERTY.LABEL.zones.APEX`.
     if (last !== "zones" || labels.length < 2) continue;
     const draft = ensureDraft(drafts, labels.at(-2)!);
     const property = labels.length === 2 ? "" : labels.slice(0, -2).join(".");
@@ -114,7 +115,7 @@ export interface Clash {
 }
 
 export interface Settled {
-  /** By zone. */
+  /** Sorted by zone. */
   readonly memberships: readonly Membership[];
   /**
    * Zones that are served on under the same name, but as new zones whose stored data must be
@@ -136,8 +137,10 @@ export function settleCatalogs(
   before: readonly Membership[],
 ): Settled {
   const settled = new Map<string, Membership>();
+  // The zones that keep their stored data.
   const inherited = new Set<string>();
   const clashes: Clash[] = [];
+  // The members by catalog, then by zone.
   const listed = new Map(
     [...catalogs].map(([id, members]) => [
       id,
@@ -218,6 +221,8 @@ function byZone(a: CatalogMember, b: CatalogMember): number {
 function readLeadingLabels(name: Uint8Array, count: number): string[] {
   const labels: string[] = [];
   for (let at = 0; labels.length < count; at += 1 + name[at]!) {
+    // Each label is made a name of its own, so that it is escaped like one. The final dot is cut
+    // off.
     const asName = new Uint8Array(name[at]! + 2);
     asName.set(name.subarray(at, at + 1 + name[at]!));
     labels.push(nameToText(lowerName(asName)).slice(0, -1));

@@ -24,8 +24,9 @@ import { recordsOf } from "./outgoing.ts";
 import type { TransferRecord, TransferStep } from "./receive.ts";
 
 /**
- * The most segments that may differ. Beyond that, a difference is hardly smaller than the zone, and
- * would take too long to compute. A shard has at most 256 owners on average.
+ * The most segments of each version that may differ; the two counts are limited together. Beyond
+ * that, a difference is hardly smaller than the zone, and would take too long to compute. A shard
+ * has at most 256 owners on average.
  */
 export const DIFFERENCE_SEGMENTS_MAX = 512;
 
@@ -47,6 +48,7 @@ export function haveSameRecords(views: TableViews, before: ZonePlace, after: Zon
 
 type Changed = Pick<TransferStep, "removed" | "added">;
 
+/** The records that only one version has, with the SOAs; null if too many segments differ. */
 function findChangedRecords(
   views: TableViews,
   before: ZonePlace,
@@ -57,6 +59,8 @@ function findChangedRecords(
   if (countSegments(onlyBefore) + countSegments(onlyAfter) > 2 * DIFFERENCE_SEGMENTS_MAX)
     return null;
 
+  // With another number of shards, the names are in other shards, so all records must be decoded
+  // and compared.
   if (before.shardBits !== after.shardBits) {
     return dropCommonRecords(
       listTransferRecords(views, onlyBefore),
@@ -78,6 +82,8 @@ function* rrsetsNotIn(views: TableViews, a: ZonePlace, b: ZonePlace): Generator<
   const { apex } = a;
   for (const [i, ref] of a.shardRefs.entries()) {
     const other = b.shardRefs[i]!;
+    // Records that do not fit into an answer are stored outside their nodes, in the shard's
+    // overflow. Comparing nodes would miss them, so such a shard is read whole.
     const hasOverflow = [ref, other].some((shard) => readOverflow(views, shard, apex).length > 0);
     const nodes = hasOverflow
       ? readShard(views, ref, apex).values()
@@ -139,6 +145,7 @@ export function* listTransferRecords(
     for (const node of readShard(views, ref, zone.apex).values())
       yield* recordsOf(listTransferredRRsets(node));
   }
+  // Without its shards, the zone gives only its NSEC3 records.
   yield* recordsOf(readZoneRRsets(views, { ...zone, shardRefs: new Uint32Array(0) }));
 }
 

@@ -26,6 +26,7 @@ import { get16, get32 } from "../../dns/protocol/sink.ts";
 import { serialNewer, soaSerial } from "../../dns/zone/serial.ts";
 import type { TransferRecord, TransferStep } from "./receive.ts";
 
+/** `AZJRNL1` and a line feed. */
 export const JOURNAL_HEAD: Uint8Array = new Uint8Array([65, 90, 74, 82, 78, 76, 49, 10]);
 /** Octets of the digest that marks a version. */
 export const MARK_SIZE = 16;
@@ -65,6 +66,7 @@ export function encodeEntry(step: TransferStep, mark: Uint8Array, checksum: Chec
   view.setUint32(0, soaSerial(step.from.rdata));
   view.setUint32(4, soaSerial(step.to.rdata));
   head.set(mark.subarray(0, MARK_SIZE), 8);
+  // Each count includes the SOA that begins its list.
   view.setUint32(8 + MARK_SIZE, step.removed.length + 1);
   view.setUint32(12 + MARK_SIZE, step.added.length + 1);
 
@@ -96,6 +98,8 @@ export function readJournal(octets: Uint8Array, checksum: Checksum): JournalInde
 export function readEntries(octets: Uint8Array, start: number, checksum: Checksum): JournalIndex {
   const entries: JournalEntry[] = [];
   let offset = start;
+  // Stops at the end of the file, at a damaged entry, or at one that does not continue the chain
+  // (J1).
   for (;;) {
     const entry = readEntryHead(octets, offset, checksum);
     const last = entries.at(-1);
@@ -117,6 +121,7 @@ export function isTorn(octets: Uint8Array, at: number): boolean {
   return size < PAYLOAD_HEAD_SIZE || at + ENTRY_HEAD_SIZE + size >= octets.length;
 }
 
+/** The entry at `at`, without its records; null if it is cut off or its checksum is wrong. */
 function readEntryHead(octets: Uint8Array, at: number, checksum: Checksum): JournalEntry | null {
   if (at + ENTRY_HEAD_SIZE + PAYLOAD_HEAD_SIZE > octets.length) return null;
   const size = get32(octets, at);
@@ -154,6 +159,7 @@ export function decodeEntry(octets: Uint8Array, checksum: Checksum): TransferSte
   if (removedCount < 1 || addedCount < 1) return null;
   if (removedCount + addedCount !== records.length) return null;
   const [from, to] = [records[0]!, records[removedCount]!];
+  // A SOA ends with five 32-bit numbers.
   if (from.rdata.length < 20 || to.rdata.length < 20) return null;
   return {
     from,
@@ -169,6 +175,7 @@ function decodeRecord(
 ): { record: TransferRecord; end: number } | null {
   const size = nameSize(octets, at, octets.length);
   const ownerEnd = at + size;
+  // Type, TTL and size take 8 octets.
   if (size < 0 || ownerEnd + 8 > octets.length) return null;
   const end = ownerEnd + 8 + get16(octets, ownerEnd + 6);
   if (end > octets.length) return null;
@@ -202,6 +209,7 @@ export function countSurplusEntries(
   const octets = entries.reduce((sum, { size }) => sum + size, 0);
   if (octets <= octetsMax && entries.length <= versionsMax) return 0;
 
+  // Goes back from the newest entry, until either lowered limit is reached.
   let keptOctets = 0;
   let firstKept = entries.length;
   while (firstKept > 0 && entries.length - firstKept < versionsMax * 0.75) {

@@ -24,7 +24,7 @@ export type NotifyState = "waiting" | "asked" | "acknowledged" | "refused" | "fa
 
 export interface NotifyTask {
   readonly apex: string;
-  /** Id of a remote. */
+  /** The id of the server that is notified, a "remote" of the configuration. */
   readonly remote: string;
   serial: number;
   state: NotifyState;
@@ -39,6 +39,7 @@ export interface NotifyTask {
 }
 
 export interface NotifyPlan {
+  /** The last task of each zone and server, by `taskKey`. */
   readonly tasks: ReadonlyMap<string, NotifyTask>;
   /** Starts a task for each of `remotes`, for the zone's new serial. */
   announce(apex: string, serial: number, remotes: readonly string[], now: number): void;
@@ -48,7 +49,10 @@ export interface NotifyPlan {
   answered(apex: string, remote: string, rcode: number): void;
   /** When `take` is to be called next; null if no task is open. */
   nextAt(): number | null;
-  /** Drops the tasks of a zone for all servers but these, and those that pass `isKept`. */
+  /**
+   * Drops the tasks of a zone. It keeps those of the servers in `remotes`, and of the servers for
+   * which `isKept` returns true.
+   */
   retain(apex: string, remotes: readonly string[], isKept?: (remote: string) => boolean): void;
   /** The last task of a zone for each server, also those that have ended. */
   tasksOf(apex: string): readonly NotifyTask[];
@@ -67,6 +71,7 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
   const tasks = new Map<string, NotifyTask>();
   /** By remote, for all that ever had a task. */
   const queues = new Map<string, ServerQueue>();
+  // Takes a task out of its server's queue. It stays in `tasks`.
   const close = (task: NotifyTask): void => {
     const { waiting, asked } = queues.get(task.remote)!;
     waiting.delete(task);
@@ -109,6 +114,7 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
       let next = Number.POSITIVE_INFINITY;
       for (const queue of queues.values()) {
         const [first] = queue.waiting;
+        // A waiting task counts only if there is room to begin it.
         if (first !== undefined && countFirstAttempts(queue) < inFlightMax)
           next = Math.min(next, first.dueAt);
         for (const { dueAt } of queue.asked) next = Math.min(next, dueAt);
@@ -149,6 +155,7 @@ function takeDueTasks(queue: ServerQueue, inFlightMax: number, now: number): Not
     }
   }
 
+  // Repeats are not limited. New tasks may begin until `inFlightMax` first attempts are open (N1).
   const takenMax = taken.length + inFlightMax - countFirstAttempts(queue);
   for (const task of queue.waiting) {
     if (taken.length >= takenMax) break;

@@ -38,12 +38,21 @@ import { expandNameEnd } from "../table/build/name-ends.ts";
 import { signaturesAt, type TableViews } from "../table/reader.ts";
 import { RR_FIXED_SIZE } from "../table/rrset.ts";
 
-/** Indices of the words of `place`. */
+/**
+ * Indices of the words of `place`. AT is the next free octet of the message, RECORDS its number of
+ * records, and LIMIT its largest size. OWNER_AT is where the message has the current owner, or 0.
+ * SHARD is the offset of the shard.
+ */
 export const AT = PACK_PLACE_AT >> 2;
 export const RECORDS = PACK_PLACE_RECORDS >> 2;
 export const LIMIT = PACK_PLACE_LIMIT >> 2;
 export const OWNER_AT = PACK_PLACE_OWNER_AT >> 2;
 export const SHARD = PACK_PLACE_SHARD >> 2;
+/**
+ * The position in the shard: the slot of the node; the half (twice the number of the RRset, plus 1
+ * for its signatures); the offset of the next record in the template; and the number of its next
+ * "fix-up", a compression pointer that must be rewritten.
+ */
 const SLOT = PACK_PLACE_SLOT >> 2;
 const HALF = PACK_PLACE_HALF >> 2;
 const RR = PACK_PLACE_RR >> 2;
@@ -56,7 +65,11 @@ export const POINTER_MAX = 0x3fff;
 /** A pointer to the apex, which is in the question of every message. */
 const APEX_POINTER = new Uint8Array([0xc0, HEADER_SIZE]);
 
-/** Packs as much of the shard at `place` as fits. Returns why it stopped, one of packStops. */
+/**
+ * Packs as much of the shard at `place` as fits. Returns why it stopped: PACK_STOP_DONE at the end
+ * of the shard, PACK_STOP_FULL if the message is full, or PACK_STOP_HINTS at an SVCB or HTTPS RRset
+ * with `auto` hints, which the caller must pack.
+ */
 export type PackShard = (views: TableViews, message: Uint8Array, place: Uint32Array) => number;
 
 export const packShard: PackShard = (views, message, place) => {
@@ -80,6 +93,7 @@ export const packShard: PackShard = (views, message, place) => {
 
 /** Moves the cursor to the start of the shard at `ref`. */
 export function beginShard(place: Uint32Array, ref: number): void {
+  // Zeroes all words from OWNER_AT on. Those in front of it describe the message, and stay.
   place.fill(0, OWNER_AT);
   place[SHARD] = ref;
 }
@@ -103,6 +117,7 @@ export function skipHintedRRset(place: Uint32Array): void {
   place[OWNER_AT] = 0;
 }
 
+/** The offset of the node's entry for the RRset that the cursor is at. */
 function refAt(node: number, place: Uint32Array): number {
   return node + layout.NODE_SIZE + (place[HALF]! >> 1) * layout.RRSET_REF_SIZE;
 }
@@ -145,10 +160,12 @@ function packRRset(
   const length = u16[(rrset + layout.RRSET_LENGTH) >> 1]!;
   const fixupCount = u16[(rrset + layout.RRSET_FIXUP_COUNT) >> 1]!;
   const first = rrset + layout.RRSET_SIZE;
+  // The list of fix-ups follows the records, at an even offset. This is its index in `u16`.
   const fixupList = (first + length + (length & 1)) >> 1;
 
   while (place[RR]! < length) {
     const rr = first + place[RR]!;
+    // RDLENGTH is at offset 10 of a record.
     const end = rr + RR_FIXED_SIZE + ((u8[rr + 10]! << 8) | u8[rr + 11]!);
     const recordAt = place[AT]!;
     const ownerAt = place[OWNER_AT]!;
@@ -158,6 +175,7 @@ function packRRset(
         : putPointer(message, recordAt, ownerAt);
     const typeAt = to;
 
+    // Copies the record without its owner pointer, and writes out the name at each fix-up.
     let from = rr + 2;
     let fixup = place[FIXUP]!;
     for (; fixup < fixupCount && first + u16[fixupList + fixup]! < end; fixup += 1) {
@@ -169,6 +187,7 @@ function packRRset(
     to = copy(u8, from, end, message, to);
     if (to > place[LIMIT]!) return enums.PACK_STOP_FULL;
 
+    // The names have grown, so RDLENGTH is set anew. It is 8 octets behind the type.
     const size = to - typeAt - (RR_FIXED_SIZE - 2);
     message[typeAt + 8] = size >> 8;
     message[typeAt + 9] = size;
@@ -176,6 +195,7 @@ function packRRset(
     place[FIXUP] = fixup;
     place[RECORDS]! += 1;
     place[AT] = to;
+    // Later records of this owner point here, if a pointer can reach it.
     if (ownerAt === 0 && recordAt <= POINTER_MAX) place[OWNER_AT] = recordAt;
   }
   place[RR] = 0;

@@ -62,9 +62,14 @@ export function createPacker(options: PackerOptions): Packer {
   const { id, rd, apex, type, room } = options;
   let opt = options.opt ?? new Uint8Array(0);
   const octets = new Uint8Array(room + MESSAGE_SLACK);
+  // The cursor of pack-shard.ts. AT is the next free octet, or 0 before a message is begun. RECORDS
+  // counts the records of the message, LIMIT is its largest size, and OWNER_AT the offset of the
+  // last owner that was written out.
   const place = new Uint32Array(PACK_PLACE_SIZE >> 2);
   const lowerApex = lowerName(apex);
+  // By type: whether its RDATA has names that may be compressed (K2).
   const isCompressible = new Map<number, boolean>();
+  // The records of the finished messages.
   let total = 0;
   /** The owner at place[OWNER_AT], if `add` has written it. */
   let lastOwner: Uint8Array | null = null;
@@ -80,11 +85,13 @@ export function createPacker(options: PackerOptions): Packer {
     place[AT]! += data.length;
   };
 
+  // Writes the header and the question of a new message.
   const begin = (): void => {
     place[AT] = 0;
     put16(id);
-    // QR, AA.
+    // The flags: QR and AA, and RD as in the request.
     put16(0x8400 | (rd ? 0x0100 : 0));
+    // QDCOUNT. The other three counts are zeroed below.
     put16(1);
     place[AT] = HEADER_SIZE;
     put(apex);
@@ -98,6 +105,8 @@ export function createPacker(options: PackerOptions): Packer {
     lastOwner = null;
   };
 
+  // Sets ANCOUNT (octets 6 and 7) and returns a copy of the message. Only the first message gets
+  // the OPT, with an ARCOUNT of 1.
   const finish = (): Uint8Array => {
     const count = place[RECORDS]!;
     octets[6] = count >>> 8;
@@ -139,6 +148,7 @@ export function createPacker(options: PackerOptions): Packer {
   const putRdata = (ofType: number, rdata: Uint8Array): void => {
     let mayCompress = isCompressible.get(ofType);
     if (mayCompress === undefined) {
+      // In the root zone, a pointer would be longer than the apex.
       mayCompress =
         lowerApex.length > 1 && rdataNames(ofType, rdata).some(({ compressible }) => compressible);
       isCompressible.set(ofType, mayCompress);
@@ -156,7 +166,8 @@ export function createPacker(options: PackerOptions): Packer {
 
   return {
     add(owner, ofType, ttl, rdata) {
-      // The uncompressed size. The few octets that compression saves are not worth a second pass.
+      // The uncompressed size, with 10 octets for type, class, TTL and RDLENGTH. The few octets
+      // that compression saves are not worth a second pass.
       const full = makeRoom(owner.length + 10 + rdata.length);
       const ownerAt = place[OWNER_AT]!;
       if (lastOwner !== null && ownerAt <= POINTER_MAX && sameOctets(owner, lastOwner)) {
@@ -202,6 +213,7 @@ export function createPacker(options: PackerOptions): Packer {
 /** Whether a name consists of `labels` octets of labels and then the apex, in the same case. */
 function endsIn(name: Uint8Array, labels: number, apex: Uint8Array): boolean {
   if (labels < 0 || apex.length === 1) return false;
+  // The apex must begin at the start of a label.
   let label = 0;
   while (label < labels) label += 1 + name[label]!;
   if (label !== labels) return false;

@@ -83,12 +83,16 @@ export interface ReceiverOptions {
   readonly readRun?: ReadRun | undefined;
 }
 
-/** The result of one message. `left` is that of `Receiver`. */
+/**
+ * The result of one message. `left` is the number of seconds until the server's zone expires; the
+ * caller adds it from `Receiver.left`.
+ */
 export type Receipt =
   | { readonly kind: "more" }
   | {
       readonly kind: "failed";
       readonly reason: string;
+      /** The RCODE of the server's answer; NOERROR if the failure has another cause. */
       readonly rcode: number;
       /** A reused connection has ended in the middle of the answer. */
       readonly isCutShort?: true;
@@ -104,8 +108,8 @@ export type Receipt =
   | { readonly kind: "current"; readonly serial: number; readonly left?: number | null };
 
 /**
- * `first`, `second`: before that record. `whole`: in the form of AXFR. `removing`, `adding`: in a
- * step of an IXFR.
+ * `first`, `second`: the first or the second record comes next. `whole`: the transfer has the form
+ * of AXFR. `removing`, `adding`: within a step of an IXFR. `ended`: it is complete, or has failed.
  */
 type Phase = "first" | "second" | "whole" | "removing" | "adding" | "ended";
 
@@ -120,6 +124,7 @@ export interface Receiver {
   /** The SOA of the newest version. */
   newest: TransferRecord | null;
   readonly steps: TransferStep[];
+  /** How many records, octets and messages were received so far. */
   records: number;
   octets: number;
   messages: number;
@@ -146,10 +151,13 @@ export function takeMessage(receiver: Receiver, octets: Uint8Array): Receipt {
   if (receiver.octets > receiver.options.octetsMax)
     return failTransfer(receiver, `the transfer has more than ${receiver.options.octetsMax} bytes`);
 
+  // Why the first refused record was refused. Later records are then ignored.
   let reason = null as string | null;
   const take = (record: ResourceRecord): void => {
     reason ??= takeRecord(receiver, record);
   };
+  // Lets the fast path take records, as many as the message has left and the limit allows. After a
+  // refusal or the last SOA it may take none.
   const readRun: ReadRun = (_, at, recordsLeft) => {
     const isAccepting = reason === null && receiver.phase === "whole";
     const countMax = isAccepting
@@ -160,6 +168,8 @@ export function takeMessage(receiver: Receiver, octets: Uint8Array): Receipt {
     return run;
   };
 
+  // Within a whole zone, records are taken while the message is read, and `message.answers` stays
+  // empty. Otherwise they are taken from that list below.
   const message = readMessageStreamingAnswers(
     octets,
     receiver.phase === "whole" ? { take, readRun } : null,
@@ -184,8 +194,8 @@ function buildReceipt(receiver: Receiver): Receipt {
     if (receiver.steps.length > 0) return { kind: "steps", steps: receiver.steps };
     return { kind: "whole", serial: serialOf(receiver.newest!) };
   }
-  // A first message with only an SOA means that there is nothing newer: any other answer has at
-  // least two records in it.
+  // A first message with only an SOA that is not newer than ours ends an IXFR. If that SOA is
+  // newer, the rest is still to come.
   if (
     receiver.phase === "second" &&
     receiver.options.type === Type.IXFR &&
@@ -240,10 +250,17 @@ function takeRecord(receiver: Receiver, received: ResourceRecord): string | null
   const isSoa = received.type === Type.SOA;
   if (isSoa && !equalName(owner, apex))
     return `there is an SOA below the apex, at ${nameToText(owner)}`;
+  // Two root names and five 32-bit numbers are the shortest SOA.
   if (isSoa && received.rdata.length < 22) return "the SOA is invalid";
   return isSoa ? takeSoa(receiver, record) : takeOther(receiver, record);
 }
 
+/**
+ * What a SOA means depends on the phase. The first is that of the newest version. As the second
+ * record, it ends an empty zone or begins the first step. In a whole zone it is the end. While
+ * `removing`, it is the step's new version. While `adding`, it must repeat that version, and then
+ * begins the next step or, if it is the newest, ends the transfer.
+ */
 function takeSoa(receiver: Receiver, soa: TransferRecord): string | null {
   const step = receiver.steps.at(-1);
   switch (receiver.phase) {
@@ -282,6 +299,7 @@ function takeSoa(receiver: Receiver, soa: TransferRecord): string | null {
 }
 
 function beginStep(receiver: Receiver, from: TransferRecord): null {
+  // `to` is replaced when the step's second SOA arrives.
   receiver.steps.push({ from, to: from, removed: [], added: [] });
   receiver.phase = "removing";
   return null;
@@ -289,6 +307,7 @@ function beginStep(receiver: Receiver, from: TransferRecord): null {
 
 function takeOther(receiver: Receiver, record: TransferRecord): string | null {
   if (receiver.phase === "first") return "the first record is not an SOA";
+  // A second record that is no SOA shows the form of AXFR, so the first SOA is handed on now.
   if (receiver.phase === "second") {
     receiver.options.onRecord(receiver.newest!);
     receiver.phase = "whole";
@@ -299,6 +318,7 @@ function takeOther(receiver: Receiver, record: TransferRecord): string | null {
   }
 
   const { owner, type, rdata } = record;
+  // Some types are served as plain data if their RDATA has another form than ours.
   if (!validRdata(type, rdata) && !servesAsOpaque(type, rdata)) {
     return `the differences have a malformed record, ${nameToText(owner)} ${typeText(type)}`;
   }

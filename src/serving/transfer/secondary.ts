@@ -71,23 +71,27 @@ export interface Secondary {
   readonly turnAt: number;
   readonly transfer: RunningTransfer | null;
   /**
-   * The result of the last round. `open`: not confirmed yet. `behind`: a primary has another
-   * version, and its transfer failed.
+   * The result of the current or last round. `open`: no primary has confirmed our version yet.
+   * `confirmed`: one has. `behind`: a primary has another version, and its transfer failed.
    */
   readonly outcome: "open" | "confirmed" | "behind";
   /** Rounds since the last confirmation. */
   readonly rounds: number;
   /** The whole zone is wanted, whatever its serial. */
   readonly force: boolean;
-  /** Our version is unusable, so `force` stays set after rounds that fail. */
+  /**
+   * Our version is unusable (the event `outdated`), so `force` stays set after rounds that fail. An
+   * operator's `force` is given up after one round.
+   */
   readonly insists: boolean;
   readonly lastError: string | null;
 }
 
 interface RunningTransfer {
   readonly primary: number;
+  /** AXFR, not IXFR. */
   readonly whole: boolean;
-  /** An operator has asked for it. */
+  /** It has taken over `force`, which is set again if it fails. */
   readonly forced: boolean;
 }
 
@@ -206,6 +210,8 @@ export function stepSecondary(state: Secondary, event: SecondaryEvent): Secondar
 
 /** The earliest time at which a tick may change something; null if only an answer can. */
 export function secondaryDueAt(state: Secondary): number | null {
+  // While a primary is still to be asked, its turn comes next; otherwise the next round. During a
+  // transfer only the expiry matters.
   const round = findNextPrimary(state) === undefined ? state.nextAt : state.turnAt;
   const expiry = state.expired ? null : state.expiresAt;
   return state.transfer === null ? Math.min(round, expiry ?? round) : expiry;
@@ -260,6 +266,11 @@ function withExpiry(step: SecondaryStep, now: number): SecondaryStep {
   return { secondary: { ...secondary, expired: true }, effects: [{ kind: "expired" }, ...effects] };
 }
 
+/**
+ * A tick does nothing during a transfer. If a primary is still to be asked, it asks that one when
+ * its turn has come. Otherwise it begins the next round when that is due, with the primaries that
+ * have no open query.
+ */
 function onTick(state: Secondary, moment: Moment): SecondaryStep {
   if (state.transfer !== null) return withoutEffects(state);
   if (findNextPrimary(state) !== undefined)
@@ -270,6 +281,8 @@ function onTick(state: Secondary, moment: Moment): SecondaryStep {
     (primary) => !state.asking.includes(primary),
   );
   if (idle.length === 0) return withoutEffects(state);
+  // `force` carries over into the new round only if our version is unusable, or a query of the
+  // forced round is still open.
   return beginRound(
     { ...state, force: state.force && (state.insists || state.asking.length > 0) },
     idle,
@@ -309,7 +322,8 @@ function askNext(state: Secondary, { now }: Moment): SecondaryStep {
   const primary = findNextPrimary(state);
   if (primary === undefined || state.transfer !== null) return withoutEffects(state);
 
-  // With several primaries the SOA is queried even so, to find one that answers.
+  // A single primary is asked for the whole zone at once. With several, the SOA is queried first,
+  // to find one that answers.
   const needsWhole = state.serial === null || state.force;
   if (needsWhole && state.primaries === 1) return beginTransfer(state, primary, true);
 
@@ -343,7 +357,7 @@ function onAnswer(
     state.serial === null || state.force || (state.expired && serial !== state.serial);
   if (needsWhole || serialNewer(serial, state.serial!)) {
     if (state.transfer === null) return beginTransfer(state, primary, needsWhole);
-    // The running transfer may bring this version.
+    // The running transfer may bring this version, so the primary is asked again after it.
     return withoutEffects({ ...state, queue: [...new Set([primary, ...state.queue])] });
   }
 
@@ -363,7 +377,9 @@ function onTransferEnd(
   if (event.kind === "current") return onConfirmed(state, primary, event);
   if (event.kind === "received") {
     const { serial, times } = event;
+    // The new version is usable, unless `force` was set again during the transfer.
     const insists = state.insists && state.force;
+    // The expiry of the old version does not apply to the new one.
     return onConfirmed({ ...state, serial, times, expiresAt: null, insists }, primary, event);
   }
 
@@ -384,8 +400,11 @@ function onConfirmed(
     state.times === null ? null : computeZoneExpiry(now, state.times, left, state.expiresAt);
   const valid = { ...state, expiresAt, confirmedAt: now, expired: false, rounds: 0 };
 
+  // The first primary that confirms in a round is asked first in the next.
   const preferredPrimary = state.outcome === "open" ? primary : state.primary;
   const nextAt = refreshAt(valid, event);
+  // If another primary has a version that could not be transferred, the confirmation only extends
+  // the expiry. The error and the time of the retry stay.
   const next: Secondary =
     state.outcome === "behind"
       ? valid
@@ -416,9 +435,14 @@ function refreshAt({ times, expiresAt }: Secondary, moment: Moment): number {
   const leftMs = expiresAt - moment.now;
   if (leftMs >= refreshMs(times) + RETRY_SECS_MIN * 1000)
     return timeAfterJittered(refreshMs(times), moment);
+  // The zone would expire first, so the round comes after half of the time that is left.
   return timeAfterJittered(Math.max(leftMs / 2, RETRY_SECS_MIN * 1000), moment);
 }
 
+/**
+ * The next round after a failure: after `retry`. Without data there is no SOA, so the wait doubles
+ * with each round.
+ */
 function retryAt({ times, rounds }: Secondary, moment: Moment): number {
   if (times !== null) return timeAfterJittered(retryMs(times), moment);
   const secs = EMPTY_RETRY_SECS * 2 ** Math.min(rounds - 1, 16);

@@ -61,10 +61,12 @@ export const SIGNER_TYPES: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * Evaluates an UPDATE whose zone section names this zone: `prerequisites` and `changes` are its next
- * two sections. FORMERR, NOTZONE, NXDOMAIN, YXDOMAIN,
- * NXRRSET, YXRRSET as §3.2 and §3.4 say; REFUSED for U5 and U6. `areFromText`: the records were
- * written as text, so they may have `auto` hints, which no message can carry.
+ * Evaluates an UPDATE whose zone section names this zone: `prerequisites` and `changes` are its
+ * next two sections. It returns FORMERR, NOTZONE, NXDOMAIN, YXDOMAIN, NXRRSET or YXRRSET as §3.2
+ * and §3.4 say. It returns REFUSED for a record that only a signer may write (U5), or that
+ * conflicts with a DNAME (U6). `areFromText`: the records were written as text, so they may have
+ * `auto` address hints, which no message can carry. `mayDeleteDs`: whether the DS of this
+ * delegation is deleted with its last NS (U7).
  */
 export function evaluateUpdate(
   view: UpdateView,
@@ -90,7 +92,10 @@ export function evaluateUpdate(
   return { rcode: Rcode.NOERROR, diff: finishDiff(draft) };
 }
 
-/** RFC 2136 §3.2.5. Value-dependent RRsets are gathered and compared as a whole. */
+/**
+ * RFC 2136 §3.2.5. Prerequisites of class IN list the exact records that an RRset must have. They
+ * are gathered, and each RRset is compared as a whole.
+ */
 function checkPrerequisites(view: UpdateView, records: readonly ResourceRecord[]): number {
   const wanted = new Map<string, RRset>();
   for (const record of records) {
@@ -199,7 +204,10 @@ function putRRset(draft: Draft, owner: Uint8Array, type: number, rrset: RRset | 
   ofOwner.set(type, { before, now: rrset });
 }
 
-/** RFC 2136 §3.4.2. */
+/**
+ * RFC 2136 §3.4.2. Class IN adds a record, ANY deletes an RRset or all RRsets of a name, and NONE
+ * deletes one record.
+ */
 function applyUpdateRecord(draft: Draft, record: ResourceRecord): void {
   const owner = lowerName(record.owner);
   if (record.class === Class.IN) addRecord(draft, owner, record);
@@ -222,6 +230,8 @@ function addRecord(draft: Draft, owner: Uint8Array, record: ResourceRecord): voi
     return;
   }
 
+  // A CNAME replaces a CNAME, but is not added beside other data. Other data is not added beside a
+  // CNAME.
   const others = listCurrentTypes(draft, owner).filter((other) => !BESIDE_CNAME.has(other));
   if (type === Type.CNAME) {
     if (others.some((other) => other !== Type.CNAME)) return;
@@ -282,6 +292,7 @@ function conflictsWithDname(draft: Draft, record: ResourceRecord): boolean {
 
   // A DNAME that existed before may be replaced, whatever the master file has below it.
   if (record.type !== Type.DNAME || draft.view.rrset(owner, Type.DNAME) !== null) return false;
+  // The DNAME was ignored, or the same update has deleted it again.
   if (currentRRset(draft, owner, Type.DNAME) === null) return false;
   for (const name of draft.view.below(owner))
     if (listCurrentTypes(draft, name).length > 0) return true;
