@@ -117,6 +117,10 @@ export function createCore(): ControlCore {
   };
 }
 
+/**
+ * Handles one event. `steer` passes an event on to the planning of steering, and returns its
+ * effects. By default the planning runs on this same core.
+ */
 export function step(
   core: ControlCore,
   event: ControlEvent,
@@ -153,6 +157,11 @@ export function step(
   }
 }
 
+/**
+ * Takes a new desired state: passes it on to steering, requests the compilation of changed maps and
+ * zones, and publishes what is ready. The first one, at a start, is also compared with the saved
+ * table.
+ */
 function onConfigured(
   core: ControlCore,
   event: Configured,
@@ -162,18 +171,22 @@ function onConfigured(
   const previous = core.desired;
   const isFirst = !core.isConfigured;
 
-  // A change that only retimes policies needs new plans, but no publication.
+  // A change of only the TTLs of policies needs new plans, but no publication. `retimed` lists
+  // those policies, and is null for any other change.
   const steeringDiffers = isFirst || (previous !== state && !isSameSteering(previous, state));
   const mayBeRetimed = steeringDiffers && !isFirst && !core.steeringDirty;
   const retimed = mayBeRetimed ? findRetimedPolicies(core, state) : null;
   const hasNewSteering = steeringDiffers && retimed === null;
 
+  // `change` is "structure" for new steering. Otherwise it lists the retimed policies, if any.
   const change = hasNewSteering ? "structure" : (retimed ?? []);
   const effects = [...setDesiredState(core, event, change, steer)];
 
   core.isConfigured = true;
   if (isFirst && event.tableInForce) adoptSavedTable(core, event);
   core.steeringDirty ||= hasNewSteering;
+  // Steering that follows a refusal, or comes at a start, may combine several changes
+  // (shortage.ts).
   core.hasSeveralChanges ||= isFirst || (hasNewSteering && core.steeringRefusal.length > 0);
   core.steeringRefusal = [];
 
@@ -203,6 +216,8 @@ function setDesiredState(
 ): readonly ControlEffect[] {
   const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
   const isFirst = !core.isConfigured;
+  // `ends` has the times at which schedules take endpoints out of service. If there are or were
+  // any, steering gets the state.
   if (!isFirst && differsInZonesOnly(core.desired, state) && ends.size + core.ends.size === 0) {
     core.desired = state;
     return [];
@@ -240,7 +255,10 @@ function continuesSavedTable(
 ): boolean {
   if (apexesInForce === undefined || !hasServedZones({ zones })) return false;
 
+  // `absent` lists the configured zones for which the core knows of no data in the table.
   const added = [...zones.absent.keys().filter((apex) => !apexesInForce.has(apex))];
+  // The saved zones and the added ones make up all configured zones, unless a saved one was
+  // removed.
   const hasRemovedZone = apexesInForce.size + added.length !== zones.size;
   if (hasRemovedZone) return false;
   const hasAddedChild = added.some(
@@ -248,6 +266,7 @@ function continuesSavedTable(
   );
   if (hasAddedChild) return false;
 
+  // True if there is no policy before or after, or if the steering is unchanged.
   return policiesInForce.size + state.policies.length === 0 || isSameSteering(saved, state);
 }
 
@@ -289,6 +308,11 @@ function onFilesChanged(core: ControlCore, event: FilesChanged): readonly Contro
   return effects;
 }
 
+/**
+ * Takes the result of a publication. After a refusal it tries again with less, if it can. After a
+ * success it marks the zones as in force, and also the placeholders, removals and steering that
+ * were published with them.
+ */
 function onPublicationDone(
   core: ControlCore,
   event: PublicationDone,
@@ -316,11 +340,13 @@ function onPublicationDone(
 
   markZonesInForce(core, publishing.put);
   core.changedAccess.clear();
+  // A publication "ahead" of waiting steering has no removals or placeholders.
   if (publishing.kind === "ahead") return [];
 
   for (const apex of core.removed) noteSigned(core, apex, null);
   markPlaceholders(core, publishing.hold);
   if (hadSteering) markSteeringInForce(core);
+  // These publications have removed all unwanted data from the table (`keep` in publication.ts).
   if (core.zonesDirty || hadSteering) core.mayHaveUnwanted = false;
   core.zonesDirty = false;
   core.removed.clear();
@@ -359,6 +385,7 @@ function markZonesInForce(core: ControlCore, published: readonly ZoneRecord[]): 
   }
 }
 
+/** Records that the table now has a placeholder for these zones (`held`). */
 function markPlaceholders(core: ControlCore, apexes: readonly string[]): void {
   for (const apex of apexes) {
     const record = core.zones.get(apex);

@@ -61,7 +61,10 @@ export interface RowFacts {
   awaitsFile(apex: string): boolean;
 }
 
-/** Null if there is nothing to do now. Also drops work that is done, or whose zone is gone. */
+/**
+ * Returns the job to start, or null if there is nothing to do now. Also drops work that is done, or
+ * whose zone is gone.
+ */
 export function chooseNextJob(core: ControlCore, work: ZoneWork, facts: ZoneFacts): Job | null {
   // A forwarded zone has no data, so it counts as not configured.
   const configured = core.zones.get(work.apex);
@@ -71,6 +74,7 @@ export function chooseNextJob(core: ControlCore, work: ZoneWork, facts: ZoneFact
   if (work.rows !== null && areRowsDone(core, work, record, facts)) work.rows = null;
 
   const job = work.running === null ? chooseJob(core, work, record, facts) : null;
+  // "Exhausted" means that no job is left that could bring the rows into service.
   if (work.rows !== null) work.rows.isExhausted = job === null && !isWorking(work);
   return job;
 }
@@ -81,10 +85,14 @@ export function chooseNextJob(core: ControlCore, work: ZoneWork, facts: ZoneFact
  */
 export function requestDueRetries(work: ZoneWork, now: number): boolean {
   const { signing, blocked } = work;
+  // There are three cases: a failed signing is due again; the zone is busy and needs no retry; or a
+  // review of its signatures was put off until this tick.
   if (signing !== null && signing.retryAt <= now) retrySigning(work);
   else if (isWorking(work)) return false;
   else if (work.deferredTo === "tick") work.needsReview = true;
 
+  // `blocked` is a failure that can end without a change of the zone, such as a lack of
+  // descriptors.
   const mayRetryBuild = blocked !== null && blocked.retryAt <= now;
   return work.needsReview || work.rows !== null || mayRetryBuild;
 }
@@ -97,10 +105,12 @@ function chooseJob(
 ): Job | null {
   const { apex, blocked, rows } = work;
 
-  // A draft is signed before any other job begins (drafts-first).
+  // `needsReview` means that the signatures must be compared with keys, policies and time. A draft
+  // is signed before any other job begins (drafts-first).
   if (work.needsReview) return chooseSigningJob(core, work, record, facts);
   if (work.draft !== null) return null;
 
+  // The zone's files or settings have changed since they were last read.
   if (work.isOutdated) {
     const canEdit = !work.isEditRefused && facts.canEditFiles(apex);
     return { kind: canEdit ? "edit-files" : "build" };
@@ -140,6 +150,10 @@ function areRowsDone(
   return facts.hasRows(apex, "served", rows!.version);
 }
 
+/**
+ * Chooses how to bring new rows into service: by an edit of the served version if possible,
+ * otherwise by a build ("reload"). Returns null if the rows must wait.
+ */
 function chooseJobForRows(
   core: ControlCore,
   { apex, isEditRefused }: ZoneWork,
@@ -155,6 +169,8 @@ function chooseJobForRows(
     if (!isRefused || facts.hasRows(apex, "waiting", rows.version)) return null;
   } else {
     const canEdit = !isEditRefused && facts.canEditRows(apex);
+    // Changes up to the store version `missed` are not held in memory, so the served version must
+    // have them already.
     if (canEdit && facts.hasRows(apex, "served", rows.missed)) return { kind: "edit-rows" };
   }
 

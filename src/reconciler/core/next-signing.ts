@@ -105,6 +105,10 @@ const DIGEST_ONLY: SignOrder = {
   variantsMax: 0,
 };
 
+/**
+ * Chooses the step for the order that the zone has. A "plain" zone with a ZONEMD goes through the
+ * signer too. `renewAfterSecs` in the result is the time until the next renewal of signatures.
+ */
 export function chooseNextSigningStep(
   core: ControlCore,
   work: ZoneWork,
@@ -139,6 +143,10 @@ export function chooseNextSigningStep(
 
 interface SigningSituation {
   readonly record: ZoneRecord;
+  /**
+   * The order for DNSSEC. `orders` below is something else: the forced states that transfers
+   * follow.
+   */
   readonly order: SignOrder;
   readonly orders: Orders;
   readonly inForce: ZoneInTable | null;
@@ -149,7 +157,12 @@ interface SigningSituation {
 
 const AT_TICK: Step = { kind: "defer", to: "tick" };
 
-/** Decides which version of the zone, if any, has to be signed now. */
+/**
+ * Decides which version of the zone, if any, has to be signed now. The first case that applies
+ * wins: (1) the served version, if it is due and another version waits; (2) the draft; (3) the
+ * latest version, waiting or served, if it is due, unsigned, or signed for other policy versions.
+ * If none applies, a served version that is due has a renewal waiting, which is offered again.
+ */
 function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningSituation): Step {
   const { record, order, orders, inForce, waiting, isPaused } = situation;
   const createSignJob = (of: Sign["of"], source: BuiltZone | null): Sign => {
@@ -166,6 +179,7 @@ function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningS
   // A placeholder has no SOA, and nothing to sign.
   const header = inForce !== null && inForce.header.negativeSoa.length > 0 ? inForce.header : null;
   const isServedDue = header !== null && needsRenewal(header);
+  // The unsigned form of the waiting version, or null if none waits.
   const source = waiting && (waiting.signing?.source ?? waiting);
 
   // The served version is renewed first, because the waiting one may wait for a long time
@@ -209,6 +223,7 @@ function listStatesToSignFor(
   work: ZoneWork,
   policies: readonly string[],
 ): DesiredState[] {
+  // Besides the desired state, the latest state that waits for signatures (`heldBack`) is wanted.
   const wanted = [core.desired, ...core.heldBack.slice(0, 1)];
   const refused = work.signing?.refused;
   if (refused && wanted.includes(refused)) wanted.length = wanted.indexOf(refused);
@@ -229,12 +244,15 @@ function isSignedForVersions(
   policies: readonly string[],
   job: Sign,
 ): boolean {
+  // Without signing windows the zone has only a digest, and no signatures that could be outdated.
   if (windows.length === 0) return true;
 
   const { states, isFlattened } = job;
   const wantedFlat = isFlattened
     ? listFlattenedVersions(true, listSteerings(job), policies)
     : undefined;
+  // `flattened` has the policy versions behind the plain records that transfers send for steered
+  // names. Both lists are compared as text.
   if (`${flattened}` !== `${wantedFlat}`) return false;
   return policies.every((id) => {
     const wanted = new Set(states.map((state) => computePolicyVersion(state, id)));

@@ -67,7 +67,11 @@ function hasZoneListChanged({ zonesDirty, removed }: ControlCore): boolean {
   return zonesDirty || removed.size > 0;
 }
 
-/** whole-changes: zones that belong to the new steering are still being compiled. */
+/**
+ * Whether new steering waits for zones that are still being compiled (whole-changes). Before the
+ * first steering is in force it waits for all of them, and later only for those that belong to it
+ * (`awaited`).
+ */
 export function isSteeringHeldBack(core: ControlCore): boolean {
   const { awaited, compiling } = core.zones;
   if (compiling.size === 0) return false;
@@ -91,6 +95,7 @@ export function isAnyMapCompiling(core: CoreView): boolean {
  */
 export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   core.isSteeringDelayed = false;
+  // `steeringDirty` means that the wanted steering differs from the published one.
   if (!core.steeringDirty) return publishZones(core, now);
 
   // The first table must have all zones.
@@ -98,6 +103,7 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
   if (isFirstTable && isCompiling(core)) return [];
 
   if (isSteeringHeldBack(core) || isAnyMapCompiling(core)) {
+    // `independent` lists the waiting zones that do not belong to the new steering.
     const publishable = core.zones.independent
       .values()
       .filter((zone) => isSteeringInForce(core, zone));
@@ -112,6 +118,8 @@ function publishZones(core: ControlCore, now: number): ControlEffect[] {
 
   // The steering may have changed while a zone was being signed.
   const waiting = [...core.zones.waiting.values()];
+  // A zone "covers" the steering if it has signatures for the versions of the policies that it
+  // uses.
   const allFit = waiting.every(
     (record) => hasAliasPolicies(core, record) && coversServed(core, record),
   );
@@ -124,17 +132,21 @@ function publishZones(core: ControlCore, now: number): ControlEffect[] {
  */
 function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   const waiting = [...core.zones.waiting.values()];
-  const unsigned = findSigningObstacle(core);
+  // This is "signing" while a zone is still being signed for the steering, a fault if one cannot
+  // be, and otherwise null.
+  const signingObstacle = findSigningObstacle(core);
   const ready = waiting.filter((record) => hasAliasPolicies(core, record));
+  // A zone that waits for its ALIAS policies stays in its served version, which may name the
+  // dropped policy.
   const awaitsAliases = ready.length < waiting.length && dropsPolicy(core);
 
   const mustDelay = mustDelaySteering(core, now);
   const hasMaps = areMapsComplete(core);
   core.isSteeringDelayed = mustDelay && hasMaps;
-  if (mustDelay || !hasMaps || unsigned === "signing" || awaitsAliases)
+  if (mustDelay || !hasMaps || signingObstacle === "signing" || awaitsAliases)
     return publishUnsteered(core, now);
 
-  const refusal = findPlanLimitFault(core) ?? unsigned;
+  const refusal = findPlanLimitFault(core) ?? signingObstacle;
   if (refusal === null) {
     const put = ready.filter((record) => !mayBeLeftOut(core, record));
     return publishSteering(core, now, put, steer);
@@ -147,7 +159,10 @@ function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): C
   return [...notes, ...publishUnsteered(core, now)];
 }
 
-/** An unsteered version that did not fit into the table would make the steering fail too. */
+/**
+ * Whether new steering is published without this version: it has failed to fit into the table
+ * before, and has nothing to do with the steering. It would make the steering fail too.
+ */
 function mayBeLeftOut(core: ControlCore, { waiting, zone, isWithSteering }: ZoneRecord): boolean {
   if (!core.unfit.has(waiting!) || isWithSteering) return false;
   return zone.steered.length + waiting!.policies.length === 0;
@@ -172,12 +187,15 @@ export function isUnknownPool({ isPending, endpoints }: Pool): boolean {
  */
 function awaitsSources(core: ControlCore, now: number): boolean {
   const { pools, policies } = core.desired;
-  const wasKnown = ({ id, isPending }: Policy): boolean => {
+  // True for a policy that waits for a lookup now, while its served version does not.
+  const becomesPending = ({ id, isPending }: Policy): boolean => {
     const before = isPending && findResource(servingConfiguration(core).desired.policies, id);
     return Boolean(before && !before.isPending);
   };
 
-  const waits = pools.some((pool) => pool.isKept || isUnknownPool(pool)) && policies.some(wasKnown);
+  // `isKept`: the pool uses its earlier endpoints until its first lookup succeeds.
+  const waits =
+    pools.some((pool) => pool.isKept || isUnknownPool(pool)) && policies.some(becomesPending);
   core.sourcesBy = waits ? (core.sourcesBy ?? now + SOURCES_MS_MAX) : null;
   return core.sourcesBy !== null && now < core.sourcesBy;
 }
@@ -238,6 +256,10 @@ export function findPlanLimitFault({ desired, maps }: ControlCore): Fault | null
   return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
 }
 
+/**
+ * Has the plans prepared for the new steering and the changed maps, and requests their publication
+ * together with the zones in `put`.
+ */
 export function publishSteering(
   core: ControlCore,
   now: number,
@@ -291,6 +313,8 @@ export function publishFewer(
 ): ControlEffect[] {
   const fewer = chooseZonesToRetry(put);
   const tried = new Set(fewer);
+  // Versions that are left out are remembered, so that new steering can go without them
+  // (`mayBeLeftOut`).
   for (const record of put) if (!tried.has(record)) core.unfit.add(record.waiting!);
 
   if (fewer.length === 0) return [];
@@ -314,6 +338,7 @@ function isSteeringInForce(core: ControlCore, record: ZoneRecord): boolean {
 /** placeholders: apexes of the zones that are neither in the table nor in `put`. */
 function listPlaceholders(core: ControlCore, put: readonly ZoneRecord[]): string[] {
   const { absent, waiting } = core.zones;
+  // `put` is a part of `waiting`. If it is all of it, no set needs to be built.
   const coming = put.length === waiting.size ? waiting : new Set(put.map(({ zone }) => zone.apex));
   return absent
     .keys()
@@ -342,6 +367,10 @@ function isLeftToParent(
   return parent !== undefined && !coming.has(parent) && zones.get(parent)?.inForce === true;
 }
 
+/**
+ * Records the publication in the core, and returns its effect. `put` has the new versions, and
+ * `hold` the apexes that get a placeholder. `steering` is null if it stays as it is.
+ */
 function requestPublication(
   core: ControlCore,
   now: number,
@@ -353,6 +382,8 @@ function requestPublication(
   core.publishing = { kind: steering === null ? "zones" : "steering", put, hold };
   core.publishedAt = now;
 
+  // The table may have zones of a former run, or expired data. Then `keep` lists the zones to stay,
+  // and all others go.
   const removesUnlisted = core.mayHaveUnwanted && (core.zonesDirty || steering !== null);
   return {
     kind: "publish",
@@ -380,6 +411,8 @@ function awaitsOutcomes(core: ControlCore, now: number): boolean {
   const { settleBy, firstRoundBy } = core;
   if (settleBy === null) return false;
 
+  // The wait lasts until the later of the two deadlines, and beyond it while the cluster's table of
+  // health is awaited.
   const mayWait = now < Math.max(settleBy, firstRoundBy ?? 0) || awaitsCluster(core);
   if (mayWait && isAwaitingOutcomes(core)) return true;
 

@@ -41,7 +41,10 @@ export type Serving =
 /** Something that a zone needs from another server. The zone is tried again when it has arrived. */
 type Lack = "revision" | "store" | "keys" | "signatures";
 
-/** The work that runs outside the core. Without an apex, each method answers for any zone. */
+/**
+ * The work that runs outside the core. Without an apex, a method tells whether it holds for at
+ * least one zone.
+ */
 export interface Jobs {
   /** The core counts a zone as compiled after the first result, even if another one follows. */
   isRunning(apex?: string): boolean;
@@ -90,13 +93,16 @@ interface ReadinessFacts {
   /** The zones that another server signs. */
   readonly received:
     | {
+        /** `any` tells whether there is such a zone, and `has` whether this is one. */
         any(): boolean;
         has(apex: string): boolean;
         isSigned(apex: string): boolean;
         isUnsigned(apex: string): boolean;
       }
     | undefined;
+  /** The server waits for its first revision, the configuration that its cluster distributes. */
   readonly awaitsRevision: boolean;
+  /** Readiness may still wait for the first lookups of pools that have no address yet. */
   readonly mayAwaitLookups: boolean;
   /** Null if the server may not wait for the first transfers of secondary zones, or no longer. */
   readonly transfers: FirstTransfers | null;
@@ -131,6 +137,7 @@ const AWAITS_JOB: Serving = { kind: "pending", awaits: "job" };
 const AWAITS_KEYS: Serving = { kind: "pending", awaits: "keys" };
 const AWAITS_PUBLICATION: Serving = { kind: "pending", awaits: "publication" };
 
+/** The faults that mean only that something has not arrived yet. */
 const LACKS: Partial<Record<FaultKey, Lack>> = {
   ZONE_AWAITS_REVISION: "revision",
   ZONE_STORE_UNREADABLE: "store",
@@ -200,6 +207,8 @@ function listMapFaults({ maps }: CoreView): Fault[] {
 function judgeZone(core: ControlCore, jobs: Jobs, apex: string): Serving {
   const record = core.zones.get(apex);
   if (record === undefined)
+    // A zone that is not configured counts as served once it has left the table. The `false` is
+    // `isSteered`.
     return core.removed.has(apex) ? judgeUnpublished(core, jobs, false) : SERVED;
 
   if (record.compiling || jobs.isRunning(apex)) return AWAITS_JOB;
@@ -222,6 +231,10 @@ function judgeUnpublished(core: ControlCore, jobs: Jobs, isSteered: boolean): Se
   return core.refusal.length > 0 ? failWith(core.refusal) : AWAITS_PUBLICATION;
 }
 
+/**
+ * New steering is pending while it waits for maps, zones, signatures or its publication. Otherwise
+ * it has failed if the table has refused it, or if a policy has no valid map.
+ */
 function judgeSteering(core: ControlCore, jobs: Jobs): Serving {
   if (isAnyMapCompiling(core)) return AWAITS_JOB;
   if (!core.steeringDirty) return SERVED;
@@ -253,6 +266,7 @@ function judgeMap({ maps }: CoreView, id: string): Serving {
 
 function judgeSteeredName(core: ControlCore, jobs: Jobs, apex: string, owner: string): Serving {
   const zone = judgeZone(core, jobs, apex);
+  // `isLate`: another server is still working on the zone, so the failure is not final.
   if (zone.kind === "failed" && zone.faults[0]?.isLate) return AWAITS_JOB;
   if (zone.kind !== "served") return zone;
 
@@ -290,6 +304,11 @@ export function isConfigurationInForce(
   return core.refusal.length === 0 || !isUnpublished;
 }
 
+/**
+ * Reports the first reason why the server is not ready, in this order: no revision, a wait of the
+ * start (`START_WAITS`), no zone with data, only expired signatures, first lookups, first
+ * transfers.
+ */
 function judgeReadiness(core: ControlCore, facts: ReadinessFacts): Readiness {
   const { savedTable, isStarting } = facts;
   const isServing = savedTable?.hasZoneWithData ?? core.zones.values().some((zone) => zone.inForce);
@@ -392,6 +411,8 @@ function countUnpublished(core: ControlCore, { isFirstTable, received }: Readine
     ? [...core.zones.waiting.values()].filter(({ inForce }) => !inForce)
     : [];
 
+  // Of the zones that are compiled for the first time, a first table waits for all primaries. Later
+  // only unsigned zones of another signer count.
   const isAwaited = ({ zone, inForce, waiting }: ZoneRecord): boolean =>
     !inForce && !waiting && (isFirstTable ? isPrimary(zone) : !!received?.isUnsigned(zone.apex));
   return compiled.length + [...core.zones.compiling.values().filter(isAwaited)].length;

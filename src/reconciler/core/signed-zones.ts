@@ -23,6 +23,7 @@ import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
 
+/** By policy id: the versions of that policy that a zone has signatures for. */
 type Versions = SignedFacts["versions"];
 
 /**
@@ -42,6 +43,7 @@ function covers(versions: Versions | null | undefined, state: DesiredState): boo
   return entries.every(([id, signed]) => signed.includes(computePolicyVersion(state, id)));
 }
 
+/** Caches the ids of each list of policies. */
 const policyIds = new WeakMap<object, ReadonlySet<string>>();
 
 export function hasPolicy({ policies }: Pick<DesiredState, "policies">, id: string): boolean {
@@ -54,10 +56,13 @@ export function hasPolicy({ policies }: Pick<DesiredState, "policies">, id: stri
 export function coversServed(core: CoreView, { zone, waiting }: ZoneRecord): boolean {
   const versions = readSignedVersions(waiting);
   if (versions === null) return true;
+  // The core knows the rules in force if it has planned policies, or has restored the saved
+  // steering.
   if (core.policies.size > 0 || core.saved !== null)
     return covers(versions, servingConfiguration(core).desired);
 
-  // The rules of the saved table are unknown. The served zone covers them, so the new one needs all its versions.
+  // The rules of the saved table are unknown. The served zone covers them, so the new version must
+  // be signed for every policy version that the served one is.
   const inForce = core.signedVersions.get(zone.apex);
   return Object.entries(versions).every(([id, signed]) =>
     inForce?.[id]?.every((version) => signed.includes(version)),
@@ -111,6 +116,8 @@ export function findSigningObstacle(core: CoreView): Fault | "signing" | null {
 export function chooseZonesToRetry(refused: readonly ZoneRecord[]): ZoneRecord[] {
   const sorted = sortWaitingBySize(refused);
 
+  // Finds the last zone that is larger than all zones before it together. Its index is the count of
+  // those zones.
   let outweighedCount = 0;
   let sizeSoFar = 0;
   for (const [index, { size }] of sorted.entries()) {
@@ -126,6 +133,8 @@ export function chooseZonesToRetry(refused: readonly ZoneRecord[]): ZoneRecord[]
 
 /** Sorts waiting zones by the octets that each adds to the table, smallest first. Packed zones are estimated. */
 export function sortWaitingBySize(records: readonly ZoneRecord[]) {
+  // The last offset of the shards is their total size. A packed zone has no shards, and is
+  // estimated at 256 octets a name.
   const measure = (zone: ReadyZone): number =>
     "shards" in zone ? zone.shards.at.at(-1)! : 256 * zone.ownerCount;
   return records
@@ -138,6 +147,7 @@ export function* listUncoveredZones(
   core: CoreView,
   state = core.desired,
 ): Generator<string, undefined> {
+  // These are the zones with a signed version in the table, and those with one that waits.
   for (const apex of [...core.signedVersions.keys(), ...core.zones.signed.keys()]) {
     const record = core.zones.get(apex);
     if (record === undefined || record.expired) continue;
@@ -153,6 +163,7 @@ export function listUncoveredPolicies(core: CoreView, apex: string, state: Desir
   );
 }
 
+/** The policy versions that the waiting version is signed for, or else the served one. */
 const readLatestVersions = (core: CoreView, { zone, waiting }: ZoneRecord) =>
   waiting ? readSignedVersions(waiting) : core.signedVersions.get(zone.apex);
 

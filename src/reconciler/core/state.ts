@@ -44,6 +44,7 @@ export interface ZoneRecord {
   readonly expired: boolean;
   /** The table has a placeholder for the zone, so its names get SERVFAIL. */
   readonly held: boolean;
+  /** When the zone was last compiled or found unchanged; null if it never was. */
   readonly loadedAt: number | null;
 }
 
@@ -100,6 +101,7 @@ export interface Publishing {
    * `ahead`: only `put`, since all else belongs to steering that still waits.
    */
   readonly kind: "steering" | "zones" | "ahead";
+  /** The zones whose waiting version is published. */
   readonly put: readonly ZoneRecord[];
   /** Apexes of zones that get a placeholder. */
   readonly hold: readonly string[];

@@ -32,6 +32,10 @@ export function compileChangedMaps(core: ControlCore): ControlEffect[] {
   return effects;
 }
 
+/**
+ * Marks the map as compiling, and returns the effect for it. The last good version stays in the
+ * record meanwhile.
+ */
 export function requestMapCompilation(core: ControlCore, map: GeoMap): ControlEffect {
   const old = core.maps.get(map.id);
   const source = collectMapInputs(core, map);
@@ -66,6 +70,10 @@ function collectMapInputs(core: ControlCore, map: GeoMap): MapRecord["source"] {
   return [map, pops];
 }
 
+/**
+ * Stores the result. A good map makes the steering due for publication. After an error the faults
+ * are recorded, and the last good version stays.
+ */
 export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly ControlEffect[] {
   const old = core.maps.get(event.id);
   if (old === undefined) return [];
@@ -81,11 +89,13 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
       : compileMapWithoutDatabases(core, event.id, { ...old, faults });
     if (effects !== null) return effects;
   } else {
+    // `bare` means compiled without its databases. Their faults stay visible.
     const allFaults = old.bare ? [...old.faults, ...faults] : faults;
     core.maps.set(event.id, {
       ...old,
       built,
       regions: event.regions,
+      /** The key of a latency is "<region name> <POP id>". */
       latencies: new Map(
         event.latencies?.map(({ region, pop, ms }) => [
           `${event.regions[region]!.name} ${pop}`,
@@ -137,6 +147,7 @@ function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
   const map = core.desired.maps.find((candidate) => candidate.id === id);
   if (map === undefined) return null;
 
+  // `isBuiltin` is taken out, since it selects the built-in database.
   const { isBuiltin, ...rest } = map;
   if (!hasDatabase(map)) return null;
 

@@ -34,6 +34,8 @@ export function applyZoneListChanges(
   }
   for (const { apex } of put) core.removed.delete(apex);
 
+  // A zone whose new settings give the same compiled zone only gets them stored, and is not
+  // compiled.
   const changed = put.filter((zone) => {
     const old = core.zones.get(zone.apex);
     if (old === undefined || !isSameZone(old.zone, zone)) return true;
@@ -41,8 +43,11 @@ export function applyZoneListChanges(
     return false;
   });
 
+  // `putForwarded` records a forwarded zone and returns true for it. Such a zone has nothing to
+  // compile.
   const toCompile = changed.filter((zone) => !putForwarded(core, zone));
-  // whole-changes: the version in force may name a policy that a later change removes.
+  // A zone goes with new steering if this change brings some, or if it had steered names: the
+  // version in force may name a policy that a later change removes (whole-changes).
   const isWithSteering = (old?: ZoneRecord): boolean =>
     hasOtherSteering || (old !== undefined && old.zone.steered.length > 0);
   return compileZones(core, toCompile, inForce, isWithSteering);
@@ -57,6 +62,11 @@ export function tieCompilingZonesToSteering({ zones }: ControlCore): void {
     putZone(zones, record.zone.apex, { ...record, isWithSteering: true });
 }
 
+/**
+ * Marks the zones as compiling, and returns the effect for them. `inForce` has the serials of a
+ * table that already serves at a start. `isWithSteering` tells, from the zone's previous record,
+ * whether the result must be published together with new steering.
+ */
 export function compileZones(
   core: ControlCore,
   zones: readonly Zone[],
@@ -72,6 +82,7 @@ export function compileZones(
     const expired = old?.expired === true && isSecondary(zone);
     putZone(core.zones, zone.apex, {
       zone,
+      /** A new zone is "loading", and so is one that was expired or forwarded and no longer is. */
       phase: old === undefined || old.expired !== expired ? "loading" : old.phase,
       serial: old?.serial ?? servedSerial ?? 0,
       owners: old?.owners ?? 0,
@@ -92,6 +103,8 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
   const old = core.zones.get(event.apex);
   if (old === undefined || old.zone.forward !== undefined) return [];
 
+  // `updated`: the version is the served one plus record updates. The file was not read, so its
+  // faults stay.
   const { built, now, updated = false } = event;
   const faults = updated ? old.faults : event.faults;
   // The result for an expired zone is not published (expired-has-no-data).
@@ -103,6 +116,9 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
   // A record update or a superseded result does not end a compilation that a later change has
   // requested.
   const compiling = old.compiling && (updated || event.isSuperseded === true);
+  // Without a result the zone is "stale" or "failed". With one it is "loaded", but a record update
+  // does not repair a stale file. A version that equals the saved one (`isAsSaved`) need not go
+  // with new steering.
   const next: ZoneRecord =
     built === null
       ? { ...old, phase: hasOlderVersion(old) ? "stale" : "failed", faults, compiling }
@@ -117,7 +133,8 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
         };
   putZone(core.zones, event.apex, next);
 
-  // A failed zone without data needs a placeholder, so the table must change too (placeholders).
+  // A failed zone that has no placeholder yet (`held`) needs one, so the table must change too
+  // (placeholders).
   if (next.phase === "failed" && !next.held) core.zonesDirty = true;
 
   const notes = describeZoneTransition(old, next, event);
@@ -143,6 +160,9 @@ function describeZoneTransition(
   ];
 }
 
+/**
+ * Records or clears the signing fault. A version that was signed again replaces the one that waits.
+ */
 export function onZoneSigned(core: ControlCore, event: ZoneSigned): readonly ControlEffect[] {
   const { apex, built, fault } = event;
   const old = core.zones.get(apex);
@@ -155,6 +175,7 @@ export function onZoneSigned(core: ControlCore, event: ZoneSigned): readonly Con
   return schedulePublication(core);
 }
 
+/** Ends the compilation of zones whose served version was built from their current files. */
 export function onZonesKnown(
   core: ControlCore,
   { now, zones }: ZonesKnown,
@@ -198,6 +219,7 @@ export function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly C
     return [...noteEffect([note]), ...compileZones(core, [old.zone])];
   }
 
+  // The next publication removes the zone's data, and puts a placeholder in its place.
   putZone(core.zones, apex, { ...old, expired, phase, waiting: null, inForce: false, held: false });
   core.zonesDirty = true;
   core.mayHaveUnwanted = true;

@@ -19,7 +19,10 @@ import { sameNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { ControlCore, ZoneList, ZonePhase, ZoneRecord, ZoneTable } from "./state.ts";
 
-/** The flag bits of a row. The first LIST_COUNT of them mark membership of the lists. */
+/**
+ * The flag bits of a row. The first LIST_COUNT of them mark membership of the lists of `ZoneTable`
+ * (state.ts). USED is the list of all zones.
+ */
 const USED = 1;
 const COMPILING = 2;
 const WAITING = 4;
@@ -31,10 +34,12 @@ const INDEPENDENT = 128;
 const SIGNED = 256;
 const HAS_FAULTS = 512;
 const LIST_COUNT = 10;
+/** The remaining bits hold fields of `ZoneRecord`, and have no list. */
 const IN_FORCE = 1024;
 const HELD = 2048;
 const EXPIRED = 4096;
 const WITH_STEERING = 8192;
+/** The bits from this one up hold the index of the phase in PHASES. */
 const PHASE_SHIFT = 14;
 const PHASES: readonly ZonePhase[] = ["loading", "loaded", "stale", "failed", "expired"];
 
@@ -42,6 +47,7 @@ const PHASES: readonly ZonePhase[] = ["loading", "loaded", "stale", "failed", "e
 const BLOCK_BITS = 10;
 const NO_FAULTS: readonly Fault[] = [];
 
+/** The columns of 2^BLOCK_BITS rows. Each array but `counts` has one entry for each row. */
 interface Block {
   readonly bits: Uint32Array;
   readonly serials: Uint32Array;
@@ -56,11 +62,14 @@ interface Block {
 }
 
 interface Columns {
+  /** The row number of each apex. */
   readonly rows: Map<string, number>;
   readonly blocks: Block[];
+  /** The rows of dropped zones, which are used again. */
   readonly freeRows: number[];
   /** The faults of the zones that have any, by row. */
   readonly faults: Map<number, readonly Fault[]>;
+  /** The number of members of each list, in all blocks together. */
   readonly counts: Int32Array;
   /** The row that was found last. */
   lastRow: number;
@@ -69,6 +78,7 @@ interface Columns {
 type Table = ZoneTable & { readonly columns: Columns };
 
 const indexInBlock = (row: number): number => row & ((1 << BLOCK_BITS) - 1);
+/** The position of a flag's bit, which is the index of its list in `counts`. */
 const listIndexOfBit = (bit: number): number => 31 - Math.clz32(bit);
 
 class List implements ZoneList {
@@ -104,6 +114,7 @@ class List implements ZoneList {
     }
   }
 
+  /** Returns -1 if the zone is not in this list. */
   #rowOf(apex: string): number {
     const row = this.size === 0 ? undefined : findRow(this.columns, apex);
     if (row === undefined) return -1;
@@ -231,6 +242,7 @@ function setBits(columns: Columns, row: number, bits: number): void {
   const before = block.bits[i]!;
   block.bits[i] = bits;
 
+  // `delta` is 1 if the row joins the list, -1 if it leaves, and otherwise 0.
   for (let list = 0; list < LIST_COUNT; list += 1) {
     const delta = ((bits >> list) & 1) - ((before >> list) & 1);
     block.counts[list]! += delta;
@@ -246,6 +258,7 @@ function setBits(columns: Columns, row: number, bits: number): void {
 }
 
 function addRow({ rows, blocks, freeRows }: Columns, apex: string): number {
+  // Without a free row, the rows 0 to `size - 1` are all taken, so `size` is the next.
   const row = freeRows.pop() ?? rows.size;
   rows.set(apex, row);
 
@@ -295,6 +308,7 @@ export function putForwarded(
   }
 
   const noData = { serial: 0, owners: 0, faults: [], waiting: null, loadedAt: null };
+  // `expired` makes the core keep a placeholder for the zone, as for an expired secondary.
   const state = { phase: "loaded", compiling: false, inForce: false, expired: true } as const;
   putZone(zones, zone.apex, { zone, ...noData, ...state, held: false, isWithSteering: false });
   core.zonesDirty = true;
@@ -307,9 +321,10 @@ export function isSameZone(a: Zone, b: Zone): boolean {
   if (a === b) return true;
   if (a.file !== b.file || (a.strict === true) !== (b.strict === true)) return false;
   if (a.transfer.zonemd !== b.transfer.zonemd) return false;
-  // An operator may name the file in which a secondary was kept.
+  // The same file may belong to a secondary before and to a primary after, so the role is compared
+  // too.
   if (isSecondary(a) !== isSecondary(b)) return false;
-  // A zone of the API has no file either.
+  // A forwarded zone and a zone of the API both have no file, so the file does not tell them apart.
   if ((a.forward === undefined) !== (b.forward === undefined)) return false;
   return sameNames(a.steered, b.steered) && sameValue(a.aliases, b.aliases);
 }
