@@ -98,6 +98,7 @@ export interface BuildOptions extends PackOptions {
   readonly isUrgent: boolean;
   /** The largest size of zones, in octets, that may be compiled in the calling thread. */
   readonly ownSizeMax: number;
+  /** Makes the job of a zone. It is called only when the job is about to run. */
   jobOf(zone: ZoneToCompile): ZoneJob;
 }
 
@@ -129,6 +130,7 @@ interface State {
   readonly jobMs: number;
   /** The run that each zone belongs to, by apex. */
   readonly runs: Map<string, Run>;
+  /** The running job of each map, by id. */
   readonly maps: Map<string, AbortController>;
   isClosed: boolean;
 }
@@ -137,6 +139,7 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
   const pools = createPools(entry);
   const state: State = { pools, jobMs, runs: new Map(), maps: new Map(), isClosed: false };
   return {
+    /** `buildPacks` takes the small zones that can share a pack, and passes the others on. */
     build: (builds, options) =>
       buildPacks(state, builds, options, (others) => buildBatches(state, others, options)),
     interrupt(apex, afterMs) {
@@ -169,6 +172,7 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
   };
 }
 
+/** Groups the builds into batches, and starts each in this thread or in the pool. */
 function buildBatches(state: State, builds: readonly Build[], options: BuildOptions): void {
   if (state.isClosed) return;
   // A zone whose earlier build did not finish (a setback) is built alone, so that another failure
@@ -183,6 +187,8 @@ function buildBatches(state: State, builds: readonly Build[], options: BuildOpti
   const usualBatches = [...groupIntoBatches(usual)];
   const shouldGrowPool = isWorthMoreThreads(usualBatches, builds.length);
   for (const batch of usualBatches) {
+    // This thread tries a lone batch while the pool has no thread yet, and urgent work while the
+    // pool is occupied.
     const runsInThisThread =
       (usualBatches.length === 1 && !state.pools.hasThreads()) ||
       (options.isUrgent && state.pools.isOccupied());
@@ -211,6 +217,10 @@ function buildInThisThread(
   return [];
 }
 
+/**
+ * Runs a batch in the pool. If the run ends early, by a deadline or a lost thread, the zone that
+ * was being compiled gets a failure, or null if it was interrupted. The zones after it start again.
+ */
 async function buildInPool(
   state: State,
   batch: Batch,
@@ -231,6 +241,7 @@ async function buildInPool(
 
   let failure = new Error("the compiler thread returned no result");
   try {
+    // Only a single build can be named now. A batch is renamed as it goes (`runBatch`).
     const name = builds.length === 1 ? nameBuild(builds[0]!.zone) : undefined;
     const task = { name, need: estimateJob(size), isLarge, isUrgent: options.isUrgent };
     await state.pools.run({ ...task, signal: abort.signal }, (pool, work) => {
@@ -253,6 +264,7 @@ async function buildInPool(
   if (run.ended === undefined || run.ended === run.left[0]) {
     const { zone, done } = run.left.shift()!;
     if (run.ended !== undefined) failure = new Error(`it took longer than ${deadlineMs} ms`);
+    // The run was ended by the earlier deadline of `interrupt`, which is no fault of the zone.
     const isInterrupted =
       run.ended && (run.interruptAfterMs.get(zone.apex) ?? deadlineMs) < deadlineMs;
     done(isInterrupted ? null : createFailedResult(zone, failure));
@@ -281,6 +293,7 @@ interface BatchAttempt {
   readonly isLarge: boolean;
 }
 
+/** Gives the jobs to a thread, and hands each result to its build as it arrives on the port. */
 async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchAttempt) {
   const { port1, port2 } = new MessageChannel();
   const takeResults = (results: readonly ZoneResult[]): void => {
@@ -289,6 +302,7 @@ async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchA
     run.begunAt = performance.now();
     // The results come in the order of the jobs.
     for (const result of results) {
+      // `run.left` matches the end of `jobs`, so this is the job of its first build.
       const job = jobs.at(-run.left.length)!;
       const { zone, done } = run.left.shift()!;
       state.runs.delete(zone.apex);
@@ -301,6 +315,8 @@ async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchA
   port1.on("message", takeResults);
 
   try {
+    // A large zone gets a second thread, the helper, which the links connect with the leader
+    // (two-threads).
     const links = THREADS > 1 && isLarge ? createWorkLinks() : null;
     const link = links?.leader ?? null;
     const task: ZoneBatch = { jobs, port: port2, link };
@@ -310,7 +326,8 @@ async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchA
     if (links !== null) callHelper(pool, links.helper, abort);
     await leaderDone;
   } finally {
-    // The event `close` would not come from a thread that goes idle after an error.
+    // Takes the results that are still queued. Waiting for the event `close` would not do: it does
+    // not come from a thread that goes idle after an error.
     for (
       let received = receiveMessageOnPort(port1);
       received;
@@ -362,6 +379,7 @@ async function runMap({ pools, maps, jobMs }: State, job: MapJob): Promise<MapRe
   });
 
   clearTimeout(timer);
+  // The result counts only if no later job has replaced this one, and the map is still wanted.
   return maps.get(id) === abort && maps.delete(id) ? result : null;
 }
 
@@ -381,6 +399,7 @@ function stampMapFiles({ map }: MapJob): FileStamp[] {
 
 async function compileMapHere(job: MapJob): Promise<MapResult> {
   const { compileMap } = await import("./map.ts");
+  // `keeps`: save the last good version of the map's lists, as a server does.
   return compileMap({ ...job, keeps: true });
 }
 

@@ -55,6 +55,7 @@ export interface SavedList {
 export interface MapFindings {
   readonly files: FileStamp[];
   readonly faults: Fault[];
+  /** The allowed folders. The lines of a file outside them are not quoted in faults. */
   readonly bounds?: FileBounds | undefined;
 }
 
@@ -68,8 +69,9 @@ export function savedListFile(
 }
 
 /**
- * Reads a list from `file`, or its last good version if the file has a problem. Returns null if
- * there is neither.
+ * Reads a list from `file`, which is "" if the map has none. A good list is saved as the last good
+ * version. For a list with a problem, the last good version is used. If there is none, the list is
+ * used as it is, unless it is unreadable or foreign; then the result is null.
  */
 export function readList<T extends SkippedLines>(
   file: string,
@@ -117,6 +119,7 @@ function examineList<T extends SkippedLines>(
   bounds: FileBounds | undefined,
 ) {
   const shortage = explainShortage(estimateList(Math.min(sizeOf(file), kind.sizeMax)));
+  // A string in place of the octets is the reason why the file was not read.
   const octets = shortage ?? readRegular(file, kind.sizeMax);
   if (typeof octets === "string") return { octets: null, text: "", list: null, problem: octets };
 
@@ -162,6 +165,8 @@ export function findListProblem<T extends SkippedLines>(
  * was longer.
  */
 function findTruncation(text: string, savedFile: string): string | null {
+  // The saved version is read only if the text has no final line end. `readRegular` returns a
+  // string if it fails.
   const before = savedFile === "" || /[\r\n]$/.test(text) ? "" : readRegular(savedFile);
   const earlier = typeof before === "string" ? "" : textOf(before);
   const isCut = /[\r\n]$/.test(earlier) && text.length < earlier.length;

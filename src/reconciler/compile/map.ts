@@ -73,6 +73,8 @@ export function compileMap(job: MapJob): MapResult {
 
   const pops = new Set(job.pops.map(({ id }) => id));
   const { latencyFile = "", listFolder = "" } = map;
+  // The arguments are the file, how to read and judge it (`lack` names what an unusable line
+  // lacks), and where its last good version is kept.
   const latencies = readList(
     latencyFile,
     {
@@ -108,8 +110,9 @@ export function compileMap(job: MapJob): MapResult {
 }
 
 /**
- * Reads the databases and lists, and folds them into one partition. The packaged folding is used if
- * it fits the map.
+ * Reads the databases and lists, and folds them into one partition. The packaged folding, which
+ * comes ready-made with the built-in database, is used if it fits the map. Returns null after an
+ * error.
  */
 function foldSources(job: MapJob, findings: MapFindings): FoldedMap | null {
   const { map } = job;
@@ -194,6 +197,8 @@ function readResolverList(
     { file: savedFile, writes: keeps },
     findings,
   );
+  // `uses` has the entries that give the addresses of a resolver's users. Only they need a
+  // database.
   if (list === null || list.uses.length === 0) return list;
 
   const place = { file: resolverFile, line: 0, column: 0 };

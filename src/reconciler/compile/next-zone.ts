@@ -28,7 +28,7 @@ import { readChangedZone, type ZoneJob } from "./zone.ts";
 
 export interface ServedTable {
   readonly views: TableViews;
-  /** 0 without a table. */
+  /** The offset of the table's root in `views`; 0 without a table. */
   readonly root: number;
 }
 
@@ -36,7 +36,10 @@ export interface NextZoneReview extends RecordHarms {
   readonly faults: readonly Fault[];
   /** The file overrides at least one row of the store. */
   readonly overrides: boolean;
-  /** The record types of each of `owners`. A zone with errors would not be loaded, so it has no types, ends or harms. */
+  /**
+   * The record types of each name that the caller has asked for (`owners`). A zone with errors
+   * would not be loaded, so it has no types, ends or harms.
+   */
   readonly types: ReadonlyMap<string, readonly number[]>;
   /**
    * For each of `owners`, the end of its chain of CNAMEs and similar pointers, where it gets its
@@ -59,8 +62,9 @@ export interface ChangedZones {
 }
 
 /**
- * Returns a lookup of all zones as they will be after a change. The file of a zone in `jobs` is
- * read only when it is looked up.
+ * Returns a lookup of all zones as they will be after a change. The lookup gives null for a zone
+ * whose records are unknown, and undefined if there is no such zone. The file of a zone in `jobs`
+ * is read only when it is looked up.
  */
 export function createZonesAfterChange(
   { served, unknown, steering }: ChangedZones,
@@ -96,7 +100,11 @@ export function addChainEnds(
     if (!ends.has(owner)) ends.set(owner, findChainEnd(nameFromText(owner)!, zones));
 }
 
-/** `owners`: the names whose types and ends the caller needs. `others`: all zones after the change. */
+/**
+ * Reads the next version of a zone, and compares it name by name with the served one. `owners`
+ * lists the names whose types and ends the caller needs. `others` looks up all zones after the
+ * change.
+ */
 export function reviewNextZone(
   { views, root }: ServedTable,
   job: NextZoneJob,
@@ -107,6 +115,7 @@ export function reviewNextZone(
   const types = new Map<string, readonly number[]>();
   const ends = new Map<string, ChainEnd>();
   const overrides = overridden.length > 0;
+  // `repointed` stays empty unless there is a served version to compare with.
   const result = { aliases: createAliasEffects(), repointed: [], faults, overrides, types, ends };
   if (zone === null) return { ...result, harms: [] };
 
@@ -122,12 +131,15 @@ export function reviewNextZone(
   const childApexes = new Set(job.children);
   const hidden = createHiddenNames(job.apex, (name) => childApexes.has(name));
   const servedAt = (owner: Uint8Array) => readTypesInTable(views, served, owner);
+  // Each name is passed with two lookups: its record types as served, and those in the next
+  // version.
   for (const owner of childApexes.size > 0 ? listOwners(zone) : [])
     hidden.addRecords(owner, (name) => servedAt(name).records, recordsAt);
   if (served === null) return { ...result, harms: hidden.harms() };
 
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const before = { apex: served.apex, shards, policies: served.aliases, recordsAt: servedAt };
+  // The last argument has the lookups of all zones, before and after the change.
   const work = reviewVersion(before, next, [listOwners(zone)], children, [
     zonesInTable(views, root),
     others,
@@ -139,7 +151,10 @@ export function reviewNextZone(
   return { ...result, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
 }
 
-/** The counterpart of `readTypesInTable` for a zone that is not built. */
+/**
+ * Returns a lookup of the types and pointers at a name, for a zone that is not built.
+ * `readTypesInTable` does the same for the table.
+ */
 function createFileTypeLookup(
   zone: ScannedFile,
   job: NextZoneJob,
@@ -147,6 +162,7 @@ function createFileTypeLookup(
   let parents: ReadonlySet<string> | undefined;
   return (owner) => {
     const records = typesAt(zone, owner);
+    // Type 0 stands for "none", and gives no records.
     const findRdatas = (type = 0) =>
       records.includes(type)
         ? listFileRRsetsAt(zone, owner).find((set) => set.type === type)!.rdatas

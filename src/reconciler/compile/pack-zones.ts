@@ -71,6 +71,7 @@ const NOT_CHECKED = 2;
 /** A pack that is being filled. */
 interface Packing extends Omit<PackedZones, "octets" | "stamps" | "more"> {
   readonly job: PackJob;
+  /** Writes the buffer of the pack. `w.at` is its end so far. */
   readonly w: Writer;
   readonly stamps: string[];
   readonly more: Map<number, ZoneExtras>;
@@ -112,6 +113,8 @@ export function packZones(
     more: new Map(),
   };
 
+  // The addon gets each zone first, and TypeScript takes those that it declines. If both decline,
+  // nothing is written, and the zone's range in `at` is empty.
   for (let i = 0; i < count; i += 1) {
     const rows = stored.get(i);
     if (usableNative === null || !packWithAddon(packing, i, usableNative, rows))
@@ -125,12 +128,17 @@ export function packZones(
   return { octets, at, stamps: packing.stamps, endsLine, more: packing.more };
 }
 
+/** Takes back all that was written from the offset `to` on, and zeroes it for the next use. */
 function rewind(w: Writer, to: number): void {
   w.octets.fill(0, to, w.at);
   w.at = to;
 }
 
-/** Null if the store cannot be read, which the compilation of each zone reports. */
+/**
+ * Returns the zones that are in the store, by their index in the job. The value is a zone's rows as
+ * text, or null if the addon cannot take it. The whole result is null if the store cannot be read,
+ * which the compilation of each zone reports.
+ */
 function readStoredZones({ store, apexes, files }: PackJob): Map<number, StoredText | null> | null {
   try {
     return store === undefined ? new Map() : readStoredTexts(store, apexes, files);
@@ -143,7 +151,7 @@ const NONE: readonly never[] = [];
 
 /**
  * Returns false if the addon declines the zone. `rows` is undefined for a zone that is not in the
- * store.
+ * store, and null for one that is in the store but not fit for the addon.
  */
 function packWithAddon(
   packing: Packing,
@@ -165,10 +173,12 @@ function packWithAddon(
   return true;
 }
 
+/** Compiles zone `i` with zone.ts. It records nothing if the zone cannot be packed (P2). */
 function packWithTypeScript(packing: Packing, i: number, hasRows: boolean): void {
   const result = compileSmall(hasRows ? packing.job : { ...packing.job, store: undefined }, i);
   if (!result?.built) return;
 
+  // A zone with ALIAS records has policies, and goes into `more` instead of the buffer (P3).
   const unpacked = result.built.policies.length > 0 ? { built: result.built } : null;
   if (unpacked === null && !putZone(packing.w, result.built)) return;
 
@@ -190,6 +200,7 @@ export function createEmptyPack(count: number): PackedZones {
   };
 }
 
+/** Returns null if the zone is large, may take long, or includes other files (P2). */
 function compileSmall({ apexes, files, ...shared }: PackJob, i: number): ZoneResult | null {
   const file = files[i]!;
   const isFromStore = file === "";
@@ -226,6 +237,8 @@ function putZone(w: Writer, zone: BuiltZone): boolean {
 
   const start = putSegment(w, header.octets);
   const unverified = [start];
+  // Appends a shard or denial segment, and writes its offset into entry `i` of a list in the
+  // header. `list` is the header field that holds the offset of that list. An entry has 4 octets.
   const putLeaf = (list: number, i: number, octets: Uint8Array, isVerified: boolean): void => {
     const ref = putSegment(w, octets);
     put32(w, start + w.view.getUint32(start + SEGMENT_SIZE + list, true) + 4 * i, ref);

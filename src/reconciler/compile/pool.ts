@@ -57,6 +57,7 @@ export interface CompilerData {
   readonly control: SharedArrayBuffer | null;
 }
 
+/** The pools of `beginPool` that nobody has taken over yet, by the URL of their entry. */
 const earlyPools = new Map<string, Piscina>();
 
 /** Begins a pool for the compiler at `entry`, unless there is one. */
@@ -77,6 +78,7 @@ export function takeBegunPool(entry: URL): Piscina | null {
 export interface Task extends Pick<WorkOrder, "name" | "need" | "needMin" | "signal"> {
   /** The task takes long, and can use all threads. */
   readonly isLarge?: boolean;
+  /** The task must not wait for long ones (spare-thread). */
   readonly isUrgent?: boolean;
 }
 
@@ -92,6 +94,7 @@ export interface Pools {
   close(): Promise<void>;
 }
 
+/** A pool and its running tasks. `pool` is null before its first use, and after `close`. */
 interface Slot {
   pool: Piscina | null;
   /** The running tasks, each with the time from which it counts as long. */
@@ -111,11 +114,13 @@ export function createPools(entry: URL): Pools {
     const { isUrgent = false } = order;
     const slot = isUrgent && !isLarge && isOccupied() ? spare : main;
     const pool = (slot.pool ??= createPool(entry));
+    // A large task counts as long at once, and any other after GROW_AFTER_MS.
     const task = { longFrom: isLarge ? 0 : performance.now() + GROW_AFTER_MS };
     slot.tasks.add(task);
 
     try {
       return await runStoppable({ ...order, stage: "job" }, (running) => {
+        // `close` has taken the pool away meanwhile.
         if (slot.pool !== pool) throw new Error("the server is stopping");
         wakePool(pool, isLarge);
         const result = work(pool, running);
@@ -132,6 +137,7 @@ export function createPools(entry: URL): Pools {
     run,
     isOccupied,
     warmUp() {
+      // Two empty jobs start two threads. Their failure does not matter.
       for (const _ of ["leader", "helper"])
         run({ isLarge: true, need: 0 }, (pool) => pool.run(null, { name: "nothing" })).catch(
           () => {},

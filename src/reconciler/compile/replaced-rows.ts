@@ -76,6 +76,8 @@ function compareStores(
   const { zone: present, basis } = read;
   if (present === null) throw new Error(`${zone.apex}: ${mainFault(read.faults)?.detail}`);
 
+  // `basis` names the file and the version of the store that the zone is made from. It has a
+  // `rebase` while the rows still belong to another file.
   const isSigned = isSignedFile(present);
   if (basis!.rebase !== undefined && !isSigned) {
     throw new Error(`${zone.apex}: its file has changed, and is not merged with the store yet`);
@@ -86,6 +88,8 @@ function compareStores(
     present,
     isSigned,
   });
+  // The rows of one owner are carried over together or not at all, and only if the zone stays
+  // valid.
   const byOwner = [...Map.groupBy(candidates, ({ oldRow }) => ownerKeys(oldRow.owner)).values()];
   const taken = new Set(
     selectValidOwners(byOwner, [], (rows) => isZoneValidWithRows(zone, present, rows)),
@@ -108,13 +112,19 @@ interface ServedZone {
   readonly isSigned: boolean;
 }
 
-/** Merges each row of the replaced store with the served zone. Rows that cannot be merged are `lost`. */
+/**
+ * Merges each row of the replaced store with the served zone. A row ends in one of three ways: it
+ * adds nothing and is skipped, it cannot be merged and is `lost`, or its merge is a candidate to be
+ * written. `baseOf` is the digest of an RRset, and a row's `base` is that of the RRset before the
+ * change ("" if there was none).
+ */
 function mergeOldRows(
   oldStore: StoreReader,
   reader: StoreReader,
   { apex, present, isSigned }: ServedZone,
 ): { candidates: Candidate[]; lost: RRsetRow[] } {
   const scope = zoneScope(apex);
+  // The old store has entries of a cluster's log, so the cluster may have seen its rows.
   const hasCommonPast = oldStore.head().position > 0;
   const { ttls } = readZonePast(oldStore, scope);
   const lost: RRsetRow[] = [];
@@ -131,6 +141,8 @@ function mergeOldRows(
     const merged = isUnmergeable
       ? null
       : mergeWithServed(oldRow, served ?? { ...oldRow, rdatas: [] }, ttls);
+    // The merged row keeps the base of the cluster's row. Without one, its base is the served
+    // RRset.
     const base = stored?.value ? decodeRRset({ ...stored, value: stored.value }).base : null;
     const row = merged && { ...merged, base: base ?? baseOf(served) };
     if (row === null) lost.push(oldRow);
@@ -148,9 +160,13 @@ interface Candidate {
 
 type Owners = readonly (readonly Candidate[])[];
 
-/** Merges a row of the replaced store with the served RRset. Returns null if they conflict. */
+/**
+ * Merges a row of the replaced store with the served RRset. Returns null if they conflict. `ttls`
+ * lists the TTLs that the row's base may have had.
+ */
 function mergeWithServed(oldRow: RRsetRow, served: RRset, ttls: readonly number[]): RRset | null {
   const { owner, type } = oldRow;
+  // With "other", the served RRset wins a conflict.
   const { rrset, conflict } = mergeRRset(oldRow, served, ttls, "other");
   const copy = { owner, type, ttl: rrset.ttl, rdatas: rrset.rdatas.map((rdata) => rdata.slice()) };
   if (conflict === null) return copy;
@@ -191,6 +207,7 @@ function isZoneValidWithRows(zone: Zone, present: ScannedFile, rows: readonly RR
   const steered = buildIndexOfSteeredNames(
     mapValues(toPackedNames(zone.steered), keepFileSteering),
   );
+  // The digest and the serial do not matter for the check, so they are "" and 1.
   const { value, index } = applyRowsAndSerial(
     { ...present, apex: zone.apex, digest: "", steered },
     rows,

@@ -34,6 +34,7 @@ import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { type Written, withDefaultMap, writtenSections } from "../../steering/resource/written.ts";
 
 export interface RevisionSource {
+  /** The digest of each file of the revision, by path. */
   readonly tree: Tree;
   read(digest: FileDigest): Promise<Uint8Array>;
   readonly scratch: ReturnType<typeof createScratch>;
@@ -43,6 +44,7 @@ export interface RevisionSource {
 
 export interface RevisionConfig {
   readonly state: DesiredState;
+  /** The configuration as it is written, before decoding. */
   readonly raw: Readonly<Record<string, unknown>>;
   /** The path of a zone's file in the revision. */
   pathOf(zone: Zone): string;
@@ -116,6 +118,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
     scratch.write(join(name, path), new Uint8Array());
   }
 
+  // Paths are resolved against this folder. It exists only if zone folders had to be listed.
   const root = hasFolders ? scratch.pathOf(name) : resolve(name);
   const resolvePath = (path: string): string => resolve(root, path);
   const hasFile = (file: string): boolean => tree.has(relative(root, file));
@@ -162,6 +165,8 @@ const FILE_SECTIONS = ["keys", "remotes", "probes", "loads", "maps", "sources"];
  */
 export async function readNextConfig({ stateFolder, changes, text }: NextConfigJob) {
   const missing = new Set<FileDigest>();
+  // If the job has the text, it stands in for the file. The configuration is the only file that is
+  // read.
   const source = {
     ...openNextRevision(stateFolder, changes, missing),
     ...(text && { read: async () => text }),
@@ -197,13 +202,16 @@ export async function fetchZone(source: RevisionSource, first: string): Promise<
     if (!tree.has(path) || !isSafeRelativePath(path)) continue;
     const octets = await read(tree.get(path)!);
     scratch.write(join(name, path), octets);
+    // This call only finds the `$INCLUDE` paths. The callback would return their sizes, which do
+    // not matter here.
     estimateDirectiveOutput(octets, (included) => {
       paths.add(join(dirname(path), included));
       return 0;
     });
   }
 
-  // The review does not read a zone file of the server, and reports it as missing.
+  // A path outside the revision would name a file of the server. A path that does not exist is
+  // returned instead, so the review reports the file as missing.
   return scratch.pathOf(
     isSafeRelativePath(first) ? join(name, first) : join(name, "file outside the revision"),
   );

@@ -54,7 +54,7 @@ export interface NextZone
   readonly path: string;
   /** The files that it is served from now. */
   readonly files: readonly FileStamp[];
-  /** Names whose types are wanted. */
+  /** The names whose record types the caller needs. */
   readonly owners: readonly string[];
 }
 
@@ -62,8 +62,8 @@ export interface NextSignedZone extends SignedZone {
   /** The path of its file in that revision; "" without one. */
   readonly path: string;
   /**
-   * The file in force, if the zone's steered names change. The table then does not show the zone's
-   * hints.
+   * The file in force, if the zone's steered names change; otherwise null. The table then does not
+   * show the zone's hints, so the file is read.
    */
   readonly resteered: string | null;
 }
@@ -74,7 +74,7 @@ export interface RevisionZonesJob extends ChangedZones {
   /** The file bounds of the revision in force. */
   readonly bounds: FileBounds;
   readonly zones: readonly NextZone[];
-  /** Names in any zone whose `ends` are wanted. */
+  /** The names, in any zone, whose `ends` the caller needs. */
   readonly owners: readonly string[];
   readonly signed: readonly NextSignedZone[];
 }
@@ -86,10 +86,14 @@ export interface RevisionZones {
   readonly harms: string[];
   /** One line for each zone that servers would not load. */
   readonly rejected: string[];
+  /** The effects of the change on ALIAS records. */
   readonly aliases: AliasEffects;
   readonly faults: Fault[];
+  /** The record types of each name in the `owners` of a zone. */
   readonly types: Map<string, readonly number[]>;
+  /** For each requested name: where its chain of CNAMEs and similar pointers ends. */
   readonly ends: Map<string, ChainEnd>;
+  /** The names whose pointer gets another target. */
   readonly repointed: Repointed[];
   /** The zones that get other records. */
   readonly edited: Set<string>;
@@ -117,6 +121,10 @@ const DATA_MAX = 120;
 /** Once there are so many findings, those of further zone files are left out. */
 const FAULTS_MAX = 1000;
 
+/**
+ * Copies the changed zone files to a scratch folder, reviews each zone, and then the signing. The
+ * folder is removed at the end.
+ */
 export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   const { stateFolder, changes } = job;
   const missing = new Set<FileDigest>();
@@ -197,6 +205,8 @@ function reviewSignedZones(
 ): void {
   for (const signed of job.signed) {
     const { apex } = signed.zone;
+    // The records come from the new file, or else from the file in force. With null they come from
+    // the table.
     const file = newFiles.get(apex) ?? signed.resteered;
     const bounds = newFiles.has(apex) ? jobs.get(apex)!.bounds : undefined;
     const store = findStore(reader, job.stateFolder, apex);
@@ -206,6 +216,10 @@ function reviewSignedZones(
   }
 }
 
+/**
+ * Adds the review of one zone to the result. A zone that keeps its file adds only its chain ends,
+ * and whether it is rejected.
+ */
 function addReview(result: RevisionZones, zone: NextZone, review: NextZoneReview): void {
   const { apex, strict, keepsFile } = zone;
   for (const [owner, end] of review.ends) result.ends.set(owner, end);
@@ -258,6 +272,7 @@ function isServedFrom(
   { files: [mainFile, included] }: NextZone,
   digest: FileDigest | undefined,
 ): boolean {
+  // Only a zone without includes is compared, and only if its file is unchanged since it was read.
   if (
     mainFile === undefined ||
     included !== undefined ||
@@ -269,6 +284,7 @@ function isServedFrom(
   return typeof octets !== "string" && hash("sha256", octets) === digest;
 }
 
+/** Yields one line for each change at run time that the new file overrides. */
 function* listOverriddenRows(
   reader: StoreReader,
   { apex, file, bounds }: NextZoneJob,
@@ -281,6 +297,8 @@ function* listOverriddenRows(
   const isUnexported = createUnexportedTest(buildIndexOfSteeredNames([]));
   const rows = readRRsetRows(reader, scope);
   const past = readZonePast(reader, scope, { ...changed, isUnexported });
+  // The file may override a whole row, a change that has no row because the last file agreed with
+  // it (`lostChange`), or a part of a row.
   for (const verdict of judgeRows(zone, rows, past)) {
     if (verdict.fate === "overridden") yield describeRow(verdict.row);
     else if (verdict.lostChange) yield describeRow(verdict.lostChange);

@@ -33,6 +33,7 @@ export interface RowEdit {
   /** Null if the served zone already has all the changes. */
   readonly built: BuiltZone | null;
   readonly basis: ZoneBasis;
+  /** Passed on to the next edit, so that the names are not counted again. */
   readonly children: Children;
 }
 
@@ -42,6 +43,9 @@ export interface RowsJob {
   readonly basis: ZoneBasis;
   /** All rows that were written after `basis`, by key. */
   readonly rows: ReadonlyMap<string, Row>;
+  /**
+   * The zone's counts of the names below each name. They are null until an edit first needs them.
+   */
   readonly children: Children;
 }
 
@@ -52,11 +56,14 @@ export interface RowsJob {
 const QUICK_ROWS_MAX = 256;
 /** The names of so many shards are counted within some milliseconds. */
 const QUICK_SHARDS_MAX = 256;
+/** An edit of rows may touch any owner. */
 const NOTHING_FIXED: ReadonlySet<string> = new Set();
 
 /** Whether the control thread may do the job itself. */
 export function isQuickEdit({ inForce, rows, children }: RowsJob): boolean {
   if (rows.size > QUICK_ROWS_MAX) return false;
+  // Counting children reads all shards. That is quick if it is done already, or if there are few
+  // shards.
   if (children.counts !== null || inForce.header.shardRefs.length <= QUICK_SHARDS_MAX) return true;
   return ![...rows.values()].some(mayCountChildren);
 }
@@ -87,11 +94,14 @@ export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit |
   const sets = listChangedRRsets(basis, rows);
   const counter = rows.get(SERIAL_KEY)?.value;
   const serial = counter ? decodeCounter(counter) : basis.serial;
+  // A full compilation is also needed if the served serial is ahead of that of the rows.
   if (sets === null || serialNewer(header.serial, serial)) return null;
   if (sets.some((set) => concernsAlias(inForce, set))) return null;
 
   const soa = sets.find(({ type }) => type === Type.SOA) ?? zoneSoa(views, header);
   const rdatas = soa.rdatas.map((rdata) => soaWithSerial(rdata, serial));
+  // Pairs each changed RRset, and the SOA with its new serial, with the served one. `now` is null
+  // if the RRset is deleted, or if steering hides it.
   const pairs = [...sets.filter((rrset) => rrset !== soa), { ...soa, rdatas }].map((set) => {
     const node = wholeNode(views, header, set.owner);
     const steered = node?.steered.map(({ type }) => type) ?? [];
@@ -100,6 +110,7 @@ export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit |
   });
 
   const diff = diffOfPairs(pairs);
+  // The new basis has the store version that last wrote the zone's `file` or `serial` row.
   const version = Math.max(...[FILE_KEY, SERIAL_KEY].map((key) => rows.get(key)?.version ?? 0));
   const nextBasis = { file: basis.file, resets: basis.resets, version, counter: serial, serial };
   if (diff.added.length + diff.removed.length === 0)
@@ -130,26 +141,32 @@ function concernsAlias({ views, header, policies }: ZoneInForce, { owner, type }
 
 /**
  * Returns the new state of each changed RRset, or null if that cannot be known without reading the
- * zone file.
+ * zone file. A `rebase` in the basis means that the served zone comes from a changed file, which
+ * the store had not recorded yet. The `file` row names the file that the rows belong to.
  */
 function listChangedRRsets(
   { file, rebase }: ZoneBasis,
   rows: ReadonlyMap<string, Row>,
 ): RRset[] | null {
   const fileRow = rows.get(FILE_KEY);
+  // Without a new `file` row, this must be an ordinary change: it has a new serial, and no rebase
+  // is outstanding.
   if (fileRow === undefined && (rebase !== undefined || !rows.has(SERIAL_KEY))) return null;
+  // A new `file` row must name the file that is served.
   if (fileRow && (fileRow.value === null || decodeFile(fileRow.value).digest !== file)) return null;
 
   // The rebase in the store may have been written by version 0.3.0, which does not merge.
   if (rebase?.isMerged) return null;
 
+  // The keys of the rows that the served file overrides; null if it overrides all.
   const dropped = rebase?.dropped === "all" ? null : new Set(rebase?.dropped);
   const sets: RRset[] = [];
   for (const { key, value, version } of rows.values()) {
     if (!key.startsWith(RRSET_KEYS)) continue;
     if (value !== null) sets.push(decodeRRset({ key, value }));
     // A row that was deleted after the `file` row was written is a deleted RRset (R3 of
-    // zone-rows.ts).
+    // zone-rows.ts). An earlier deletion belongs to a rebase, and must be one that the served zone
+    // has made too.
     else if (version > (fileRow?.version ?? 0))
       sets.push({ ...nameOfKey(key), ttl: 0, rdatas: [] });
     else if (dropped?.has(key) === false) return null;

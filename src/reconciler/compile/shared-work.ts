@@ -82,6 +82,7 @@ export function doParts<W, R>(
     missing -= 1;
   }
 
+  // The counter is used up. The parts still missing are with the helper.
   while (missing > 0) {
     const { part, result, error } = waitForMessage(link, BELL_HELPER) as PartDone;
     if (error !== undefined) throw error;
@@ -116,6 +117,9 @@ export function assistLeader<W, R>(link: WorkLink, doPart: DoPart<W, R>): void {
   }
 }
 
+/**
+ * Returns the number before the addition. A number beyond the last part means that none is left.
+ */
 function takeNextPart(counter: Int32Array): number {
   return Atomics.add(counter, 0, 1);
 }

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Rebases the stored rows of a zone onto its changed file. The merge (src/state/merge/records)
- * gives a verdict for each row. This file turns the verdicts into the rows that are served on top
- * of the new file, and into the writes that record this file as their base.
+ * gives a verdict for each row: it still "counts" and is served, the file has absorbed it, or the
+ * file overrides it. This file turns the verdicts into the rows that are served on top of the new
+ * file, and into the writes that record this file as their base. The "past" of a zone is the
+ * history that later merges need, such as the changes that files have "taken" up.
  */
 
 import type { FaultKey } from "../../base/common/faults.ts";
@@ -35,6 +37,7 @@ import { decodeRRset, encodeRRset, type RRsetRow, rowKey } from "../../state/sto
 
 export interface RebaseInput {
   readonly reader: StoreReader;
+  /** The zone's scope in the store. */
   readonly scope: string;
   readonly file: ScannedFile & ChangedFile;
   /** The file was written by a flush, which moves the stored changes into the file for good. */
@@ -96,16 +99,22 @@ function collectVerdicts(
   past: ZonePast,
   nextPast: ReturnType<typeof createNextPast>,
 ) {
+  // A packer holds rows compactly as text.
   const mergedRows = createPacker();
   const droppedKeys: string[] = [];
   const rewrittenKeys: string[] = [];
   const overridden: string[] = [];
+  // The TTLs of the file's RRsets at the owners of rewritten rows. Later merges need them, since a
+  // base is only a digest.
   const baseTtls = new Set<number>();
+  // The rows that count, and how many of them are written to the store.
   let keptCount = 0;
   let writtenCount = 0;
   let { isStale } = past.exported;
 
   for (const verdict of judgeRows(file, rows, past)) {
+    // `row` is the change as merged with the file. `stored` is the row in the store, if there is
+    // one.
     const { row, fate, stored } = verdict;
     const key = rowKey(row);
     nextPast.add(key, verdict);
@@ -116,10 +125,11 @@ function collectVerdicts(
     }
 
     keptCount += 1;
-    // The export is stale if it lacks a change that is older than the export, since an editor may
-    // have removed it.
+    // An export is a zone file that was written with the rows in it. It is stale if it lacks a
+    // change that is older than the export, since an editor may have removed it.
     if (past.exported.mayBeEdited)
       isStale ||= !past.exported.later.has(key) && !past.isUnexported(row) && isChange(row);
+    // The merge has left the row as it is, so nothing is written.
     if (row === stored) continue;
 
     mergedRows.add(key, encodeRRset(row));
@@ -160,19 +170,24 @@ function* listCountingRows(
 }
 
 /**
- * Collects the rows of src/state/merge/records/past.ts for the changed file. Their stored form depends on which changes that
- * file lacks, which is known only after the last verdict. So they are kept as drafts, and encoded again at the end.
+ * Collects the history rows (src/state/merge/records/past.ts) for the changed file: for each RRset,
+ * the changes that files have taken up. Their stored form depends on which changes this file lacks,
+ * which is known only after the last verdict. So `add` keeps them as drafts, and `puts` encodes
+ * them again at the end.
  */
 function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: ZonePast) {
   /** `after` is encoded as if the file lacked nothing. It is missing for an untouched row, and null for a deleted one. */
   const drafts = createPacker<[key: string, before: string | null, after?: string | null]>();
+  // The store versions of the remembered changes that this file lacks.
   const lackedVersions = new Set<number>();
   const isGone = createLongGoneTest(past.files);
 
   return {
     add(key: string, { taken = [], takenText = null, isUntouched }: Verdict): void {
+      // Nothing is stored for this RRset, and nothing needs to be.
       if (takenText === null && (taken.length === 0 || isFlushed)) return;
 
+      // The history is unchanged, is forgotten because it is old and too large, or is replaced.
       if (isUntouched) drafts.add(key, takenText);
       else if (isGone(taken) && past.takenSizes().all > EXPIRY_SIZE)
         drafts.add(key, takenText, null);
@@ -188,6 +203,8 @@ function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: Z
       const lacks = [...lackedVersions];
       yield putKnownFile(scope, past, file.digest, lacks);
 
+      // Returns a function that converts a text, encoded for a file that lacks the versions `from`,
+      // to one for this file.
       const createRecoder = (from: readonly number[]) => {
         const isSame = `${from}` === `${lacks}`;
         return (key: string, text: string | null) =>

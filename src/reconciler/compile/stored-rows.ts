@@ -63,6 +63,7 @@ export interface StoreJob {
 export type SerialFloor = Pick<ZoneBasis, "file" | "counter" | "serial">;
 
 export interface Overlaid extends ScannedFile {
+  /** The file and the version of the store that the zone was made from. */
   readonly basis: ZoneBasis;
   /** The RRsets whose rows the file overrides, as "name TYPE". */
   readonly overridden: readonly string[];
@@ -88,7 +89,11 @@ export function getSharedStoreReader(stateFolder: string): StoreReader {
   return reader;
 }
 
-/** Reads the head of a zone, and none of its RRsets. Throws if the store cannot be read. */
+/**
+ * Reads the head of a zone (its version, file and serial in the store), and none of its RRsets.
+ * `resets` changes when the store is replaced, and is 0 for a zone that the store has never had.
+ * Throws if the store cannot be read.
+ */
 export function peekRows({ stateFolder }: StoreJob, apex: string): ZoneHead & { resets: number } {
   const reader = getSharedStoreReader(stateFolder);
   return reader.consistently(() => {
@@ -102,7 +107,11 @@ export interface OverlayInput extends ScannedFile, ChangedFile {
   readonly steered: Steered;
 }
 
-/** Throws if the store cannot be read. `onMany` is called before a great many rows are read. */
+/**
+ * Applies the zone's rows to its file, and chooses the serial. If the file is not the one that the
+ * rows belong to, they are merged with it first. Throws if the store cannot be read. `onMany` is
+ * called before a great many rows are read.
+ */
 export function overlayRows(
   job: StoreJob,
   file: OverlayInput,
@@ -114,6 +123,7 @@ export function overlayRows(
     const scope = zoneScope(file.apex);
     const rows = () => readRRsetRows(reader, scope, onMany);
     const fileSerial = readFileSerial(file) ?? head.serial;
+    // `head.file` is the file that the rows belong to, or null if the zone has no rows.
     const isChanged = head.file !== null && head.file.digest !== file.digest;
 
     const revisionFault = isChanged ? refuseEarlierFile(job, head, file.apex) : null;
@@ -123,8 +133,11 @@ export function overlayRows(
     const rebased: Rebased = isChanged
       ? mergeWithFile({ reader, scope, onMany }, head, file, rows)
       : { counted: rows(), overridden: [], dropped: [] };
+    // `counted` has the rows to serve. `writes` is what the store needs in order to follow the
+    // file.
     const { counted, overridden, warnings, ...writes } = rebased;
 
+    // A file that is signed elsewhere keeps its serial.
     const next = isSignedFile(file) ? fileSerial : chooseSerial(head, file.digest, fileSerial, job);
     // In a cluster, a merge that rewrites rows skips one serial (merged-serial).
     const serial = writes.isMerged && job.revision !== undefined ? nextCount(next) : next;
@@ -132,6 +145,7 @@ export function overlayRows(
 
     // The store needs a write if it has another file or another serial.
     const { version, resets } = head;
+    // `counter` is the serial in the store, and `serial` the one to serve.
     const counter = head.file === null ? null : head.serial;
     const basis = { file: file.digest, version, resets, counter, serial };
     const rebase: Rebase = { fileSerial, ...writes };
@@ -143,6 +157,7 @@ export function overlayRows(
 /** The rows must not be merged with a file of an earlier revision (no-earlier-file). */
 function refuseEarlierFile(job: StoreJob, head: ZoneHead, apex: string): Fault | null {
   const revision = head.file?.revision ?? 0;
+  // A server outside a cluster has no revision, so its file is never earlier.
   const isFileEarlier = revision > (job.revision ?? revision);
   if (!isFileEarlier) return null;
 
@@ -182,6 +197,10 @@ export function applyRowsAndSerial(
   return zone;
 }
 
+/**
+ * Returns the serial that follows from the file and the store, raised if needed to the `floor`, or
+ * to the serial after it.
+ */
 function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
   const serial = computeServedSerial(head, { digest, serial: inFile });
   if (floor === undefined || head.file === null) return serial;
@@ -195,12 +214,15 @@ function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }:
 /** Each row replaces its RRset in the file. The other records keep their lines, so that findings still point to them. */
 function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): ZoneValue {
   const { typesOf } = createSteeredTypes(steered);
+  // One flag for each record of the file: 1 if a row replaces it.
   const isHidden = new Uint8Array(value.recordCount);
 
   // The rows can be read only once, so this also marks the records that they replace.
   function* listServedRows(): Generator<RRset> {
     for (const row of rows) {
       const owner = index.find(row.owner, 0, row.owner.length);
+      // The RRset takes the positions `from` to `to` in `index.order`. `from` is negative if the
+      // file lacks it.
       const from = findRRset(value, index, owner, row.type);
       const to = from < 0 ? from : rrsetEnd(value, index, owner, from);
       for (let i = from; i < to; i += 1) isHidden[index.order[i]!] = 1;
@@ -221,6 +243,7 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
     isHidden[copy] = isHidden[index.order[from]!]!;
   }
 
+  // Copies the records of the file that stay.
   let offset = 0;
   for (let i = 0; i < value.recordCount; i += 1) {
     if (isHidden[i] === 1) continue;
@@ -229,7 +252,8 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
     offset += RECORD_WORDS;
   }
 
-  // The added records point behind the octets of the file, and name the store as their file.
+  // The added records point behind the octets of the file, and name the store as their file. The
+  // index of the file is in the upper 16 bits of its word.
   records.set(added.records, offset);
   const end = offset + added.records.length;
   for (; offset < end; offset += RECORD_WORDS) {

@@ -31,14 +31,18 @@ interface Job {
   readonly apex: string;
   readonly file: string;
   readonly store?: StoreJob | undefined;
+  /** The path of the journal of an earlier release, if the zone has one. */
   readonly updates?: string | null;
+  /** The zone may be changed at run time. */
   readonly updatable?: boolean;
 }
 
 export interface Changes {
   readonly hasRows: boolean;
   readonly journal: ReadJournal | null;
-  /** As in a ZoneBasis. */
+  /**
+   * The version of the store that last changed the zone (0 for none), and the resets of that store.
+   */
   readonly version: number;
   readonly resets: number;
   /** The zone has, had or may get changes, so the digest of its file is needed. */
@@ -46,8 +50,8 @@ export interface Changes {
 }
 
 /**
- * Finds out whether the zone has rows or a journal. `onSlow` is called before slow work, as in
- * `compileZone`.
+ * Finds out whether the zone has rows or a journal. `onSlow` is called before slow work, and may
+ * throw to give up. Here and below, a result with `key` is a Fault.
  */
 export function findChanges(job: Job, onSlow: () => void): Changes | Fault {
   // The journal is read first, because it is moved away only after the store has its records.
@@ -63,6 +67,7 @@ export function findChanges(job: Job, onSlow: () => void): Changes | Fault {
   return { hasRows: file !== null, journal, version, resets, needsDigest };
 }
 
+/** Applies the journal and the rows to the file, as far as `findChanges` has found any. */
 export function applyChanges(
   job: Job,
   changes: Changes,
@@ -77,7 +82,10 @@ export function applyChanges(
   return overlayNothing(file, changes);
 }
 
-/** The takeover of a journal may create the store after the job was made. */
+/**
+ * Returns the job's store, or else that of the state folder in which the journal lies. The import
+ * of a journal may create the store after the job was made.
+ */
 function findStoreJob({ store, updates }: Job): StoreJob | undefined {
   return store ?? (updates ? { stateFolder: dirname(dirname(updates)) } : undefined);
 }
@@ -107,11 +115,15 @@ function overlayJournal(store: StoreJob, read: ReadJournal, file: OverlayInput):
       head.file === null ? overlayNothing(file, head) : overlayRows(store, file, () => {});
     if ("key" in stored) return stored;
 
+    // `rest` is the part of the journal that the store does not have yet, or null.
     const { rest } = journal;
     if (rest === null) return { ...stored, basis: { ...stored.basis, journal } };
 
+    // The result is not made from file and rows alone. So it has no `rebase`, and `file` in its
+    // basis is null.
     const { rebase: _, ...basis } = stored.basis;
     const serial = rest.file.isSigned ? basis.serial : laterSerial(rest.serial, basis.serial);
+    // The journal wins a conflict only outside a cluster, where there is no revision.
     const merged = [...mergeJournal(reader, rest, store.revision === undefined)];
     const rows = merged.flatMap((ownerRows) => ownerRows.rows);
     const zone = applyRowsAndSerial({ ...file, ...stored }, rows, serial);
@@ -119,6 +131,7 @@ function overlayJournal(store: StoreJob, read: ReadJournal, file: OverlayInput):
   });
 }
 
+/** Turns an error of `read` into the fault that the store cannot be read. */
 function catchStoreErrors<T>(
   { stateFolder }: StoreJob,
   onSlow: () => void,

@@ -74,7 +74,9 @@ interface BuildWork {
   readonly kind: "build";
   readonly zone: ZoneValue;
   readonly draft: ZoneDraft;
+  /** The results of the stage "deal". */
   readonly pieces: readonly DealtNodes[];
+  /** The digests of the shards in force. Equal shards are left out of the result. */
   readonly known: Uint8Array | null;
   /** The output memory of all ranges, in equal pieces. */
   readonly memory: Uint8Array;
@@ -90,6 +92,7 @@ export const doZonePart: DoPart<Work, Part> = (work, part) => {
       return scanChunk(work.text, work.options, work.chunks[part]!, work.memory);
     case "examine": {
       const { zone, steered, served } = work;
+      // Part 1 checks the zone. Part 0 makes the draft: its nodes and their order.
       if (part > 0) return checkFittedZone(zone, openIndex(zone, work.index), steered);
       const index = openIndex(served.zone, served.index);
       return prepareZone({ zone: served.zone, index, steered }, allocateSharedWords);
@@ -106,6 +109,7 @@ export const doZonePart: DoPart<Work, Part> = (work, part) => {
   }
 };
 
+/** Builds the range of shards with the number `part`, in its own slice of the memory. */
 function buildPart(work: BuildWork, part: number): ShardRange | Fault {
   const { zone, draft, pieces, known, memory } = work;
   const input = { zone, digest: sha256, ...(known === null ? {} : { known }) };
@@ -173,7 +177,8 @@ export function buildRanges(
   const pieces = doParts(link, deal, PIECES, doZonePart) as readonly DealtNodes[];
 
   const ranges = 2 ** draft.rangeBits;
-  // Shards are of about equal size. A range that does not fit into its piece moves to other memory.
+  // Shards are of about equal size. Each range gets its share of the estimate, with a quarter and
+  // 16 pages to spare. A range that does not fit into that moves to other memory.
   const room = (estimateShardOctets(zone.recordCount, draft.nodes.count) * 1.25) / ranges;
   const piece = (Math.ceil(room / PAGE_SIZE) + 16) * PAGE_SIZE;
   const memory = new Uint8Array(new SharedArrayBuffer(piece * ranges));

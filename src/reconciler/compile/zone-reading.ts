@@ -30,6 +30,7 @@ export interface Reading {
   readonly apex: Uint8Array;
   /** It is in shared memory if a helper thread may scan a part of it. */
   readonly text: Uint8Array;
+  /** The files that were read, with their stamps. */
   readonly files: FileStamp[];
   /** Digests of the files in the order in which they were read; empty unless they were requested. */
   readonly digests: Uint8Array[];
@@ -51,11 +52,15 @@ const READ_SHARE = 1.25;
  */
 const TEXT_SHARE = 2;
 
+/** The most octets that the zone's records may take while it is read. */
 export function zoneSizeMax({ tableOctets }: ZoneJob): number {
   return tableOctets === undefined ? POOL_SIZE_MAX : Math.floor(tableOctets * READ_SHARE);
 }
 
-/** Reads the file of a job, which becomes the first of `files`. */
+/**
+ * Reads the file of a job, which becomes the first of `files`. `link` is the channel to a helper
+ * thread, or null. Here and below, a result with `key` is a Fault.
+ */
 export function openReading(
   job: ZoneJob,
   files: FileStamp[],
@@ -71,6 +76,8 @@ export function openReading(
     sizeLeft -= octets.length;
     if (needsDigests) digests.push(sha256(octets));
 
+    // The result is `octets` itself for plain text, a copy if it had to be converted, or a string
+    // with the reason for a refusal.
     const text = decodeMasterFile(octets);
     if (text === octets) noteLineEnd(files, file, octets);
     if (typeof text !== "string") return text;
@@ -92,7 +99,10 @@ export function openReading(
     return { ...opened, text: new Uint8Array(0), isSlow: namesSize > quickSizeMax };
   }
 
+  // `job.text` is the path of a temporary file to read instead, such as a transfer that is not
+  // renamed yet.
   const path = job.text ?? job.file;
+  // Without a helper, the stamp is taken below from the open file.
   const mainFile = { file: job.file, stamp: link === null ? "" : readFileStamp(path) };
   files.push(mainFile);
 
@@ -111,6 +121,8 @@ export function openReading(
     noteLineEnd(files, path, shared);
     if (needsDigests) digests.push(sha256(shared));
   }
+  // The text is read into shared memory for a helper, is given by the job, or is read in the normal
+  // way.
   const text =
     shared ??
     // A copy, because a text in shared memory is taken for one that a helper reads too.
@@ -128,11 +140,13 @@ export function openReading(
   return { ...opened, text, isSlow };
 }
 
+/** The path to read for `file`: that of its copy, if the job has one. */
 const findCopy = ({ copies }: ZoneJob, file: string): string => copies?.get(resolve(file)) ?? file;
 
 /** Notes whether the file ends with a line end, so that the watcher need not open it. */
 function noteLineEnd(files: FileStamp[], file: string, octets: Uint8Array): void {
   const index = files.findLastIndex((stamp) => stamp.file === file);
+  // 0x0a is the line feed.
   if (index >= 0) files[index] = { ...files[index]!, endsLine: octets.at(-1) === 0x0a };
 }
 
@@ -181,6 +195,7 @@ function readShared(file: string): Uint8Array | null {
   try {
     const { size } = statSync(file);
     if (size < HELPER_SIZE_MIN || size > FILE_SIZE_MAX) return null;
+    // One spare octet lets `readInto` see that the file has not grown.
     return readInto(new Uint8Array(new SharedArrayBuffer(size + 1)), file);
   } catch {
     // The normal reader reports the error.

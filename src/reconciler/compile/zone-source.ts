@@ -60,6 +60,7 @@ export interface ZoneSource {
   readonly steered: SteeredNames;
   /** The keys of the owners that an edit must not touch: the zone's name servers. */
   readonly fixed: ReadonlySet<string>;
+  /** The counts of the names below each name. They are null until an edit first needs them. */
   readonly children: Children;
 }
 
@@ -67,6 +68,7 @@ export interface ZoneSource {
 export interface CompiledZone {
   readonly file: string;
   readonly text: Uint8Array;
+  /** Positions in the text from which it can be scanned again. */
   readonly checkpoints: readonly Checkpoint[];
   readonly zone: ZoneValue;
   readonly index: ZoneIndex;
@@ -88,8 +90,10 @@ export function createZoneSource(compiled: CompiledZone): ZoneSource | null {
   const { text, zone, steered, built } = compiled;
   const size = text.length + steeredSize(steered);
   if (size < SOURCE_SIZE_MIN || text.length === 0 || text.length > SOURCE_SIZE_MAX) return null;
+  // Includes cannot be edited, nor can the differences that a secondary has appended to its copy.
   if (zone.files.length > 1 || findDifferences(text) >= 0) return null;
 
+  // These are the name servers inside the zone; null if one of them has no address.
   const servers = listAddressedServers(zone, compiled.index);
   if (servers === null) return null;
 
@@ -166,6 +170,8 @@ export function createSources(): Sources {
       const octets = readInto(spare, text ?? file);
       if (octets === null) return null;
 
+      // The buffer is in use now. After the edit, the text that is not kept, old or new, becomes
+      // the spare one.
       spare = new Uint8Array(0);
       const edit = editSource(source, octets, zone, steered);
       const unusedText = edit === null ? octets : source.text.octets;
@@ -235,6 +241,8 @@ export function listSteeringEdits(
 
   // Shards refer to a policy by its index in the zone's list, so that list must stay the same.
   if (!sameValue(listSteeredPolicyIds(after).toSorted(), policies)) return null;
+  // A "kind" lists the policies of one owner with their types. If one is inconsistent, the full
+  // compilation reports it.
   const kinds = changes.map(([, , steering = []]) => steeredKind(steering));
   if (!kinds.every(isSoundKind)) return null;
   return changes.map(([owner], i) => ({
@@ -263,11 +271,13 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
 
   try {
     const { size } = fstatSync(fd);
+    // `memory` must have an octet to spare, so that a growing file is noticed.
     if (memory.length <= size && size > SOURCE_SIZE_MAX) return null;
     if (memory.length <= size) requireRoom(size);
 
     const buffer = memory.length > size ? memory : new Uint8Array(size + SLACK_SIZE);
     let offset = 0;
+    // Reads until the end of the file, where a read returns 0.
     for (;;) {
       const readSize = readSync(
         fd,
@@ -305,6 +315,7 @@ export function findDifferences(text: Uint8Array): number {
   if (text.length <= APPENDABLE_SIZE_MIN) return -1;
   const octets = Buffer.from(text.buffer, text.byteOffset, text.length);
   let offset = octets.indexOf(DIFFERENCE_MARK);
+  // The mark counts only at the start of a line (after 0x0a).
   while (offset > 0 && octets[offset - 1] !== 0x0a)
     offset = octets.indexOf(DIFFERENCE_MARK, offset + 1);
   return offset;

@@ -83,7 +83,9 @@ export interface ZoneResult {
 
 export { type FileStamp, QUICK_SIZE_MAX, readFileStamp, type ZoneJob };
 
-/** The size of the file in octets; infinity for an empty stamp. */
+/**
+ * The size of the file in octets; infinity for an empty stamp. A stamp is "mtime-size-ctime-inode".
+ */
 export function sizeOfStamp(stamp: string): number {
   const sizeAt = stamp.indexOf("-") + 1;
   return sizeAt === 0
@@ -97,7 +99,9 @@ export function isSameText(a: string, b: string): boolean {
   return withoutChange(a) === withoutChange(b);
 }
 
-/** Whether a later stamp shows the same file with a greater size. */
+/**
+ * Whether a later stamp shows the same file (the same inode, its fourth part) with a greater size.
+ */
 export function hasGrown(before: string, after: string): boolean {
   return before.split("-")[3] === after.split("-")[3] && sizeOfStamp(after) > sizeOfStamp(before);
 }
@@ -131,6 +135,7 @@ export function compileZone(
   return faults === result.faults ? result : { ...result, faults };
 }
 
+/** Runs the steps that the head lists. A step whose result has a `key` has returned a Fault. */
 function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): ZoneResult {
   const files: FileStamp[] = [];
   const failWith = (faults: readonly Fault[]): ZoneResult => ({
@@ -162,10 +167,13 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   if (built === null) return failWith(faults);
 
   const strict = job.strict === true;
+  // A strict zone is refused for warnings too. A command (`isCheck`) also refuses those that a
+  // server tolerates.
   const isRefused = strict && faults.some(job.isCheck ? failsStrictCheck : refusesStrict);
   if (isRefused) return failWith([...faults, createStrictFault(job, faults)]);
 
-  // An edit that compiles only the changed lines would miss other findings, the run-time changes, and covered records.
+  // A source lets the next edit compile only the changed lines. Such an edit would miss other
+  // findings, the run-time changes, and covered records, so a zone with any of them gets none.
   const isAsWritten = !changes.hasRows && changes.journal === null && !scanned.hasCovered;
   const hasSource = faults.length === 0 && !strict && !job.verifiesZonemd && isAsWritten;
   const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, built };
@@ -174,13 +182,17 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   return { apex: job.apex, built, faults, files, recordCount, source, ...storeFacts };
 }
 
-/** Turns the ALIAS records into policies, and fits, checks and builds the zone. `built` is null if it has errors. */
+/**
+ * Turns the ALIAS records into policies, "fits" the zone by removing the records that cannot be
+ * served, and checks and builds it. `built` is null if it has errors.
+ */
 function fitAndBuild(
   job: ZoneJob,
   scanned: Exclude<ReturnType<typeof scanWithChanges>, Fault>,
   reading: Reading,
   link: WorkLink | null,
 ) {
+  // Only a large zone is in shared memory.
   const isShared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
   const allocate = isShared ? sharedBuffer : undefined;
   const { steered, ...aliased } = applyAliasRecords(scanned, reading);
@@ -238,11 +250,14 @@ function scanWithChanges(
   });
   if ("key" in scanned) return scanned;
 
+  // In a secondary, steered names take the place of the records that they conflict with. These are
+  // "covered".
   const dropCovered = (names: SteeredIndex) =>
     reading.job.isSecondary ? dropCoveredRecords(scanned, names) : scanned;
   const uncovered = dropCovered(owners);
   const { steered, faults } = dropConflictingApiNames(uncovered, owners);
-  // A name that is left out covers nothing.
+  // A steered name of the API that was left out covers nothing, so the covered records are then
+  // found again.
   const { zone, index } = faults.length === 0 ? uncovered : dropCovered(steered);
 
   const hasCovered = zone !== scanned.zone;
@@ -265,6 +280,7 @@ function findZonemdFault({ zone, faults }: Scanned, { file }: ZoneJob): Fault | 
 export function readChangedZone(job: Omit<ZoneJob, "known" | "strict">): ChangedZone {
   const changes = findChanges(job, () => {});
   if ("key" in changes) return { zone: null, faults: [changes] };
+  // The arguments mean: no stamps are kept, there is no helper thread, and digests are needed.
   const reading = openReading({ ...job, known: null }, [], null, true);
   if ("key" in reading) return { zone: null, faults: [reading] };
   const scanned = scanWithChanges(reading, changes, null, () => {});
@@ -293,6 +309,10 @@ type ChangedZone = Omit<ReturnType<typeof readZone>, "digest"> &
   Pick<ZoneResult, "basis" | "overridden"> &
   Partial<Pick<AliasFindings, "opaqueOwners">>;
 
+/**
+ * Applies the rows and the journal to a scanned zone. A zone that has errors, or that neither has
+ * nor may get changes, is returned as it is.
+ */
 function addRunTimeChanges(
   scanned: Scanned,
   { job, digests, text }: Reading,
@@ -328,6 +348,8 @@ export function digestOfFiles(digests: readonly Uint8Array[]): string {
 /** The same digest from the path of the zone file, without scanning its records. */
 export function digestOfZoneFile(first: string): string {
   const digests: Uint8Array[] = [];
+  // Adds the digest of a file, and then those of its includes. `estimateDirectiveOutput` only
+  // serves to find them. `includers` stops a cycle.
   const addFile = (file: string, includers: readonly string[]): number => {
     if (digests.length > FILES_MAX || includers.includes(file)) return 0;
     const octets = readRegular(file);
@@ -382,6 +404,7 @@ interface Indexed {
   readonly zone: ZoneValue;
   readonly index: ZoneIndex;
   readonly steered: SteeredIndex;
+  /** The digests of the shards in force. Equal shards are left out of the result. */
   readonly known: Uint8Array | null;
 }
 
