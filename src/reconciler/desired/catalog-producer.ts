@@ -57,13 +57,14 @@ export interface Producer {
   next(reader: StoreReader): Change | "more" | "done";
 }
 
+/** What is left to do for one catalog. */
 interface Work {
   readonly catalog: ProducedCatalog;
   /** Zones whose rows may be wrong. */
   readonly unchecked: Set<string>;
   /**
-   * The key after which to go on searching the rows for removed zones. Null when that search is
-   * finished.
+   * The key after which to go on searching the rows for removed zones. It is "" before the first
+   * page, and null when that search is finished.
    */
   cursor: string | null;
 }
@@ -98,8 +99,12 @@ export function createProducer(
       for (const [apex, { catalog }] of works) works.set(apex, createFullCheck(catalog));
     },
     next(reader) {
+      // In the store a catalog is "filling" from its creation until all members are written, then
+      // "complete", and "removed" at its end. The first change that is needed is returned: a
+      // removal, a creation, members, or the completion.
       const states = readCatalogStates(reader);
       const unixSecs = Math.floor(unixNow() / 1000);
+      // A catalog gives way to an ordinary zone of the same name.
       const isWanted = (apex: string): boolean => works.has(apex) && !findZoneByApex(state, apex);
 
       for (const [apex, { phase }] of states) {
@@ -130,6 +135,7 @@ export function createProducer(
   };
 }
 
+/** The UNIX time if that is newer, and otherwise the next serial (P3). */
 function chooseNextSerial(serial: number, unixSecs: number): number {
   return serialNewer(unixSecs, serial) ? unixSecs : nextCount(serial);
 }
@@ -138,6 +144,10 @@ function planCompletion(apex: string): Change {
   return { reads: [], writes: [putCatalogState(apex, { phase: "complete" })] };
 }
 
+/**
+ * The row with the settings of a zone of the API. A transaction that reads it fails if it changes
+ * meanwhile.
+ */
 const rowOfZone = (key: string) => ({ scope: ZONES_SCOPE, key });
 
 function planCreation(apex: string, stored: CatalogState | undefined, unixSecs: number): Change {
@@ -178,6 +188,8 @@ function planMemberUpdates(
   let left = ZONES_OF_STEP;
   for (const name of unchecked) {
     const memberWrites = writesOfMember(reader, catalog, name, findZoneByApex(state, name));
+    // A zone stays unchecked until a later call finds its rows right, so a failed commit is
+    // repeated.
     if (memberWrites.length === 0) unchecked.delete(name);
     else reads.push(rowOfZone(name));
     writes.push(...memberWrites);

@@ -106,6 +106,9 @@ export interface CatalogStatus {
   readonly withoutPrimaries: number;
   /** The reason why the served version of the catalog is not fully applied. Null if it is. */
   readonly broken: string | null;
+  /**
+   * The zones that this catalog lists, but that belong to another catalog or to the configuration.
+   */
   readonly clashes: readonly Clash[];
 }
 
@@ -116,6 +119,7 @@ const NAMED_MAX = 20;
 interface Seen {
   readonly serial: number;
   readonly digests: Uint8Array;
+  /** Why the version is not fully applied; null if it is. */
   readonly broken: string | null;
   /**
    * The version waits for an operator: it would remove most zones (G5), or its new members do not
@@ -131,10 +135,13 @@ interface CatalogState {
   readonly warnOnce: ReturnType<typeof createWarner>;
   /** The members of each catalog's last good version. */
   readonly lists: Map<string, CatalogList>;
+  /** The version of each catalog that was read last, good or not. */
   readonly seen: Map<string, Seen>;
+  /** Each member zone, with the catalog that owns it. */
   memberships: readonly Membership[];
   /** The same memberships, by zone. */
   owned: ReadonlyMap<string, Membership>;
+  /** Listed zones that belong to another catalog or to the configuration. */
   clashes: readonly Clash[];
   /** The members that are being reset, each with whether a state without it has come into force. */
   readonly leaving: Map<string, boolean>;
@@ -144,12 +151,13 @@ interface CatalogState {
   given: DesiredState | null;
   /** The apexes of the catalogs among the zones of `given`. */
   apexes: readonly string[];
-  /** The zones of `given` and the members. */
+  /** The zones of `given` and the members. Null if the list has to be made again. */
   zones: SortedList<Zone> | null;
   /** The last result of `extend`. It is kept because callers compare states by identity. */
   extended: { readonly from: DesiredState; readonly state: DesiredState } | null;
   /** The cached counts by catalog. They are cleared together with `zones`. */
   readonly counts: Map<string, Pick<CatalogStatus, "members" | "withoutPrimaries">>;
+  /** The lists or memberships have changed since they were written to disk. */
   unsaved: boolean;
   /** Why the last write failed. It is tried again at each check, and logged once. */
   failure: string | null;
@@ -185,6 +193,8 @@ export function createCatalogs(
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
     check(desired, views, root) {
+      // True if the zones have changed in a way that may concern a catalog. Other changes are
+      // applied by this call.
       const hasOtherZones =
         desired.zones !== tracker.given?.zones && !applyUnrelatedChanges(tracker, desired);
       if (hasOtherZones) tracker.apexes = [...catalogsIn(desired.zones).keys()].sort();
@@ -209,6 +219,7 @@ export function createCatalogs(
     listUnread: () => tracker.apexes.filter((apex) => !tracker.seen.has(apex)),
     extend(desired) {
       if (tracker.memberships.length === 0) return desired;
+      // Only the zones of the last check have a cached result.
       if (desired.zones !== tracker.given?.zones)
         return { ...desired, zones: addMemberZones(tracker, desired) };
 
@@ -295,6 +306,8 @@ function readCatalogIfNew(
   const { serial, shardDigests } = header;
   const before = seen.get(apex);
   const isSeen = before?.serial === serial && sameOctets(before.digests, shardDigests);
+  // The request for confirmation is used up here. It holds only for the version that the operator
+  // has seen.
   const isConfirmed = tracker.confirmed.delete(apex) && isSeen;
   if (isSeen && !isConfirmed) return false;
 
@@ -308,6 +321,7 @@ function readCatalogIfNew(
 
   const catalog = readWithinMemory(views, header, lastGood);
   if ("broken" in catalog) {
+    // A version that lacks memory (`isShort`) is held, so that an operator's reload reads it again.
     seen.set(apex, { ...version, broken: catalog.broken, isHeld: "isShort" in catalog });
     const text = "catalog cannot be used; its members stay as they were";
     log.warn({ zone: apex, serial, reason: catalog.broken }, text);
@@ -316,6 +330,7 @@ function readCatalogIfNew(
 
   // Members are kept if their removal would take most zones and is not confirmed (G5).
   const gone = listDroppedMembers(tracker, apex, catalog.members);
+  // `total` is the number of zones that the removal is measured against.
   const total = gone.length === 0 ? 0 : countGuarded(tracker.given!) + tracker.memberships.length;
   const reason = isConfirmed
     ? null
@@ -382,6 +397,7 @@ function assignMembers(tracker: CatalogState): boolean {
   tracker.owned = byZone(memberships);
   tracker.unsaved = true;
 
+  // A member that is reset has to leave the table first. `handedOn` turns the `false` into true.
   for (const zone of reset) leaving.set(zone, false);
   for (const zone of removed) leaving.delete(zone);
   for (const zone of [...reset, ...removed]) forgotten.add(zone);
@@ -403,6 +419,7 @@ function assignMembers(tracker: CatalogState): boolean {
 function restoreResetMembers({ leaving }: CatalogState, views: TableViews, root: number): boolean {
   let hasRestored = false;
   for (const [zone, isAnnounced] of leaving) {
+    // A header offset of 0 means that the zone has left the table.
     if (!isAnnounced || findZoneHeader(views, root, nameFromText(zone)!) !== 0) continue;
     leaving.delete(zone);
     hasRestored = true;
@@ -513,6 +530,7 @@ function countMembers(tracker: CatalogState, apex: string) {
 
 function saveIfChanged(tracker: CatalogState): void {
   const { lists, memberships, folders, log } = tracker;
+  // The state is written only after the data of former members is gone (G3).
   if (!tracker.unsaved || tracker.leaving.size + tracker.forgotten.size > 0) return;
   try {
     writeCatalogs(folders.state, { lists, memberships });

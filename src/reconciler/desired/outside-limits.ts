@@ -24,6 +24,7 @@ import type { DesiredState, Endpoint, Pool, Zone } from "../../steering/resource
  */
 export interface Cut {
   readonly pool: string;
+  /** The origin: a discovery source, or the endpoint whose host name was looked up. */
   readonly from: NonNullable<Endpoint["from"]>;
   readonly count: number;
   readonly why: string;
@@ -31,11 +32,12 @@ export interface Cut {
 
 export interface Limited<S> {
   readonly state: S;
+  /** Empty if nothing was left out. */
   readonly cuts: readonly Cut[];
 }
 
 export interface Limits {
-  /** `node.signing.variantsMax`. */
+  /** The most signatures that steered names may need (`node.signing.variantsMax`). */
   readonly variantsMax: number;
   readonly endpointsMax?: number;
 }
@@ -59,6 +61,7 @@ export function createLimiter(): <S extends DesiredState>(state: S, limits: Limi
     const cuts: Cut[] = [];
     let pools = state.pools;
 
+    // First limit: the number of endpoints. Those at the end of the ranking are left out.
     const excess = pools.reduce((sum, { endpoints }) => sum + endpoints.length, 0) - endpointsMax;
     if (excess > 0) {
       const why = `a configuration has at most ${endpointsMax} endpoints`;
@@ -66,6 +69,7 @@ export function createLimiter(): <S extends DesiredState>(state: S, limits: Limi
       pools = removeEndpoints(pools, queue.slice(-excess), why, cuts);
     }
 
+    // Second limit: the number of signatures. Only the pools that signed zones use lose endpoints.
     const countSignatures = (candidate: readonly Pool[]) =>
       computeSignatureBudget({ pools: candidate, policies, zones }).signatures;
     if (zones.length > 0 && countSignatures(pools) > variantsMax) {
@@ -107,6 +111,7 @@ function createPoolReuser(): (pools: readonly Pool[]) => readonly Pool[] {
 
 const hasOutsideByPool = new WeakMap<Pool, boolean>();
 
+/** An endpoint with `from` comes from outside. The others are configured. */
 export function hasOutsideEndpoints(pool: Pool): boolean {
   if (!hasOutsideByPool.has(pool)) {
     hasOutsideByPool.set(
@@ -133,6 +138,10 @@ interface Queued {
   readonly pool: string;
   readonly endpoint: Endpoint;
   readonly from: Cut["from"];
+  /**
+   * When the source first had the endpoint. It is 0 if unknown, and for the addresses of a
+   * configured host.
+   */
   readonly sinceMs: number;
 }
 
@@ -145,6 +154,8 @@ function rankOutsideEndpoints(pools: readonly Pool[]): readonly Queued[] {
     const origins = new Map(endpoints.map(({ id, from }) => [id, from]));
     const queued = endpoints.flatMap((endpoint): Queued[] => {
       if (endpoint.from === undefined) return [];
+      // An address names its host endpoint as origin. If that host comes from a source itself, the
+      // source is taken.
       const from =
         ("endpoint" in endpoint.from && origins.get(endpoint.from.endpoint)) || endpoint.from;
       if ("endpoint" in from) return [{ pool, endpoint, from, sinceMs: 0 }];
@@ -160,6 +171,7 @@ function rankOutsideEndpoints(pools: readonly Pool[]): readonly Queued[] {
   return ranked.sort((a, b) => a.rank - b.rank).map(({ entry }) => entry);
 }
 
+/** A key for the origin. The colon keeps a source apart from an endpoint of the same name. */
 const originText = ({ from }: Queued): string =>
   "source" in from ? `${from.source}:` : from.endpoint;
 

@@ -78,9 +78,13 @@ export interface ControlStoreOptions {
   readonly log: Log;
   readonly services: Required<StoreUser>;
   readonly transfer: () => Pick<ControlTransfer, "store">;
+  /**
+   * While a server joins a cluster, changes are held until its own rows are merged (joining.ts).
+   */
   readonly joining?: Pick<Joining, "holds" | "isHolding">;
   /** Nothing is reported before the configuration is in force. */
   readonly isServing: () => boolean;
+  /** Gets the version of the store that the services have, and their lags. */
   readonly onProgress: (progress: Progress) => void;
 }
 
@@ -111,6 +115,7 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
 
   // No store has -1 resets, so after a failure here the services read everything again.
   let seen = tryReading(reader.head) ?? { ...EMPTY_HEAD, resets: -1 };
+  // The last report as JSON, so that an equal one is not sent again.
   let reported = "";
 
   const report: ControlStore["report"] = (again = false) => {
@@ -125,6 +130,8 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     reported = text;
   };
 
+  // Reads the rows that are new since `seen`, and passes them to the services. `changes` is null if
+  // any row may have changed.
   const passChanges = (): void => {
     if (joining?.isHolding()) return;
 
@@ -132,6 +139,7 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     const news = tryReading(() => readChanges(reader, seen));
     if (news === null) return;
     // The cluster has replaced the store, and the server's own rows are not merged into it yet.
+    // `holds` begins the hold if one is needed; `false` means that the change is no revision.
     if (news.changes === null && joining?.holds(false)) return;
 
     seen = news.head;
@@ -183,12 +191,17 @@ export function delayShortLivedLags(send: (progress: Progress) => void): typeof 
 
   return (progress) => {
     latest = progress;
-    // A lag with a reason is a failure, and will not pass by itself.
+    // The report goes out at once if it has no lags, or only lags with a reason. Those are
+    // failures, and will not pass by themselves.
     if (progress.lagging.every(({ reason }) => reason !== undefined)) flush();
     else timer ??= setTimeout(() => setImmediate(() => timer && flush()), PASSING_MS).unref();
   };
 }
 
+/**
+ * Returns the rows written since `seen`. `changes` is null if they cannot be listed: the store was
+ * replaced, `seen` is too old, or they are too many.
+ */
 function readChanges(
   reader: StoreReader,
   seen: LocalHead,
@@ -203,7 +216,10 @@ function readChanges(
   return { head, changes: rows.length < ROWS_MAX ? rows : null };
 }
 
-/** Prepares and submits a change until no other change has come in between. */
+/**
+ * Prepares and submits a change, and repeats that after a conflict with another change, for at most
+ * CONFLICTS_MS_MAX. Then it waits until the change is served.
+ */
 async function commit<T>(
   { store }: Pick<ControlTransfer, "store">,
   prepare: () => Prepared<T> | Promise<Prepared<T>>,

@@ -56,6 +56,7 @@ export interface StoredConfiguration {
   readonly merged: Merged | null;
   /** The settings of a zone of the API, or null for any other. */
   settingsOf(apex: string): ZoneSettings | null;
+  /** The record of the export that has brought a zone of the API into the files, if one has. */
   exportedOf(apex: string): Exported | undefined;
   /** Zones of the files that the API has deleted. It may have created them again. */
   readonly deleted: readonly string[];
@@ -72,6 +73,7 @@ export function readStoredConfiguration(
   reader: StoreReader,
 ): StoredConfiguration {
   const { node, revision } = loaded;
+  // A server would log that the store cannot be read, and go on. This "log" throws instead.
   const error = (fields: object): never => {
     throw new Error((fields as { readonly reason: string }).reason);
   };
@@ -86,7 +88,9 @@ export function readStoredConfiguration(
   const state = plainState(withStoredKeys(zones, () => reader).extend(loaded.state));
   const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
 
+  // These are the changes of steering by API, as they apply to these files.
   const overrides = createOverridesAfterExport(() => reader)(readOverrides(reader), state);
+  // `taken` lists the exports that have taken a change up.
   const lastExport = overrides.rows
     .values()
     .flatMap(({ taken = [] }) => taken)

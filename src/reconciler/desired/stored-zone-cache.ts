@@ -68,6 +68,7 @@ const CLOSED_ROW: StoredZone = {
   attributes: {},
 };
 
+/** All substitute rows, so that they can be told from rows of the store. */
 const standIns = new WeakSet([CLOSED_ROW]);
 
 /**
@@ -86,21 +87,27 @@ const NO_STEERED_NAMES: Zone["steered"] = [];
 
 /**
  * Resolves the zone with this apex from the files and its row. Undefined if there is no such zone.
- * Also updates its entries in `unsettled` and `broken`.
+ * Also updates its entries in `unsettled` and `broken`. There are three results: the zone as the
+ * files have it, that zone with the fields that the API has changed since its export, or a zone of
+ * the API alone.
  */
 export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string): Zone | undefined {
   const stored = findRow(cache, files, apex);
+  // Undefined if the files lack the zone, or if the API has deleted it.
   const inFiles = zoneOfFiles(files, apex, stored);
   cache.unsettled.delete(apex);
   cache.broken.delete(apex);
   if (stored === undefined) return inFiles;
 
+  // `settleHome` brings the row up to date with these files. If it then differs from the store's,
+  // it is unsettled.
   const row = standIns.has(stored) ? stored : settleHome(files, apex, stored);
   const inStore = cache.rows.get(apex);
   if (row !== inStore && canonicalText(row) !== canonicalText(inStore))
     cache.unsettled.set(apex, row);
 
-  // The API may have made an exported zone private.
+  // The store is unreadable, and the table has the zone as private. The API may have made an
+  // exported zone private, so it keeps that `allowQuery` if the files have none.
   const wasPrivate = standIns.has(row) && row !== CLOSED_ROW;
   if (wasPrivate && inFiles !== undefined && inFiles.transfer.allowQuery === undefined)
     return withFields(inFiles, decodeOnce(cache, row.settings!, files), ["allowQuery"]);
@@ -114,6 +121,7 @@ export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string)
   if (inFiles !== undefined) return withFields(inFiles, decoded, changedFields(row.exported));
 
   const steered = NO_STEERED_NAMES;
+  // A secondary is read from its received copy. A primary has all its records in the store.
   const zone: Zone = hasPrimaries(settings)
     ? { apex, file: locateCopy(cache, apex, row), steered, transfer, strict, isFromApi: true }
     : { apex, file: "", steered, transfer, strict, isFromApi: true, isFromStore: true };
@@ -160,6 +168,7 @@ export function findLaterZones(
   files: DesiredState,
   prefix?: string,
 ): Map<string, LaterZone> {
+  // The row mentions an export, but none as late as that of these files.
   const knowsOnlyEarlierExports = (apex: string): boolean => {
     const last = lastExportIn(rows.get(apex) ?? NO_ROW);
     return last > 0 && last < (files.exportNumber ?? 0);
@@ -173,7 +182,8 @@ export function findLaterZones(
       knowsOnlyEarlierExports,
     );
 
-    // The export was written with these rows, so an editor has made any difference.
+    // These rows have not been written since the export, so an editor has made any difference. The
+    // editor has either taken the zone out, or changed a field that the API had changed.
     for (const apex of listKeysInExport(reader(), files, ZONES_SCOPE, prefix)) {
       const row = rows.get(apex) ?? NO_ROW;
       const zone = findZoneByApex(files, apex);
@@ -190,7 +200,10 @@ export function findLaterZones(
   }
 }
 
-/** The path of the file of a secondary. */
+/**
+ * The path of the file of a secondary. `copy` is a random part of its name, which is new when the
+ * zone is created again.
+ */
 export function locateCopy(
   { stateFolder }: ZoneCache,
   apex: string,

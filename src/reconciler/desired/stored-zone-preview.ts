@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Predicts what other configuration files would do to the zones of the API: which zones would end,
- * and which settings would be overridden. This is used by reviews, and during a rollout.
- * stored-zone-cache.ts explains the terms.
+ * and which settings would be overridden. This is used by reviews, and during a rollout, whose
+ * files are called "staged". An export is a configuration that was written with the API's zones in
+ * it. Files "adopt" a zone of the API when they come to name it. In the cache, `last.given` is the
+ * files in force, and `last.state` what is served with them.
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
@@ -55,20 +57,26 @@ export interface ZonesPreview {
   readonly overridden: readonly string[];
 }
 
-/** A cache for other files. It shares the rows, and leaves the results for the files in force alone. */
+/**
+ * A cache for other files. It shares the rows, and leaves the results for the files in force alone.
+ * With `prefix` it is valid only for apexes that begin with it.
+ */
 function copyForFiles(cache: ZoneCache, files: DesiredState, prefix?: string): ZoneCache {
   const later = findLaterZones(cache, files, prefix);
   return { ...cache, decoded: new Map(), unsettled: new Map(), broken: new Map(), later };
 }
 
+/** The zone as it would be with these files; undefined if there would be none. */
 export const previewZone = (cache: ZoneCache, files: DesiredState, apex: string) =>
   resolveZone(copyForFiles(cache, files, apex), files, apex);
 
+/** Resolves the zones that the files `next` can affect, and lists what the API would lose. */
 export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview {
   const { last } = cache;
   const trial = copyForFiles(cache, next);
   const isFromApiNow = (apex: string) => last && findZoneByApex(last.state, apex)?.isFromApi;
   const isAdopted = (apex: string) => findZoneByApex(next, apex) && isFromApiNow(apex);
+  // The files in force have the zone, but it is not served, because the API has deleted it.
   const isDeletedNow = (apex: string) =>
     last && findZoneByApex(last.given, apex) && !findZoneByApex(last.state, apex);
 
@@ -130,6 +138,8 @@ export function listOverriddenNow(cache: ZoneCache, apex: string): string[] {
   const row = findRow(cache, files, apex) ?? NO_ROW;
   const lines = listOverridden(cache, files, apex, row);
 
+  // `later` has an entry if the zone has changed since the export. Only a change by API can be lost
+  // to the export, and not one by an editor.
   const later = cache.later.get(apex);
   if (later === undefined || later.isEdited || later.isTakenOut) return lines;
 
@@ -145,6 +155,8 @@ function listOverridden(
   row: StoredZone,
 ): string[] {
   const lost = listSettingsLostByAdoption(files, apex, row);
+  // The author of the files has not seen the zone, unless they are an export that was written with
+  // its present row.
   const isUnseen =
     lost.length > 0 && !listKeysInExport(cache.reader(), files, ZONES_SCOPE, apex).includes(apex);
   return isUnseen ? lost : listOverriddenSettings(files, apex, row);
@@ -187,8 +199,9 @@ export function listRolloutLosses(
 }
 
 /**
- * The fields of a request that the merge with `staged` drops. The served values cannot show them all: the staged files
- * may have been edited to the value that the API has set before, and that edit conflicts with the next change.
+ * The fields of a request that the merge with `staged` drops when those files come into force
+ * (their promotion). The served values cannot show them all: the staged files may have been edited
+ * to the value that the API has set before, and that edit conflicts with the next change.
  */
 function listFieldsLostAtPromotion(
   cache: ZoneCache,
@@ -209,6 +222,8 @@ function listFieldsLostAtPromotion(
 
   const promoted = resolveZone(trial, staged, apex);
   if (promoted === undefined || promoted.isFromApi) return [];
+  // A field is lost if the request changes it, and the promoted zone does not have the requested
+  // value.
   return FIELDS.filter((field) =>
     [before, promoted].every((zone) => !isAlike(staged, zone, after, field)),
   );
@@ -227,6 +242,7 @@ export function listBrokenZones(cache: ZoneCache, next: DesiredState): readonly 
   const sections = ["keys", "remotes", "signing"] as const;
   const listIds = (state?: DesiredState) =>
     sections.map((section) => state?.[section]?.map(({ id }) => id));
+  // Nothing can break if both have the same ids.
   if (sameValue(listIds(cache.last?.given), listIds(next))) return [];
 
   // By the text of the settings, which many zones share.

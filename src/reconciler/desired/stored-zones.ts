@@ -74,6 +74,10 @@ export interface StoredZones {
   lostToRollout(request: ZoneRequest): readonly string[];
   /** To be called when the result of `extend` is in force. Returns the files of secondaries that are gone. */
   handedOn(): readonly string[];
+  /**
+   * For the status: one line if any zone refers to a key, remote or signing policy that the files
+   * lack.
+   */
   warnings(): readonly string[];
   /** One line for each zone whose settings fit the configuration in force, but not this one. */
   brokenBy(next: DesiredState): readonly string[];
@@ -155,11 +159,13 @@ function applyStoredZones(cache: LiveCache, files: DesiredState): DesiredState {
   if (cache.reading === "none") readAllRows(cache);
 
   const { last, outdated } = cache;
+  // With another export, the zones that were changed after it have to be found again.
   if (!isSameExport(last?.given ?? {}, files)) {
     const before = cache.later;
     cache.later = findLaterZones(cache, files);
     for (const apex of [...before.keys(), ...cache.later.keys()]) outdated.add(apex);
   }
+  // Nothing is to do if the API has no zones, or if neither files nor rows have changed.
   if (last === null && outdated.size === 0) return files;
   if (last?.given === files && outdated.size === 0) return last.state;
 
@@ -176,6 +182,7 @@ function applyStoredZones(cache: LiveCache, files: DesiredState): DesiredState {
 function markOutdated(cache: LiveCache, before: DesiredState, after: DesiredState): void {
   const { removed, put } = diffZones(before, after);
   for (const apex of [...removed, ...put.map(apexOf)]) cache.outdated.add(apex);
+  // If a part that all zones share has changed, every zone of the API is resolved again.
   if (SHARED_PARTS.every((part) => sameValue(before[part], after[part]))) return;
 
   cache.decoded.clear();
@@ -202,6 +209,7 @@ function readAllRows(cache: LiveCache): boolean {
     const { apexes, rows } = reader.consistently(() => listStoredZones(reader));
 
     let hasChanged = false;
+    // The set only serves to find deleted rows, so an empty cache needs none.
     const inStore = new Set(cache.rows.size === 0 ? [] : apexes);
     for (const apex of [...cache.rows.keys()])
       if (!inStore.has(apex) && setRow(cache, apex, null)) hasChanged = true;

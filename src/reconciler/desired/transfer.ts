@@ -86,6 +86,7 @@ type TransferZone = Pick<WantedZone, "apex" | "transfer" | "forward">;
 
 /** Longer than the transfer thread waits for a change to be written and served. Milliseconds. */
 const CHANGE_MS_MAX = 100_000;
+/** The end of a message for a request whose result is unknown. */
 const MAYBE = "; the change may have been made";
 const TIMEOUT = { ms: CHANGE_MS_MAX, error: `the transfer thread did not answer${MAYBE}` };
 const LOST = { value: null, error: `the transfer thread was restarted${MAYBE}` };
@@ -100,7 +101,9 @@ export function createControlTransfer(
   zones: () => SortedList<TransferZone> = () => wanted()?.zones ?? [],
 ): ControlTransfer {
   let link: MessagePort | null = null;
+  // The last report of progress, which a new thread gets again.
   let progress: TransferOrder | null = null;
+  // The requests that wait for their reply.
   const pending = createPending({ timeout: TIMEOUT });
 
   const receive = async (port: MessagePort, report: TransferReport): Promise<void> => {
@@ -127,6 +130,7 @@ export function createControlTransfer(
   const filterTransferZones = createFilter<TransferZone>(apexOf, (zone) => needsTransfer([zone]));
   const orders = {
     configured: () => {
+      // Without a thread nothing is sent. One is requested if any zone needs it.
       if (link === null) {
         if (filterTransferZones(zones()).size > 0) handlers.onNeeded();
         return;
@@ -143,6 +147,7 @@ export function createControlTransfer(
   return {
     ...orders,
     connect(port) {
+      // A new channel means that the old thread is gone, and will not reply.
       if (link !== null) pending.settleAll(LOST);
       link?.close();
       link = port;
@@ -174,6 +179,10 @@ export function createControlTransfer(
   };
 }
 
+/**
+ * Replies to the questions "basis", "served" and "check" on the port. Any other report needs no
+ * reply.
+ */
 async function handleTransferReport(
   port: MessagePort,
   report: Exclude<TransferReport, { kind: "changed" | "store-returned" }>,
@@ -207,6 +216,7 @@ function createUpdateOrder(sent: TransferWanted | null, wanted: TransferWanted):
     wanted: { ...wanted, zones: [...wanted.zones] },
   });
 
+  // The short message can carry only zones and ALIAS records.
   if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes) return createFullOrder();
   if (sent.resolvers !== wanted.resolvers) return createFullOrder();
 
@@ -222,6 +232,7 @@ function createUpdateOrder(sent: TransferWanted | null, wanted: TransferWanted):
   const put = changes.put.map((zone) => {
     const { steeredNames = [], ...rest } = zone;
     const sentNames = findRow(sent.zones, zone.apex, apexOf)?.steeredNames ?? [];
+    // Only packed lists have pages. A zone with a plain list is sent whole.
     if (!isPacked(sentNames) || !isPacked(steeredNames)) return zone;
     names.set(zone.apex, omitKnownPages(sentNames, steeredNames));
     return rest;

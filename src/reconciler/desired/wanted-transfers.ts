@@ -32,7 +32,8 @@ import { listOrders, type Orders } from "../../steering/rules/orders.ts";
 
 /**
  * Builds the whole description for the transfer thread. `keys` are the state's keys with their
- * secrets, from the keyring.
+ * secrets, from the keyring. `orders` has the forced states, such as drains, that flattened records
+ * follow.
  */
 export function buildTransferWanted(
   state: DesiredState,
@@ -51,6 +52,7 @@ export function buildTransferWanted(
   };
 }
 
+/** The keys that have a secret file, but whose secret the keyring lacks. */
 function listAbsentKeys(state: DesiredState, keys: readonly WantedKey[]) {
   const present = new Set(keys.map(({ id }) => id));
   return state.keys
@@ -67,6 +69,8 @@ function describeZones(
 ): readonly WantedZone[] {
   let policies: ReadonlyMap<string, Policy> | null = null;
   const choices = new Map<string, Choice>();
+  // A "choice" has the endpoints and the TTL that transfers send for a policy. It is made once for
+  // each policy.
   const choiceFor = (id: string): Choice => {
     policies ??= new Map(state.policies.map((policy) => [policy.id, policy]));
     const choice =
@@ -105,6 +109,7 @@ export function createTransferWantedCache(): typeof buildTransferWanted {
   const filterFlattened = createFilter(apexOf, isFlattened);
   return (state, keys, resolvers = [], orders = listOrders(state.pops)) => {
     const flattenedZones = filterFlattened(state.zones);
+    // The last result can be updated only if keys and resolvers are the same.
     const isAlike =
       sameValue(before?.wanted.keys, keys) &&
       sameValue(before?.wanted.absentKeys ?? [], listAbsentKeys(state, keys)) &&
@@ -134,6 +139,7 @@ const aliasRecordsCache = new WeakMap<
  */
 export function listTransferredAliases(state: DesiredState, orders: Orders): AliasRecords {
   const { pools, policies } = state;
+  // Hidden policies come last, so the last one shows whether there are any.
   if (!isHidden(policies.at(-1)?.id ?? "")) return NO_ALIASES;
 
   const cached = aliasRecordsCache.get(policies);
@@ -168,6 +174,7 @@ function updateWanted(
 
   const { removed, put } = diffZones(before, state);
   const isSameSteering = before.policies === state.policies && before.pools === state.pools;
+  // Other pools, policies or forced states may change the records of every flattened zone.
   const flattened = isSameSteering && orders === earlierOrders ? [] : allFlattened.values();
   const fresh = describeZones(state, orders, [...put, ...flattened]);
   const zones = withChanges(wanted.zones, { removed, put: fresh }, apexOf);
@@ -185,6 +192,7 @@ export function listReflattenedZones(before: DesiredState, after: DesiredState):
   });
 
   const apexes = new Set([...old!.keys(), ...current!.keys()]);
+  // A name that differs counts only if it has records before or after.
   return [...apexes].filter((apex) =>
     differences(old!.get(apex) ?? [], current!.get(apex) ?? []).some(
       ([, oldRecords, newRecords]) => oldRecords?.length || newRecords?.length,
@@ -204,7 +212,8 @@ export function listZonesToResend(before: DesiredState, after: DesiredState): st
   );
   if (apexes.length === 0) return [];
 
-  // A drain raises the serial of a primary zone by itself (src/features/alias/serials.ts).
+  // A drain raises the serial of a primary zone by itself (src/features/alias/serials.ts). So a
+  // primary is listed only if it also differs without the drains.
   const edited = new Set(listReflattenedZones(withoutDrains(before), withoutDrains(after)));
   return apexes.filter((apex) => edited.has(apex) || !isPrimary(findZoneByApex(after, apex)!));
 }
@@ -217,6 +226,7 @@ function withoutDrains(state: DesiredState): DesiredState {
   return { ...state, pools, pops: state.pops.map(undrain) };
 }
 
+/** For each steered name: the plain RRsets that a transfer sends in its place. */
 function flattenSteeredNames(zone: Zone, choiceFor: (policy: string) => Choice): Flattened {
   return mapValues(toPackedNames(zone.steered), (steering) =>
     steering.flatMap(({ types, policy }) => {
