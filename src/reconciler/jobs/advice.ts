@@ -87,14 +87,18 @@ let examined: Examined | null = null;
  */
 function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly Fault[] {
   const { pops, pools, policies } = state;
+  // The ids of the policies that only other policies use, and no steered name.
   const inner = findInnerPolicies(state);
   const usedPops = new Set(pools.flatMap(({ endpoints }) => endpoints.map(({ pop }) => pop)));
   const common = [pops, usedPops.size, [...regions], [...inner]];
+  // The last warnings can be reused only if the common inputs are the same. Otherwise all policies
+  // count as changed.
   const last = sameValue(examined?.common, common) ? examined : null;
   const changed = findChangedPolicies(last ?? { pools: [], policies: [] }, state);
 
   const byId = indexById(policies);
   const reach = (policy: Policy) => [...collectPolicyReach(policy, byId).policies];
+  // Each changed top-level policy is examined, with all policies that it leads to.
   const due = new Set(
     policies.filter(({ id }) => changed.has(id) && !inner.has(id)).flatMap(reach),
   );
@@ -104,6 +108,7 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
     placeOf: (...at): UnresolvedPlace => ({ file: "", line: 0, column: 0, at }),
   });
 
+  // The path of a warning begins with "policies" and the id of its policy.
   const locate = ({ place }: Fault) => (place as UnresolvedPlace).at;
   const byPolicy = last?.byPolicy ?? new Map<string, Fault[]>();
   for (const id of changed) byPolicy.delete(id);
@@ -114,7 +119,8 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
   }
   examined = { pools, policies, common, byPolicy };
 
-  // Steered names change without their policies, so this filter is not cached.
+  // A warning about IPv6 applies only to a policy that steers AAAA somewhere. Steered names change
+  // without their policies, so this filter is not cached.
   let ipv6Policies: ReadonlySet<string> | undefined;
   const applies = ({ key }: Fault, id: string): boolean => {
     if (key !== "STEER_IPV6_DENIAL") return true;

@@ -48,11 +48,14 @@ export interface Aliases {
   readonly byTarget: ReadonlyMap<string, ReadonlySet<string>>;
   /** By id, as of the last `expand`. */
   resolved(): ReadonlyMap<string, Resolved>;
-  /** Why there is no room for a new version of a zone with these policies; null if there is. */
+  /**
+   * Reserves room within the limits for a new version of a zone with these policies. Returns the
+   * reason if there is none, and otherwise null.
+   */
   admit(apex: string, policies: readonly string[]): Fault | null;
   /**
    * Reports that a version of the zone with these policies is waiting, or that the zone has changed
-   * in the table. Returns false if `expand` has nothing to do.
+   * in the table. The result is about all zones: it is false if none has left work for `expand`.
    */
   touch(apex: string, policies: readonly string[]): boolean;
   /** Whether the chain of an ALIAS passes through this zone. */
@@ -63,6 +66,10 @@ export interface Aliases {
   expand(state: DesiredState, world: AliasWorld): DesiredState;
 }
 
+/**
+ * What is needed from outside the zones, such as lookup results and the time. `expand` adds the
+ * subnets of the maps, which makes it an `Outside`.
+ */
 export type AliasWorld = Omit<Outside, "subnetsOf">;
 
 /** One hidden policy, which all equal ALIAS records share. */
@@ -72,24 +79,30 @@ interface Entry {
   readonly users: Set<string>;
   /** The end of its chain. Null if the chain must be followed again. */
   end: ChainEnd | null;
+  /** The last result: the addresses or the policy that the ALIAS answers with. */
   resolved: Resolved | null;
   /** Its chain has led to a private zone. */
   meetsPrivateZone?: true;
   /**
-   * Until this UNIX time, its zone waits for the first lookup result. Null before the wait begins,
-   * and 0 after it.
+   * A new ALIAS is left out of the desired state until its first lookup has a result, and a zone
+   * cannot be published without its policies. This is the UNIX time at which that wait ends. It is
+   * null if the wait has yet to begin, and 0 if it is over or not allowed.
    */
   holdUntilMs: number | null;
 }
 
+/** The state of this tracker. A parameter named `state` is the desired state instead. */
 interface State {
   readonly core: Pick<ControlCore, "zones">;
   readonly image: () => TableImage;
   readonly holdMs: number;
+  /** Reads the zones of the table, signed or not. */
   readonly table: SignedTable;
+  /** The ids of hidden policies, by apex. */
   readonly zones: Map<string, readonly string[]>;
   /** The reverse of `zones`: apexes by target. */
   readonly byTarget: Map<string, Set<string>>;
+  /** By policy id. */
   readonly entries: Map<string, Entry>;
   /** Counts the ALIAS policies of each zone against the limits. */
   readonly room: Room;
@@ -97,9 +110,17 @@ interface State {
   readonly touched: Set<string>;
   /** By apex: the entries whose chains pass through that zone. */
   readonly passing: Map<string, Set<Entry>>;
+  /**
+   * By map id: the function that chooses client subnets for regions, and the digest of the map that
+   * it was made from.
+   */
   readonly subnets: Map<string, { readonly digest: Uint8Array; readonly of: SubnetsOf }>;
   /** The zones that one call of `expand` has opened. */
   readonly opened: Map<string, LocalZone | null>;
+  /**
+   * The last result of `expand`, with the desired state (`from`) and the maps that it was made
+   * from.
+   */
   last: (WithAliases & Inputs) | null;
   /** Entries were added or removed, or their chains must be followed again. */
   isChanged: boolean;
@@ -143,6 +164,8 @@ export function createAliases(
     dueAtMs: Infinity,
   };
 
+  // Starts with the ALIAS records of the saved table. Their zones are served already, so they may
+  // not wait (`false`).
   const saved = image();
   for (const zone of saved.steering?.policyIds.some(isHidden) ? allHeaders(saved) : []) {
     const ids = policiesAt(saved, zone).filter(isHidden);
@@ -180,15 +203,21 @@ export function createAliases(
 const sameMaps = (a: Inputs["maps"], b: Inputs["maps"]): boolean =>
   a.length === b.length && a.every((map, i) => map === b[i]);
 
+/**
+ * Reads the hidden policies of each touched zone again, from its served and its waiting version.
+ * The chains that pass through it must be followed again.
+ */
 function updateTouchedZones(tracker: State): void {
   for (const apex of tracker.touched) {
     const record = tracker.core.zones.get(apex);
+    // The offset of the zone's header; 0 if it is not in the table.
     const zone = findHeaderRef(tracker.image(), nameFromText(apex)!);
     const ids = [
       ...(zone === 0 ? [] : policiesAt(tracker.image(), zone)),
       ...(record?.waiting?.policies ?? []),
     ];
 
+    // Only a zone that is served, or was made by API, waits for first lookups.
     const mayWait = record !== undefined && (record.inForce || record.zone.isFromApi === true);
     setZonePolicyIds(tracker, apex, [...new Set(ids.filter(isHidden))], mayWait);
     for (const entry of tracker.passing.get(apex) ?? []) entry.end = null;
@@ -197,6 +226,10 @@ function updateTouchedZones(tracker: State): void {
   tracker.touched.clear();
 }
 
+/**
+ * Replaces the hidden policies that a zone names with `ids`. With `mayWait`, a new entry may make
+ * the zone wait for its first lookup.
+ */
 function setZonePolicyIds(
   tracker: State,
   apex: string,
@@ -204,8 +237,10 @@ function setZonePolicyIds(
   mayWait: boolean,
 ): void {
   tracker.room.set(apex, ids);
+  // Step 1: each id gets an entry, with this zone as a user.
   for (const id of ids) {
     if (!tracker.entries.has(id)) {
+      // Null lets `resolveEntry` begin the wait, and 0 rules it out.
       const holdUntilMs = mayWait ? null : 0;
       const users = new Set<string>();
       tracker.entries.set(id, {
@@ -224,6 +259,8 @@ function setZonePolicyIds(
     }
   }
 
+  // Step 2: the zone is taken out of `byTarget`, and out of the entries that it no longer names. An
+  // entry without users goes.
   const kept = new Set(ids);
   for (const id of tracker.zones.get(apex) ?? []) {
     const entry = tracker.entries.get(id)!;
@@ -236,6 +273,8 @@ function setZonePolicyIds(
     tracker.isChanged = true;
   }
 
+  // Step 3: the zone is put back for its present targets. Several ids may share a target, so step 2
+  // could not tell which to keep.
   for (const id of ids) {
     const { target } = tracker.entries.get(id)!.alias;
     tracker.byTarget.set(target, (tracker.byTarget.get(target) ?? new Set<string>()).add(apex));
@@ -251,6 +290,10 @@ function recheckAccess(tracker: State, entry: Entry): void {
   tracker.isChanged = true;
 }
 
+/**
+ * Does the work of `expand`. It returns the previous result if neither `state` nor any resolved
+ * ALIAS has changed.
+ */
 function addAliasPolicies(tracker: State, state: DesiredState, world: AliasWorld): DesiredState {
   updateTouchedZones(tracker);
   Object.assign(tracker, { isChanged: false, dueAtMs: Infinity });
@@ -262,6 +305,7 @@ function addAliasPolicies(tracker: State, state: DesiredState, world: AliasWorld
     return state;
   }
 
+  // Another list of zones may lead any chain elsewhere.
   if (last?.from.zones !== state.zones) {
     tracker.passing.clear();
     for (const entry of tracker.entries.values()) entry.end = null;
@@ -332,6 +376,8 @@ function resolveEntry(
   if (!sameValue(entry.resolved, result) && !(isTransient && entry.resolved))
     entry.resolved = result;
 
+  // The wait begins at the first call, and ends with a lookup result or after `holdMs`. `expand` is
+  // due again when it ends, or else when the result goes stale.
   entry.holdUntilMs ??= outside.nowMs + tracker.holdMs;
   const isHeld = result.state === "waiting" && outside.nowMs < entry.holdUntilMs;
   if (!isHeld) entry.holdUntilMs = 0;
@@ -385,6 +431,7 @@ function openLatestVersion({ core, table }: State, apex: string): LocalZone | nu
   const record = core.zones.get(apex);
   const waiting = record?.waiting ? unpackZone(record.waiting) : null;
   const inForce = table.zoneOf(apex);
+  // A zone in the table without a SOA is a placeholder, and has no data.
   if (waiting === null && !inForce?.header.negativeSoa.length) return null;
 
   const source = openSource(waiting?.signing?.source ?? waiting, inForce);
@@ -392,6 +439,7 @@ function openLatestVersion({ core, table }: State, apex: string): LocalZone | nu
     policies: source.built.policies,
     nodeAt(name) {
       const node = catchRefusal(() => findSourceNode(source, name));
+      // A result with `key` is a fault, and counts as no node.
       return node !== null && "key" in node ? null : node;
     },
   };

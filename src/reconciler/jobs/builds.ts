@@ -57,12 +57,18 @@ import {
 } from "./wanted-rows.ts";
 
 export interface Builds {
+  /** Enough is kept of the zone to try an edit instead of a build. */
   canEdit(apex: string): boolean;
+  /** Tries the edit at once. If it is refused, the zone stays outdated, and is built next. */
   edit(work: Work): void;
   /** False if the job has to wait. */
   build(work: Work): boolean;
+  /** Checks the next text that was received by transfer for the zone. */
   check(work: Work): void;
-  /** Hands the builds and checks since the last call to the compilers. */
+  /**
+   * Hands the builds and checks since the last call to the compilers. `backlog` is the size of the
+   * queue's backlog if they came from it, and otherwise 0.
+   */
   flush(isUrgent: boolean, backlog: number): void;
   /** Ends the running build of the zone once it has taken too long (repair-passes). */
   interrupt(work: Work): void;
@@ -84,6 +90,7 @@ export const MEMORY_RETRY_MS = 60_000;
 const SUPERSEDED_MAX = 3;
 
 export function createBuilds(parts: RowParts, edits: Edits): Builds {
+  // Keeps the results of checks, so that a received text is not compiled a second time.
   const checked = createCheckedZones();
   const gathered: Build[] = [];
   const findWantedZone = ({ apex }: Work): ZoneToCompile => {
@@ -115,6 +122,8 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       work.isEditRefused = work.isOutdated = false;
       if (work.blocked !== null) work.blocked.retryAt = NEVER;
       const zone = findWantedZone(work);
+      // A null result means that a later change has interrupted the build. `queue.end` is false if
+      // the job was cancelled.
       const done: Build["done"] = (result) => {
         work.restarts = result === null ? work.restarts + 1 : 0;
         if (parts.queue.end(work) && result !== null) acceptResult(work, zone, result);
@@ -225,10 +234,13 @@ function takeResult(
   const { apex, built } = result;
   work.blocked = built === null ? findBlockage(parts, work, result) : null;
 
+  // Called after signing with the version to publish, or with null after a failure. `lateFaults`
+  // are those that were found after the compilation.
   const deliver = (signed: ReadyZone | null, lateFaults: readonly Fault[]): void => {
     const faults = noteResult(parts, work, result, signed, lateFaults);
 
-    // The settings of the zone have changed during the job, so the core waits for the next result.
+    // If the settings of the zone have changed during the job, the result is superseded, and the
+    // core waits for the next one. That happens at most SUPERSEDED_MAX times in a row.
     const wanted = work.isOutdated ? parts.core.zones.get(apex)?.zone : undefined;
     const isSuperseded = !!wanted && !isSameZone(wanted, zone) && work.superseded < SUPERSEDED_MAX;
     work.superseded = isSuperseded ? work.superseded + 1 : 0;
@@ -277,12 +289,18 @@ function reportEdit(
   }
 
   const served = parts.table.zoneOf(apex);
+  // A zone without a SOA is a placeholder, with nothing to compare.
   if (served === null || served.header.negativeSoa.length === 0) return;
+  // The earlier faults are unknown at a start, so none counts as new.
   const faults = { before: isFirstBuild ? after : record.faults, after };
   parts.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
 }
 
-/** For a failed build: its cause and the time of the retry. Null if only a change of the zone can help. */
+/**
+ * For a failed build: its cause and the time of the retry. A lack of memory or another passing
+ * failure is retried after a pause. A missing revision or store is retried when it arrives. Null if
+ * only a change of the zone can help.
+ */
 function findBlockage({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
   const lack = findZoneLack(result);
   // A file that could not be read for a lack of descriptors does not change, so the watcher reports nothing.
@@ -338,10 +356,15 @@ function noteResult(
     else parts.overridden.delete(apex);
   }
 
+  // The basis is the file and the version of the store that a version was made from. An expected
+  // basis becomes the served one with the publication.
   if (built === null) adoptSavedBasis(parts, apex);
   else bases.expect(apex, basis);
+  // Outside a cluster, a serial that is served before the store has it is noted as a floor, so that
+  // other records never get it.
   if (built && basis?.rebase && parts.revision?.() === undefined) bases.floors.note(apex, basis);
 
+  // Rows that only wait for their revision have not failed.
   const hasFailed = built === null && work.blocked?.by !== "revision";
   if (work.rows !== null) work.rows.failure = hasFailed ? uncompiledText(faults) : null;
   return faults;

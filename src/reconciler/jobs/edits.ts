@@ -30,6 +30,7 @@ import { makeStoreJob, mayHaveRows, type RowParts, settledBasis } from "./wanted
 export interface Edits {
   /** Must be called with each result of a zone. Keeps what later edits need. */
   keep(result: CompiledZone | ZoneResult, zone: Zone): void;
+  /** Whether enough is kept of the zone to try an edit. */
   has(apex: string): boolean;
   /** Drops what is kept of all other zones. */
   retain(isWanted: (apex: string) => boolean): void;
@@ -47,6 +48,7 @@ export function createEdits(parts: RowParts): Edits {
 
   return {
     keep(result, zone) {
+      // A zone from a pack has no `source`, the kept text that an edit compares with.
       const fullResult = "source" in result ? result : null;
       sources.keep(zone.apex, fullResult?.source ?? null);
       steering.keep(zone, fullResult);
@@ -77,6 +79,7 @@ export function createEdits(parts: RowParts): Edits {
   };
 }
 
+/** Applies the changes of the zone's text and steered names. Null if the zone has to be built. */
 function editByFiles(
   parts: RowParts,
   sources: Sources,
@@ -85,6 +88,7 @@ function editByFiles(
 ): ZoneResult | null {
   const { apex, file } = zone;
   const text = getZoneTextOrFile(zone);
+  // A text in memory cannot be edited, nor can a zone with the journal of an earlier release.
   if (typeof text !== "string" || createUpdatesFinder(parts.stateFolder)(zone) !== null)
     return null;
 
@@ -101,16 +105,23 @@ function editByFiles(
   const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
   if (makeStoreJob(parts, zone).updatable !== true) return result;
 
+  // A zone that may be changed at run time needs a basis. It has no rows yet, so the version of the
+  // store is 0.
   const digest = digestOfFiles([sha256(edit.source.text.octets)]);
   const { serial } = edit.built;
   return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
 }
 
+/**
+ * Applies the changed rows to the served zone: at once if the edit is small, and otherwise in the
+ * pool.
+ */
 function editByRows(parts: RowParts, work: Work): void {
   const { apex } = work;
   const rows = work.rows!;
   const basis = parts.bases.served.get(apex)!;
   const inForce = sourceInForce(parts, apex);
+  // `takeEdit(null)` marks the edit as refused, so that the zone is built.
   const takeEdit = takeRowEdit.bind(null, parts, work, rows.version);
   if (inForce === null) return void takeEdit(null);
 
@@ -118,6 +129,8 @@ function editByRows(parts: RowParts, work: Work): void {
   for (const [key, { version }] of rows.changed)
     if (version <= basis.version) rows.changed.delete(key);
 
+  // `children` has the counts of the names below each name, which are null until an edit needs
+  // them.
   const children = parts.bases.children.get(apex) ?? { counts: null };
   // The edit changes these counts in place, so they would be wrong if its result is dropped.
   parts.bases.children.delete(apex);
@@ -135,6 +148,7 @@ function editByRows(parts: RowParts, work: Work): void {
   rows.failure = null;
   parts.queue.begin(work, "edit-rows");
   const copy = { ...job, rows: new Map(job.rows) };
+  // `withHold` keeps the table's memory from being reused while the job reads it.
   void withHold(parts, () => parts.compilers.editRows(copy, work.isUrgent))
     .catch(() => null)
     .then((poolEdit) => {
@@ -157,6 +171,8 @@ function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEd
   if (edit === null || work.isEditRefused) return;
 
   const basis = { ...edit.basis, resets: parts.store.head().resets };
+  // `record` is `serve` for a basis that is in force now, or `expect` for one that awaits its
+  // publication.
   const keepBasis = (record: typeof bases.serve): void => {
     record(apex, basis);
     bases.children.set(apex, edit.children);
@@ -174,6 +190,9 @@ function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEd
   if (parts.core.zones.get(apex)?.faults.some(mayBeOfRows)) reloadZone(parts, apex);
 }
 
+/**
+ * Makes the edited zone a draft. After signing, `onSigned` gets null, or the reason for a failure.
+ */
 function putEdited(
   parts: RowParts,
   work: Work,

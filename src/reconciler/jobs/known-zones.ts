@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Lets a start skip the compilation of unchanged zones. Whenever the table is saved, this file
- * records what each zone was compiled from (src/state/files/known-zones.ts). At the next start, a
- * zone whose files, settings and rows in the store still match its record is served from the saved
- * table.
+ * records what each zone was compiled from, as a row in a file of its own
+ * (src/state/files/known-zones.ts). At the next start, a zone whose files, settings and changes in
+ * the store still match that row is served from the saved table.
  *
  * Large zone files are compiled anyway, because their text must be in memory for quick edits.
  */
@@ -71,7 +71,7 @@ export function createKnownZones(
   let isTaken = false;
   let isSearching = false;
   let savedAtPublication = 0;
-  /** How many more rows may be appended to the file. */
+  /** How many more rows may be appended to the file. If negative, the next save rewrites it. */
   let appendableRows = -1;
   let programId: string | null = null;
   const getProgramId = (): string => (programId ??= identifyProgram(compilerEntry));
@@ -92,6 +92,8 @@ export function createKnownZones(
         image,
       };
 
+      // Compares the saved rows portion by portion, and pauses after SLICE_MS. At the end, the
+      // zones without a matching row go to `onOthers`.
       const searchSlice = (): void => {
         const until = performance.now() + SLICE_MS;
         for (let rows = portions.next(); !rows.done; rows = portions.next()) {
@@ -115,6 +117,8 @@ export function createKnownZones(
       savedAtPublication = last.publications;
       const rows = (records: Iterable<ZoneRecord>) =>
         listKnownZoneRows(records, loop, image, stateFolder);
+      // Only the zones whose record has changed (`touched`) are appended. If they are too many, or
+      // that fails, the file is rewritten.
       appendableRows -= core.zones.touched.size;
       const touched = takeTouched(core.zones);
       if (appendableRows >= 0 && (await appendKnownZones(stateFolder, [...rows(touched)]))) return;
@@ -145,10 +149,16 @@ interface Search {
   readonly image: () => TableImage;
 }
 
+/**
+ * Returns the zones of these rows that need no compiling: the zone in the table, its settings, its
+ * state in the store and the stamps of its files all match the row.
+ */
 function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly UnchangedZone[] {
   const { zones, store, image } = search;
   const updatesOf = createUpdatesFinder(search.stateFolder);
 
+  // Returns a list of one candidate, or an empty list. The stamps are checked afterwards, all at
+  // once.
   const matchRow = (row: KnownZone, resets: number, head?: ZoneHead) => {
     const at =
       zones[search.next]?.apex === row.apex ? search.next : findLowerBound(zones, row.apex, apexOf);
@@ -173,6 +183,8 @@ function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly Unc
 
     const stamps = readFileStamps(candidates.flatMap(({ files }) => files.map(({ file }) => file)));
     let stampIndex = 0;
+    // `stamps` is one flat list. The inner `filter` visits every file, so that `stampIndex` stays
+    // in step.
     const unchanged = candidates.filter(
       ({ files }) => files.filter(({ stamp }) => stamp !== stamps[stampIndex++]).length === 0,
     );
@@ -218,6 +230,7 @@ function* listKnownZoneRows(
     const files = filesRead.zones.get(apex) ?? [];
     const digest = readZoneDigest(image(), apex);
     const basis = rows.served(apex) ?? undefined;
+    // A zone with a journal or an unfinished rebase must be compiled again.
     if (digest === null || updatesOf(zone) !== null || basis?.rebase !== undefined) continue;
     if (!zone.isFromStore && !areSmall(files)) continue;
 
@@ -269,6 +282,7 @@ function readZoneDigest(image: TableImage, apex: string): number | null {
 
   const { u32 } = image.views;
   const word = (zone + SEGMENT_DIGEST) >> 2;
+  // All 32 bits of the first word and the upper 21 of the second, which a number holds exactly.
   return u32[word]! * 2 ** 21 + (u32[word + 1]! >>> 11);
 }
 

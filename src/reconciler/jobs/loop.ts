@@ -71,8 +71,10 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   readonly core: CoreView;
   /** The rows of the store that zones are served with. */
   readonly rows: ServedRows;
+  /** By apex: the RRsets whose changes at run time the zone's file overrides. */
   readonly overridden: RowParts["overridden"];
   readonly signing: Signing;
+  /** The zones that another server signs for this one. */
   readonly received: ReceivedZones;
   /** The forced states that transfers follow. */
   followedStates(): readonly ForcedState[];
@@ -148,6 +150,7 @@ interface LoopState extends RowParts, Pick<LoopOptions, "known" | "transitions">
   onZone?: (apex: string, policies: readonly string[]) => void;
   /** Maps that are about to be read again. */
   readonly retriedMaps: Set<string>;
+  /** `readZones` has run, so the zones of the start are known. */
   hasReadZones: boolean;
   isClosed: boolean;
 }
@@ -231,6 +234,7 @@ function createState(options: LoopOptions): LoopState {
     ...parts,
     store,
     received: createReceivedZones(parts),
+    /** By apex: the checks of the changes that wait for a basis (served-rows.ts). */
     questions: new Map(),
     overridden: new Map(),
   };
@@ -277,15 +281,18 @@ function createRunner(loop: LoopState): Runner {
     isReceived: loop.received.has,
     canEditFiles: builds.canEdit,
   };
+  // A zone with changed rows has had a step since the last flush.
   let hasSeenRows = false;
 
   return {
     step(work) {
       hasSeenRows ||= work.rows !== null;
       const { kind, isCancelled } = work.running ?? {};
+      // A running build is interrupted if its zone has changed again or is gone.
       if (kind === "build" && (work.isOutdated || isCancelled)) builds.interrupt(work);
       if (kind === "sign" && isCancelled) work.abort?.abort();
 
+      // The result is true if the zone can take another step at once, and false if it has to wait.
       const job = chooseNextJob(loop.core, work, facts);
       if (job === null) return false;
       switch (job.kind) {
@@ -321,8 +328,10 @@ function createRunner(loop: LoopState): Runner {
 
 const REPORTED_ZONES_MAX = 1000;
 
+/** Passes an event to the core, and carries out its effects. */
 function feed(loop: LoopState, event: ControlEvent): void {
   if (loop.isClosed) return;
+  // These are the events "zone-compiled" and "zone-signed".
   if ("built" in event && "apex" in event) loop.onZone?.(event.apex, event.built?.policies ?? []);
   if (event.kind === "configured") freeRemovedMaps(loop.core, event.state);
 
@@ -363,6 +372,7 @@ function renewPlanRows(loop: LoopState): void {
   });
 
   for (const notes of noteEffects) recordTransitions(loop, notes);
+  // A result with `epoch` is a success. Any other is a list of faults.
   if ("epoch" in result) loop.onTableChanged();
   else logFaults(loop.log, "plan rows were not renewed", result);
 }
@@ -405,6 +415,7 @@ function carryOut(loop: LoopState, effect: ControlEffect): void {
 
 async function compileMap(loop: LoopState, job: MapJob): Promise<void> {
   loop.tracer?.()?.compiling(`map ${job.map.id}`);
+  // "Bare" means that the map is compiled without its databases.
   const isBare = loop.core.maps.get(job.map.id)?.bare === true;
   const result = await loop.compilers.map(job);
   if (result === null || loop.isClosed) return;
@@ -437,14 +448,20 @@ async function compileMap(loop: LoopState, job: MapJob): Promise<void> {
   feed(loop, { kind: "files-changed", now: loop.now(), zones: [], maps: [id] });
 }
 
+/**
+ * Publishes the effect, and reports the result to the core. After a success it also informs the
+ * adviser, the bases, the ALIAS listener and signing.
+ */
 function publishAndReport(loop: LoopState, effect: PublishEffect): void {
   const { core } = loop;
   const { remove, hold, steering } = effect;
   const apexes = [...remove, ...(core.publishing?.put.map(({ zone }) => zone.apex) ?? [])];
+  // With a `keep` list, other zones or expired data may leave the table too.
   if (remove.length > 0 || effect.keep !== null) forgetZones(loop, remove);
   loop.bases.floors.save();
 
   const noteEffects: NoteEffect[] = [];
+  // The callback has the plans of new steering written, before the new table comes into force.
   const publish = () =>
     publishTable(loop, effect, (layout) => {
       noteEffects.push(...loop.failover.steer({ kind: "commit", now: loop.now() }, layout));
@@ -461,12 +478,14 @@ function publishAndReport(loop: LoopState, effect: PublishEffect): void {
   const changed = [...apexes, ...hold];
   loop.bases.published(changed);
   for (const apex of changed) loop.onZone?.(apex, []);
+  // New steering concerns every zone with signed steered answers.
   loop.signing.published(steering === null ? apexes : [...apexes, ...core.signedVersions.keys()]);
 }
 
 function forgetZones(loop: LoopState, removed: readonly string[]): void {
   loop.queue.cancel(removed);
   loop.received.forget(removed);
+  // Only zones that are still configured, and have not expired, can be edited.
   loop.edits.retain((apex) => loop.core.zones.get(apex)?.expired === false);
   const unread = loop.filesRead.zones.forget(removed);
   if (unread.length > 0) loop.onFiles([], unread);
@@ -522,7 +541,9 @@ function queueOutdatedZones(loop: LoopState, zones: readonly Zone[]): void {
   loop.queue.outdate(zones.map(apexOf));
 }
 
+/** Adds the notes to the history of transitions, except those about hidden ALIAS resources. */
 function recordTransitions({ transitions, now }: LoopState, { notes, at }: NoteEffect): void {
+  // `at` is a time of the loop's own clock, and is converted to UNIX time.
   const atMs = Date.now() - (at === undefined ? 0 : Math.round(now() - at));
   for (const { subject: about, name: subject, from, to, reason } of notes) {
     const kind = about === "configuration" || about === "table" ? "server" : about;

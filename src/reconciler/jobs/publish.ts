@@ -35,7 +35,10 @@ import { listZonesNotKept } from "./table-zones.ts";
 
 export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged" | "unfitMaps">;
 
-/** `fill` writes the plans of new steering, before the new root is in force. */
+/**
+ * Publishes the effect and logs the result. `fill` writes the plans of new steering, before the new
+ * root is in force.
+ */
 export function publishTable(
   parts: LoopParts,
   effect: PublishEffect,
@@ -43,11 +46,13 @@ export function publishTable(
 ): PublicationReport {
   const { publisher, log, onTableChanged } = parts;
   const { steering, revision, put } = effect;
+  // The epoch is the number of the table in force. It stays if a publication changes nothing.
   const epochBefore = currentEpoch(publisher.memory.control);
   const result = publishEffect(publisher, effect, {
     remove: listZonesToRemove(parts, effect),
     fill,
   });
+  // A result without `epoch` is the list of faults that refused the publication.
   if (!("epoch" in result)) {
     parts.last.refused += 1;
     const unfitMaps = listUnfitMaps(publisher.image, steering?.maps ?? []);
@@ -119,6 +124,7 @@ export function publishEffect(
   extras: Pick<Parameters<typeof publish>[1], "remove" | "fill"> = {},
 ): ReturnType<typeof publish> {
   const { steering, revision, put } = effect;
+  // `hold` lists the zones that get a placeholder.
   const hold = effect.hold.flatMap((apex) => nameFromText(apex) ?? []);
   const zones = { ...extras, revision, put, hold, access: encodeAccessLists(effect.access) };
   if (steering === null) return publish(publisher, zones);
@@ -129,6 +135,7 @@ export function publishEffect(
   return publish(publisher, { ...zones, maps, steering: value, plans });
 }
 
+/** Encodes the `allowQuery` of each zone for the table, by the key of its apex. */
 function encodeAccessLists(zones: readonly Zone[]): NonNullable<TableChange["access"]> {
   // Zones that take their list from `zoneDefaults` or from a catalog share one.
   const lists = new Map<unknown, Uint8Array>();
@@ -144,6 +151,7 @@ function encodeAccessLists(zones: readonly Zone[]): NonNullable<TableChange["acc
 /** The apexes of the zones that the table has with another `allowQuery`, which was changed while the server was stopped. */
 export function findOtherAccess(image: TableImage, state: DesiredState): string[] {
   const { views } = image;
+  // The candidates are the zones that are private in the configuration, or in the table.
   const candidates = new Set<Zone>();
   for (const zone of state.zones) if (zone.transfer.allowQuery) candidates.add(zone);
   for (const header of allHeaders(image)) {
@@ -154,17 +162,22 @@ export function findOtherAccess(image: TableImage, state: DesiredState): string[
 
   return [...encodeAccessLists([...candidates]).values()].flatMap(({ apex, list }) => {
     const header = findHeaderRef(image, apex);
+    // A header offset of 0 means that the table lacks the zone.
     return header === 0 || hasAccess(views, header, list) ? [] : nameToText(apex);
   });
 }
 
-/** The apexes of the zones to remove, in wire form. */
+/**
+ * The apexes of the zones to remove, in wire form: those in `remove`, or with a `keep` list all
+ * that are not in it.
+ */
 function listZonesToRemove(
   { core, publisher: { image } }: LoopParts,
   { keep, remove }: PublishEffect,
 ): readonly Uint8Array[] {
   if (keep === null) return remove.flatMap((apex) => nameFromText(apex) ?? []);
-  // All zones but the absent ones are in the table. If it has no more, a million need not be compared.
+  // The core counts all zones but the `absent` ones as being in the table. If the table has just
+  // that many, it has no others, and a million need not be compared.
   const hasOthers = image.zoneCount !== core.zones.size - core.zones.absent.size;
   return hasOthers ? listZonesNotKept(image, new Set(keep)) : [];
 }

@@ -89,9 +89,11 @@ export interface Queue {
   end(work: Work): boolean;
   /** Without an apex: for any zone. */
   isWorking(apex?: string): boolean;
+  /** Whether another version of the zone is on its way. */
   isReplaced(apex: string): boolean;
   /** Called when a scheduled publication is over, or has not taken place. */
   afterPublication(): void;
+  /** Queues the zones whose retry is due, and ends the urgency of idle ones. */
   tick(now: number): void;
   /** Sets the runner. Null stops the queue. */
   use(runner: Runner | null): void;
@@ -125,7 +127,9 @@ class Lane extends Set<string> {
 
 interface State {
   readonly works: Map<string, Work>;
+  /** The zones of small changes. Each turn serves them first. */
   readonly urgent: Lane;
+  /** All other zones that are due for a step. */
   readonly ordinary: Lane;
   /** Outdated zones that wait for room. They need no `Work` until then. */
   readonly backlog: Lane;
@@ -133,11 +137,14 @@ interface State {
   readonly unsigned: Lane;
   /** Zones whose signatures are reviewed again after the next publication. */
   readonly deferred: Set<string>;
+  /** The number of running jobs of each kind. */
   readonly running: Record<Running["kind"], number>;
   runner: Runner | null;
   /** The zone whose step runs. */
   current: Work | null;
+  /** A turn is scheduled or running. */
   isScheduled: boolean;
+  /** A large change has left garbage, which is collected when the queue is idle. */
   hasGarbage: boolean;
 }
 
@@ -163,6 +170,7 @@ export function createQueue(): Queue {
     want: (apexes, update) => addWork(state, apexes, update),
     outdate(apexes) {
       const isMany = apexes.length >= BULK_ZONES_MIN;
+      // Of very many zones, those without work only go into the backlog (bounded-backlog).
       if (isMany) for (const apex of apexes) if (!works.has(apex)) state.backlog.add(apex);
       state.hasGarbage ||= apexes.length >= COLLECT_ZONES_MIN;
       addWork(state, isMany ? withWork(apexes) : apexes, (work) => void (work.isOutdated = true));
@@ -208,6 +216,7 @@ export function putDraft(work: Work, draft: Draft): void {
   requestSigningReview(work);
 }
 
+/** Returns the work of a zone. The zone leaves the backlog, and if it was there, it is outdated. */
 function getOrCreateWork({ works, backlog }: State, apex: string): Work {
   const existing = works.get(apex);
   if (existing !== undefined) {
@@ -237,6 +246,7 @@ function getOrCreateWork({ works, backlog }: State, apex: string): Work {
 }
 
 function addWork(state: State, apexes: readonly string[], update: (work: Work) => void): void {
+  // A small change is urgent, unless the urgent lane is crowded (few-before-many).
   const isUrgent = apexes.length <= URGENT_ZONES_MAX && state.urgent.size < 2 * URGENT_ZONES_MAX;
   for (const apex of apexes) {
     const work = getOrCreateWork(state, apex);
@@ -266,6 +276,7 @@ function beginJob(state: State, work: Work, kind: Running["kind"], isLarge: bool
     return false;
   }
 
+  // Small urgent signings have twice the limit, so they need not wait for the others.
   const signingsMax = work.isUrgent && !isLarge ? 2 * SIGNINGS_MAX : SIGNINGS_MAX;
   if (kind === "sign" && state.running.sign >= signingsMax) {
     state.unsigned.add(work.apex);
@@ -279,11 +290,16 @@ function beginJob(state: State, work: Work, kind: Running["kind"], isLarge: bool
 
 const maySign = (state: State): boolean =>
   state.unsigned.size > 0 && state.running.sign < SIGNINGS_MAX;
+/** The backlog feeds more zones only while the pool and the ordinary lane have room. */
 const mayBuild = (state: State): boolean =>
   state.backlog.size > 0 &&
   state.running.build <= BUILDS_MAX &&
   state.ordinary.size <= 2 * BUILDS_MAX;
 
+/**
+ * Serves the lanes in the order urgent, unsigned, backlog, ordinary. Another turn follows if any
+ * can go on.
+ */
 function runTurn(state: State): void {
   const { runner, urgent, ordinary, backlog, unsigned } = state;
   if (runner === null) return;

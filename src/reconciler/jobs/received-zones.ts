@@ -17,7 +17,7 @@ import type { LoopParts } from "./parts.ts";
 
 export interface Supplier {
   /**
-   * Requests the zone from its signer. With `isAwaitingFirstTransfer`, it counts as being compiled until `settle`
+   * Requests the zone from its signer. With `isAwaited`, it counts as being compiled until `settle`
    * is called.
    */
   want(apex: string, isAwaited: boolean): void;
@@ -33,6 +33,7 @@ export interface Supplier {
 export interface ReceivedZones extends Omit<Supplier, "want"> {
   /** `open` is called when the first zone is to be received. */
   use(open: () => Promise<Supplier>): void;
+  /** Whether this zone is received. `any` tells whether at least one is. */
   has(apex: string): boolean;
   any(): boolean;
   /**
@@ -58,7 +59,9 @@ export interface ReceivedZones extends Omit<Supplier, "want"> {
 
 /** The state of the zone on its signer. */
 interface Origin {
+  /** The file and the version of the store that the zone was made from. */
   readonly basis?: ZoneBasis | undefined;
+  /** Why the signer cannot sign the zone as it is wanted. */
   readonly signingFault?: Fault | undefined;
 }
 
@@ -73,9 +76,12 @@ export interface ReceivedStage extends ReceivedZones {
 
 export function createReceivedZones(context: LoopParts): ReceivedStage {
   const { core, bases, queue, filesRead, feed, now, onFiles } = context;
+  // The zones that are received.
   const apexes = new Set<string>();
   const unsigned = new Set<string>();
   let onUnsigned: ((apexes: readonly string[]) => void) | null = null;
+  // The supplier is opened on first use: `open` is set by `use`, `opened` is its promise, and
+  // `supplier` its result.
   let open: (() => Promise<Supplier>) | null = null;
   let opened: Promise<Supplier> | null = null;
   let supplier: Supplier | null = null;
@@ -85,6 +91,7 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
     known: ReadonlyMap<string, unknown>,
   ) => {
     supplier = await (opened ??= open!());
+    // A zone that the saved table has signed (`known`) is served meanwhile, so it is not awaited.
     for (const apex of taken) supplier.want(apex, !known.has(apex));
   };
 
@@ -123,6 +130,7 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
       const taken = new Set(zones.filter(isToReceive).map(({ apex }) => apex));
       if (taken.size + apexes.size === 0) return zones;
 
+      // A zone that was received so far, and is now compiled here, loses its signer's fault.
       const toCompile = zones.filter(({ apex }) => !taken.has(apex));
       for (const { apex } of toCompile) if (apexes.delete(apex)) core.signingFaults.delete(apex);
       if (taken.size === 0) return zones;
@@ -132,6 +140,7 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
         apexes.add(apex);
         unsigned.delete(apex);
       }
+      // The own jobs of newly received zones end, and their files are no longer watched.
       queue.cancel(newlyReceived);
       onFiles([], filesRead.zones.forget(newlyReceived));
 
@@ -153,6 +162,7 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
  */
 function findSavedSigned({ core, table }: LoopParts, apexes: readonly string[]) {
   const saved = apexes.flatMap((apex) => {
+    // Only a zone that has not been loaded in this run is looked up.
     const header = core.zones.get(apex)?.loadedAt === null ? table.zoneOf(apex)?.header : undefined;
     return header?.signing ? [{ apex, owners: header.ownerCount, faults: [] }] : [];
   });
@@ -171,6 +181,10 @@ function findLatestSigned({ core, table }: LoopParts, apex: string): BuiltZone |
   return { ...builtZoneFromTable(zone), signing: { source, facts: signing.facts } };
 }
 
+/**
+ * Does the work of `settle`: reports the latest signed version, or the errors, as the result of a
+ * compilation.
+ */
 function settleCompilation(context: LoopParts, apex: string, faults: readonly Fault[]): boolean {
   const { core, last, log, feed, now } = context;
   const hasFailed = faults.some((fault) => severityOf(fault) === "error");

@@ -54,6 +54,7 @@ export interface Saver {
 
 export interface SaverOptions {
   readonly retryMs?: number;
+  /** The room for earlier tables, which `azimuth explain --at` reads. */
   readonly historyMiB?: number;
   /** Writes what belongs to a table that was saved. Never rejects. */
   readonly onSaved?: () => Promise<void>;
@@ -79,7 +80,9 @@ export function createSaver(
   let pauseMs = PAUSE_MS;
   /** The pause after a failover. Only a large save makes it noticeable. */
   let hurriedPauseMs = 0;
+  // Until this time, saves use `hurriedPauseMs`.
   let hurriesUntil = 0;
+  // The table has changes that no save has begun to write.
   let dirty = false;
   /** When the table last changed: from then on clients got what is saved next. */
   let changedAtSecs = 0;
@@ -91,6 +94,8 @@ export function createSaver(
     const startedAt = performance.now();
     try {
       const saveRules = onSaving?.();
+      // A save appends an increment to the file if it can. If nothing was appended (0 octets), or
+      // at the end, it replaces the file.
       const appended = closed ? 0 : await table.append(changedAtSecs);
       const inForceSecs = changedAtSecs;
       const octets = appended || (await table.replace(nowSecs()));
@@ -135,6 +140,8 @@ export function createSaver(
       const now = performance.now();
       const isHurrying = now < hurriesUntil;
       hurriesUntil = now + HURRY_MS;
+      // A waiting timer is set anew with the short pause, unless it has that already, or waits to
+      // retry a failure.
       if (isHurrying || timer === null || problem !== null) return;
 
       clearTimeout(timer);
@@ -149,11 +156,17 @@ export function createSaver(
       if (dirty) await save();
       // After a failure the increments stay, and nothing is lost.
       else if (table.hasIncrements()) await table.replace(nowSecs()).catch(() => 0);
+      // The table may have changed again during that save.
       while (dirty && problem === null) await save();
     },
   };
 }
 
+/**
+ * The pause is 20 times the duration of the save (SHARE_MAX), and at least PAUSE_MS. It is capped
+ * at the pause that a slow disk would cause for this size, or at SMALL_PAUSE_MS_MAX if that is
+ * more. Example: a small save of 50 ms gives 1 s, and one of 2 s only 3 s.
+ */
 function computePause(tookMs: number, octets: number): number {
   const longest = Math.max(SMALL_PAUSE_MS_MAX, octets / RATE_MIN / SHARE_MAX);
   return Math.max(PAUSE_MS, Math.min(tookMs / SHARE_MAX, longest));
@@ -166,7 +179,8 @@ function computePause(tookMs: number, octets: number): number {
 function addToHistory(folder: string, inForceSecs: number, historyMiB: number, log: Log): void {
   try {
     const file = join(folder, SAVED_TABLE_NAME);
-    // Otherwise the history has this file already, with all that was appended.
+    // The history keeps hard links. A file with a second link is there already, with all that was
+    // appended.
     if (statSync(file).nlink === 1) keepTable(folder, file, inForceSecs, historyMiB * 2 ** 20);
   } catch (error) {
     log.warn({ reason: reasonOf(error) }, "the table could not be kept for azimuth explain --at");

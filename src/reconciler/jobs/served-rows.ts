@@ -73,6 +73,7 @@ export function createServedRows(parts: RowParts): ServedRows {
     async basisOf(apex) {
       const basis = await waitForBasis(parts, apex);
 
+      // During a rollout, the basis also names the zone's next file if that differs.
       const next = staged && findZoneByApex(staged, apex);
       if (typeof basis === "string" || !next || !hasOwnFile(next)) return basis;
       const digest = digestOfStaged(next);
@@ -95,6 +96,8 @@ const awaitsLaterRevision = (work: Work | undefined): boolean => work?.blocked?.
 
 /** Requests a new build of the zones whose revision has arrived. */
 export function retryZonesAwaitingRevision(parts: RowParts): void {
+  // The rows name the revision of their file. Once it is loaded here, `retryAt` 0 makes the build
+  // due.
   for (const { apex, blocked } of parts.queue.works.values().filter(awaitsLaterRevision))
     if ((tryReadZoneHead(parts, apex)?.file?.revision ?? 0) <= (parts.revision?.() ?? 0))
       blocked!.retryAt = 0;
@@ -105,9 +108,14 @@ export function recheckBasisWaiters({ questions }: RowParts): void {
   for (const ofZone of questions.values()) for (const check of ofZone) check();
 }
 
+/**
+ * Describes the unserved rows of a zone. The lag gets a `reason` only if they have failed, and has
+ * none while they may still be served.
+ */
 function describeLag(parts: RowParts, work: Work): Lag {
   const { apex, rows, blocked } = work;
   const served = parts.bases.served.get(apex);
+  // `since` is the first version of the store that is not served. Without a valid basis, none is.
   const since = served !== undefined && isBasisCurrent(parts, served, 0) ? served.version + 1 : 1;
   const lag = { scope: zoneScope(apex), since };
 
@@ -115,13 +123,18 @@ function describeLag(parts: RowParts, work: Work): Lag {
   if (refusal === null && parts.received.has(apex))
     return { ...lag, ...parts.received.lagOf(apex, rows!.version) };
 
-  // While a job is left, a recorded failure belongs to an earlier change, and the reply to this one must wait.
+  // While a job is left (`isExhausted` is false), a recorded failure belongs to an earlier change,
+  // and the reply to this one must wait.
   if (!rows!.isExhausted || parts.core.zones.compiling.has(apex)) return lag;
   const reason = findFailure(parts, work) ?? refusal;
   if (reason === null) return lag;
   return { ...lag, reason, ...(blocked?.by === "store" && { isOfDisk: true }) };
 }
 
+/**
+ * Why the rows are not served: the recorded failure, or that they belong to another file than this
+ * server has. Null if no reason is known.
+ */
 function findFailure(parts: RowParts, { apex, rows }: Work): string | null {
   const { failure, isExhausted } = rows!;
   if (failure !== null || !isExhausted || parts.core.zones.waiting.has(apex)) return failure;
@@ -130,6 +143,10 @@ function findFailure(parts: RowParts, { apex, rows }: Work): string | null {
   return differs ? "its zone file differs from that of the other servers" : null;
 }
 
+/**
+ * Registers a check in `parts.questions`, which `recheckBasisWaiters` repeats until there is a
+ * basis or a reason, for at most BASIS_MS_MAX.
+ */
 function waitForBasis(parts: RowParts, apex: string): Promise<ZoneBasis | string> {
   const waiters = parts.questions.get(apex) ?? new Set();
   parts.questions.set(apex, waiters);
@@ -157,6 +174,7 @@ function waitForBasis(parts: RowParts, apex: string): Promise<ZoneBasis | string
  * saved table.
  */
 function expedite(parts: RowParts, apex: string): void {
+  // An empty update only makes the zone urgent. A small zone without a job is compiled at once.
   if (parts.queue.isReplaced(apex)) parts.queue.want([apex], () => {});
   else if ((parts.table.zoneOf(apex)?.header.ownerCount ?? 0) < QUICK_OWNERS_MAX)
     reloadZone(parts, apex);
@@ -183,9 +201,12 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
   // Most files are read without a digest, so a good zone may have no basis yet. Reading a bad one again gives none.
   const hasBasis = !isGood || (served ?? waiting) !== undefined;
 
+  // Whether this server's file is the one that the served version was made from. A large file is
+  // not read for this.
   const isSameFile = (): boolean =>
     record.owners < QUICK_OWNERS_MAX &&
     served?.file === (hasOwnFile(record.zone) ? digestOfZoneFile(record.zone.file) : NO_FILE);
+  // "" means no obstacle. Null means to wait, and any other string is a reason.
   const obstacle = isReceived ? parts.received.obstacleOf(apex, hasBasis, isSameFile) : "";
   if (obstacle !== "") return obstacle;
 
@@ -220,13 +241,16 @@ function completeBasis(
   if (served && !isGood && revision !== undefined)
     return `${uncompiledText(record.faults)}; apply corrected files, or roll back`;
   if (!served) return uncompiledText(record.faults);
+  // A null `file` means that the journal of an earlier release is still on top of the file.
   if (served.file === null)
     return isLate
       ? "the zone's journal from an earlier Azimuth release is still being imported: try again later"
       : null;
 
+  // `trouble` is the reason why later rows are not served.
   const trouble =
     work?.rows && (isReceived ? describeLag(parts, work).reason : findFailure(parts, work));
+  // A received basis has infinite `resets`, and gets those of this server's store.
   const { resets } = Number.isFinite(served.resets) ? served : parts.store.head();
   const room = measureRoom(parts.publisher.image);
   return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined, room };

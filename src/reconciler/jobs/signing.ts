@@ -90,6 +90,7 @@ export interface SigningStage extends Signing {
 }
 
 interface State extends LoopParts {
+  /** For each zone that this server signs: the time of the next review of its signatures. */
   readonly alarms: Alarms;
   /** The warnings of the last signing, for the zones that have any. */
   readonly warnings: Map<string, readonly Fault[]>;
@@ -118,6 +119,7 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
     if (Object.keys(versions).length > 0) core.signedVersions.set(apex, versions);
     signedAtStart.add(apex);
   }
+  // These zones get a review with the first configuration.
   const unreviewed = [...signedAtStart];
 
   const stage: SigningStage = {
@@ -134,6 +136,7 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
     sourceSerial(apex) {
       const serial = core.zones.get(apex)?.serial;
       const offset = table.factsOf(apex)?.serialOffset ?? 0;
+      // `>>> 0` wraps the result to 32 bits, as for any serial.
       return serial === undefined ? null : (serial - offset) >>> 0;
     },
     faultOf: (apex) =>
@@ -145,6 +148,8 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
         signing?.fault && core.zones.get(apex)?.zone.steered.length !== 0;
       stage.changed(Array.from(queue.works.values().filter(mayRecover), ({ apex }) => apex));
 
+      // All zones with signed steered answers are reviewed, and so are the signed ones that wait.
+      // `among` selects those with an alarm.
       const waiting = state.alarms.among(core.zones.waiting.keys());
       queue.want(
         [...core.signedVersions.keys(), ...waiting, ...unreviewed.splice(0)],
@@ -153,6 +158,8 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
     },
     published(apexes) {
       const signed = state.alarms.among(apexes);
+      // A zone that only has a ZONEMD digest goes through the signer too, but does not concern the
+      // listeners.
       const concernsDnssec = (apex: string): boolean =>
         !isDigestOnly(table.zoneOf(apex)?.header.signing?.facts ?? null);
       for (const apex of [...signed.filter(concernsDnssec), ...apexes.filter(isReceived)])
@@ -164,6 +171,12 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
   return stage;
 }
 
+/**
+ * Carries out the result of a review, and returns false if a signing has to wait for room. With
+ * "pass" and "receive" a draft goes on unsigned, and with "blocked" it is dropped. "confirm" means
+ * that the zone is signed as wanted, and "offer" has a refused renewal published again. "wait" and
+ * "defer" do nothing now.
+ */
 function runJob(state: State, work: Work, job: SigningJob): boolean {
   const { apex } = work;
   if (job.renewAfterSecs !== undefined) state.alarms.set(apex, job.renewAfterSecs);
@@ -197,6 +210,10 @@ function runJob(state: State, work: Work, job: SigningJob): boolean {
   return true;
 }
 
+/**
+ * Returns the record of the zone's signing problems (`work.signing`), and creates it if there is
+ * none.
+ */
 function getOrCreateTrouble(work: Work): SigningTrouble {
   work.signing ??= {
     fault: null,
@@ -228,6 +245,8 @@ function restateFault(
   newFault: Fault,
 ): void {
   const record = state.core.zones.get(apex);
+  // This applies only to a zone whose draft was dropped by signing, and that has no new version on
+  // its way.
   if (draft !== null || blocked?.by !== "signing" || record?.compiling !== false) return;
 
   const earlier = signing?.fault?.detail;
@@ -239,6 +258,10 @@ function restateFault(
   state.feed({ kind: "zone-compiled", now: state.now(), apex, built: null, faults });
 }
 
+/**
+ * Reports the zone's steering fault to the core, with a newly signed version if `built` is not
+ * null. The core then schedules a publication.
+ */
 function reportSigned(
   { feed, now }: State,
   { apex, signing }: Work,
@@ -266,7 +289,10 @@ function setFault(
   if (isNew) for (const listener of state.faultListeners) listener(work.apex);
 }
 
-/** False if the fault stays, because a later version or later steering is still not signed. */
+/**
+ * Clears the signing fault and returns true. It returns false if the fault must stay, because a
+ * later version or later steering is still not signed.
+ */
 function clearFault(state: State, work: Work): boolean {
   if (work.signing?.refused || work.blocked?.by === "signing") return false;
   if (work.signing !== null) setFault(state, work, null);
@@ -276,6 +302,7 @@ function clearFault(state: State, work: Work): boolean {
 /** Loaded with the first job, since most servers sign nothing. */
 let signer: typeof import("../compile/sign-job.ts") | null = null;
 
+/** Signs a small job at once, and any other in the pool. False if too many signings run. */
 function startSigning(state: State, work: Work, wanted: Sign): boolean {
   const { apex } = work;
   const job: SignJob = { ...wanted, states: listSteerings(wanted) };
@@ -287,6 +314,7 @@ function startSigning(state: State, work: Work, wanted: Sign): boolean {
   const isLarge = isLargeSigning(job);
   if (!state.queue.begin(work, "sign", isLarge)) return false;
   work.abort = isLarge ? new AbortController() : undefined;
+  // The mark changes when the table gets another version of the zone.
   const fingerprint = state.table.markOf(apex);
   const onProgress = (percent: number) => state.log.info({ zone: apex, percent }, "signing a zone");
 
@@ -320,6 +348,10 @@ function describeFailure(apex: string, error: unknown): Result<BuiltZone> {
   return { value: null, faults: [fault("DNSSEC_FAILED", place, detail)] };
 }
 
+/**
+ * Takes the result of a signing. A signed draft is delivered, and a renewal goes to the core. In
+ * any case another review follows.
+ */
 function takeResult(
   state: State,
   work: Work,
@@ -366,6 +398,11 @@ function withdrawWaiting(state: State, work: Work): void {
   };
 }
 
+/**
+ * Decides what follows a failed signing. If it was for several steerings, the next attempt leaves
+ * out the latest. If it was for one steering, a served or waiting version is tried again after a
+ * pause, and a draft is dropped.
+ */
 function takeFailure(
   state: State,
   work: Work,
@@ -374,6 +411,7 @@ function takeFailure(
 ): void {
   const trouble = getOrCreateTrouble(work);
   const cause = mainFault(faults) ?? null;
+  // Only the draft is to blame, so the fault does not refuse new steering.
   const isOfDraft = of === "draft" && states.length < 2;
   setFault(state, work, cause, isOfDraft ? null : cause);
 

@@ -45,6 +45,7 @@ export interface RowParts extends LoopParts {
 /** At a start, so many of the latest rows may belong to requests that still wait. */
 const LATEST_ROWS = 1000;
 
+/** Queues the zones whose rows have changed. With null, any row may have changed. */
 export function queueStoreChanges(parts: RowParts, changes: StoreChanges): void {
   if (changes === null) queueOutdatedZones(parts);
   else queueChangedRows(parts, changes);
@@ -62,6 +63,7 @@ export function queueRowsOfNewZones(
   if (!isFirst) {
     const added = zones.filter(({ apex, isFromStore }) => isFromStore && !isTracked(parts, apex));
     const apexes = added.map(({ apex }) => apex);
+    // Version 1 stands for any rows. They count as missed, so only a full build can include them.
     return void parts.queue.want(apexes, (work) => markRowsWanted(work, 1, 1));
   }
 
@@ -77,6 +79,7 @@ export function queueRowsOfNewZones(
  * held in memory.
  */
 function markRowsWanted(work: Work, version: number, missed: number): ChangedRows {
+  // `attempted` is -1 while no build has been tried for these rows.
   const initial = { version, missed, attempted: -1, isExhausted: false, failure: null };
   const rows = (work.rows ??= { ...initial, changed: new Map() });
   rows.version = Math.max(rows.version, version);
@@ -85,6 +88,10 @@ function markRowsWanted(work: Work, version: number, missed: number): ChangedRow
   return rows;
 }
 
+/**
+ * Adds the rows to the work of their zones. A row that comes without its value counts as missed, so
+ * its zone needs a full build.
+ */
 function queueChangedRows(parts: RowParts, rows: readonly (Row | Omit<Row, "value">)[]): void {
   const byZone = Map.groupBy(rows, apexOfRow);
   const apexes = [...byZone.keys()].filter((apex) => apex !== null);
@@ -110,6 +117,8 @@ function queueOutdatedZones(parts: RowParts): void {
   });
 
   const versions = readZoneVersions(parts);
+  // A zone is behind if its served basis lacks rows, or if a version waits that may come from the
+  // earlier store.
   const behind = [...versions.keys()].filter(
     (apex) =>
       parts.bases.waiting(apex) ||
@@ -150,6 +159,7 @@ export function isBasisCurrent(
   return basis.resets >= parts.store.head().resets && basis.version >= wanted;
 }
 
+/** Whether the zone has a basis, or needs one because of changed rows or a waiting change. */
 const isTracked = ({ bases, queue, questions }: RowParts, apex: string): boolean =>
   bases.served.has(apex) ||
   questions.has(apex) ||
@@ -189,6 +199,7 @@ export function createRowFacts(parts: RowParts): RowFacts {
         (served !== undefined || !core.zones.waiting.has(apex))
       );
     },
+    /** The basis must name a file. It has null while an old journal is on top of the file. */
     canEditRows: (apex) => typeof bases.served.get(apex)?.file === "string",
     awaitsFile: (apex) => classifyFileOfRows(parts, apex) !== "own",
   };
@@ -205,12 +216,15 @@ export function classifyFileOfRows(parts: RowParts, apex: string): "own" | "late
   if (revision === undefined || served === undefined || served.file === null) return "own";
 
   const file = tryReadZoneHead(parts, apex)?.file;
+  // There is no conflict if the rows name no revision or the served file, or if the file has
+  // changed and is yet to be read.
   if (
     file?.revision === undefined ||
     file.digest === served.file ||
     !areFilesUnchanged(parts, apex)
   )
     return "own";
+  // With a `rebase`, this server is about to move the rows to its own file.
   if (file.revision === revision && served.rebase === undefined) return "other";
   return file.revision > revision ? "later" : "own";
 }
@@ -239,6 +253,8 @@ export function commonStoreJob(parts: RowParts): Pick<ZoneJob, "store"> {
 
 /** Whether the zone can be built in a pack, with the fields of `commonStoreJob`. */
 export function hasCommonJob(parts: RowParts, { apex, isFromStore }: Zone): boolean {
+  // A pack gives a basis only to a zone with rows. So a tracked zone can be packed only if it is
+  // sure to have some. A zone with a serial floor needs its own job.
   const getsBasis = isFromStore === true && !isStoreEmpty(parts);
   return (getsBasis || !isTracked(parts, apex)) && parts.bases.floors.get(apex) === undefined;
 }
@@ -252,7 +268,9 @@ export function mayHaveRows(parts: RowParts, zone: Zone): boolean {
 
 /**
  * Creates the `SettledBasis` lookup for edits of steered names
- * (src/reconciler/compile/steering-edit.ts).
+ * (src/reconciler/compile/steering-edit.ts). It returns the served basis if the zone has no
+ * unserved rows, failure, journal or rebase, and none of `owners` has a row. Otherwise it returns
+ * null, and the zone is built.
  */
 export const settledBasis =
   (parts: RowParts): SettledBasis =>
@@ -301,12 +319,15 @@ export function adoptSavedBasis(parts: RowParts, apex: string): void {
   if (serial === head.serial)
     return void parts.bases.serve(apex, { ...basis, version: head.version });
 
-  // A server of a cluster may have missed whole files.
+  // The saved zone must come from the file that the rows belong to, so its serial must lie between
+  // that file's and the store's. A server of a cluster may have missed whole files, so this is not
+  // tried there.
   const isOfFile = parts.revision?.() === undefined && !serialNewer(head.file.serial, serial);
   if (!isOfFile || !serialNewer(head.serial, serial)) return;
 
   const rows = readRowsOnFile(parts, apex, head);
   if (rows.length === 0) return;
+  // Version 0 means that no row is served yet, so all are applied again.
   parts.bases.serve(apex, { ...basis, version: 0 });
   parts.queue.want([apex], (work) => void (work.rows = null));
   queueChangedRows(parts, rows);
