@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Checks whether the certificates, CA files, secrets and probe commands that the configuration
- * names are usable on this machine. It runs for `azimuth check` and at each reload.
+ * names are usable on this machine. It runs for `azimuth check` and at each reload. The `load`
+ * functions used here return a string, the reason, if they fail. A path of "" means that no file is
+ * configured.
  */
 
 import { X509Certificate } from "node:crypto";
@@ -26,7 +28,10 @@ import type { KeyUsers } from "../../steering/resource/key-uses.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { secretFaults, sharedSecretFaults } from "./keyring.ts";
 
-/** Lists all faults of the certificates, secrets and commands that the configuration names. */
+/**
+ * Lists all faults of the certificates, secrets and commands that the configuration names.
+ * `readKeyUsers` returns everything that uses TSIG keys, including the zones of the API.
+ */
 export function listCredentialFaults(
   loaded: {
     readonly node: Pick<
@@ -72,6 +77,7 @@ const selectCertified = createFilter<Zone>(apexOf, needsCertificate);
  * client is asked for one.
  */
 function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
+  // This is the first zone with such a rule, or else the first such catalog.
   const [zone = catalogs.find(needsCertificate)] = selectCertified(zones).values();
   if (zone === undefined) return [];
 
@@ -139,6 +145,7 @@ function probeFaults({ probes }: Pick<DesiredState, "probes">): readonly Fault[]
     if (obstacle !== null) return [fault("PROBE_ICMP", placeOfFile(`probes.${id}`), obstacle)];
 
     return secrets.flatMap((secret) => {
+      // Here a string is the secret itself, and anything else is an error.
       const value = readSecret(secret);
       if (typeof value === "string") return [];
       return [fault("PROBE_SECRET", placeOfFile(secret.file), `probe ${id}: ${value.message}`)];

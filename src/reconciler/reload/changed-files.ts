@@ -52,6 +52,7 @@ export interface ChangedFiles {
 
 export interface ChangedFilesOptions {
   readonly configFile: string;
+  /** If false, files are checked only on request. */
   readonly active: boolean;
   /** Where received zones are kept. */
   readonly savedZonesFolder: string;
@@ -67,6 +68,7 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   let isInCheck = false;
   const watcher: Watcher = createWatcher(
     (files, members) => {
+      // A requested `check` holds nothing back, since it is what releases the postponed files.
       const isOfCheck = isInCheck || watcher.isChecking();
       const waiting = isOfCheck ? [] : listFilesOfNextRevision(options, files);
       for (const file of waiting) postponed.add(file);
@@ -82,8 +84,10 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   let unwatchedFiles: FileStamp[] = [];
   /** How many watched files may be unused by now. */
   let maybeUnusedCount = 0;
+  // The configuration whose files are watched.
   let watched: LastGood | null = null;
 
+  // Replaces the whole set of watched files, which also drops the unused ones.
   const watchAll = (): void => {
     const { loaded, readAt } = options.configuration().state;
     const before = new Set(watched?.files);
@@ -91,6 +95,7 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     maybeUnusedCount = 0;
 
     const { zones, maps } = options.loop().filesRead;
+    // These files come without a stamp (""), so the watcher reads one itself.
     const others = loaded.files.map((file) => ({ file, stamp: "" }));
     const list = [...others, ...listAwaitedFiles(loaded.state.zones)];
     for (const files of zones.all()) list.push(...files);
@@ -124,6 +129,7 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
       }
 
       const { folders } = options.configuration().state.loaded;
+      // Postponed folders are dropped, and only the postponed files are handled here.
       for (const folder of folders) postponed.delete(folder);
       if (postponed.size > 0) handleChangedFiles(options, reloadListed, [...postponed], null);
       postponed.clear();
@@ -179,8 +185,11 @@ function listFilesOfNextRevision(
   const folder = join(stateFolder, SHARED_FOLDER);
   const shared = files.filter((file) => file === folder || file.startsWith(folder + sep));
   if (loaded.revision === undefined || shared.length === 0) return [];
+  // This marker exists while the files of a revision are being written.
   if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return shared;
 
+  // The list of the written files begins with the number of their revision. If it is unreadable,
+  // the number is 0.
   const list = readRegular(join(stateFolder, SHARED_LOADED));
   const writtenRevision =
     typeof list === "string"
@@ -190,8 +199,9 @@ function listFilesOfNextRevision(
 }
 
 /**
- * Whether the transfer thread writes this file (W11 of watch.ts). If the state folder is also the folder of the
- * configuration, its subfolder `zones` may be a zone folder of the operator.
+ * Whether the transfer thread writes this file, so that events near it are ignored (W11 of
+ * watch.ts). If the state folder is also the folder of the configuration, its subfolder `zones` may
+ * be a zone folder of the operator.
  */
 function isReceived(
   { savedZonesFolder, configuration }: ChangedFilesOptions,
@@ -201,6 +211,7 @@ function isReceived(
   return !configuration().state.loaded.folders.includes(dirname(path));
 }
 
+/** Counts the files of `before` that are not in `files`. */
 function countGone(before: readonly FileStamp[], files: readonly FileStamp[]): number {
   const names = new Set(files.map(({ file }) => file));
   return before.filter(({ file }) => !names.has(file)).length;
@@ -239,6 +250,10 @@ function retryTransient({ state, reload, refresh }: Configuration): void {
   else if (hasTransient(state.credentialFaults)) refresh();
 }
 
+/**
+ * Reloads the configuration, rereads credentials, and reports the zones and maps that have read a
+ * changed file. `members` are the changed files of zone folders, or null if they are unknown.
+ */
 function handleChangedFiles(
   options: ChangedFilesOptions,
   listed: ReturnType<typeof createListedReload>,
@@ -252,6 +267,9 @@ function handleChangedFiles(
   const hasChanged = (path: string): boolean => changed.has(path);
 
   const needsReload = hasChanged(resolve(options.configFile)) || folders.some(hasChanged);
+  // Large folders with unknown changes are listed in the background first. Otherwise the reload is
+  // made now, and repeated once if it lacked memory. `false` means that no operator has asked for
+  // it.
   const needsListing = needsReload && members === null && hasLargeFolders(state.loaded);
   if (needsListing) void listed.request();
   const isReloaded = needsReload && !needsListing && reload(false, members);

@@ -81,6 +81,8 @@ export function createConfigReader(
   let unread: Members = null;
   if (known !== null) {
     const { faults = [], readAt = 0, ...rest } = known;
+    // A folder that is older than the known reading has no changed members. Otherwise `unread`
+    // stays null, and all are listed.
     if (known.folders.every((folder) => isUnchangedSince(folder, readAt))) unread = new Set();
     const placeOf = known.placeOf ?? createLazyPlaceOf(() => placesOfKnown(file, known));
     last = { value: { ...rest, placeOf }, faults };
@@ -96,6 +98,7 @@ export function createConfigReader(
 
     const lastOctets = last?.octets;
     const isSame = last !== null && isTextOf(readOctets, last.value, lastOctets);
+    // The same text keeps its earlier buffer.
     const octets = (isSame && lastOctets) || readOctets;
     if (last !== null && isSame) last = { ...last, octets };
 
@@ -109,6 +112,7 @@ export function createConfigReader(
     return { value, faults };
   };
 
+  /** Loads only the edited rows if that is possible, and otherwise the whole text. */
   function load(octets: Uint8Array): Result<Loaded> {
     const edited = last?.octets && loadEdit(file, { ...last, octets: last.octets }, octets, unread);
     // The octets are copied, because the result of a full load may keep them.

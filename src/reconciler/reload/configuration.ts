@@ -59,7 +59,7 @@ export interface Configuration {
   readonly state: ConfigurationState;
   /**
    * The configuration with all that the API, catalogs and lookups add, and with the active periods
-   * applied.
+   * applied. A POP, pool or endpoint counts as drained outside its scheduled period.
    */
   desired(): DesiredState;
   readonly placeOf: PlaceOf;
@@ -106,8 +106,10 @@ export const NEEDS_RESTART = "changes of section node take effect at the next st
 /** Throws if there is nothing at all that could be served. */
 export function openConfiguration(options: ConfigurationOptions): Configuration {
   const { data, composer, log } = options;
-  const before = unpackLastGood(data);
-  const read = createConfigReader(data.configFile, AS_SERVED, before);
+  // The last good configuration that the main thread has passed, if any.
+  const passedLastGood = unpackLastGood(data);
+  // AS_SERVED has the options with which a server, unlike a command, loads its configuration.
+  const read = createConfigReader(data.configFile, AS_SERVED, passedLastGood);
   const state = createUnreadState(data);
   let saveLastGood = createLastGoodSaver(options, null);
   /** Why the first reading was refused although it has no error: it removes most zones, or is too large. */
@@ -116,15 +118,19 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const readFirst = (): void => {
     if (state.readAt > 0) return;
     const readAt = Date.now();
-    const chosen = chooseFirst(options, before, read());
+    const chosen = chooseFirst(options, passedLastGood, read());
     Object.assign(state, createFirstState(options, chosen, readAt));
     startRefusal = chosen.unasked;
     if (state.isRefused) saveLastGood = createLastGoodSaver(options, chosen.good);
   };
-  // Large folders take seconds to read, and the saved table is to follow health meanwhile.
-  if (before !== null || !options.servesSaved) readFirst();
+  // The file is read now, unless there is no last good configuration and a saved table serves. Then
+  // the caller reads it later: large folders take seconds, and the saved table is to follow health
+  // meanwhile.
+  if (passedLastGood !== null || !options.servesSaved) readFirst();
 
   const notes = createTransitionRecorder(options);
+  // `wanted` is the configuration with what the API, catalogs and lookups add. `desired` also has
+  // the active periods applied.
   const wanted = (): DesiredState => composer.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
@@ -148,8 +154,9 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       const lacksKey = state.credentialFaults.some(({ key }) => key === "SECRET_FILE_ABSENT");
       if (lacksKey) state.credentialFaults = listCredentialFaults(state.loaded, wanted);
       for (const fault of state.credentialFaults) logFault(log, fault);
-      // With large folders no other thread has read all of it, and printed its warnings.
-      const isUnreported = state.isRefused || before === null;
+      // The findings are logged here if the file was refused, or if no other thread has read all of
+      // it and printed its warnings, as with large folders.
+      const isUnreported = state.isRefused || passedLastGood === null;
       if (isUnreported) for (const fault of state.faults) log.warn(faultLine(fault));
       if (state.isRefused) notes.refused(state, startRefusal);
       apply();
@@ -172,7 +179,9 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
 
       state.unapplied = listChangesNeedingRestart(next.value.node, data.node);
       if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
-      // The revision was removed from the disk while the server runs. It stays in force until the next one comes.
+      // `awaitsRevision` means that the cluster's shared part of the configuration is missing. If
+      // it was removed from the disk while the server runs, it stays in force until the next
+      // revision comes.
       if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
 
       notes.loaded(state, next.value);
@@ -200,8 +209,9 @@ function refuseExtended(
   const removal = asked ? null : refuseRemoval(before, after, data.configFile);
   const refusal =
     removal ??
-    refuseGrowth(before, after, data.configFile) ??
-    refuseZones(before, after, data.configFile);
+    refuseSteeringGrowth(before, after, data.configFile) ??
+    refuseZoneGrowth(before, after, data.configFile);
+  // If nothing was added to the files, their own check has covered the signature budget.
   if (refusal !== null || after === next.state) return refusal;
 
   const placeOf = findPlaces(next, data.configFile);
@@ -225,7 +235,11 @@ export async function reloadAfterShortage(
 }
 
 /** Returns a fault if the server lacks the memory for the plans of `after`. */
-function refuseGrowth(before: DesiredState, after: DesiredState, file: string): Fault | null {
+function refuseSteeringGrowth(
+  before: DesiredState,
+  after: DesiredState,
+  file: string,
+): Fault | null {
   const shortage = explainSteeringShortage(before, after);
   if (shortage === null) return null;
   return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to plan its policies, ${shortage}`);
@@ -235,7 +249,7 @@ function refuseGrowth(before: DesiredState, after: DesiredState, file: string): 
  * Returns a fault if the server lacks the memory for the number of new zones. Each zone's records
  * are estimated when it is built.
  */
-function refuseZones(before: DesiredState, after: DesiredState, file: string): Fault | null {
+function refuseZoneGrowth(before: DesiredState, after: DesiredState, file: string): Fault | null {
   const shortage = explainShortage(estimateZones(after.zones.length - before.zones.length));
   if (shortage === null) return null;
   return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to serve its new zones, ${shortage}`);
@@ -243,17 +257,20 @@ function refuseZones(before: DesiredState, after: DesiredState, file: string): F
 
 /**
  * At a start, refuses steering that does not fit into memory, if the last good configuration needs
- * less. Returns the fault and that configuration.
+ * less. Returns the fault and that configuration, or null if the steering is accepted.
  */
 function refuseAtStart(options: ConfigurationOptions, { state }: LastGood) {
   const { data, servesSaved } = options;
-  const refusal = servesSaved ? refuseGrowth(NOTHING_DESIRED, state, data.configFile) : null;
+  const refusal = servesSaved
+    ? refuseSteeringGrowth(NOTHING_DESIRED, state, data.configFile)
+    : null;
   const last = refusal && readSaved(options);
   return last && estimateSteering(last.state).total < estimateSteering(state).total
     ? { refusal, last }
     : null;
 }
 
+/** The state before the first reading, with an empty stand-in for the configuration. */
 function createUnreadState({ node, configFile }: ConfigurationOptions["data"]): {
   -readonly [K in keyof ConfigurationState]: ConfigurationState[K];
 } {
@@ -269,6 +286,7 @@ function createUnreadState({ node, configFile }: ConfigurationOptions["data"]): 
   };
 }
 
+/** The state after the first reading. `chooseFirst` explains the second argument. */
 function createFirstState(
   options: ConfigurationOptions,
   { good, first, unasked }: ReturnType<typeof chooseFirst>,
@@ -276,6 +294,7 @@ function createFirstState(
 ): ConfigurationState {
   const loaded = good ?? createUnreadState(options.data).loaded;
   const isHeld = good !== null && awaitsJoining(options, good);
+  // A server that waits for its cluster's revision goes on serving the saved table as it is.
   const keepsSavedTable = options.servesSaved && Boolean(good?.awaitsRevision);
 
   return {
@@ -290,26 +309,39 @@ function createFirstState(
   };
 }
 
+/**
+ * Whether the configuration must wait until this server has merged its store with the cluster's.
+ * The call begins that wait if one is needed. Its argument tells whether this is a revision of the
+ * cluster.
+ */
 const awaitsJoining = ({ joining }: ConfigurationOptions, { revision }: LastGood): boolean =>
   joining?.holds(revision !== undefined) ?? false;
 
-/** Chooses the configuration of a start: the file if it is good, else the last good one. */
+/**
+ * Chooses the configuration of a start: the file if it is good, else the last good one. In the
+ * result, `first` is the reading of the file, and `good` the configuration to use, or null if only
+ * the saved table can serve. `unasked` is the fault that refuses a file without errors: it removes
+ * most zones, or is too large for the memory. Throws if there is nothing to serve.
+ */
 function chooseFirst(
   options: ConfigurationOptions,
-  before: LastGood | null,
+  passedLastGood: LastGood | null,
   first: ReturnType<ReturnType<typeof createConfigReader>>,
 ) {
   const { data, servesSaved } = options;
   const tooLarge = first.value && refuseAtStart(options, first.value);
   if (tooLarge) return { good: tooLarge.last, first, unasked: tooLarge.refusal };
 
-  // After a restart of this thread alone, no reload of the present file was requested.
+  // After a restart of this thread alone, no operator has asked for the present file, so it may not
+  // remove most zones.
   const unasked =
-    first.value && before && refuseRemoval(before.state, first.value.state, data.configFile);
+    first.value &&
+    passedLastGood &&
+    refuseRemoval(passedLastGood.state, first.value.state, data.configFile);
 
   // The main thread does not read large folders, so it may have passed no last good configuration.
   const isRefused = first.value === null || unasked !== null;
-  const good = isRefused ? (before ?? readSaved(options)) : first.value;
+  const good = isRefused ? (passedLastGood ?? readSaved(options)) : first.value;
   if (good === null && !servesSaved) throw new Error(first.faults.map(faultLine).join("\n"));
   return { good, first, unasked };
 }
@@ -398,10 +430,10 @@ function createTransitionRecorder({ log, transitions }: ConfigurationOptions) {
       else if (isConfigured && isChanged) record("changed", "loaded", cause);
       refusal = null;
     },
-    /** `removal`: why a configuration without an error was refused. */
-    refused({ isConfigured, faults }: ConfigurationState, removal: Fault | null): void {
+    /** `cause`: why a configuration without an error was refused. */
+    refused({ isConfigured, faults }: ConfigurationState, cause: Fault | null): void {
       log.error(`the configuration was refused; ${isConfigured ? LAST_GOOD : SAVED}`);
-      const reason = removal?.detail ?? summariseErrors(faults);
+      const reason = cause?.detail ?? summariseErrors(faults);
       if (reason !== refusal) record("changed", "refused", reason);
       refusal = reason;
     },

@@ -16,7 +16,10 @@ import type { Symptom } from "../../state/documents/symptom.ts";
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 const HOUR_MS = 3_600_000;
-/** The warning comes in the last quarter of the lifetime, so short-lived certificates do not always warn. */
+/**
+ * The warning comes in the last quarter of the lifetime, so short-lived certificates do not always
+ * warn. It comes at least an hour and at most 30 days ahead (WARN_MS).
+ */
 const WARN_SHARE = 1 / 4;
 const WARN_MS = { min: HOUR_MS, max: 30 * 24 * HOUR_MS } as const;
 
@@ -35,7 +38,7 @@ interface Expiry {
   readonly warnAtMs: number;
 }
 
-/** `ca` may be "". */
+/** The paths of a certificate and of its authorities. `ca` is "" if they are not checked. */
 interface CertificateFiles {
   readonly certificate: string;
   readonly ca: string;
@@ -84,6 +87,7 @@ export interface CertificateWatch {
   /** The same list object as long as its content is the same. */
   warnings(): readonly string[];
   symptoms(): readonly Symptom[];
+  /** The metric with the expiry time of each file. */
   families(): readonly Family[];
 }
 
@@ -191,6 +195,8 @@ export function readCertificateExpiries({ certificate, ca }: CertificateFiles): 
     x509,
     expiry: expiryOf(certificate, x509),
   }));
+  // The issuer is that of the last certificate in the chain. A self-signed one does not count as
+  // its own issuer.
   const last = chain.at(-1)?.x509;
   const issuers = readCertificates(ca)
     .filter((issuer) => last?.checkIssued(issuer) && issuer.fingerprint256 !== last.fingerprint256)
@@ -209,6 +215,7 @@ function expiryOf(file: string, { validFromDate, validToDate }: X509Certificate)
 
 /** Returns none for a file that cannot be used, which is reported as a fault elsewhere. */
 function readCertificates(file: string): readonly X509Certificate[] {
+  // `readRegular` returns a string if it fails.
   const octets = file === "" ? "" : readRegular(file, PEM_SIZE_MAX);
   const pems =
     typeof octets === "string" ? [] : (new TextDecoder().decode(octets).match(PEM) ?? []);

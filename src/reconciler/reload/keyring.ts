@@ -49,7 +49,8 @@ export function createKeyring(warn: (text: string) => void): Keyring {
     read(keys) {
       const warnings = new Set<string>();
       const usableKeys = keys.flatMap((key) => {
-        // Anybody could sign with an empty secret, and a deleted key must not stay in force.
+        // A key with `fromApi` has an empty secret if the API lacks it. Anybody could sign with
+        // that, and a deleted key must not stay in force.
         if (key.isFromApi && key.secret === "") {
           warnings.add(
             `key ${key.id} is not used: it has fromApi, but the API has no key ${key.name}`,
@@ -57,6 +58,7 @@ export function createKeyring(warn: (text: string) => void): Keyring {
           return [];
         }
 
+        // A string is the secret in base64. Anything else is an error.
         const secret = readTsigSecret(key);
         const rights = key.rights === undefined ? {} : { rights: key.rights };
         if (typeof secret === "string") {
@@ -65,6 +67,7 @@ export function createKeyring(warn: (text: string) => void): Keyring {
           return [{ id, name, algorithm, secret: octets, ...rights }];
         }
 
+        // The key keeps its previous secret, with the new rights (K1).
         const previous = inForce.get(key.id);
         const result = previous === undefined ? "is not used" : "keeps its previous secret";
         warnings.add(`key ${key.id} ${result}: ${placeText(key.secretFile, secret)}`);
@@ -73,7 +76,8 @@ export function createKeyring(warn: (text: string) => void): Keyring {
         return [{ ...kept, ...rights }];
       });
 
-      // The keys are read with each change of a zone, and a follower may lack one for good.
+      // Only new warnings are logged. The keys are read with each change of a zone, and a follower
+      // may lack one for good.
       for (const text of warnings) if (!warned.has(text)) warn(text);
       warned = warnings;
       inForce = new Map(usableKeys.map((key) => [key.id, key]));
@@ -93,7 +97,10 @@ export function fingerprintTsigSecret(key: TsigKey): string {
     : "";
 }
 
-/** The ids of the keys whose files this follower lacks and does not need (K3). */
+/**
+ * The ids of the "spared" keys: those whose files this follower lacks and does not need (K3).
+ * `readUsers` returns everything that uses keys.
+ */
 export function findSparedKeys(
   { cluster }: Pick<NodeConfig, "cluster">,
   keys: readonly TsigKey[],
@@ -179,6 +186,7 @@ function passwordFaults(cluster: NodeConfig["cluster"]): Fault[] {
 }
 
 function signingFaults(file: string): Fault[] {
+  // Unlike the other readers, this one returns a string if it fails.
   const error = file === "" ? null : readSecret(file);
   return typeof error === "string" ? [secretFault(file, "signing", { line: 0, error })] : [];
 }
@@ -206,6 +214,7 @@ function keyFaults({ id, name, algorithm, secretFile }: TsigKey): Fault[] {
 
   const secret = parseTsigSecret(text, algorithm);
   if (typeof secret !== "string") {
+    // A text of Base64 characters alone is still used, even if truncated. It has its own fault.
     const unusable = secretFault(secretFile, `key ${id}`, secret);
     return [
       parseBareSecret(text) === null ? unusable : { ...unusable, key: "SECRET_FILE_INCOMPLETE" },
@@ -224,6 +233,7 @@ function reportSpared({ id, secretFile: file }: TsigKey): Fault {
 }
 
 function secretFault(file: string, subject: string, { line, error }: SecretError): Fault {
+  // Line 0 means the whole file, and then the column is 0 too.
   return fault("SECRET_FILE", { file, line, column: Math.min(line, 1) }, `${subject}: ${error}`);
 }
 
@@ -250,6 +260,7 @@ function readTsigSecret({ secret, secretFile, algorithm }: TsigKey): string | Se
   const text = readText(secretFile);
   if (typeof text !== "string") return text;
   const parsed = parseTsigSecret(text, algorithm);
+  // A text of Base64 characters alone is accepted even if truncated, as release 0.1.0 did.
   return typeof parsed === "string" ? parsed : (parseBareSecret(text) ?? parsed);
 }
 

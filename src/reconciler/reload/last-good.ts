@@ -100,12 +100,17 @@ interface Saved {
   readonly id?: string;
 }
 
-/** A configuration as the changes to an earlier one, whose octets follow or are in their own file. */
+/**
+ * A configuration as the changes to an earlier one, whose octets follow or are in their own file.
+ * Its own `digest` and `faults` are those of NO_VERDICT, and the real ones are in `verdict`.
+ */
 interface SavedEdit extends Verdict {
   readonly writer?: string;
+  /** The size of the base in octets. This field also tells an edit from a whole configuration. */
   readonly baseSize: number;
   /** Missing in older files, which contain the octets themselves. */
   readonly baseId?: string;
+  /** The number of YAML nodes in the edited text, which replaces that of the base. */
   readonly nodes?: number | undefined;
   readonly changes: StateChanges;
   readonly verdict?: Verdict;
@@ -131,6 +136,8 @@ function getReaderId(): string {
 }
 
 function digestOfReader(): string {
+  // Run from sources, the program is identified by the stamps of the code that reads a
+  // configuration. A bundle is identified by the names of its files.
   const program = import.meta.url.endsWith(".ts")
     ? ["state/config", "steering/resource", "steering/geo"].flatMap((folder) =>
         listSourceStamps(`../../${folder}/`),
@@ -171,6 +178,7 @@ export function packLastGood(
     revision,
     awaitsRevision,
   } = lastGood;
+  // If the steered names can be unpacked, the file gets the old FORMAT. With null they stay packed.
   const zones = unpackZoneNames(state.zones);
   const essentials = {
     node,
@@ -195,6 +203,7 @@ export function packLastGood(
     id,
   };
 
+  // The zones of large folders are saved compactly, as runs.
   if (!hasLargeFolders(lastGood)) return serialize(saved);
   const withoutZones = { ...saved.lastGood, state: { ...state, zones: [] } };
   return serialize({
@@ -211,8 +220,10 @@ export function packLastGood(
  * megabytes would cause a garbage collection.
  */
 export function createPacker(configFile: string): (lastGood: LastGood) => Packed {
+  // The last configuration that was serialized whole.
   let baseline: { lastGood: LastGood; octets: Uint8Array; id: string } | null = null;
   return (lastGood) => {
+    // A result has one piece, the whole configuration, or two: the edit and its base.
     const changes =
       baseline && findSmallChanges(baseline.lastGood, withEqualParts(baseline.lastGood, lastGood));
     if (baseline === null || changes === null) {
@@ -260,12 +271,17 @@ function unpack(octets: Uint8Array): SavedParts {
     : [decoded];
 }
 
+/** Converts a file with runs to the ordinary format. */
 function expandRuns({ runs, ...saved }: Saved): Saved {
   if (saved.version !== FORMAT_WITH_RUNS) return saved;
   const state = { ...saved.lastGood.state, zones: zonesFromRuns(runs!) };
   return { ...saved, version: FORMAT, lastGood: { ...saved.lastGood, state } };
 }
 
+/**
+ * Applies the edit, if any. The saved verdict counts only if this program on this machine has made
+ * it.
+ */
 function restoreConfiguration([whole, edit]: SavedParts, configFile: string): LastGood | null {
   const saved = edit === undefined ? expandRuns(whole) : applyEdit(edit, expandRuns(whole));
   const isKnown = saved.version === FORMAT || saved.version === PACKED_FORMAT;
@@ -311,6 +327,7 @@ export function writeLastGood(folder: string, whole: Uint8Array): void {
 export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
   const baseFile = join(folder, LAST_BASE_NAME);
   let written: Uint8Array | null = null;
+  // `first` is the whole configuration if there is no `base`, and otherwise the edit.
   return ([first, base]) => {
     if (base === undefined) return writeLastGood(folder, first!);
     if (base !== written || !existsSync(baseFile)) writePieces(baseFile, encodeValueFile(base));
@@ -339,14 +356,15 @@ function readSavedParts(folder: string): SavedParts {
   const octets = readFileSync(join(folder, LAST_GOOD_NAME));
   const decoded = decodeValueFile(octets) as Saved | SavedEdit;
   if (!("baseSize" in decoded)) return [decoded];
+  // An older file has the octets of the base after the edit.
   if (decoded.baseId === undefined) return unpack(octets);
 
   return [decodeValueFile(readFileSync(join(folder, LAST_BASE_NAME))) as Saved, decoded];
 }
 
 /**
- * Whether the last good configuration has large folders. Only the start of its file is read. A wrong "no" costs
- * nothing but time.
+ * Whether the last good configuration has large folders. Only the start of its file is read. A
+ * wrong "no" costs nothing but time.
  */
 export function hadLargeFolders(folder: string): boolean {
   // V8 writes the fields of an object in their order, and strings as they are.
@@ -365,6 +383,7 @@ export function readLastGoodWriter(folder: string): string | null {
   try {
     const [whole] = readSavedParts(folder);
     if (whole.writer !== undefined) return findRelease(whole.writer)!;
+    // Older files are told apart by their fields.
     return whole.verdict === undefined ? "0.2.0" : "0.3.0 or 0.4.0";
   } catch {
     return null;

@@ -31,8 +31,8 @@
  *   W9  The configuration is read before it can be watched. What changes in between counts as changed.
  *   W10 If there are very many files, all of them are first compared in the background (sweep.ts), and
  *       the check looks at those that have differed.
- *   In the folder of received zones, events for unwatched files are ignored, because each refresh
- *   writes timers there.
+ *   W11 In the folder of received zones, events for unwatched files are ignored, because each
+ *       refresh writes timers there.
  */
 import { closeSync, fstatSync, lstatSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -99,7 +99,8 @@ const WRITTEN_MAX = 1000;
 /** A file as it was last reported. For most files this is the object that their job has passed. */
 type Known = Pick<FileStamp, "stamp" | "endsLine">;
 
-const UNREAD: Known = { stamp: AWAITED, endsLine: true };
+/** The entry of a file while its stamp is AWAITED. */
+const AWAITED_FILE: Known = { stamp: AWAITED, endsLine: true };
 
 /** A file that differs from what was reported, and may not be complete yet. */
 interface Pending {
@@ -110,11 +111,15 @@ interface Pending {
 
 interface WatchState {
   readonly onChange: OnChange;
+  /** Collects the members of folders that events have named. */
   readonly events: FolderEvents;
   readonly active: boolean;
+  /** Whether the server writes this path itself, among the received zones (W11). */
   readonly isOwn: (path: string) => boolean;
   readonly timers: CheckTimers;
+  /** The watched files and folders, as they were last reported. */
   readonly files: Map<string, Known>;
+  /** The changed files that are held back until they are complete (W2, W3). */
   readonly pending: Map<string, Pending>;
   /**
    * The files that a requested check has skipped. Each is checked as soon as its job has reported
@@ -125,18 +130,25 @@ interface WatchState {
   readonly written: Map<string, number>;
   /** Those among `files` that are folders. */
   folderNames: ReadonlySet<string>;
-  /** The files for the next check, in addition to the pending ones. Null means all files (W6). */
+  /**
+   * The files that events have named for the next check, in addition to the pending ones. Null
+   * means that they are unknown, so the next check is a full one (W6).
+   */
   touched: Set<string> | null;
   /** Unwatched files that were written since the last full check (W6). */
   readonly unwatchedWrites: Set<string>;
   /** Unwatched files whose writes have changed no watched file. Their events are ignored (W6). */
   readonly unrelated: Set<string>;
-  /** Files that were given without a stamp, and that no job has read since. */
+  /**
+   * Files that were given with the stamp "", and that no job has read since. They are not "in use"
+   * (W5). Unlike an AWAITED file, they have a real stamp in `files`.
+   */
   readonly unread: Set<string>;
   /** When a file was last reported by itself (W5). */
   aloneAt: number;
-  /** The last sweep that was requested, and the one that has not begun yet (W10). */
+  /** The last sweep that was requested (W10). */
   sweeping: Promise<void>;
+  /** The sweep that has not begun yet, if any. Further requests share it. */
   nextSweep: { careful: boolean } | null;
   /** How long the last check of all files took. Milliseconds. */
   wholeMs: number;
@@ -148,7 +160,7 @@ interface WatchState {
 /**
  * Calls `onChange` with the files whose stamps have changed. A folder counts as changed when
  * members are added or removed. Unless it is `active`, the watcher checks only on request. `isOwn`
- * returns true for paths among the received zones (W11).
+ * returns true for the paths that the server writes itself, those of received zones (W11).
  */
 export function createWatcher(
   onChange: OnChange,
@@ -181,6 +193,8 @@ export function createWatcher(
     isClosed: false,
   };
 
+  // A "place" is a watched folder. The last callback is for a gap in its watch, after which any
+  // member may have changed.
   const places = createWatchedPlaces(
     active,
     (place, event, name) => onEvent(state, place, event, name),
@@ -218,6 +232,9 @@ export function createWatcher(
   };
 }
 
+/**
+ * Checks all files without waiting for writers (W4). It counts as a request while its sweep runs.
+ */
 async function checkOnRequest(state: WatchState): Promise<void> {
   const done = checkAll(state, false);
   if (done === null) return;
@@ -232,8 +249,10 @@ async function checkOnRequest(state: WatchState): Promise<void> {
 function recheck(state: WatchState, files: readonly string[], readAt: number): void {
   for (const file of files) {
     const known = state.files.get(file);
+    // The test is negated so that a missing file, whose time is NaN, is skipped too.
     if (known === undefined || !(changeTimeOf(known.stamp) >= readAt - CLOCK_LAG_MS)) continue;
-    // The inode is kept, so that an unfinished writer is still waited for (W2).
+    // The made-up stamp differs from any real one. It keeps the inode, so that an unfinished writer
+    // is still waited for (W2).
     state.files.set(file, { ...known, stamp: `unread-${inodeOf(known.stamp)}` });
     state.touched?.add(file);
     state.timers.soon();
@@ -252,7 +271,8 @@ function retain(
 
 /**
  * Checks the files that events have named, and all files only if a name remains unexplained (W6). A
- * temporary file is gone by now, and the file of a new zone is known after the first check.
+ * temporary file is gone by now, and the file of a new zone is known after the first check. The
+ * slow poll (`isSlow`) always checks all. Both checks are careful (`true`).
  */
 function checkOnTimer(state: WatchState, isSlow: boolean): void {
   if (state.touched !== null && !isSlow) {
@@ -270,6 +290,7 @@ function checkOnTimer(state: WatchState, isSlow: boolean): void {
 function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
   if (state.files.size <= SLICE_FILES) {
     const startedAt = performance.now();
+    // Null marks the check as a full one, which also sorts out the unrelated files (W6).
     if (careful) state.touched = null;
     checkFiles(state, careful, null, [...state.files.keys()]);
     state.wholeMs = performance.now() - startedAt;
@@ -277,6 +298,7 @@ function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
   }
 
   if (state.nextSweep !== null) {
+    // The shared sweep is careful only if all its requests are.
     state.nextSweep.careful &&= careful;
     return state.sweeping;
   }
@@ -290,7 +312,9 @@ function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
     state.wholeMs = tookMs;
     if (state.isClosed) return;
 
-    // Events may have come during the sweep, for files that it had already passed.
+    // Events may have come during the sweep, for files that it had already passed. The files that
+    // they name are checked first. Then the suspects, whose stamps have differed, are checked as a
+    // full check. If the events were too many to name files (`isFlooded`), another sweep follows.
     const isFlooded = state.touched === null;
     if (!isFlooded) checkFiles(state, next.careful);
     state.touched = null;
@@ -301,9 +325,11 @@ function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
 }
 
 /**
- * Compares stamps, and reports the changed files. It examines `only`, or else `all`, or else the
- * files that events have named. With `careful`, files that may be half written are left for a later
- * check.
+ * Compares stamps, and reports the changed files. With `careful`, files that may be half written
+ * are left for a later check. There are three kinds of call. With `only`, just those files are
+ * examined, and `state.touched` is left for later. With `all`, those files are examined. With
+ * neither, the files of `listCandidates` are. The last two use up `state.touched`, and count as a
+ * full check if it was null.
  */
 function checkFiles(
   state: WatchState,
@@ -333,7 +359,7 @@ function checkFiles(
 
   for (const [path, writtenAt] of written) if (now - writtenAt >= CUT_MS) written.delete(path);
   for (const file of changed) written.delete(file);
-  if (isFullCheck) classifyStrangers(state, check);
+  if (isFullCheck) noteUnrelatedWrites(state, check);
 
   if (waitMs < Number.POSITIVE_INFINITY) state.timers.within(waitMs);
   if (changed.length > 0) state.onChange(changed, events.take(holdsFolder));
@@ -343,7 +369,7 @@ function checkFiles(
 interface FileCheck {
   readonly careful: boolean;
   readonly now: number;
-  /** The files that events have named. */
+  /** The files that events have named; null if they are unknown. */
   readonly named: ReadonlySet<string> | null;
   readonly changed: string[];
   /** The time until the first file that is held back may be complete. */
@@ -360,6 +386,8 @@ function checkFile(state: WatchState, check: FileCheck, file: string): void {
   const { careful, now, named } = check;
   const known = files.get(file);
   if (known === undefined) return;
+  // A file whose job has not reported a stamp yet is skipped, unless an event shows that it has
+  // changed (W7).
   if (known.stamp === AWAITED && !named?.has(file) && !written.has(file)) {
     // Only a requested check needs a follow-up, because the slow poll repeats by itself.
     if (!careful) state.awaitingStamp.add(file);
@@ -381,6 +409,8 @@ function checkFile(state: WatchState, check: FileCheck, file: string): void {
     return;
   }
 
+  // The members that events have named are trusted only in a careful check, and if it is still the
+  // same folder.
   if (isFolder) events.changed(file, careful && inodeOf(stamp) === inodeOf(known.stamp), now);
   pending.delete(file);
   files.set(file, readKnown(file, stamp, isFolder));
@@ -388,15 +418,19 @@ function checkFile(state: WatchState, check: FileCheck, file: string): void {
 }
 
 /** If a full check finds nothing, the unwatched files that were written are unrelated (W6). */
-function classifyStrangers(state: WatchState, { changed, skippedCount, waitMs }: FileCheck): void {
+function noteUnrelatedWrites(
+  state: WatchState,
+  { changed, skippedCount, waitMs }: FileCheck,
+): void {
   const isFound = changed.length + state.pending.size + skippedCount > 0 || Number.isFinite(waitMs);
   if (!isFound) for (const path of state.unwatchedWrites) state.unrelated.add(path);
   state.unwatchedWrites.clear();
 }
 
 /**
- * Whether a folder with an unchanged stamp must be reported anyway (W8). A report causes a reload,
- * so a mere recheck waits while a watched file is being written.
+ * Whether a folder with an unchanged stamp must be reported anyway (W8): events have named members,
+ * or its delayed full listing is due (`isRecheck`, M3 of folder-events.ts). A report causes a
+ * reload, so that listing waits while a watched file is being written.
  */
 function isFolderDue({ events, files, written }: WatchState, folder: string, now: number): boolean {
   if (events.isNamed(folder)) return true;
@@ -416,7 +450,11 @@ function listCandidates(state: WatchState): Iterable<string> {
   ]);
 }
 
-/** How long to wait before a changed file is reported. Zero if it is complete. */
+/**
+ * How long to wait before a changed file is reported; zero if it is complete. A deleted file, or
+ * one that was renamed into place, is complete (W1). One that is written in place must be quiet for
+ * QUIET_MS (W2), or for CUT_MS if it has lost its last line end (W3).
+ */
 function computeWaitMs(
   state: WatchState,
   file: string,
@@ -450,6 +488,7 @@ function waitForMember({ files, written }: WatchState, folder: string, now: numb
   let wait = 0;
   for (const [path, writtenAt] of written) {
     const wasThere = (files.get(path)?.stamp ?? "") !== "";
+    // Only a new file of this folder counts, and only if it was written a moment ago.
     if (dirname(path) !== folder || wasThere || now - writtenAt >= QUIET_MS) continue;
     // A temporary file that was renamed since then is gone, and needs no wait.
     if (readFileStamp(path) !== "") wait = Math.max(wait, QUIET_MS - (now - writtenAt));
@@ -471,14 +510,19 @@ function onEvent(
   if (path !== null && !state.files.has(path) && state.isOwn(path)) return;
 
   const isMember = event === "rename" && state.folderNames.has(place);
+  // `note` gets the path of a member that was added or removed, null for an event without a name,
+  // and undefined for any other event.
   state.events.note(isMember || path === null ? path : undefined);
 
+  // A write to an unrelated file is ignored. A rename, or an event without a name, may have made
+  // such a file relevant, so none counts as unrelated any more (W6).
   if (event === "change" && path !== null) {
     if (state.unrelated.has(path)) return;
     if (state.unwatchedWrites.size < WRITTEN_MAX && !state.files.has(path))
       state.unwatchedWrites.add(path);
   } else if (path === null || !state.isOwn(path)) state.unrelated.clear();
 
+  // Without a name, or after too many, the next check is a full one.
   if (path === null || (state.touched?.size ?? 0) > state.files.size + WRITTEN_MAX)
     state.touched = null;
   else state.touched?.add(path);
@@ -507,12 +551,19 @@ function reportLoneRename(state: WatchState, file: string): void {
   state.aloneAt = now;
   state.pending.delete(file);
   state.files.set(file, readKnown(file, stamp, false));
+  // `true` keeps the changed members of folders for a later report.
   state.onChange([file], state.events.take(true));
 }
 
+/** Whether the file is in use: a job has read it, and it is no folder. */
 const isRead = ({ unread, folderNames }: WatchState, file: string, { stamp }: Known): boolean =>
   stamp !== AWAITED && !unread.has(file) && !folderNames.has(file);
 
+/**
+ * Adds one file to the watched ones. `reported.stamp` is AWAITED if a job is about to read the
+ * file, "" if there is no stamp, and otherwise the stamp that a job has seen. A file that has a
+ * real stamp already keeps it.
+ */
 function addFile(state: WatchState, reported: FileStamp): void {
   const { file, stamp } = reported;
   const { files } = state;
@@ -529,12 +580,13 @@ function addFile(state: WatchState, reported: FileStamp): void {
   if (stamp === AWAITED) {
     if (before !== undefined) return;
     // Without events, only a real stamp can reveal a repair while the job is running.
-    files.set(file, state.active ? UNREAD : readKnown(file, readFileStamp(file), false));
+    files.set(file, state.active ? AWAITED_FILE : readKnown(file, readFileStamp(file), false));
     return;
   }
 
   if (stamp === "") state.unread.add(file);
   else state.unread.delete(file);
+  // The awaited job has reported all that is needed, so the file is not opened again (W7).
   if (before?.stamp === AWAITED && stamp !== "" && reported.endsLine !== undefined) {
     files.set(file, reported);
     return;
@@ -542,10 +594,13 @@ function addFile(state: WatchState, reported: FileStamp): void {
 
   if (before !== undefined && before.stamp !== AWAITED) return;
   const known = readKnown(file, readFileStamp(file), false);
-  // From a job, "" means that there was no file. One that has appeared since is a change.
-  const isOther = stamp !== known.stamp && (stamp !== "" || before !== undefined);
-  files.set(file, isOther ? { ...known, stamp } : known);
-  if (!isOther) return;
+  // The file has changed since it was reported if its stamp differs now. It then keeps the reported
+  // stamp, so that the next check finds the change. "" for a new file only means that no stamp is
+  // known. From an awaited job it means that there was no file, so one that has appeared since is a
+  // change.
+  const hasChanged = stamp !== known.stamp && (stamp !== "" || before !== undefined);
+  files.set(file, hasChanged ? { ...known, stamp } : known);
+  if (!hasChanged) return;
   state.touched?.add(file);
   state.timers.soon();
 }
@@ -560,6 +615,7 @@ function checkLateStamps(state: WatchState, list: readonly FileStamp[]): void {
     ({ file, stamp }) => stamp !== AWAITED && state.awaitingStamp.delete(file),
   );
   const files = late.map(({ file }) => file);
+  // The check is not careful, like the requested one that it completes.
   if (files.length > 0) checkFiles(state, false, files);
 }
 
@@ -580,6 +636,7 @@ function createTimers(
 ): CheckTimers {
   if (!active) return { soon() {}, within() {}, close() {} };
 
+  // `timer` belongs to `soon`, and `later` to `within`.
   let timer: NodeJS.Timeout | null = null;
   let waitingSince = 0;
   let later: NodeJS.Timeout | null = null;
@@ -629,6 +686,7 @@ function isGone(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) === undefined;
 }
 
+/** A stamp is "mtime-size-ctime-inode", with times in nanoseconds. */
 function inodeOf(stamp: string): string {
   return stamp.slice(stamp.lastIndexOf("-") + 1);
 }
