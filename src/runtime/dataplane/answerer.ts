@@ -35,11 +35,15 @@ export interface Answerer {
    * Answers `count` slots, the first at offset `first`, each `stride` octets after the one before.
    */
   readonly answerBatch: (slab: TableViews, first: number, stride: number, count: number) => void;
-  /** Answers the slot at octet `at`, whose verdict is SLOW, when the slow path does not take it. */
+  /**
+   * Refuses the request in the slot at offset `at`. The kernel gave it the verdict SLOW, which
+   * means that only the transfer thread can answer it, but it could not be passed to that thread.
+   */
   readonly refuseSlow: (slab: TableViews, at: number) => number;
   /**
-   * Lets query sampling record that the last answers were sent `agoMs` ago. A pump calls it soon
-   * after sending, unless it yields to the event loop after each batch.
+   * Lets query sampling record that the last answers were sent `agoMs` ago. A pump (the loop that
+   * receives and sends packets) calls it soon after sending, unless it yields to the event loop
+   * after each batch.
    */
   readonly sent?: (agoMs: number) => void;
   /**
@@ -72,6 +76,7 @@ export function createAnswerer(
     root: 0,
     answerTimed(slab, slotOffset, times) {
       const begin = performance.now();
+      // The kernel calls `mark` at the end of each stage. Only the first call for a stage counts.
       kernel.mark = (stage) => {
         if (times[stage] === 0) times[stage] = performance.now() - begin;
       };
@@ -81,6 +86,7 @@ export function createAnswerer(
     },
     answer: (slab, slotOffset) => {
       kernel.root = answerer.root;
+      // Renews the kernel's own copy of the shared settings, if they have changed.
       observeSettings(kernel.settings);
       return answer(kernel, slab, slotOffset);
     },
@@ -120,6 +126,7 @@ function createNativeAnswerer(memory: KernelMemory, options: KernelOptions): Tim
       return slab.u32[(slotOffset + PACKET_SLOT_SIZE_OUT) >> 2]!;
     },
     answer: (slab, slotOffset) => {
+      // A batch of one slot, for which the stride (0) does not matter.
       kernel.answerBatch(answerer.root, slab.u8, slotOffset, 0, 1);
       return slab.u32[(slotOffset + PACKET_SLOT_SIZE_OUT) >> 2]!;
     },

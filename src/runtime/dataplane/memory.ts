@@ -22,8 +22,11 @@ import { OVERLOAD_MEMORY_SIZE } from "./overload.ts";
 /** The shared buffers, as they are passed to a thread in its workerData. */
 export interface SharedMemory {
   readonly table: SharedArrayBuffer;
+  /** The plans: how each policy answers each region. They change in place. */
   readonly plans: SharedArrayBuffer;
+  /** The root of the table in force, and the version that each reader is using. */
   readonly control: SharedArrayBuffer;
+  /** One block of READER_WORDS for each reader, a thread that answers queries. */
   readonly counters: SharedArrayBuffer;
   readonly settings: SharedArrayBuffer;
   /** Buckets of the rate limiter. */
@@ -55,6 +58,7 @@ export interface Memory {
 export function createMemory(tableMiB: number, bpfMemory: Partial<SharedMemory> = {}): Memory {
   const size = Math.min(tableMiB * 1024 * 1024, TABLE_SIZE_MAX);
   const memory = mapMemory({
+    /** Rounded down to a multiple of 64 octets. */
     table: bpfMemory.table ?? new SharedArrayBuffer(size - (size % 64)),
     plans: bpfMemory.plans ?? new SharedArrayBuffer(PLAN_ROWS_MAX * PLAN_ROW_SIZE),
     control: bpfMemory.control ?? new SharedArrayBuffer(CONTROL_MEMORY_SIZE),

@@ -50,6 +50,7 @@ const WAIT_MS_MAX = 0x7fffffff;
 
 /** What the addon exports. */
 export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
+  /** Identifies the layout of shared memory that the addon was compiled for (A2). */
   readonly layoutFingerprint: () => number;
   /**
    * Returns the number of the `index`th CPU that this thread may use, wrapping around; -1 if
@@ -69,8 +70,9 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
    */
   readonly slabSize: number;
   /**
-   * Offset in the slab of the slots that a turn set aside for the slow path. `slowMax` is their
-   * largest number.
+   * Offset in the slab of the slots that a turn (one call of the pump's `run`) set aside for the
+   * slow path: requests that only the transfer thread can answer. `slowMax` is their largest
+   * number.
    */
   readonly slowAt: number;
   readonly slowMax: number;
@@ -108,8 +110,8 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   /** For src/runtime/dataplane/native-packer.ts, which checks arguments. */
   readonly packShard: (table: Uint8Array, message: Uint8Array, place: Uint32Array) => number;
   /**
-   * For src/reconciler/compile/stamps.ts. An empty stamp means that the caller must stat that file
-   * with Node.js.
+   * For src/reconciler/compile/stamps.ts. A stamp is a text that changes when the file does. An
+   * empty one means that the caller must stat that file with Node.js.
    */
   readonly stampFiles: (files: readonly string[]) => string[];
   /** For src/runtime/dataplane/native-runs.ts. */
@@ -220,6 +222,10 @@ interface NativeSettings extends Required<NativePumpOptions> {
   readonly bufferOctets: number;
 }
 
+/**
+ * The addon's side of `NativePump` below, which describes the methods. `add` and `adopt` return the
+ * bound port, or an errno and the name of the system call that failed.
+ */
 interface NativePumpHandle {
   add(octets: Uint8Array, family: number, port: number): number | readonly [number, string];
   adopt(descriptor: number): number | readonly [number, string];
@@ -298,6 +304,7 @@ function explainMissingAddon(folder: string): string {
  * So a locally built addon takes precedence over the installed platform package.
  */
 export function findAddon(from: string): string | null {
+  // Ends at the root of the package, or of the file system.
   for (let folder = from; ; folder = dirname(folder)) {
     const file = ADDON_PATHS.map((addonPath) => join(folder, addonPath)).find((path) =>
       existsSync(path),
@@ -397,10 +404,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
  */
 export type AnswerSlots = (count: number, root: number, first: number) => void;
 
-/**
- * The memories of a pump. The slab is private to it; the counters are those of its thread
- * (`reader`).
- */
+/** The memories of a pump. The slab is private to it; the counters are those of its thread. */
 export interface NativePumpMemory {
   readonly slab: Uint8Array;
   readonly control: Int32Array;
@@ -408,6 +412,7 @@ export interface NativePumpMemory {
   readonly overload: Uint32Array;
   /** For the secrets of cookies. */
   readonly settings: Int32Array;
+  /** The number of this thread among the readers, the threads that answer queries. */
   readonly reader: number;
 }
 
@@ -438,8 +443,9 @@ export interface NativePump {
    * Runs one turn of receiving, answering and sending, and returns the number of requests received.
    * If nothing arrives it blocks for at most `waitMs`, or less if the event loop has work; with 0
    * it does not block. Exceptions of `answer` pass through. A native kernel is called without going
-   * through JavaScript. Outside of this call the reader is offline: it holds no table. While
-   * `repliesDue` is not 0, a message from another thread ends the turn soon, even under traffic.
+   * through JavaScript. Outside of this call the reader is offline: it holds no table. `repliesDue`
+   * is not 0 while slow requests await their replies. A message from another thread then ends the
+   * turn soon, even under traffic.
    */
   run(answer: AnswerSlots | NativeKernelHandle, waitMs: number, repliesDue?: number): number;
   /**
@@ -472,7 +478,11 @@ export interface NativePump {
   close(): void;
 }
 
-/** Binds all addresses. Throws as node:dgram does, with `code`, if one cannot be bound. */
+/**
+ * Binds all addresses. Throws as node:dgram does, with `code`, if one cannot be bound.
+ * `bufferOctets` is the size of the socket buffers, or 0 for the system's. `seed` starts the pump's
+ * random numbers.
+ */
 export function openNativePump(
   addon: NativeAddon,
   memory: NativePumpMemory,
@@ -554,6 +564,7 @@ function bindAddress(handle: NativePumpHandle, address: ListenAddress): BoundAdd
   assert(writeAddress(host, octets, 0) === family, "an address is of the family it says");
 
   const bound = descriptor === null ? handle.add(octets, family, port) : handle.adopt(descriptor);
+  // A number is the port that was bound. A pair describes a failure.
   if (typeof bound === "number") return { host, port: bound };
 
   const [errno, syscall] = bound;

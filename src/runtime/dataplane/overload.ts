@@ -17,8 +17,13 @@ import {
 } from "../../base/layout/limits.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 
+/**
+ * The memory holds a head, the filter, and then one ring for each reader (a thread that answers).
+ * This is the index of the filter's first word.
+ */
 const FILTER_WORD = at.OVERLOAD_HEAD_SIZE >> 2;
 const RING_SIZE = at.SAMPLE_RING_SIZE + SAMPLES_MAX * at.QUERY_SAMPLE_SIZE;
+/** The octets that a sample has for the name. */
 const NAME_SIZE = at.QUERY_SAMPLE_SIZE - at.QUERY_SAMPLE_NAME;
 const ringOffset = (reader: number): number =>
   (FILTER_WORD + REGULAR_FILTER_WORDS) * 4 + reader * RING_SIZE;
@@ -31,6 +36,7 @@ export const V6_NETWORKS = 2 ** 48;
 
 export interface QuerySample {
   readonly network: Network;
+  /** The query was answered with NOERROR, and not truncated. */
   readonly isNoerror: boolean;
   /**
    * The number of queries that the sample represents, relative to the other samples of its reader.
@@ -61,12 +67,15 @@ export function writeRegulars(
   networks: Iterable<Network>,
   random: number,
 ): void {
+  // A key of 0 means that none is set yet, so `| 1` keeps the key from being 0.
   Atomics.compareExchange(words, at.OVERLOAD_HEAD_KEY >> 2, 0, random | 1);
   const key = words[at.OVERLOAD_HEAD_KEY >> 2]!;
 
   const filter = new Uint32Array(REGULAR_FILTER_WORDS);
   for (const network of networks) {
     const hash = hashNetwork(key, network);
+    // A network sets three bits of one word. Each is chosen by 5 bits of the hash, because `<<`
+    // uses only the low 5 bits of its count.
     const bits = (1 << (hash >>> 16)) | (1 << (hash >>> 21)) | (1 << (hash >>> 26));
     filter[hash % REGULAR_FILTER_WORDS]! |= bits;
   }
@@ -77,6 +86,7 @@ export function writeRegulars(
   }
 }
 
+/** Hashes the two words that `fillSample` stores for a network. The 4 and the 6 are its family. */
 function hashNetwork(key: number, network: Network): number {
   if (network < V6_NETWORKS) return mixHash(mixHash((network << 8) ^ key) ^ 4);
   const high = Math.floor((network - V6_NETWORKS) / 2 ** 16);
@@ -85,7 +95,7 @@ function hashNetwork(key: number, network: Network): number {
 
 /**
  * Returns a function to call with each answered slot. It keeps one randomly chosen query for each
- * step of time. Twin: native/src/udp/sampler.hh, whose invariant holds here too.
+ * step of time, which is 2 ms. Twin: native/src/udp/sampler.hh, whose invariant holds here too.
  */
 export function createSampler(
   words: Uint32Array,
@@ -100,6 +110,7 @@ export function createSampler(
     const step = toStep(readMs(slab.i32, slotAt + slot.PACKET_SLOT_NOW_MS), 1);
     const count = words[countWord]!;
     const isNewStep = step !== words[stepWord] || count === 0;
+    // A new step begins a new sample. Within a step, the latest sample is updated.
     const sampleNumber = isNewStep ? count : count - 1;
     const start = ring + at.SAMPLE_RING_SIZE + (sampleNumber % SAMPLES_MAX) * at.QUERY_SAMPLE_SIZE;
 
@@ -117,6 +128,11 @@ export function createSampler(
   };
 }
 
+/**
+ * Copies the query in the slot to the sample at offset `start`. The client's network takes two
+ * words. IPv4: `high` has the 24 bits and a zero octet, and `low` is 4. IPv6: `high` has the first
+ * 32 bits, and `low` has the next 16 in its upper half and 6 in its lower half.
+ */
 function fillSample(
   words: Uint32Array,
   octets: Uint8Array,
@@ -133,7 +149,7 @@ function fillSample(
 
   const message = slotAt + slot.PACKET_SLOT_SIZE;
   const isAnswered = u32[(slotAt + slot.PACKET_SLOT_SIZE_OUT) >> 2] !== 0;
-  // Neither TC nor an RCODE.
+  // The answer has neither TC (0x02 of header octet 2) nor an RCODE (low 4 bits of octet 3).
   const isNoerror = isAnswered && ((u8[message + 2]! & 0x02) | (u8[message + 3]! & 0x0f)) === 0;
   words[(start + at.QUERY_SAMPLE_IS_NOERROR) >> 2] = isNoerror ? 1 : 0;
 
@@ -159,7 +175,8 @@ export function followSamples(
 
   return (countMax) => {
     const count = loadCount();
-    // The oldest ones are about to be overwritten.
+    // The 8 oldest samples of a full ring are left out, because the reader is about to overwrite
+    // them.
     const length = Math.min((count - lastCount) >>> 0, countMax, SAMPLES_MAX - 8);
     lastCount = count;
     return Array.from({ length }, (_, i) => {
@@ -173,6 +190,7 @@ function readSample(words: Uint32Array, start: number): QuerySample {
   const high = words[(start + at.QUERY_SAMPLE_HIGH) >> 2]!;
   const low = words[(start + at.QUERY_SAMPLE_LOW) >> 2]!;
   return {
+    /** The two words are described at `fillSample`. A `low` of 4 means IPv4. */
     network: low === 4 ? high >>> 8 : V6_NETWORKS + high * 2 ** 16 + (low >>> 16),
     isNoerror: words[(start + at.QUERY_SAMPLE_IS_NOERROR) >> 2] !== 0,
     queries: words[(start + at.QUERY_SAMPLE_QUERIES) >> 2]!,

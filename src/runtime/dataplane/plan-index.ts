@@ -13,7 +13,9 @@ import type { PlanRule } from "../../steering/rules/row-values.ts";
 import { regionTally, type TallyShape } from "./tallies.ts";
 
 interface PolicyWithRule {
+  /** The settings that are stored in each row of the policy, beside the row's own content. */
   readonly rule: PlanRule;
+  /** How the answer counters are divided (tallies.ts); null if nothing is counted. */
   readonly tallies: TallyShape | null;
 }
 
@@ -31,6 +33,11 @@ type AppendRow = (content: RowContent, tally: number) => number | null;
 /** Returns a key that is equal for equal rules. */
 const describeRule = remembered((rule: object): string => JSON.stringify(rule));
 
+/**
+ * Hashes only the main parts of a plan; `isSameRow` decides equality. A plan has either branches
+ * (weighted references to other policies) or entries (groups of endpoints). 0x01000193 is the FNV
+ * prime.
+ */
 function hashContent({ ttlSecs, entries, branches }: RowContent): number {
   let hash = ttlSecs;
   if (branches) for (const { id, weight } of branches) hash = hashText(hash ^ weight, id);
@@ -46,6 +53,8 @@ function findOrAppend(
   append: AppendRow,
 ): number | null {
   let hash = hashContent(content);
+  // Steps over other plans with the same hash. If it finds no equal plan, `hash` ends as a free
+  // key.
   for (let entry = rows.get(hash); entry !== undefined; entry = rows.get(++hash))
     if (isSameRow(entry.content, content)) return entry.row;
 
@@ -56,7 +65,7 @@ function findOrAppend(
 
 /**
  * Returns a function that finds or appends the row of a region of one policy. It returns null if
- * there is no room.
+ * there is no room. `contents` has the policy's plan for each region.
  */
 export function createRowFinder(
   known: KnownRows,
@@ -65,6 +74,7 @@ export function createRowFinder(
   append: AppendRow,
 ): (region: number) => number | null {
   const byTally = getOrCompute(known, describeRule(rule), () => new Map());
+  // These four variables describe the previous call. -1 means that there was none.
   let lastTally = -1;
   let byContent: RowsByContent;
   let lastContent: RowContent;
@@ -84,7 +94,10 @@ export function createRowFinder(
   };
 }
 
-/** Most policies keep their list of plans over a change, so it is searched once. */
+/**
+ * Returns for each region the first region with the same plan object: plans [a, b, a] give [0, 1,
+ * 0]. The result is cached, because most policies keep their list of plans over a change.
+ */
 const findFirstRegions = remembered((contents: readonly RowContent[]): Uint16Array => {
   const firstRegions = new Map<RowContent, number>();
   const list = new Uint16Array(contents.length);
@@ -96,8 +109,9 @@ const findFirstRegions = remembered((contents: readonly RowContent[]): Uint16Arr
 });
 
 /**
- * Returns for each region the first region with the same row. Returns null if regions have separate
- * counters, and therefore separate rows.
+ * Returns for each region its twin: the first region with the same row, which may be itself.
+ * Returns null if regions have separate counters (more than one of `parts`), and therefore separate
+ * rows.
  */
 export function findTwinRegions({ tallies }: PolicyWithRule, contents: readonly RowContent[]) {
   return (tallies?.parts ?? 1) > 1 ? null : findFirstRegions(contents);
@@ -115,6 +129,10 @@ export function createEqualPolicyFinder<Policy extends PolicyWithRule>() {
 
 /** A policy that uses shared rows, with its plan for each region. */
 export interface SharingPolicy {
+  /**
+   * The policy's rule and counters. It is named after the run of rows that plan-layout.ts passes
+   * here.
+   */
   readonly run: PolicyWithRule;
   readonly rows: readonly RowContent[];
 }
@@ -127,6 +145,7 @@ export function countSharedRows(policies: readonly SharingPolicy[]): number {
   for (const { run: policy, rows: contents } of policies) {
     if (findFirstEqual(policy, contents) !== policy) continue;
 
+    // A dry run: appending a row only counts it.
     const findRow = createRowFinder(known, policy, contents, () => count++);
     const twins = findTwinRegions(policy, contents);
     for (let region = 0; region < contents.length; region += 1)

@@ -50,20 +50,23 @@ export interface PlanLayout {
   readonly policies: ReadonlyMap<string, PolicyRows>;
   /** The rows that policies share; null unless the configuration is large. */
   readonly shared: SharedRows | null;
+  /** The answer counters of the whole configuration; null if it has none. */
   readonly tally: TallyRun | null;
   /** The rows of the policies are those of a saved table, and belong to it. */
   readonly isAdopted: boolean;
 }
 
 /**
- * `row` is the value stored in the table's directory: the first row, or the position of an index
- * into the shared rows.
+ * The rows of one policy. `row` is the value stored in the table's directory. It is either the
+ * first of the policy's own rows, or PLAN_INDEX_BASE plus the word at which its index begins.
+ * `isRowIndex` tells them apart. An index has one word per region, with the number of a shared row.
  */
 export interface PolicyRows extends RowRun {
   readonly rule: PlanRule;
   /**
-   * The number of every policy in the table, by id; null unless this policy has shares or is one of
-   * their branches.
+   * The number of every policy in the table, by id. It is null unless this policy has shares or is
+   * one of their branches. Shares split a policy's answers by weight among branches, which are
+   * stored as policies of their own.
    */
   readonly numbers: ReadonlyMap<string, number> | null;
   readonly tallies: TallyShape | null;
@@ -73,6 +76,7 @@ export interface PolicyRows extends RowRun {
 interface GroupRows extends RowRun {
   /** The members and seeds as JSON, to detect that the groups are unchanged. */
   readonly key: string;
+  /** The fixed part of each group, which follows from its members and not from their weights. */
   readonly forms: readonly GroupForm[];
   /** First row of each group. */
   readonly rows: readonly number[];
@@ -97,7 +101,8 @@ interface Allocator {
 /**
  * Builds the layout for new plans. It keeps the rows in force where they still fit, and allocates
  * the rest. After a fault nothing stays allocated. `adopted` has the first row of each policy in a
- * saved table.
+ * saved table. If it is given, the policies keep those rows, and only groups and tallies are
+ * allocated.
  */
 export function allocatePlans(
   allocator: Allocator,
@@ -110,6 +115,8 @@ export function allocatePlans(
     return createPlansFullFault(`the groups of ${groups.length} pools and POPs`);
 
   const numbers = steering?.policyIndex ?? numberPolicies(policies);
+  // A saved table has already decided whether rows are shared. Otherwise the size decides. A policy
+  // with `hasTurns` uses weighted round robin, which counts turns by row, so it never shares rows.
   const isShared =
     adopted?.values().some(isRowIndex) ??
     isLargeConfiguration(
@@ -126,6 +133,7 @@ export function allocatePlans(
       copyOf,
       number: isShared ? numbers.get(id)! : undefined,
     };
+    // A fixed policy stands for an ALIAS with fixed addresses. Its answers are not counted.
     if (!isFixed(tallied)) talliedPolicies.push(tallied);
     if (isBranch(id)) policiesWithBranches.add(policyOfBranch(id));
   }
@@ -135,6 +143,8 @@ export function allocatePlans(
 
   const tallies = tally && findTallyShape(tally);
   const findRule = createRuleFinder(numbers);
+  // Describes the rows that a policy needs. Unless it is adopted, `row` is a placeholder:
+  // PLAN_INDEX_BASE asks for an index, and 0 for rows of its own.
   const requestRows = ({ policy, rows, hasTurns, rule }: PolicyPlans): PolicyRows => ({
     row: adopted?.get(policy) ?? (isShared && !hasTurns ? PLAN_INDEX_BASE : 0),
     count: rows.length,
@@ -160,7 +170,11 @@ function numberPolicies(policies: readonly PolicyPlans[]): ReadonlyMap<string, n
   return new Map(ids.map((id, i) => [id, i]));
 }
 
-/** Completes the rule of a policy. Equal rules are one object, so what follows from them is computed once. */
+/**
+ * Returns a function that completes the rule of a policy. It adds the tally, and turns `staged`,
+ * which names another policy by id, into `stage`, which names it by number. Equal rules are one
+ * object, so what follows from them is computed once.
+ */
 function createRuleFinder(numbers: ReadonlyMap<string, number>) {
   const findByTally = remembered((_: PolicyPlans["rule"]) => new Map<number, PlanRule>());
   return (rule: PolicyPlans["rule"], tally: number): PlanRule => {
@@ -192,6 +206,7 @@ export function placePolicies(
   // Rows can be kept only with the same groups: readers of the old table still use the old groups,
   // whose endpoints have other numbers.
   const mayKeep = wanted.groups === allocator.layout.groups && !allocator.layout.isAdopted;
+  // The policies that use an index. They are placed together, after the others.
   const sharing: (SharingPolicy & { readonly policy: string; readonly run: PolicyRows })[] = [];
   for (const policyPlans of plans) {
     const { policy, rows } = policyPlans;
@@ -213,6 +228,7 @@ export function placePolicies(
 
   if (sharing.length === 0) return layout;
 
+  // The two counts are the words of all indices (one per policy and region), and the distinct rows.
   const shared = createSharedRows(
     allocator.plans.words,
     countPlanRows(sharing, ({ rows }) => rows.length),
@@ -221,6 +237,7 @@ export function placePolicies(
   );
   if (shared === null) return releaseAndFail(`the plan rows of ${sharing.length} policies`);
 
+  // The indices lie one after another at the start of the shared run.
   let index = PLAN_INDEX_BASE + shared.row * PLAN_ROW_WORDS;
   for (const { policy, run, rows } of sharing) {
     const { count, rule, tallies, numbers } = run;
@@ -230,6 +247,9 @@ export function placePolicies(
   return { ...layout, shared };
 }
 
+/**
+ * Whether the new plans of a policy may be written over its rows in force, while readers use them.
+ */
 function canKeepRows(
   runInForce: PolicyRows,
   { count, tallies, numbers, rule }: PolicyRows,
@@ -237,6 +257,8 @@ function canKeepRows(
   if (isRowIndex(runInForce.row) || runInForce.count !== count) return false;
   // Rows with shares refer to other rows, and may not become plain ones in place (layout/plan.ts O4).
   if (runInForce.numbers !== null || numbers !== null) return false;
+  // A `tally` of 0 means that the policy is not counted, so the shape of the counters does not
+  // matter.
   return (runInForce.tallies === tallies || rule.tally === 0) && sameValue(runInForce.rule, rule);
 }
 
@@ -307,6 +329,7 @@ function allocateGroups(
   if (row === null) return null;
 
   let nextRow = row;
+  // The first row of each group: sizes [2, 3] from row 10 give [10, 12].
   const rows = sizes.map((size) => (nextRow += size) - size);
   forms.forEach((form, i) => {
     shapeGroup(allocator.plans.words, rows[i]! * PLAN_ROW_WORDS, form);
@@ -316,6 +339,7 @@ function allocateGroups(
 
 /**
  * Allocates `count` rows, marks them as unsaved and returns the first; null if plan memory is full.
+ * The rows are cleared, except the first `filled`, which the caller will overwrite.
  */
 function takeRows(allocator: Allocator, count: number, filled = 0): number | null {
   const row = allocateRows(allocator.plans, count, filled);

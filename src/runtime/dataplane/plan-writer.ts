@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Writes plans (how a policy answers each region) into the rows that plan-layout.ts has allocated,
- * while other threads answer from them. There is one writer at a time: the failover thread, or the
- * control thread while there is no failover thread.
+ * while other threads answer from them. A policy has either a run of its own rows, one per region,
+ * or an index: one word per region, with the number of a row that equal plans share. `isRowIndex`
+ * tells which. There is one writer at a time: the failover thread, or the control thread while
+ * there is no failover thread.
  */
 
 import { remembered } from "../../base/common/remembered.ts";
@@ -99,6 +101,9 @@ export function writePlans(
   return changedWords;
 }
 
+/**
+ * Writes the weights (`shares`) of a group of endpoints, and returns the number of changed words.
+ */
 function writeGroup(
   { plans, layout, unsaved }: PlanWriter,
   { group, shares }: GroupChange,
@@ -144,7 +149,10 @@ function createRowWriter(writer: PlanWriter, isUnread = false): RowWriter {
   };
 }
 
-/** A thread that takes over from another one knows none of its rows, and appends its own. */
+/**
+ * Returns the shared rows that this thread has appended. A thread that takes over from another one
+ * knows none of that thread's rows, and appends its own.
+ */
 const findKnownRows = remembered((_: SharedRows): KnownRows => new Map());
 
 /**
@@ -159,8 +167,9 @@ function createIndexWriter(
   const octets = Buffer.from(words.buffer, words.byteOffset, words.byteLength);
 
   /**
-   * `equalIndex` is the index of the first policy with the same rows: one already written, or this
-   * one.
+   * Writes a policy's index word by word, and returns the number of changed words. `equalIndex` is
+   * the position of the index of the first policy with the same plans and rule: one already
+   * written, or this one.
    */
   const writeIndex = (
     run: PolicyRows,
@@ -173,6 +182,8 @@ function createIndexWriter(
       appendRow(words, shared, encodeRow(layout, run, content), tally),
     );
     const index = run.row - PLAN_INDEX_BASE;
+    // A region's twin is the first region with the same row. Twins are used only when all regions
+    // are written, in order.
     const twins = regions === undefined ? findTwinRegions(run, rows) : null;
 
     let isFull = false;
@@ -181,7 +192,11 @@ function createIndexWriter(
       const region = regions?.[i] ?? i;
       if (region >= run.count) continue;
 
+      // Once a row could not be appended, a twin's word may be out of date, so twins are no longer
+      // used.
       const twin: number = twins === null || isFull ? region : twins[region]!;
+      // The row number is already in memory if an equal policy, or an earlier twin, was written
+      // before. Otherwise the row is looked up, or appended.
       const isWritten = equalIndex !== index || twin < region;
       const row: number | null = isWritten ? words[equalIndex + twin]! : findSharedRow(region);
       isFull ||= row === null;
@@ -197,6 +212,8 @@ function createIndexWriter(
   return (run, rows, regions) => {
     const index = run.row - PLAN_INDEX_BASE;
     const equalIndex = findFirstEqual(run, rows).row - PLAN_INDEX_BASE;
+    // The index of an equal policy is copied in one piece, if all regions are written and no reader
+    // can see the copy. Otherwise it is written word by word.
     const changed =
       equalIndex !== index && regions === undefined && isUnread
         ? copyIndex(octets, equalIndex, index, Math.min(run.count, rows.length))
@@ -218,6 +235,7 @@ function copyIndex(octets: Buffer, from: number, to: number, count: number): num
 }
 
 function encodeRow(layout: PlanLayout, run: PolicyRows, content: RowContent): EncodedPlan {
+  // `by` is set if this region is answered with other settings than the rest of its policy.
   const ruleOverride = content.by && buildAnswerRule(content.by, content.branches !== undefined);
   return encodePlan(
     { ...run.rule, ...ruleOverride },

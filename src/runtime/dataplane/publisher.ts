@@ -72,10 +72,12 @@ import {
 
 export interface Publisher extends PlanWriter {
   readonly memory: Memory;
+  /** This thread's record of the table in force: its segments, and the free space. */
   image: TableImage;
-  /** The last one that was published by this thread, from which the next one is built. */
+  /** The steering data that this thread last published, from which the next version is built. */
   steering?: BuiltSteering | undefined;
   readonly plans: Plans;
+  /** Counters of answers by policy, region and POP. */
   readonly tallies: Tallies;
   readonly zoneTallies: ZoneTallies;
   /** Plan rows of a restored table. They stay allocated until new plans are published. */
@@ -97,6 +99,7 @@ export interface Hold {
 /** Creates the publisher for `memory`. If a table is already published there, it continues from that table. */
 export function createPublisher(memory: Memory): Publisher {
   const root = currentRoot(memory.control);
+  // A root of 0 means that no table is published.
   const image =
     root === 0 ? createImage(createArena(memory.table.u8)) : restoreImage(memory.table.u8, root);
   const orphans = root === 0 ? [] : liveRows(image, memory.plans);
@@ -112,6 +115,7 @@ export function createPublisher(memory: Memory): Publisher {
     orphans,
     holds: new Set(),
     heldRows: [],
+    /** With `true`, everything counts as unsaved. */
     unsaved: createUnsaved(true),
   };
 }
@@ -160,6 +164,7 @@ export interface Published {
 /** Publishes the change, or returns the faults and leaves the table as it was (U3). */
 export function publish(publisher: Publisher, change: Publication): Published | readonly Fault[] {
   const result = tryPublish(publisher, change);
+  // A result with `epoch` is a success. Only the fault TABLE_FULL is worth a second attempt.
   if ("epoch" in result || !result.some(({ key }) => key === "TABLE_FULL")) return result;
 
   // Memory is full. Free the space that only weak holds keep, and try once more.
@@ -203,6 +208,7 @@ function publishLayout(
   change: Publication,
   newLayout: PlanLayout | Fault | null,
 ): Published | readonly Fault[] {
+  // Only a fault has a `key`.
   if (newLayout !== null && "key" in newLayout) return [newLayout];
 
   const { control } = publisher.memory;
@@ -227,7 +233,9 @@ function publishLayout(
   // Fill the plan rows first, and then switch the readers to the new root (U1).
   const { root, digest, placed, retired } = applied.value;
   if (newLayout !== null) fill(newLayout);
+  // An unchanged table begins no new epoch.
   const epoch = root === oldRoot ? currentEpoch(control) : publishRoot(control, root);
+  // The table is current again, so its time of becoming stale is cleared in both places.
   Atomics.store(control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2, 0);
   writeStale(publisher.memory.settings, 0);
 
@@ -268,6 +276,7 @@ function retireUnheldRows(publisher: Publisher): void {
 
 /** Frees all retired memory that no reader and no hold can still reach. */
 export function reclaimAll(publisher: Publisher): void {
+  // The oldest epoch that an active reader is still in.
   let oldestEpoch = minObserved(publisher.memory.control);
   retireUnheldRows(publisher);
   reclaimRows(publisher.plans, oldestEpoch);
@@ -297,8 +306,9 @@ export function adoptPlans(
     [...steering.policyIndex].map(([id, i]) => [id, publisher.image.planRows[i]!]),
   );
 
-  // A row must never switch between groups and branches: a reader could take one for the other
-  // (layout/plan.ts O4).
+  // A plan refers either to groups of endpoints or to branches, which are other policies. A row
+  // must never switch between the two: a reader could take one for the other (layout/plan.ts O4). A
+  // policy with an index is safe, because shared rows are appended and never rewritten.
   const isSameKind = ({ policy, rows: contents }: PolicyPlans): boolean =>
     isRowIndex(firstRowByPolicy.get(policy)!) ||
     contents.every(({ branches }, region) => {
@@ -308,6 +318,7 @@ export function adoptPlans(
   if (!plans.policies.every(isSameKind)) return false;
 
   const layout = allocatePlans(publisher, plans, steering, firstRowByPolicy);
+  // Only a fault has a `key`.
   if ("key" in layout) return false;
 
   publisher.layout = layout;

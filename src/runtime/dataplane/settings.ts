@@ -24,6 +24,7 @@ import { parsePrefix } from "../../steering/geo/prefix.ts";
 export interface SettingsValues {
   /** Bits of `settingsFlags`. */
   readonly flags: number;
+  /** The idle timeout for the EDNS option tcp-keepalive, in units of 100 ms (RFC 7828). */
   readonly keepaliveUnits: number;
   /** Each has COOKIE_SECRET_SIZE octets. New cookies are made with the first. */
   readonly cookieSecrets: readonly Uint8Array[];
@@ -38,21 +39,30 @@ export interface SettingsValues {
 const SEQUENCE_WORD = at.SETTINGS_SEQUENCE >> 2;
 const STALE_WORD = at.SETTINGS_STALE_SINCE_SECS >> 2;
 
-/** Rate limits. Each mode is one of `limitModes`, and the action is one of `requestActions`. */
+/**
+ * Rate limits of three kinds: on answers (response rate limiting), on requests by client address
+ * and network, and on the processor time that a client's connections use (`stream`). Each mode is
+ * one of `limitModes`, where 0 is off. The action is one of `requestActions`.
+ */
 export interface LimitValues {
   readonly answerMode: number;
   readonly answersPerSecond: number;
+  /** The size of a burst. */
   readonly answersAtOnce: number;
   /** 0..255: each nth answer over the limit is truncated; 0 drops all. */
   readonly slip: number;
   readonly requestMode: number;
   readonly requestAction: number;
+  /** Per second, as is `requestsPerNetwork`. */
   readonly requestsPerAddress: number;
   readonly requestsPerNetwork: number;
   readonly streamMode: number;
   readonly streamMicrosPerSecond: number;
+  /** The size of a burst, in microseconds of processor time. */
   readonly streamMicrosAtOnce: number;
-  /** Prefixes in text form, at most LIMIT_ALLOW_MAX. */
+  /**
+   * The networks that are exempt from limits, as prefixes in text form. At most LIMIT_ALLOW_MAX.
+   */
   readonly allow: readonly string[];
   /** Two random words of this process, the keys of the limiter's hash. */
   readonly keys: readonly [number, number];
@@ -93,6 +103,7 @@ export const settingsOff: SettingsValues = {
 export function writeSettings(words: Int32Array, values: SettingsValues): void {
   const block = encodeSettings(values);
   changeSettings(words, () => {
+    // Word 0 is the sequence, which `changeSettings` writes.
     for (let i = 1; i < block.length; i += 1) {
       if (i !== STALE_WORD) Atomics.store(words, i, block[i]!);
     }
@@ -150,6 +161,8 @@ function putLimits(octets: Uint8Array, view: DataView, limits: LimitValues): voi
   // Limits that are off stay zero (layout/settings.ts T1).
   if ((limits.answerMode | limits.requestMode | limits.streamMode) === 0) return;
 
+  // A kernel takes a rate as the interval between two events, and a burst as a window of time. For
+  // example, 50 per second with 125 at once is an interval of 20 ms and a window of 2.5 s.
   const rateToIntervalMicros = (rate: number): number => Math.max(1, Math.round(1e6 / rate));
   const interval = rateToIntervalMicros(limits.answersPerSecond);
   const window = Math.min(limits.answersAtOnce * interval, LIMIT_WINDOW_MICROS_MAX);
@@ -171,6 +184,7 @@ function putLimits(octets: Uint8Array, view: DataView, limits: LimitValues): voi
   view.setUint32(at.SETTINGS_REQUEST_WINDOW_MICROS, 1_000_000, true);
 
   const rate = limits.streamMicrosPerSecond;
+  // The time in which a client earns a whole burst of processor time.
   const streamWindow = Math.round((limits.streamMicrosAtOnce * 1e6) / rate);
   view.setUint32(at.SETTINGS_STREAM_MICROS_PER_SECOND, rate, true);
   view.setUint32(

@@ -45,7 +45,9 @@ export type SlowQuestion = Omit<SlowRequest, "kind" | "id">;
 /** The callbacks that receive the outcome of one request. */
 export interface SlowAsker {
   /**
-   * Delivers a reply. Call `written` once the octets have been passed to the socket (slow.ts L2).
+   * Delivers a reply. A request may get several, as a zone transfer does; `last` marks the final
+   * one. Call `written` once the octets have been passed to the socket, so that the transfer thread
+   * can send more (slow.ts L2).
    */
   readonly reply: (octets: Uint8Array, last: boolean, written: () => void) => void;
   /** No more replies will come: the transfer thread has ended, or did not start in time. */
@@ -69,7 +71,9 @@ export interface SlowLink {
 
 /** `onNeeded` is called whenever a request waits for a transfer thread: there may be none yet. */
 export function createSlowLink(waitingMax: number, onNeeded: () => void = () => {}): SlowLink {
+  // Every pending request, by id, whether it was sent or still waits for a port.
   const askers = new Map<number, SlowAsker>();
+  // The pending requests that wait for a port. One that waits too long is lost.
   const held = createHeldRequests((id) => {
     const asker = askers.get(id);
     askers.delete(id);
@@ -80,6 +84,7 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
   let closed = false;
   let secondaries: SlowSecondaries["networks"] = [];
 
+  // The buffer is moved to the other thread, not copied.
   const handOver = ({ octets, ...rest }: SlowRequest): void =>
     currentPort?.postMessage({ octets, ...rest }, [octets.buffer as ArrayBuffer]);
   const post = (message: SlowAsk): void => currentPort?.postMessage(message);
@@ -127,6 +132,8 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
     },
     gone(id) {
       const isHeld = held.take(id) !== null;
+      // The transfer thread is informed only if it has received the request and not yet finished
+      // it.
       if (askers.delete(id) && !isHeld) post({ kind: "gone", id });
     },
     close() {
@@ -202,7 +209,10 @@ export function readSlowQuestion(slab: TableViews, slotOffset: number): SlowQues
   };
 }
 
-/** The step of the Weyl sequence from which each request gets its random number. */
+/**
+ * 2^32 divided by the golden ratio. Adding it again and again gives evenly spread numbers (a Weyl
+ * sequence), from which each request gets its random number.
+ */
 const WEYL_STEP = 0x9e3779b9 | 0;
 
 /**
@@ -223,6 +233,7 @@ export function putQuestion(
   slab.u8[PACKET_SLOT_TRANSPORT] = transport;
   slab.u8[PACKET_SLOT_VERDICT] = 0;
   slab.u8[PACKET_SLOT_FLAGS] = 0;
+  // Scrambles the state, with a multiplier from MurmurHash3.
   slab.i32[PACKET_SLOT_RANDOM >> 2] = Math.imul(nextState ^ (nextState >>> 15), 0x85ebca6b);
   slab.u32[PACKET_SLOT_SIZE_IN >> 2] = octets.length;
   slab.u32[PACKET_SLOT_SIZE_OUT >> 2] = 0;

@@ -7,7 +7,9 @@
  * every few seconds.
  *
  * The numbering of policies and POPs belongs to one configuration, so each configuration gets a new
- * range of words, a `TallyRun`. The old range is added to the totals once no reader uses it.
+ * range of words, a `TallyRun`. The old range is added to the totals once no reader uses it. "Run"
+ * alone means such a range; a "run of regions" is a part. A cell is the count of one part and one
+ * POP. For example, a policy with 2 parts and 3 POPs takes 6 words.
  *
  * Where policies share plan rows (src/serving/table/shared-rows.ts), each takes the same number of
  * words, the stride, and a kernel finds a policy's words by its number in the table.
@@ -30,6 +32,7 @@ import { counterBlock, countReaders, type SharedMemory } from "./memory.ts";
 export interface TallyRun {
   /** The policies that it was allocated for. */
   readonly counted: readonly TalliedPolicy[];
+  /** Index of its first word in the counter block of each reader. */
   readonly first: number;
   readonly size: number;
   readonly policies: ReadonlyMap<string, PolicyWords>;
@@ -56,7 +59,10 @@ export interface TalliedPolicy {
   readonly id: string;
   /** Number of its regions. */
   readonly regions: number;
-  /** Its totals are added to those of this policy. */
+  /**
+   * Set if this policy is a copy of another: the id of the original, to whose totals its answers
+   * are added.
+   */
   readonly copyOf?: string | undefined;
   /** If rows are shared: its number in the table. */
   readonly number?: number | undefined;
@@ -73,12 +79,14 @@ interface PolicyWords extends TalliedPolicy {
  */
 const PARTS_WORDS_MAX = 32_768;
 const RUN_SIZE_MAX = TALLIES_MAX / 2;
+/** The stride must fit in the high bits of a 32-bit tally (`findPolicyTally`). */
 const STRIDE_MAX = 2 ** (32 - TALLY_WORD_BITS) - 1;
 
 type Totals = Map<string, Map<string, number>>;
 
 export interface Tallies {
   readonly shared: SharedMemory;
+  /** The allocator of words. */
   readonly space: Space;
   /** The run of the configuration in force. */
   present: TallyRun | null;
@@ -86,7 +94,10 @@ export interface Tallies {
   leaving: { readonly run: TallyRun; readonly epoch: Epoch }[];
   /** The answers counted in freed runs, by policy and POP. */
   readonly past: Totals;
-  /** The same by POP, with the answers of deleted policies. */
+  /**
+   * The answers counted in freed runs, by POP alone. Unlike `past`, it keeps those of deleted
+   * policies.
+   */
   readonly pastByPop: Map<string, number>;
 }
 
@@ -135,6 +146,8 @@ function placeByNumber(policies: readonly TalliedPolicy[], popCount: number): Pl
   if (popCount === 0 || policies[0]?.number === undefined) return null;
 
   const count = policies.reduce((end, { number }) => Math.max(end, number! + 1), 0);
+  // As many parts as a policy's share of PARTS_WORDS_MAX and the largest stride allow, but at least
+  // one.
   const parts = Math.max(1, Math.floor(Math.min(PARTS_WORDS_MAX / count, STRIDE_MAX) / popCount));
   const stride = parts * popCount;
   if (stride > STRIDE_MAX || count * stride > RUN_SIZE_MAX) return null;
@@ -159,9 +172,13 @@ function placeConsecutively(policies: readonly TalliedPolicy[], popCount: number
     size += policySize;
   };
 
+  // Even with one part each, the policies and OTHER_POLICIES would not all fit.
   const isCrowded = (policies.length + 1) * popCount > RUN_SIZE_MAX;
   for (const policy of policies) {
+    // Room for this policy, and for OTHER_POLICIES after it.
     const hasRoom = size + 2 * parts * popCount <= RUN_SIZE_MAX;
+    // Only a policy that shares rows has a `number`. In a crowded run none of those gets its own
+    // words.
     if (hasRoom && (!isCrowded || policy.number === undefined)) place(policy);
     else others.add(policy.id);
   }
@@ -176,8 +193,9 @@ function listBlocks({ shared }: Tallies, readers: number): Float64Array[] {
 }
 
 /**
- * Returns the most runs of regions for one policy, if all together may have `runs`. Small policies
- * leave their unused share to the others.
+ * Returns the most parts that one policy may have, if all together may have `runs` parts. Small
+ * policies leave their unused share to the others. For example, with 100 parts for policies of 10,
+ * 80 and 200 regions, the first takes 10, and the result is 45.
  */
 function chooseParts(policies: readonly TalliedPolicy[], runs: number): number {
   const counts = policies.map(({ regions }) => regions).sort((a, b) => a - b);
@@ -210,6 +228,7 @@ export function regionTally(
   regions: number,
 ): number {
   if (run === null || tally === 0) return tally;
+  // `runOf` gives the number of the part that the region belongs to.
   return tally + runOf(region, regions, Math.min(regions, run.parts)) * run.pops.length;
 }
 
@@ -220,6 +239,7 @@ export function releaseTallies(tallies: Tallies, run: TallyRun | null): void {
   }
 }
 
+/** Puts `run` in force. `epoch` is the version of the table from which on readers use it. */
 export function replaceTallies(tallies: Tallies, run: TallyRun | null, epoch: Epoch): void {
   const { present } = tallies;
   if (run === present) return;
@@ -227,7 +247,10 @@ export function replaceTallies(tallies: Tallies, run: TallyRun | null, epoch: Ep
   tallies.present = run;
 }
 
-/** Adds the counts of runs that no reader uses any more to the totals, and frees those runs. */
+/**
+ * Adds the counts of runs that no reader uses any more to the totals, and frees those runs.
+ * `observed` is the oldest epoch (version of the table) that a reader still uses.
+ */
 export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
   const { past, pastByPop, leaving } = tallies;
   if (leaving.length === 0) return;
@@ -249,6 +272,7 @@ export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
   if (tallies.leaving.length < leaving.length) forgetDeleted(tallies);
 }
 
+/** Drops the totals of policies and POPs that the configuration in force does not count. */
 function forgetDeleted({ past, pastByPop, present }: Tallies): void {
   for (const policy of past.keys()) if (findPolicyTally(present, policy) === 0) past.delete(policy);
 
@@ -379,6 +403,10 @@ export function answersByCell({ shared, present }: Tallies, readers: number): An
   return { pops, cells };
 }
 
+/**
+ * Calls `visit` for each policy and POP that has answers in the run, summed over all parts and
+ * readers. A copy is reported under the id of its original.
+ */
 function visitCounts(
   tallies: Tallies,
   { first, policies, pops }: TallyRun,

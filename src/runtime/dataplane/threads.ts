@@ -19,7 +19,10 @@ import type { DnstapSettings } from "./tap.ts";
 /** What a socket is for. */
 export type SocketRole = "udp" | "tcp" | "tls" | "https" | "proxy" | "proxy-udp";
 
-/** A socket that clients send to. */
+/**
+ * A socket that clients send to. The roles "proxy" and "proxy-udp" take traffic from load
+ * balancers, with a PROXY header.
+ */
 export interface OpenSocket {
   readonly role: SocketRole;
   readonly host: string;
@@ -41,7 +44,7 @@ export interface TcpLimits {
   readonly totalMs: number;
   /** Octets of answers that a client may leave unread before no more of its queries are read. */
   readonly queuedOctetsMax: number;
-  /** Slow requests of one connection that may be under way. */
+  /** The most requests of one connection that may wait for the transfer thread. */
   readonly inFlightMax: number;
 }
 
@@ -53,7 +56,10 @@ export interface StreamSettings {
   readonly listenHttps: readonly ListenAddress[];
   readonly httpsPath: string;
   readonly listenProxy: readonly ListenAddress[];
-  /** For datagrams of the same balancers, if their sockets are taken over. */
+  /**
+   * The UDP addresses for the same load balancers, if their sockets are taken over from the
+   * previous process.
+   */
   readonly listenProxyUdp?: readonly ListenAddress[];
   /** Networks of the balancers that may send PROXY headers. */
   readonly proxyAllow: readonly Prefix[];
@@ -78,7 +84,10 @@ export interface UdpSettings {
   readonly bufferOctets: number;
   /** Whether thread N stays on the Nth processor that this process may use. */
   readonly pin: boolean;
-  /** Which thread gets a datagram: any, or that of the processor which received it. */
+  /**
+   * Which thread gets a datagram. `hash`: one chosen by a hash of the addresses. `incoming-cpu` and
+   * `program`: that of the processor which received it, by SO_INCOMING_CPU or by a BPF program.
+   */
   readonly spread: "hash" | "incoming-cpu" | "program";
   /** SO_BUSY_POLL, microseconds; 0 is off. Values above net.core.busy_read need CAP_NET_ADMIN. */
   readonly busyPollMicros: number;
@@ -103,10 +112,12 @@ export interface ReaderData {
    * is received before that, and the ports are already known.
    */
   readonly isRelief?: boolean;
+  /** The largest answer over UDP, in octets. */
   readonly udpSizeMax: number;
   readonly dataPlane: DataPlane;
   readonly udp: UdpSettings;
   readonly tcp: TcpLimits;
+  /** The connection counts that all stream threads share. */
   readonly admitted: Admitted;
   /** TICKET_KEYS_SIZE random octets, the same in all threads. */
   readonly ticketKeys: Uint8Array;
@@ -114,6 +125,7 @@ export interface ReaderData {
   readonly streams: StreamSettings;
   /** The dnstap receiver for samples of queries, if any. */
   readonly dnstap?: DnstapSettings | null;
+  /** The OpenTelemetry receiver, if any. */
   readonly otlp?: OtlpSettings | null;
 }
 
@@ -194,6 +206,9 @@ export interface VerifierData {
 
 /** The state of the XDP program. */
 export interface XdpStatus {
+  /**
+   * Whether the program runs in the network driver ("native"), or later, in Linux's network stack.
+   */
   readonly mode: "native" | "generic";
   /** Why there is no program at all; null if there is one. */
   readonly refusal: string | null;
@@ -213,13 +228,15 @@ export interface XdpLink {
 /** The start data of the thread that manages the XDP program. */
 export interface XdpData {
   readonly memory: SharedMemory;
-  /** Which of the WORKERS_MAX readers it is. */
+  /** Its number as a reader, below WORKERS_MAX. The XDP program counts as one reader. */
   readonly reader: number;
   readonly interfaces: readonly string[];
   readonly mode: "native" | "generic";
+  /** As in `DoorSettings` of xdp/doors.ts. */
   readonly replyTo?: "route" | "sender" | undefined;
   readonly listen: readonly BoundAddress[];
   readonly udpSizeMax: number;
+  /** Shared counters, as in `XdpStatus`. */
   readonly outcomes: Float64Array;
   /** Links inherited from the previous XDP thread or server process. */
   readonly links: readonly XdpLink[];

@@ -5,9 +5,9 @@
  * thread is to follow. Messages of the readers are in slow.ts, and those of the main thread in
  * src/runtime/threads/messages.ts.
  *
- * Messages carry the complete desired state and not changes. A restarted thread gets all of it, and
- * reads the table by itself. So a message that was lost with a thread costs only another look at
- * the table.
+ * The order `wanted` has the complete desired state. A restarted thread gets it, and reads the
+ * table by itself. So a message that was lost with a thread costs only another look at the table.
+ * Later orders `wanted-zones` carry only the zones that differ.
  *
  * Most servers transfer nothing, and a thread takes 15 MiB. So the thread is started only if the
  * configuration needs it (`needsTransfer`), or by the first request that the table alone cannot
@@ -47,10 +47,13 @@ import type {
 /** In the state folder: journals of zones that are transferred. */
 export const JOURNAL_FOLDER = "journal";
 
-/** Names the channel between the transfer thread and the cluster thread. */
+/**
+ * Names the channel over which the transfer thread and the cluster thread exchange `CopyQuestion`s,
+ * so that a server can get its copy of a secondary zone from another server of the cluster.
+ */
 export const COPY_LINE = "copies of secondary zones";
 
-/** Asks a voter for a piece of the file of a secondary zone. */
+/** Asks a voter (a voting server of the cluster) for a piece of the file of a secondary zone. */
 export interface CopyQuestion {
   readonly kind: "secondary-copy";
   readonly apex: string;
@@ -58,7 +61,7 @@ export interface CopyQuestion {
   readonly at: number;
   /** The id of the file, as returned with the first piece. */
   readonly fileId?: string;
-  /** The voter is not to ask others. */
+  /** A voter that lacks the file must not ask other voters for it. */
   readonly isLast?: true;
 }
 
@@ -66,9 +69,9 @@ export interface CopyQuestion {
 export function needsTransfer(zones: readonly Pick<Zone, "transfer" | "forward">[]): boolean {
   return zones.some(({ transfer, forward }) => {
     const { allowTransfer, allowUpdate, notify, notifyNs, primaries } = transfer;
-    const rows = allowTransfer.length + allowUpdate.length + notify.length + primaries.length;
+    const entryCount = allowTransfer.length + allowUpdate.length + notify.length + primaries.length;
     const hasQueryKey = transfer.allowQuery?.some(({ key }) => key !== null) === true;
-    return hasQueryKey || forward !== undefined || notifyNs !== undefined || rows > 0;
+    return hasQueryKey || forward !== undefined || notifyNs !== undefined || entryCount > 0;
   });
 }
 
@@ -79,7 +82,7 @@ export type TransferOrder =
    * carries secrets.
    */
   | { readonly kind: "wanted"; readonly wanted: TransferWanted }
-  /** Replaces `wanted` when only zones, and `aliases` if given, have changed. */
+  /** Is sent instead of `wanted` when only zones, and `aliases` if given, have changed. */
   | {
       readonly kind: "wanted-zones";
       readonly changes: ListChanges<WantedZone>;
@@ -118,12 +121,16 @@ export type TransferOrder =
 /** Secondary zones, each with the serial of its NOTIFY if that had one. */
 export type NotifiedZones = readonly (readonly [apex: string, serial: number | null])[];
 
-/** A call of the store's log (src/runtime/threads/transfer/store-log.ts) by the control thread. */
+/**
+ * A call of the store's log (src/runtime/threads/transfer/store-log.ts) by the control thread. The
+ * store is the database that keeps the changes made through UPDATE and the API, as rows.
+ */
 export type StoreCall =
   | { readonly method: "confirm" }
   | { readonly method: "submit"; readonly transaction: Transaction }
   | { readonly method: "served"; readonly change: StoredChange };
 
+/** What each method of a `StoreCall` returns. */
 export interface StoreReturns {
   readonly confirm: undefined;
   readonly submit: Result;
@@ -153,8 +160,8 @@ export interface ZoneChange {
   /** Refuse the change if the review finds it harmful. */
   readonly refusesHarm?: boolean;
   /**
-   * The control thread has checked the `repointed` names of an earlier refusal, and found them
-   * harmless.
+   * An earlier attempt was refused because it points names elsewhere (see the report `repointed`).
+   * The control thread has since checked those names, and found them harmless.
    */
   readonly allowsRepointed?: boolean;
   /** Check the change without applying it. */
@@ -181,6 +188,10 @@ export interface SentTransfer {
   readonly client: string;
   /** UNIX time. */
   readonly atMs: number;
+  /**
+   * The first group says what was sent (`current`: the client was up to date). The second group has
+   * the reasons for a refusal.
+   */
   readonly result:
     | ("axfr" | "ixfr" | "current" | "aborted")
     | ("not-allowed" | "steered" | "no-data" | "busy");
@@ -276,7 +287,11 @@ export type TransferReport =
   | { readonly kind: "notified"; readonly zones: NotifiedZones }
   /** A secondary zone has expired, or is valid again. */
   | { readonly kind: "zone-expired"; readonly apex: string; readonly expired: boolean }
-  /** A resolver has asked for a name below the agent domain: its first label, and 4 or 16 octets. */
+  /**
+   * A resolver has asked for a name below the agent domain (RFC 9567). Browsers look up unique
+   * names there, which links them to their resolvers. `name` is the first label, and `client` the
+   * resolver's address in 4 or 16 octets.
+   */
   | { readonly kind: "name-asked"; readonly name: string; readonly client: Uint8Array }
   /**
    * The status of the upstream resolvers of forwarded zones, sent shortly after queries to them.
@@ -291,7 +306,7 @@ export type TransferReport =
       readonly removed: readonly string[];
     };
 
-/** A secondary as an incremental transfer has changed it. */
+/** The compiled form of a secondary zone after an IXFR was applied to it. */
 export interface ReceivedEdit {
   /** The version that was edited. */
   readonly before: Pick<ZoneHeader, "shardDigests" | "denialDigests">;
@@ -302,24 +317,35 @@ export interface ReceivedEdit {
 /** The master file of a received zone: its path, or its octets if it could not be written. */
 export type ReceivedText = string | Uint8Array;
 
-/** What a version of a zone was made from. */
+/**
+ * What a version of a zone was made from: its file, and the changes on top of it, which are rows of
+ * the store. Earlier releases kept such changes in a journal file instead.
+ */
 export interface ZoneBasis {
-  /** Digest of its file, as the store has it; null if a journal of an earlier version is on top of it. */
-  readonly file: string | null;
-  /** The version of the store that had last changed the zone, 0 for none; and the resets of that store. */
-  readonly version: number;
-  readonly resets: number;
   /**
-   * The serial in the store, or null if it has no rows of the zone. `serial` is that of this
-   * version.
+   * Digest of its file, as the store has it; null if a journal of an earlier release is on top of
+   * it.
    */
+  readonly file: string | null;
+  /** The version of the store that had last changed the zone; 0 for none. */
+  readonly version: number;
+  /**
+   * How often all rows of that store were replaced by a copy. Versions before and after a reset are
+   * not comparable.
+   */
+  readonly resets: number;
+  /** The serial that the store has for the zone, or null if it has no rows of the zone. */
   readonly counter: number | null;
+  /** The serial of this version of the zone. */
   readonly serial: number;
-  /** A journal of an earlier version that has not been moved away. */
+  /** A journal of an earlier release that has not been moved away. */
   readonly journal?: FoundJournal;
-  /** The rows belong to another file, or to another serial. */
+  /** Set if the zone's rows in the store were written for another file, or for another serial. */
   readonly rebase?: Rebase;
-  /** The following are given only to the transfer thread. In a cluster: the revision in force. */
+  /**
+   * In a cluster: the revision of the configuration in force. This field and those below it are
+   * filled in only in a reply to the transfer thread.
+   */
   readonly revision?: number | undefined;
   /** Digest of another file of the zone that is being rolled out. */
   readonly staged?: string | undefined;
@@ -327,12 +353,13 @@ export interface ZoneBasis {
   readonly isStale?: boolean;
   /** Why later rows of the store are not served. */
   readonly trouble?: string | undefined;
+  /** The total and the free octets of table memory. */
   readonly room?: Room;
 }
 
 /** What has to be written so that the rows of a zone belong to its changed file. */
 export interface Rebase {
-  /** As it is written in the file. */
+  /** The serial as it is written in the file. */
   readonly fileSerial: number;
   /** Keys of the stored RRsets that the file overrides. */
   readonly dropped: readonly string[] | "all";
@@ -340,7 +367,10 @@ export interface Rebase {
   readonly puts?: readonly string[];
   /** `puts` includes RRsets. */
   readonly isMerged?: boolean;
-  /** Only one server of a cluster is to send it, and only to the store. */
+  /**
+   * The rebase is large. In a cluster only the server that has claimed it submits it to the store,
+   * and it is not offered to other servers along with a signed zone.
+   */
   readonly isLarge?: boolean;
 }
 

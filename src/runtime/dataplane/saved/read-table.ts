@@ -62,7 +62,7 @@ export function readTableFile(
   try {
     const { size } = fstatSync(fd);
     const head = new Uint8Array(IMAGE_HEADER_SIZE);
-    const hashed = (octets: Uint8Array): Uint8Array => readHashed(fd, octets);
+    const readAndHash = (octets: Uint8Array): Uint8Array => readHashed(fd, octets);
     readFully(fd, head);
     const { value: header, faults } = readImageHeader(head, size, EARLIER_LAYOUTS);
     if (header === null) return { header, faults };
@@ -70,16 +70,20 @@ export function readTableFile(
     const sizeFault = checkImageFits(header, memory.table, memory.plans);
     if (sizeFault !== null) return { header: null, faults: [sizeFault] };
 
+    // The two parts are views of the shared memories, which `readAndHash` fills from the file.
     const { table, rows } = viewImageParts(memory, header);
-    const digests = [hashed(table), hashed(rows)] as const;
+    const digests = [readAndHash(table), readAndHash(rows)] as const;
     const damage = checkImage(header, ...digests, sha256);
 
+    // After a damaged image no increment is read, and `wrong` is that damage. Otherwise `wrong` is
+    // the fault of an increment, or null.
     const incrementOctets = damage === null ? size - imageSize(header) : 0;
     const { last, wrong = damage } = readIncrements(fd, incrementOctets, memory, header, untilSecs);
     const currentHeader = wrong === null ? migrateIfOld(memory, last) : null;
     if (currentHeader !== null) return { header: currentHeader, octets: size };
 
     clearTable(memory, last);
+    // If nothing was wrong with the file, its old layout could not be converted.
     return { header: null, faults: [wrong ?? createLayoutFault(header)] };
   } finally {
     closeSync(fd);
@@ -98,13 +102,16 @@ function readIncrements(
   untilSecs: number,
 ): { readonly last: ImageHeader; readonly wrong?: Fault } {
   let last = image;
-  const damaged = () => ({ last, wrong: imageFault("TABLE_IMAGE", "a saved change is damaged") });
+  const reportDamage = () => ({
+    last,
+    wrong: imageFault("TABLE_IMAGE", "a saved change is damaged"),
+  });
   for (let left = size; left > 0; ) {
     const head = new Uint8Array(INCREMENT_HEAD_SIZE);
     readFully(fd, head);
     const length = readIncrementSize(head, left);
     if (length === "unfinished") break;
-    if (length === "damaged") return damaged();
+    if (length === "damaged") return reportDamage();
 
     const octets = new Uint8Array(length);
     octets.set(head);
@@ -112,13 +119,15 @@ function readIncrements(
     left -= length;
 
     const next = readHeaderAfterIncrement(octets, last, sha256);
-    if (next === null && left > 0) return damaged();
+    // `next` is null if the increment fails its check. At the end of the file that is an
+    // interrupted write, which is ignored. Anywhere else it is damage.
+    if (next === null && left > 0) return reportDamage();
     if (next === null || next.savedAtSecs > untilSecs) break;
 
     const sizeFault = checkImageFits(next, memory.table, memory.plans);
     if (sizeFault !== null) return { last, wrong: sizeFault };
     last = next;
-    if (!applyIncrement(octets, next, viewTableMemories(memory))) return damaged();
+    if (!applyIncrement(octets, next, viewTableMemories(memory))) return reportDamage();
   }
   return { last };
 }

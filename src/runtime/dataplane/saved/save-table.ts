@@ -45,6 +45,7 @@ const SLICE_MS_MAX = 100;
 
 export interface SavedTable {
   readonly octets: number;
+  /** The root of the saved table, and the sizes of its parts. */
   readonly outline: ImageOutline;
   /** The digest at the end of the file's header. */
   readonly digest: Uint8Array;
@@ -64,6 +65,8 @@ export async function saveTable(
   const outline = outlineImage(publisher.image, listRunsInUse(publisher));
   if (outline === null) return null;
 
+  // The hold keeps the table's memory from being reused while it is read. The timer releases it if
+  // the save takes too long, and `writeSlices` then fails.
   const hold = takeHold(publisher);
   const release = (): void => releaseHold(publisher, hold);
   const slices = Math.floor(imageSize(outline) / SLICE_SIZE);
@@ -79,6 +82,7 @@ export async function saveTable(
       ] as const;
       release();
 
+      // The header comes first in the file, but is written last, because it needs both digests.
       const header = buildImageHeader(outline, savedAtSecs, ...digests, sha256);
       await writeAll(handle, header, 0);
       await handle.sync();
@@ -95,7 +99,10 @@ export async function saveTable(
 
 const TABLE_OFFSET = IMAGE_HEADER_SIZE;
 
-/** Writes `octets` at `position` slice by slice, and returns the SHA-256 of what was written. */
+/**
+ * Writes `octets` at `position` slice by slice, and returns the SHA-256 of what was written. Throws
+ * once `mayRead` is false, because the memory may then have been reused.
+ */
 async function writeSlices(
   handle: FileHandle,
   octets: Uint8Array,

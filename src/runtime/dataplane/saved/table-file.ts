@@ -24,8 +24,8 @@ import { createUnsaved, describeUnsavedChange } from "./unsaved.ts";
 /** Only one call at a time. Times are UNIX time in seconds. */
 export interface TableFile {
   /**
-   * Appends the unsaved changes. Returns the octets written, or 0 if the whole table must be saved
-   * instead.
+   * Appends the unsaved changes, which came into force at `inForceSecs`. Returns the octets
+   * written, or 0 if the whole table must be saved instead.
    */
   append(inForceSecs: number): Promise<number>;
   /**
@@ -33,6 +33,7 @@ export interface TableFile {
    * system's error.
    */
   replace(savedAtSecs: number): Promise<number>;
+  /** Whether anything was appended since the last whole save. */
   hasIncrements(): boolean;
 }
 
@@ -40,7 +41,9 @@ export interface TableFile {
 interface FileState {
   /** Identifies the file and its version, to detect a change by another program (T1). */
   readonly stamp: string;
+  /** The root and the sizes of the table that the file holds. */
   readonly outline: ImageOutline;
+  /** The digest of the image, or of the last increment. The next increment is chained to it. */
   readonly digest: Uint8Array;
   /** Octets that may still be appended. */
   readonly room: number;
@@ -54,6 +57,8 @@ const ROOM_MIN = 1024 * 1024;
 const COUNTED_SIZE_MIN = 16 * 1024;
 
 export function createTableFile(file: string, publisher: Publisher): TableFile {
+  // Null before the first whole save, during a write, and after a failed one. Nothing can be
+  // appended then (T1).
   let fileState: FileState | null = null;
   let hasIncrements = false;
 
@@ -78,6 +83,7 @@ export function createTableFile(file: string, publisher: Publisher): TableFile {
     },
     async replace(savedAtSecs) {
       fileState = null;
+      // Starts an empty list of changes. Those made during the save go into the next increment.
       publisher.unsaved = createUnsaved(false);
       const saved = await saveTable(file, publisher, savedAtSecs);
       if (saved === null) return 0;

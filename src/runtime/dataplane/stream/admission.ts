@@ -59,14 +59,17 @@ export function createAdmissionTables(
   connectionsMax: number,
   threads: number,
 ): Omit<Admitted, "thread"> {
+  // A connection takes up to two entries, for its address and its network, so a factor of 4 keeps a
+  // table at most half full. The extra entry comes first, and is not part of the hash table: it has
+  // the thread's total.
   const entries = 1 + 2 ** Math.ceil(Math.log2(4 * (connectionsMax + SPARE_CONNECTIONS)));
   const tables = new SharedArrayBuffer(threads * entries * ENTRY_WORDS * 4);
   return { tables, threads, seed: randomInt(2 ** 32) };
 }
 
 /**
- * Forgets the connections of a thread that has ended. The first entry marks a table as used, so
- * that an unused one is not written and takes no memory.
+ * Forgets the connections of a thread that has ended. KIND of the first entry is 1 once a table has
+ * been used. An unused table is not filled with zeros, so that its pages take no memory.
  */
 export function clearAdmitted(admitted: Admitted): void {
   const ownWords = viewThreadTables(admitted)[admitted.thread]!;
@@ -94,6 +97,7 @@ export function createAdmission(
 
   const countConnections = (key: Uint32Array): number =>
     tables.reduce((sum, threadTable) => sum + threadTable.get(key), 0);
+  // Returns two keys: that of the whole address, and that of its network.
   const buildClientKeys = (client: Uint8Array, family: number) =>
     [
       buildPrefixKey(client, family, 128, 0),
@@ -113,7 +117,8 @@ export function createAdmission(
         networkCount < limits.connectionsPerPrefixMax;
       if (!hasRoom && !hasRoomAsSecondary(secondaries, client, family, networkCount)) return false;
 
-      // Linear probing ends at a free entry, so the table must never fill.
+      // Linear probing ends at a free entry, so the table must never fill. Each connection, the new
+      // one included, may take two entries.
       if (2 * ownWords[COUNT]! + 2 >= ownTable.size) return false;
 
       addConnections(keys, 1);
@@ -161,6 +166,7 @@ function createTable(words: Uint32Array, seed: number) {
   const hashToPlace = (key: Uint32Array): number =>
     key.subarray(0, KIND).reduce((hash, word) => mixHash(hash ^ word), seed ^ key[KIND]!) & mask;
 
+  // Returns the place of the key, or else the free place where it belongs.
   const findPlace = (key: Uint32Array): number => {
     let place = hashToPlace(key);
     while (countAt(place) !== 0 && !hasKey(place, key)) place = (place + 1) & mask;
@@ -171,6 +177,8 @@ function createTable(words: Uint32Array, seed: number) {
   const closeGap = (first: number): void => {
     let gap = first;
     for (let place = (gap + 1) & mask; countAt(place) !== 0; place = (place + 1) & mask) {
+      // An entry stays if it is nearer to its hashed place than to the gap. A search for it then
+      // starts after the gap, and would not find it there.
       if (((place - hashToPlace(entryAt(place))) & mask) < ((place - gap) & mask)) continue;
       entryAt(gap).set(entryAt(place));
       entryAt(place)[COUNT] = 0;
@@ -203,6 +211,7 @@ function buildPrefixKey(
 ): Uint32Array {
   const key = new Uint32Array(KIND + 1);
   for (let i = 0; i < (family === 4 ? 4 : 16) && 8 * i < bits; i += 1) {
+    // The last octet may count only in part: with 3 bits left, the mask is 0xe0.
     const mask = bits - 8 * i >= 8 ? 0xff : (0xff00 >> (bits - 8 * i)) & 0xff;
     key[i >> 2] = key[i >> 2]! | ((client[i]! & mask) << (8 * (i & 3)));
   }

@@ -29,6 +29,7 @@ export type StreamRole = (typeof STREAM_ROLES)[number];
 
 /** Its `Admission` methods count all connections of the thread, also those outside the pump. */
 export interface StreamPump extends Admission {
+  /** The TLS sessions of its connections. */
   readonly sessions: Sessions;
   /**
    * Duplicates a listening socket and accepts from it. `role` indexes STREAM_ROLES. Returns the
@@ -41,6 +42,7 @@ export interface StreamPump extends Admission {
    * outside the pump.
    */
   run(others: number): void;
+  /** The number of connections in the pump. */
   size(): number;
   /** The longest idle time among its connections. */
   idleMs(): number;
@@ -66,7 +68,10 @@ export interface StreamPumpHooks {
   follow(): void;
   /** Answers the query in the slab. Without this hook the pump calls the kernel directly. */
   answer?(root: number): void;
-  /** Whether a client beyond its limits may have another connection. */
+  /**
+   * Whether a client beyond its limits may have another connection, because it may transfer zones.
+   * `ofNetwork` is the number of connections that its network has.
+   */
   isSecondary(client: Uint8Array, family: number, ofNetwork: number): boolean;
   /** Called when the server has one connection too many. */
   makeRoom(): void;
@@ -92,8 +97,10 @@ export interface StreamPumpHooks {
 }
 
 interface StreamPumpSettings extends AdmissionLimits {
+  /** The number of this thread among those that answer queries. */
   readonly reader: number;
   readonly connectionsMax: number;
+  /** Octets of answers that a client may leave unread. */
   readonly queuedOctetsMax: number;
   /** The networks that may send PROXY headers. */
   readonly balancers: readonly Prefix[];
@@ -103,6 +110,7 @@ interface StreamPumpSettings extends AdmissionLimits {
 export interface StreamClasses<Kernel> {
   readonly Sessions: new () => Sessions;
   readonly StreamPump: {
+    /** Returns the size in octets of the `memory` that the constructor needs. */
     memoryFor(connectionsMax: number): number;
     /** Octets that were written to a socket, and that its peer has not acknowledged. */
     readonly unacknowledged: (descriptor: number) => number;
@@ -124,11 +132,13 @@ export interface StreamClasses<Kernel> {
 
 interface StreamPumpMemory<Kernel> {
   readonly kernel: Kernel;
+  /** The buffer in which a query is answered. */
   readonly slab: Uint8Array;
   readonly control: Int32Array;
   /** The node's settings. The hook `follow` is called when they change. */
   readonly settings: Int32Array;
   readonly overload: Uint32Array;
+  /** The connection counts of all stream threads (admission.ts). */
   readonly admitted: Admitted;
 }
 

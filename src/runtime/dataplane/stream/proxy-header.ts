@@ -47,6 +47,10 @@ const LINE_SIZE_MAX = 107;
 /** The first octets of version 2, and of version 1 ("PROXY "). */
 const SIGNATURE = Uint8Array.of(13, 10, 13, 10, 0, 13, 10, 81, 85, 73, 84, 10);
 const LINE_START = Uint8Array.of(80, 82, 79, 88, 89, 32);
+/**
+ * The fixed part of version 2: the signature, version and command (octet 12), family and protocol
+ * (13), and the length of the rest (14 and 15).
+ */
 const HEAD_SIZE = 16;
 /** AF_UNIX and DGRAM are the last that are assigned. */
 const FAMILY_MAX = 3;
@@ -72,6 +76,7 @@ export function readProxyHeader(octets: Uint8Array): ProxyHeader {
 
   // Family 1 is AF_INET and 2 is AF_INET6. AF_UNIX and AF_UNSPEC carry no usable address.
   const addressSize = family === 1 ? 4 : family === 2 ? 16 : 0;
+  // The rest must hold the source and destination address, and then their two ports.
   if (command === 1 && length < 2 * addressSize + (addressSize === 0 ? 0 : 4)) return MALFORMED;
   if (octets.length < size) return MORE;
   if (command === 0 || addressSize === 0) return { kind: "header", size, client: null };
@@ -103,10 +108,12 @@ function mayStartWith(octets: Uint8Array, prefix: Uint8Array): boolean {
 
 /** Reads a header of version 1, such as `PROXY TCP4 192.0.2.1 192.0.2.2 40000 53` with CR LF. */
 function readTextHeader(octets: Uint8Array): ProxyHeader {
+  // 10 is LF, and 13 is CR.
   const end = octets.subarray(0, LINE_SIZE_MAX).indexOf(10);
   if (end < 0) return octets.length < LINE_SIZE_MAX ? MORE : MALFORMED;
   if (octets[end - 1] !== 13) return MALFORMED;
 
+  // PROXY, the protocol, the source and destination address, and the source and destination port.
   const words = String.fromCharCode(...octets.subarray(0, end - 1)).split(" ");
   const size = end + 1;
   if (words[1] === "UNKNOWN") return { kind: "header", size, client: null };

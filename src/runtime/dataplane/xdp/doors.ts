@@ -18,6 +18,10 @@ export interface DoorSettings {
   /** Names of the interfaces. */
   readonly interfaces: readonly string[];
   readonly mode: "native" | "generic";
+  /**
+   * How an answer is addressed: by the machine's routes (the default), or back to the MAC address
+   * that the query came from.
+   */
   readonly replyTo?: "route" | "sender" | undefined;
   /** The addresses of the sockets. */
   readonly listen: readonly BoundAddress[];
@@ -38,10 +42,15 @@ export interface Door {
 }
 
 /**
- * How an answer is addressed: its source MAC address, those of the next hops, and its VLAN tag.
- * native/src/xdp_maps.hh explains the kinds.
+ * How an answer is addressed: its source MAC address (`from`), those of the next hops (`to`), and
+ * its VLAN tag.
  */
 export interface Reply {
+  /**
+   * `gateway`: to the sender of the query's frame if that is a next hop, or else to the first next
+   * hop. `knownSender`: to the sender if that is a next hop, or else the query is passed to the
+   * sockets. `anySender`: always to the sender.
+   */
   readonly kind: "gateway" | "knownSender" | "anySender";
   readonly from: string;
   readonly to: readonly string[];
@@ -68,7 +77,10 @@ interface StackedInterface extends Interface {
   readonly isShared: boolean;
 }
 
-/** Linux drops packets from and to these. */
+/**
+ * Linux drops packets from and to these. A `Prefix` is a text of the family and then the bits:
+ * 192.0.0.0/3 is "4110". So `a.startsWith(b)` means that network `b` contains `a`.
+ */
 const MARTIANS = ["0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/3", "::/127", "ff00::/8"].map(
   parseRoutePrefix,
 );
@@ -90,12 +102,14 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
     const ports = listPorts(network, settings, card);
     const uppers = listStackedInterfaces(network.interfaces, card);
     for (const { address, port, source } of addresses) {
+      // An entrance is an interface on which a query can arrive: the card, or one stacked on it.
       const entrances = uppers.map((upper) => {
         const table = `${card.index} ${upper.index} ${source}`;
         if (!tables.has(table)) tables.set(table, planner.plan(source, upper, uppers));
         return { hardware: upper.hardware, tag: upper.tag, table };
       });
       for (const { index } of [card, ...ports]) {
+        // The first, empty entrance is the door that only counts frames.
         for (const entrance of [{ hardware: "", tag: "", table: "" }, ...entrances]) {
           doors.push({ address, port, interfaceIndex: index, place, ...entrance });
         }
@@ -105,7 +119,11 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
   return { doors, tables, unconfirmed: [...planner.unconfirmed.values()] };
 }
 
-/** Lists the listen addresses that this machine has, each with its class as a source of replies. */
+/**
+ * Lists the listen addresses that this machine has. `source` is the narrowest source prefix of a
+ * rule or route that contains the address. Addresses with the same one can share a table of
+ * replies.
+ */
 function listLocalAddresses(network: Network, settings: DoorSettings) {
   const localAddresses = new PrefixTable<true>();
   for (const { kind, to } of network.routes) if (kind === "local") localAddresses.set(to, true);
@@ -135,6 +153,7 @@ function listStackedInterfaces(
   for (const { index, master, tag, isShared } of uppers) {
     for (const above of interfaces) {
       if (above.index === master) uppers.push({ ...above, tag, isShared: true });
+      // A VLAN on top of a VLAN is left out, because a door has only one tag.
       const hasTwoTags = tag !== "" && above.tag !== "";
       if (above.parent === index && !hasTwoTags)
         uppers.push({ ...above, tag: tag || above.tag, isShared });
@@ -158,8 +177,12 @@ class ReplyPlanner {
     }
   }
 
-  /** Plans the replies from `source` to queries that arrive on `entrance`. */
+  /**
+   * Plans the replies from `source` to queries that arrive on `entrance`. `uppers` are the card and
+   * all interfaces stacked on it, through which an answer may leave.
+   */
   plan(source: Prefix, entrance: StackedInterface, uppers: readonly StackedInterface[]): Replies {
+    // As a prefix, the family alone matches every address of that family.
     const family = `${prefixFamily(source)}`;
     const replies = new Map<Prefix, Reply | null>();
 
@@ -183,8 +206,9 @@ class ReplyPlanner {
   }
 
   /**
-   * Chooses the reply for one client network. The first of `exits` is the interface of arrival,
-   * which wins among equal routes.
+   * Chooses the reply for one client network, by the first of `exits` that has a next hop with a
+   * known MAC address. Returns null if none is usable. The first of `exits` is the interface of
+   * arrival, so it wins among equal routes.
    */
   #chooseReply(
     client: Prefix,
@@ -207,7 +231,9 @@ class ReplyPlanner {
         return { kind: "knownSender", from: entrance.hardware, to: hopAddresses, tag: "", mtu };
       // A bridge may add or remove tags at its ports.
       if (isShared && tag !== entrance.tag) continue;
-      // Clients on the link are not probed, so their entries may be outdated.
+      // An answer may go to another MAC address than the sender's only if every hop is a gateway,
+      // and no bond or bridge is involved. Clients on the link are not probed, so their entries may
+      // be outdated.
       const isSafe = !isShared && exitHops.every(({ gateway }) => gateway !== null);
       return {
         kind: isSafe ? "gateway" : "knownSender",

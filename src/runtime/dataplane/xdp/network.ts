@@ -37,6 +37,7 @@ export interface Neighbour {
   readonly interfaceIndex: number;
   readonly address: Prefix;
   readonly hardware: string;
+  /** Linux has not recently confirmed the hardware address. */
   readonly isStale: boolean;
 }
 
@@ -51,6 +52,7 @@ export interface Route {
   readonly from: Prefix;
   readonly to: Prefix;
   readonly metric: number;
+  /** `local` leads to this machine. `throw` continues with the next rule. */
   readonly kind: "unicast" | "local" | "throw" | "other";
   /** The next hops, except dead ones and those that encapsulate. */
   readonly hops: readonly NextHop[];
@@ -78,6 +80,7 @@ export interface Network {
 
 export const RT_TABLE = { MAIN: 254, LOCAL: 255 } as const;
 
+/** Linux's numbers of the address families, by IP version. */
 const AF = { 4: 2, 6: 10 } as const;
 const RTM = { GETLINK: 18, GETROUTE: 26, NEWNEIGH: 28, GETNEIGH: 30, GETRULE: 34 } as const;
 
@@ -89,6 +92,7 @@ export const TOO_MANY_ROUTES =
 /** Without `needsRoutes`, only the routes to the machine itself are read. */
 export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
   const dumpIpObjects = (type: number, table = 0): Message[] => {
+    // `struct rtmsg`, whose octet 4 selects a routing table; 0 means all.
     const filter = new Uint8Array(12);
     filter[4] = table;
     const messages = dumpNetlinkObjects(ask, type, filter);
@@ -96,6 +100,7 @@ export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
     return messages.filter(({ head }) => head[0] === AF[4] || head[0] === AF[6]);
   };
 
+  // An empty `struct ifinfomsg` asks for all interfaces.
   const links = dumpNetlinkObjects(ask, RTM.GETLINK, new Uint8Array(16));
   if (links === null) throw new Error("the machine has too many interfaces to track");
   const routes = dumpIpObjects(RTM.GETROUTE, needsRoutes ? 0 : RT_TABLE.LOCAL);
@@ -114,11 +119,16 @@ const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, LINK: 5, MASTER: 10, LINKINFO: 18,
 const IFLA_INFO = { KIND: 1, DATA: 2 };
 const IFLA_VLAN = { ID: 1, PROTOCOL: 5 };
 
+/**
+ * Returns no interface unless it is Ethernet. `head` is `struct ifinfomsg`, with the type at offset
+ * 2 and the index at 4.
+ */
 function readInterface({ head, attributes }: Message): Interface[] {
   if (head.readUInt16LE(2) !== ARPHRD_ETHER) return [];
 
   const info = readAttributes(attributes.get(IFLA.LINKINFO));
   const kind = readText(info, IFLA_INFO.KIND) ?? "";
+  // With LINK_NETNSID, the parent is in another network namespace.
   const hasParent = (kind === "vlan" || kind === "macvlan") && !attributes.has(IFLA.LINK_NETNSID);
   return [
     {
@@ -144,6 +154,10 @@ const NUD_STALE = 4;
 const NTF_USE = 1;
 const NLM_F_CREATE = 0x400;
 
+/**
+ * Returns no neighbour unless it has a MAC address. `head` is `struct ndmsg`, with the interface at
+ * offset 4 and the state at 8.
+ */
 function readNeighbour({ head, attributes }: Message): Neighbour[] {
   const hardware = attributes.get(NDA.LLADDR);
   if (hardware?.length !== 6) return [];
@@ -162,6 +176,8 @@ function readNeighbour({ head, attributes }: Message): Neighbour[] {
  */
 export function probeGateway(ask: AskNetlink, { interfaceIndex, gateway }: NextHop): void {
   const address = prefixAddress(gateway!);
+  // `struct ndmsg` (family at 0, interface at 4, flags at 10), and then one attribute: its length
+  // at 12, its type at 14, and the address.
   const body = Buffer.concat([Buffer.alloc(16), address]);
   body[0] = AF[prefixFamily(gateway!)];
   body.writeUInt32LE(interfaceIndex, 4);
@@ -186,10 +202,16 @@ const RTA = {
 };
 const ROUTE_KINDS: Record<number, Route["kind"]> = { 1: "unicast", 2: "local", 9: "throw" };
 const RTNH_F_DEAD = 1;
-/** The preference of an IPv6 router (RFC 4191 §2.1) decides between equal metrics. */
+/**
+ * The preference of an IPv6 router (RFC 4191 §2.1) decides between equal metrics: 1 is high, and 3
+ * is low.
+ */
 const PREFERENCE_COSTS: Record<number, number> = { 1: -0.25, 3: 0.25 };
 
-/** Routes and rules have the same head, and the same numbers for these attributes. */
+/**
+ * Routes and rules have the same head (`struct rtmsg`), and the same numbers for these attributes.
+ * Octets 1 and 2 of the head are the prefix lengths.
+ */
 function readSelector({ head, attributes }: Message) {
   const zero = new Uint8Array(head[0] === AF[4] ? 4 : 16);
   return {
@@ -205,7 +227,7 @@ function readSelector({ head, attributes }: Message) {
 function readRoute(message: Message): Route[] {
   const { attributes } = message;
   const { to, from, tos, table, type, flags } = readSelector(message);
-  // Linux lists an expired route until it collects it.
+  // Linux lists an expired route until it collects it. Offset 8 has the time that is left.
   const isExpired = (attributes.get(RTA.CACHEINFO)?.readInt32LE(8) ?? 0) < 0;
   if (tos !== 0 || isExpired || (flags & RTNH_F_DEAD) !== 0) return [];
 
@@ -220,6 +242,8 @@ function readHops(attributes: Attributes): NextHop[] {
   if (paths === undefined) return readHop(readNumber(attributes, RTA.OIF) ?? 0, attributes);
 
   const hops: NextHop[] = [];
+  // Each path is a `struct rtnexthop`: its length at 0, flags at 2, interface at 4, and attributes
+  // from 8.
   for (let offset = 0; offset < paths.length; offset += align(paths.readUInt16LE(offset))) {
     const path = paths.subarray(offset, offset + paths.readUInt16LE(offset));
     if ((path[2]! & RTNH_F_DEAD) !== 0) continue;
@@ -248,9 +272,17 @@ const KNOWN_RULE_ATTRIBUTES = [RTA.DST, RTA.SRC, RTA.TABLE, ...Object.values(FRA
 const FR_ACT = { TO_TBL: 1, GOTO: 2, NOP: 3 };
 const FIB_RULE_INVERT = 2;
 
+/**
+ * Converts the routing rules (`ip rule`), and leaves out those that cannot apply to an answer. A
+ * rule that is inverted, has unknown attributes, or may be jumped over is kept, but marked as
+ * uncertain.
+ */
 function readRules(messages: readonly Message[]): Rule[] {
   const rules: Rule[] = [];
-  /** A `goto` may jump over the rules below this priority. */
+  /**
+   * By family: the highest target of a `goto` so far. Rules with a lower priority number may be
+   * jumped over.
+   */
   const skippedUntil = { 4: 0, 6: 0 };
 
   for (const message of messages) {
@@ -268,6 +300,7 @@ function readRules(messages: readonly Message[]): Rule[] {
     const mayBeSkipped = (readNumber(attributes, FRA.PRIORITY) ?? 0) < skippedUntil[family];
     const isUnderstood = [...attributes.keys()].every((key) => KNOWN_RULE_ATTRIBUTES.includes(key));
     rules.push({
+      /** An inverted rule may match any address. As a prefix, the family alone does that. */
       from: isInverted ? `${family}` : from,
       to: isInverted ? `${family}` : to,
       table: type === FR_ACT.TO_TBL ? table : null,
@@ -304,6 +337,7 @@ function readIpsecRules(ask: AskNetlink): Rule[] {
   if (policies === null) throw new Error("the machine has too many IPsec policies to track");
 
   return policies.flatMap(({ head, attributes }) => {
+    // A policy that neither blocks nor has a template for encryption lets packets pass as they are.
     const isBypass = head[POLICY.BLOCK] === 0 && !attributes.has(XFRMA.TMPL);
     // Routes decide what enters a tunnel interface. Its policies usually match every address, so
     // they are skipped.

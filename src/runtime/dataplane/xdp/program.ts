@@ -32,6 +32,7 @@ export interface RunResult {
 }
 
 export interface RunOptions {
+  /** How often to run the program on the frame. */
   readonly repeat?: number;
   /** Seed for the random choices of this packet. */
   readonly chance?: number;
@@ -39,17 +40,21 @@ export interface RunOptions {
   readonly clockMs?: number;
 }
 
+/** Linux's numbers for XDP_DROP, XDP_PASS and XDP_TX. */
 const ACTIONS = { 1: "drop", 2: "pass", 3: "answer" } as const;
 
 export interface XdpProgram {
   /** Number of instructions that the BPF verifier processed. */
   readonly walked: number;
-  /** Deletes the entry if there is no value. */
+  /** Sets an entry of a BPF map (doors.ts), or deletes it if `value` is null. */
   changeEntry(map: "doors" | "routes", key: Uint8Array, value: Uint8Array | null): void;
   readonly askNetlink: AskNetlink;
   /** Whether an interface, a neighbour, a route or a rule has changed since the last call. */
   hasNetworkChanged(): boolean;
-  /** Returns the descriptor of a new link, which the caller owns, or the name of the error. */
+  /**
+   * Creates a link, the object that attaches a program to an interface. Returns its descriptor,
+   * which the caller owns, or the name of the error.
+   */
   attach(interfaceIndex: number, mode: "native" | "generic"): number | string;
   /**
    * Replaces the program in an existing link with this one. Returns null, or the name of the error.

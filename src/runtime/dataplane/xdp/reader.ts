@@ -38,7 +38,9 @@ const LEASE_MS = 9000;
 export interface XdpSettings extends DoorSettings {
   /** Counts of queries by outcome, for each interface. */
   readonly outcomes: Float64Array;
+  /** The overload memory (overload.ts), which gets the program's budget of queries. */
   readonly overload: Uint32Array;
+  /** Links to interfaces, inherited from the previous thread or process. */
   readonly links: readonly XdpLink[];
 }
 
@@ -72,6 +74,7 @@ export function startXdpReader(
     interfaces: keeper.update(),
     outcomes,
   });
+  // The budget limits the queries that the program answers in an overload (budget.ts).
   const updateBudget = createBudgetKeeper(settings.overload, {
     takeBusiest: program.takeBusiest,
     lost: () => countLostFrames(names),
@@ -92,6 +95,8 @@ export function startXdpReader(
     while (isOpen) {
       await waitForEpochChange(control, observedEpoch);
       const epoch = currentEpoch(control);
+      // The order matters: wait for the old runs (R1), collect their counts (R3), and only then
+      // report the new epoch.
       if (epoch !== observedEpoch) program.waitForRuns();
 
       program.setTime(Date.now() / 1000);
@@ -118,6 +123,7 @@ export function startXdpReader(
     async close() {
       isOpen = false;
       program.leave();
+      // Wakes `follow`, so that it ends at once.
       Atomics.notify(control, EPOCH);
       await following;
     },
