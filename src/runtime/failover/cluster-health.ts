@@ -33,7 +33,7 @@ const LOAD_TICKS = 4;
 
 /**
  * `votes`: the server decides on health together with the others. `follows`: it takes over their
- * verdicts.
+ * verdicts. `alone`: it uses only its own probes.
  */
 export function healthRole({ cluster }: Membership): "alone" | "votes" | "follows" {
   if (cluster?.verdicts !== "majority") return "alone";
@@ -58,6 +58,7 @@ export function eventFromClusterHealth(
     return role === "votes" ? { kind: "vantages", now, vantages } : null;
   }
   const { kind, unixMs, ...followed } = news;
+  // Converts the Unix time of the message to the clock of `now`, by its age.
   const at = now - Math.max(0, Date.now() - unixMs);
   return role === "follows" ? { kind, now, followed: { ...followed, at } } : null;
 }
@@ -96,6 +97,8 @@ function describeWhenChanged<T>(describe: Describer<T>): Describer<T> {
   const changes = new TrackChanges();
   let last: { readonly list: TargetList; readonly result: T } | undefined;
   return (list, tracks) => {
+    // `take` lists the tracks (the health records of targets) that have changed since its last
+    // call.
     const isSame = changes.take(tracks)?.length === 0;
     if (!isSame || last?.list !== list) last = { list, result: describe(list, tracks) };
     return last.result;
@@ -115,6 +118,8 @@ export function createBeliefReporter(
   const describeBelieved = describeWhenChanged(encodeStatuses);
 
   return () => {
+    // `following` is null unless this server is a follower. `vantages` is null unless it judges
+    // health together with others.
     const { probed, loadTable, vantages, agreed, following } = core;
     const list = findTargetList(probed);
     const statuses = describeBelieved(list, believedTracks(core));
@@ -133,6 +138,8 @@ export function createBeliefReporter(
       sameValue(lastReport.beliefs.latencies, latencies) &&
       lastReport.revision === revision &&
       lastReport.doubted === doubted;
+    // Reports if anything but the loads has changed. Otherwise it reports only on every fourth
+    // tick, and only if there are loads, or were some in the last report.
     if (isSame && ticks % LOAD_TICKS !== 0) return;
 
     const { plan, facts, draining } = loadTable;

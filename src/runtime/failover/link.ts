@@ -35,7 +35,11 @@ import {
 import { packRules } from "./sent-rules.ts";
 
 export interface Failover {
-  /** Applies the event, and blocks until the plans are written. Returns its notes and those of earlier events. */
+  /**
+   * Applies the event, and blocks until the plans are written. Returns its notes (reports of what
+   * has changed) and those of earlier events. With `layout`, the plans are written into those new
+   * rows.
+   */
   steer(event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[];
   /** The failover thread writes the plans, with its own timer. */
   isHandedOver(): boolean;
@@ -60,10 +64,13 @@ export interface FailoverOptions extends Omit<RunnerOptions, "post"> {
 
 interface Link {
   readonly options: FailoverOptions;
+  /** Computes the steps in this thread, while `channel` is null. */
   runner: Runner;
+  /** The channel to the failover thread; null while this thread writes the plans. */
   channel: FailoverChannel | null;
   /** The time of the last event since the handover. */
   latest: number;
+  /** The time of the handover. */
   handedAt: number;
   isClosed: boolean;
   /** Notes of replayed events that are not yet passed on. */
@@ -127,6 +134,8 @@ function openRunner(options: FailoverOptions, getLink: () => Link): Runner {
 
 function acceptClusterHealth(link: Link, news: ClusterHealth): void {
   const { node, now, onNotes } = link.options;
+  // After the handover the failover thread gets this news directly. It is only kept here, for
+  // `takeBack`.
   if (link.channel !== null) {
     link.clusterNews.set(news.kind, news);
     return;
@@ -141,6 +150,8 @@ function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly 
     channel === null ? link.runner.step(event, layout) : stepInFailoverThread(link, event, layout);
   const { core, post } = link.options;
 
+  // The failover thread is requested once, as soon as there is anything to probe or to ask for its
+  // load.
   const hasTargets = core.probed.size + core.loadTable.plan.targets.size > 0;
   if (!link.isAsked && hasTargets) {
     link.isAsked = true;
@@ -149,13 +160,19 @@ function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly 
   return notes;
 }
 
-/** Sends the event to the failover thread. If that has died, this thread takes over. */
+/**
+ * Sends the event to the failover thread, and waits for two replies. `begun` fixes the place of the
+ * event among that thread's own events, which are replayed first. `done` means that the plans are
+ * written. If the thread has died, this one takes over.
+ */
 function stepInFailoverThread(
   link: Link,
   event: SteeringEvent,
   layout?: PlanLayout,
 ): readonly NoteEffect[] {
   const { channel, options } = link;
+  // A new configuration (`wanted`) is packed against the current one, which the other thread also
+  // has.
   const sentEvent =
     event.kind === "wanted"
       ? { ...event, state: packRules(event.state, options.core.desired) }
@@ -215,7 +232,8 @@ function replay(link: Link, event: SteeringEvent): void {
 
 function handOver(link: Link, channel: FailoverChannel): void {
   const { node, core, writer, onNotes } = link.options;
-  // The main thread sends a new channel only after the previous failover thread has ended.
+  // The main thread sends a new channel only after the previous failover thread has ended. No
+  // `done` will come from that one, so this replays its remaining messages and then takes over.
   if (link.channel !== null && !replayUntil(link, "done")) takeBack(link);
 
   const { name, cluster } = node;

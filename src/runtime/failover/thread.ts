@@ -52,6 +52,10 @@ export function openSession(
     return known;
   };
 
+  /**
+   * The last two branches handle a prober's port. It is used unless the main thread has already
+   * sent a newer one.
+   */
   function onRequest(request: Request): void {
     if (request.kind === "handover") {
       running = startSteering(channel, request, post);
@@ -91,6 +95,10 @@ interface ActiveSession {
   stop(): KnownHealth;
 }
 
+/**
+ * Begins to write plans, from the state in the handover. `core` is the state of health and
+ * steering.
+ */
 function startSteering(
   channel: FailoverChannel,
   { node, core, layout, words: memory }: Handover,
@@ -101,6 +109,7 @@ function startSteering(
   // The time of the last event.
   let latestEventAt = Number.NEGATIVE_INFINITY;
 
+  // Reports the number of changed words of plan memory, and the rows that must be saved.
   const sendWritten = (words: number): void => {
     sendNews(channel, { kind: "written", words, unsaved: writer.unsaved });
     writer.unsaved = createUnsaved(false);
@@ -132,6 +141,7 @@ function startSteering(
   return {
     setProber: runner.setProber,
     step(request) {
+      // `begun` tells the control thread where its event belongs among those reported from here.
       sendNews(channel, { kind: "begun" });
       const sent = request.event;
       const event = notBefore(
@@ -141,6 +151,7 @@ function startSteering(
 
       latestEventAt = event.now;
       runner.step(event, request.layout);
+      // A new layout has rows to save even if the runner has reported no changed words.
       if (request.layout !== undefined) sendWritten(0);
       sendNews(channel, { kind: "done" });
     },
@@ -150,6 +161,7 @@ function startSteering(
       runner.releaseProber()?.close();
 
       const now = nowMs();
+      // What was learned from measurements, as a snapshot that is 0 ms old.
       const recalled = { learned: snapshotLearned(core, now), ageMs: 0 };
       return {
         earlier: listTargetsToRemember(core, now),
