@@ -17,6 +17,7 @@ import type { ControlView, ServiceKey } from "./view.ts";
 /** What a route gets of a request. */
 export interface RouteRequest {
   readonly query: unknown;
+  /** The parameters of the path, by name. */
   readonly params: Readonly<Record<string, string>>;
   /** The header Accept; "" if there is none. */
   readonly accept: string;
@@ -51,9 +52,12 @@ export interface RouteRequest {
 export interface ReplyRow {
   readonly status: number;
   readonly doc: string;
-  /** The name of a document, that of the elements of a list, or the media type of a text. */
+  /**
+   * `one` names a single document, and `list` the elements of a list. A plain string is the media
+   * type of a text.
+   */
   readonly body: { readonly one: string } | { readonly list: string } | string;
-  /** The document, if `shapes` does not have it. */
+  /** The schema of the document, if it is not among the common `shapes` of schemas.ts. */
   readonly defines?: NamedShape;
 }
 
@@ -72,7 +76,7 @@ export interface RouteRow {
   /** Parameters are written like `:zone`. */
   readonly path: string;
   readonly doc: string;
-  /** The role that is needed; each role includes those before it. */
+  /** The least role that a caller needs. A higher role includes the lower ones. */
   readonly role: Role;
   /**
    * Opens the route to callers that are restricted to zones. With `read` or `manage` they need that
@@ -80,13 +84,17 @@ export interface RouteRow {
    * zones. A handler that changes records must always call `refuseWrite`.
    */
   readonly rights?: "read" | "manage" | "own" | undefined;
-  /** It needs the agreement of the cluster, so a follower refuses it, and does not offer it. */
+  /**
+   * The route needs the agreement of the cluster. So a follower, a server that only copies from the
+   * cluster, refuses it and does not offer it.
+   */
   readonly needsMember?: true;
   /**
    * A follower forwards the request if it has a token, which the cluster checks
    * (src/app/api/passed-on.ts).
    */
   readonly isPassedOn?: true;
+  /** Set if the operator may open the route to anonymous callers, as one of this kind. */
   readonly openAs?: OpenKind;
   /** Suggests an alternative to a caller that lacks the role. */
   readonly otherwise?: () => string;
@@ -185,6 +193,10 @@ export function routeOf<S>(service: ServiceKey<S>) {
   return createRouteMaker((view) => view.get(service), service.name);
 }
 
+/**
+ * Returns the function that turns a declaration into a `RouteRow`. The row's `handle` validates the
+ * query and the body, and then calls the declared handler with the result of `findService`.
+ */
 function createRouteMaker<S>(findService: (view: ControlView) => S, service: string | null) {
   return <Q extends z.ZodObject, B extends z.ZodObject = z.ZodObject>(
     input: RouteInput<S, Q, B>,
@@ -222,6 +234,7 @@ function createRouteMaker<S>(findService: (view: ControlView) => S, service: str
 export const ERRORS_MAX = 100;
 
 function refuseInvalid(detail: string, { issues }: z.ZodError, sent: unknown): Reply {
+  // One more than the limit, so that `errorsReply` notices that the list is cut.
   const errors = issues
     .slice(0, ERRORS_MAX + 1)
     .flatMap((issue) => issueToFieldErrors(issue, sent));

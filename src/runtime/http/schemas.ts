@@ -127,6 +127,10 @@ function createReader<T>(shape: z.ZodType<T>): (value: unknown) => T | null {
  * match.
  */
 export const readers = {
+  /**
+   * `completeStatus` and `completeEndpoints` add the fields that a server of an older release does
+   * not send.
+   */
   status: (value: unknown) => createReader(statusShape)(completeStatus(value)),
   zones: createReader(z.array(zoneShape)),
   endpoints: (value: unknown) => createReader(z.array(endpointShape))(completeEndpoints(value)),
