@@ -12,7 +12,10 @@ import type { NativeAddon } from "../dataplane/native.ts";
 import { currentAddon } from "../dataplane/native-sources.ts";
 import { privateKeyObject } from "./key-pair.ts";
 
-/** `size`: octets of each half of a signature, and of the hash. */
+/**
+ * Signs each message with the private key `pkcs8`, and returns the signatures one after another.
+ * `size` is the octets of each half of a signature, and of the hash.
+ */
 export type SignEcdsa = (pkcs8: Uint8Array, size: number, messages: Messages) => Uint8Array;
 
 export interface Ecdsa {
@@ -84,6 +87,7 @@ function signByAddon(
   const signatures = new Uint8Array(2 * size * ends.length);
   const derSizeMax = 2 * size + DER_OVERHEAD;
   const der = new Uint8Array(derSizeMax * Math.min(ends.length, CALL_SIGNATURES));
+  // A 0 followed by the ends, so that message i lies between bounds i and i + 1.
   const bounds = new Uint32Array(ends.length + 1);
   bounds.set(ends, 1);
 
@@ -124,6 +128,9 @@ function copyDerSignature(
   index: number,
   size: number,
 ): void {
+  // DER has two octets of head, and then for each half a tag, a length and the integer. The integer
+  // may be shorter than `size`, or have an extra leading zero, so it is copied backwards from its
+  // end.
   for (let half = 1, offset = derStart + 2; half <= 2; half += 1) {
     const length = Math.min(der[offset + 1]!, size);
     const end = (2 * index + half) * size;

@@ -64,6 +64,7 @@ export function keyFault(key: FaultKey, file: string, detail: string): Fault {
  */
 export function zoneFileName(apex: string): string {
   const escapeCharacter = (c: string): string => `%${c.charCodeAt(0).toString(16)}`;
+  // Drops the final dot. A leading dot is escaped too, so the root zone becomes `%2e`.
   const name = (apex.slice(0, -1) || ".").replaceAll(/[^a-z0-9._-]|^\./g, escapeCharacter);
   if (name.length <= NAME_SIZE_MAX) return name;
   return `${name.slice(0, NAME_SIZE_MAX)}+${hash("sha256", apex).slice(0, 32)}`;
@@ -86,6 +87,10 @@ export function readKeyPair(stateFolder: string, apex: string, id: string): KeyP
   return readKeyFile(zoneFolder(stateFolder, apex), apex, id, parseKeyPairFile);
 }
 
+/**
+ * Tries the key in use, and then the retired one. Only a missing file leads on to the next. `parse`
+ * returns a string if the file is damaged.
+ */
 function readKeyFile<T>(
   folder: string,
   apex: string,
@@ -131,6 +136,8 @@ export async function placeKey(stateFolder: string, apex: string, pair: KeyPair)
   const folder = zoneFolder(stateFolder, apex);
   const file = join(folder, `${pair.key.id}.pem`);
   const storedKey = readKey(stateFolder, apex, pair.key.id);
+  // Only a fault has a `key`. An existing file that is damaged or unreadable is never replaced
+  // (F1).
   if ("key" in storedKey && storedKey.key !== "DNSSEC_KEY_MISSING") throw new KeyError(storedKey);
 
   try {
@@ -160,8 +167,8 @@ export function createUnsavedKeyError(apex: string, file: string, error: unknown
 export async function retireKey(stateFolder: string, apex: string, id: string): Promise<void> {
   const folder = zoneFolder(stateFolder, apex);
   const file = join(folder, `${id}.pem`);
-  // A damaged file stays at the path that its fault reports, and never replaces an intact retired
-  // copy.
+  // A string from either call is an error. A damaged file stays at the path that its fault reports,
+  // and never replaces an intact retired copy.
   const octets = readRegular(file, FILE_SIZE_MAX);
   if (typeof octets === "string" || typeof parsePrivateKeyFile(textOf(octets), id) === "string")
     return;
@@ -212,6 +219,7 @@ export function findKeys(stateFolder: string, apex: string): FoundKeys {
   const results = ids.map((id) => readKeyPair(stateFolder, apex, id));
   return {
     keys: results.filter((result) => "pkcs8" in result),
+    /** Only a fault has a `place`. */
     faults: results.filter((result) => "place" in result),
     state: readStateCopy(stateFolder, apex),
   };
