@@ -39,6 +39,7 @@ export interface Route {
   /** Equal for routes that may share a connection. */
   readonly key: string;
   readonly address: ServerAddress;
+  /** The local address to connect from; null lets the system choose. */
   readonly source: string | null;
   readonly tls: RouteTls | null;
 }
@@ -89,6 +90,7 @@ export function buildConnectionRoute(
   return { key, address, source, tls: tlsFiles };
 }
 
+/** Reads the PEM files that are configured. `own` is this server's client certificate and key. */
 function readTls({ hostname, ca, own }: NonNullable<Remote["tls"]>): RouteTls | string {
   const contents: Record<string, Buffer> = {};
   for (const [option, file] of Object.entries({ ca, cert: own?.certificate, key: own?.key })) {
@@ -144,6 +146,7 @@ export function poolConnection(connection: Connection, id: number): void {
   }, IDLE_MS).unref();
 
   const entry: IdleConnection = { connection, id, remove };
+  // An idle connection must stay silent. One that receives data, or closes, is discarded.
   stream.on("data", discard).on("close", discard).unref();
 
   if (idleConnections.push(entry) <= IDLE_MAX) return;
@@ -158,8 +161,8 @@ export function resetConnection({ stream, tcp }: Connection): void {
 }
 
 /**
- * Stops reusing connections to a server that answers only the first query on each, but leaves it
- * open.
+ * Stops reusing connections on this route for SINGLE_USE_MS. It is for a server that answers only
+ * the first query of a connection, but leaves the connection open.
  */
 export function disableConnectionReuse({ key }: Route): void {
   if (singleUse.has(key)) return;

@@ -40,7 +40,7 @@ export interface ZoneServer {
 }
 
 export interface Deadlines {
-  /** Also for the first message on a kept connection. */
+  /** To open a connection. It also limits the wait for the first message on a kept connection. */
   readonly connectMs: number;
   /** Between two messages. */
   readonly idleMs: number;
@@ -107,9 +107,13 @@ export async function exchange(
     const route = buildConnectionRoute(remote, address);
     if (typeof route === "string") return failed(`${address.host}: ${route}`);
 
-    // Try a pooled connection first. If it delivers any of the answer, its outcome is final.
-    const kept = server.needsNewConnection ? null : takePooledConnection(route, get16(query, 0));
-    const pooledOutcome = kept && (await queryOnConnection(kept, request, true));
+    // Try a pooled connection first. If it delivers any of the answer (`waitedMs` is set), its
+    // outcome is final. Otherwise a new connection is opened.
+    const pooledConnection = server.needsNewConnection
+      ? null
+      : takePooledConnection(route, get16(query, 0));
+    const pooledOutcome =
+      pooledConnection && (await queryOnConnection(pooledConnection, request, true));
     if (pooledOutcome !== null && pooledOutcome.waitedMs !== null) {
       return pooledOutcome.failure?.kind === "closed" ? CUT_SHORT : pooledOutcome.failure;
     }
@@ -131,7 +135,10 @@ export async function exchange(
   return failed(reasons.join("; "));
 }
 
-/** Runs the query on one connection, and afterwards pools or resets that. */
+/**
+ * Runs the query on one connection, and afterwards pools or resets the connection. `isKept` means
+ * that it came from the pool.
+ */
 function queryOnConnection(
   connection: Connection,
   request: Request,
@@ -167,6 +174,8 @@ function queryOnConnection(
       message: Uint8Array,
     ): { failure: ExchangeFailure | null; isClean: boolean } | null => {
       const isOurs = get16(message, 0) === id;
+      // The first message. On a kept connection, one with another id is left over from an earlier
+      // query.
       if (waitedMs === null) {
         if (isKept && !isOurs) return { failure: STRAY, isClean: false };
         waitedMs = performance.now() - sentAt;
@@ -174,13 +183,15 @@ function queryOnConnection(
         timer = setTimeout(finish, idleMs, SILENT);
       } else timer.refresh();
 
-      // An error code ends every answer (RFC 5936 §2.2), and may lack a signature.
+      // An error code (the RCODE in header octet 3) ends every answer (RFC 5936 §2.2), and may lack
+      // a signature.
       const isError = isOurs && (message[3]! & 0x0f) !== 0;
       const check = verifier?.check(message, nowSecs());
       if (check?.good === false) return { failure: failed(check.reason), isClean: isError };
 
       const verdict = onMessage(message);
       if (verdict === false) return null;
+      // Messages in the middle of a transfer may be unsigned, but the last one may not.
       const failure =
         verifier?.mayEnd() === false ? failed("the last message is not signed") : null;
       return { failure, isClean: isError || (isOurs && verdict === true) };
@@ -189,6 +200,8 @@ function queryOnConnection(
     const onData = (chunk: Uint8Array): void => {
       let result = null as ReturnType<typeof handleMessage>;
       try {
+        // The framer splits the stream into messages, and stops when the callback returns false.
+        // Octets after the last message make the connection unfit for reuse.
         const consumed = pushChunk(framer, chunk, (buffer, offset, size) => {
           // Copy it, so that the next chunk cannot overwrite what the caller keeps.
           result = handleMessage(buffer.slice(offset, offset + size));
@@ -216,6 +229,7 @@ function queryOnConnection(
     signal?.addEventListener("abort", onAbort);
     stream.on("data", onData).on("close", onClose);
     const octets = signed?.octets ?? query;
+    // On a stream, two octets of length precede the message.
     stream.write(Buffer.concat([Uint8Array.of(octets.length >> 8, octets.length & 0xff), octets]));
   });
 }

@@ -88,6 +88,10 @@ export function createResolver(
   };
 }
 
+/**
+ * Keeps an `existing` upstream for the same server, with its breaker and cookie. Invalid addresses
+ * are skipped.
+ */
 function createUpstreams(texts: readonly string[], existing: ReadonlyMap<string, Upstream>) {
   const upstreams = new Map<string, Upstream>();
   for (const text of texts) {
@@ -110,6 +114,7 @@ async function queryUpstreams(
   const { type, subnet } = asked;
   const query = { name, type, class: Class.IN, dnssecOk: false, cd: false, subnet };
 
+  // A circuit breaker is "closed" while its resolver works.
   const isAnyWorking = (): boolean => upstreams.some(({ breaker }) => breaker.state === "closed");
   const hadFailed = !isAnyWorking();
   const failedBefore = upstreams.map((upstream) => upstream.status().failed);
@@ -131,7 +136,8 @@ async function queryUpstreams(
 
 /**
  * Describes the failure of each upstream. An upstream keeps its last error, which may be old, and
- * does not count SERVFAIL as one.
+ * does not count SERVFAIL as one. So SERVFAIL is named instead for a working upstream whose count
+ * of failures is still that in `failedBefore`.
  */
 function describeFailures(
   upstreams: readonly Upstream[],

@@ -114,8 +114,10 @@ export function loadPem(
 }
 
 /**
- * Node's `checkServerIdentity` for the name of a cluster member. Node reads a name that ends in a number, such as
- * `fra.1`, as an IPv4 address and then finds no match. Docker gives such a name to one container in 280.
+ * Node's `checkServerIdentity` for the name of a cluster member. Node reads a name that ends in a
+ * number, such as `fra.1`, as an IPv4 address and then finds no match. So an exact match is looked
+ * for first. Such names occur by chance: Docker's host names are 12 hexadecimal digits, and one in
+ * 280 has no letter.
  */
 export function checkMemberIdentity(name: string, certificate: PeerCertificate): Error | undefined {
   // Node escapes commas inside a name, so one name cannot pose as two.

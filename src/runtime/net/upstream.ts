@@ -53,6 +53,7 @@ const RCODE_BADCOOKIE = 23;
 
 export interface UpstreamQuery extends Question {
   readonly dnssecOk: boolean;
+  /** The flag Checking Disabled. */
   readonly cd: boolean;
   /** Left out for an upstream that refuses it, or has no EDNS. */
   readonly subnet?: ClientSubnet | undefined;
@@ -68,7 +69,7 @@ export interface Upstream {
   ask(query: UpstreamQuery): Promise<Message | null>;
   /**
    * Whether a received request carries this object's client cookie. If so, the upstream is this
-   * server itself, and `ask` fails.
+   * server itself. The call records that, and `ask` then fails until a real answer arrives.
    */
   hasSent(request: Message): boolean;
 }
@@ -90,6 +91,7 @@ export function createUpstream(
     serverCookie: null,
     plainUntil: Number.NEGATIVE_INFINITY,
   };
+  // Set by `hasSent`: queries to this upstream come back to this server.
   let isLoop = false;
   let error: string | null = null;
 
@@ -108,6 +110,8 @@ export function createUpstream(
       isLoop &&= typeof received === "string" || received.rcode === Rcode.SERVFAIL;
       const answer = isLoop ? "it is this server itself, so queries would loop" : received;
 
+      // The breaker is "closed" while the upstream works, and "open" while it is skipped. An
+      // `answer` that is a string is the reason for a failure.
       const wasClosed = breaker.state === "closed";
       if (typeof answer !== "string") {
         noteAnswer(breaker);
@@ -192,6 +196,7 @@ async function askOnce(
         };
   const octets = composeQuery({ name, type, class: cls, id, cd, rd: true, ...edns });
 
+  // Why the last reply was rejected. `accepts` sets either this or `answer`.
   let reason = "it did not answer";
   let answer: Message | null = null;
   const accepts = (reply: Uint8Array): boolean => {
@@ -277,6 +282,8 @@ export function firstAnswer(
   upstreams: readonly Upstream[],
   query: UpstreamQuery,
 ): Promise<Message | null> {
+  // `order` has the upstreams to try in turn. `trial` is one that had failed and is due for another
+  // attempt; it is queried alongside the first.
   const { order, trial } = chooseUpstreams(upstreams, monotonicMs());
   const untried = [...order];
   let running = 0;
@@ -287,6 +294,8 @@ export function firstAnswer(
       isDone = true;
       resolve(answer);
     };
+    // Starts the next upstream. With none left and none running, the search ends without a useful
+    // answer.
     const askNext = (): void => {
       const upstream = untried.shift();
       if (isDone) return;

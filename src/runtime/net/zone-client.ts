@@ -33,15 +33,20 @@ export interface ClientLimits extends Deadlines {
   readonly octetsMax: number;
   /** Called after each message of a transfer except the last. It may throw to end the transfer. */
   readonly onProgress?: (receiver: Readonly<Receiver>) => void;
-  /** As in the options of a receiver. */
+  /**
+   * A fast reader that may take runs of records of a whole zone, which then do not reach
+   * `onRecord`.
+   */
   readonly readRun?: ReadRun | undefined;
 }
 
 export const CLIENT_LIMITS: ClientLimits = {
-  // An hour is enough for 500 MB at 1 Mbit/s. A longer transfer would block one of the few slots
-  // for transfers.
   connectMs: 5000,
   idleMs: 30_000,
+  /**
+   * An hour is enough for 500 MB at 1 Mbit/s. A longer transfer would block one of the few slots
+   * for transfers.
+   */
   wholeMs: 3_600_000,
   // The most that a zone in memory, and the table, can hold.
   recordsMax: 100_000_000,
@@ -69,7 +74,10 @@ const ASKS_EXPIRE: Edns = {
   options: [{ code: EdnsOption.EXPIRE, data: new Uint8Array(0) }],
 };
 
-/** A server without EDNS refuses it, and is asked again without (RFC 6891 §7). */
+/**
+ * A server without EDNS answers a query that has it with one of these codes, and is asked again
+ * without EDNS (RFC 6891 §7).
+ */
 function indicatesNoEdns(rcode: number | undefined): boolean {
   return rcode === Rcode.FORMERR || rcode === Rcode.NOTIMP;
 }
@@ -127,6 +135,7 @@ function readSoaAnswer(octets: Uint8Array, id: number, apex: Uint8Array): SoaAns
   const soa = message.answers.find(
     ({ owner, type }) => type === Type.SOA && equalName(lowerName(owner), apex),
   );
+  // The shortest SOA data has 22 octets: two root names and five numbers of 32 bits.
   if (soa === undefined || soa.rdata.length < 22) return failed("the answer has no SOA");
 
   const { ttl, rdata } = soa;
@@ -185,6 +194,8 @@ async function fetchOnce(
     (octets) => {
       receipt = takeMessage(receiver, octets);
       if (receipt.kind === "more") limits.onProgress?.(receiver);
+      // True ends the exchange after the last message, false waits for more, and "unwanted"
+      // abandons the rest.
       return receipt.kind === "failed" ? "unwanted" : receipt.kind !== "more";
     },
   );
@@ -202,6 +213,7 @@ async function fetchOnce(
   }
   if (lastReceipt.kind === "more")
     return { kind: "failed", reason: "the transfer ended early", rcode: Rcode.NOERROR };
+  // `left` is the seconds until the primary's copy expires, as in `SoaAnswer`.
   return lastReceipt.kind === "failed" ? lastReceipt : { ...lastReceipt, left: receiver.left };
 }
 
