@@ -60,6 +60,7 @@ export interface Records {
   readonly disabled: readonly string[];
   /** The RDATA of each of `contents`; empty for LUA. */
   readonly rdatas: readonly Uint8Array[];
+  /** The steering rule of a LUA record that is served. */
   readonly dynamic?: DynamicRecord;
 }
 
@@ -69,7 +70,7 @@ export interface Edit {
   readonly type: number;
   readonly records: Records | null;
   readonly comments: readonly Comment[] | null;
-  /** The request deletes it first. */
+  /** The request deletes the RRset before it writes `records` and `comments`. */
   readonly isDeleted: boolean;
 }
 
@@ -101,6 +102,7 @@ export function* readEdits(
     const type = typeAt(rrset["type"], `${path}.type`);
 
     const key = `${nameToText(owner)} ${type}`;
+    // An RRset may appear twice only as one deletion and one replacement.
     if (seen.has(`${key} ${isDeletion}`)) {
       const advice = type === LUA ? "; a name can have only one dynamic record" : "";
       throw new Refusal(`${path}: ${nameToText(owner)} ${rrset["type"]} is given twice${advice}`);
@@ -145,7 +147,8 @@ function mergeEdit(
     owner,
     type,
     records: records ?? earlierEdit?.records ?? null,
-    // Deleting the last record also deletes the comments.
+    // Comments that the request gives win. Without them, deleting the last record also deletes the
+    // comments.
     comments: comments ?? (isEmpty(records) ? [] : (earlierEdit?.comments ?? null)),
     isDeleted: earlierEdit !== undefined,
   };
