@@ -115,6 +115,7 @@ function locateInstance({ Node, Service }: Instance, tag: string) {
   const location = joinLocations(
     addresses.flatMap((address) => parseTargetLocation(address.Address) ?? []),
   );
+  // The port of the tagged address wins over that of the service. 0 means none.
   const port = addresses[0]?.Port || Service.Port || 0;
   return location && { ...location, ...(port > 0 && port <= 65_535 && { port }) };
 }
@@ -126,12 +127,14 @@ function describeInstance(
   scale: WeightScale,
 ) {
   const badStatuses = Checks.map((check) => check.Status).filter((status) => status !== "passing");
-  // Maintenance shows as a critical check. `starting` later counts as `failing` if the instance has
-  // been ready before.
+  // Any check that does not pass takes the instance out of service, except a warning without
+  // `onlyPassing`. Maintenance shows as a critical check. The phase `starting`, which is set below,
+  // later counts as `failing` if the instance has been ready before.
   const isOutOfService = badStatuses.some((status) => lookup.onlyPassing || status !== "warning");
   const { Passing = 1, Warning = 1 } = Service.Weights ?? {};
   const weight = badStatuses.length > 0 && !isOutOfService ? Warning : Passing;
 
+  // Labels that need no metadata. In `pickLabels`, the first source that has a label wins.
   const builtIn = {
     node: Node.Node,
     datacenter: Node.Datacenter,

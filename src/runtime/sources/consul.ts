@@ -25,18 +25,25 @@ import { listOf, requireShape } from "./shapes.ts";
 const GAP_MS = { min: 250, perInstance: 0.2 };
 
 interface Reply extends Instances {
-  /** At least 1, because a query with 0 does not block. */
+  /**
+   * Consul's version of the list. A query with it blocks until the list changes. It is at least 1,
+   * because a query with 0 does not block.
+   */
   readonly index: bigint;
+  /** The server has no leader, or last reached it more than `staleMaxMs` ago. */
   readonly isStale: boolean;
+  /** ACLs have hidden some instances. */
   readonly isFiltered: boolean;
 }
 
 export const watchConsul: Source<ConsulLookup> = (lookup, sink, signal) => {
   let index = 0n;
+  // One round of `repeat`. Returns the pause before the next, in milliseconds.
   const step = async (): Promise<number> => {
     const mayBeStale = lookup.staleMaxMs > 0;
     let reply = await askHealth(lookup, index, mayBeStale, signal);
     if (mayBeStale && (reply.isStale || reply.count === 0 || reply.index < index)) {
+      // Ask the leader (C1), with index 0 so that it answers at once.
       reply = await askHealth(lookup, 0n, false, signal);
     }
     if (reply.count === 0) await checkRights(lookup, reply.isFiltered, signal);
@@ -104,6 +111,7 @@ function readConsulHeaders(headers: IncomingHttpHeaders, staleMaxMs: number) {
   const ageMs = Number(headers["x-consul-lastcontact"] ?? 0);
   return {
     index: BigInt(index) || 1n,
+    /** The negation also treats an age that is not a number as stale. */
     isStale: headers["x-consul-knownleader"] === "false" || !(ageMs <= staleMaxMs),
     isFiltered: headers["x-consul-results-filtered-by-acls"] === "true",
   };

@@ -55,6 +55,10 @@ export interface Records {
   missingSince: number | null;
 }
 
+/**
+ * Starts from the facts of an earlier lookup, if any. A name that was missing then counts as
+ * missing for ever, so NXDOMAIN is accepted at once.
+ */
 export function recordsFrom(last: LookupFacts | null | undefined): Records {
   const missingSince = last?.missing === true ? Number.NEGATIVE_INFINITY : null;
   return { fullTtlSecs: last?.ttlSecs ?? 0, ttls: [], missingSince };
@@ -80,8 +84,9 @@ export function acceptDnsAnswer(
   const { ttls } = records;
   if (ttls.push(answer.ttlSecs) > TTLS_KEPT) ttls.shift();
 
-  // A resolver counts TTLs down, so the highest one seen is the full TTL. Lowering the estimate
-  // needs more evidence.
+  // A resolver counts TTLs down, so the highest one seen is the full TTL. A higher one is taken at
+  // once. A lower one needs TTLS_KEPT answers, whose highest TTL occurs three times or is at most
+  // half the estimate.
   const highestTtl = Math.max(...ttls);
   const isRepeated = ttls.filter((ttl) => ttl === highestTtl).length >= 3;
   const isLower =
@@ -113,6 +118,8 @@ export function watchDns(
   round: (resolve: Resolve) => Promise<Round>,
   changeMs = CHANGE_MS,
 ): void {
+  // The targets that the sink has, as text; null if it has none yet. `last` is the result of an
+  // earlier lookup.
   let reported = last ? serializeTargets([...last.targets.values()]) : null;
   /** Null until the first report, which is made even if the targets are unchanged. */
   let reportedFacts: string | null = null;
@@ -159,6 +166,8 @@ export function watchDns(
  * show a change, so the query comes earlier if the resolver's copy expires sooner.
  */
 function computeWaitMs(timing: readonly Records[], failures: number): number {
+  // 750 is three quarters, in ms per second. The second term is one second past the expiry of the
+  // cached copy, enlarged so that the random shortening cannot bring it earlier.
   const waits = timing.map(({ fullTtlSecs, ttls }) =>
     Math.min(fullTtlSecs * 750, ((ttls.at(-1)! + 1) * 1000) / (1 - SPREAD_RATIO)),
   );

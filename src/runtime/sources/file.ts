@@ -36,6 +36,7 @@ const GLOB = /[*?[{]/;
 
 /** The result of reading one version of a file: either `targets` or an `error`. */
 interface Reading {
+  /** Identifies the version, by inode, size and times (`readFileStamp`). */
   readonly stamp: string;
   readonly targets?: readonly Target[];
   readonly error?: string;
@@ -46,12 +47,13 @@ interface Reading {
 }
 
 interface FileState {
+  /** The last version that has settled, which may be an error. */
   accepted: Reading;
   /** The targets of the last valid version. */
   targets: readonly Target[];
   /**
-   * A version that has not settled yet: when it was read, and since when the file has been
-   * changing.
+   * A version that has not settled yet. `atMs` is when it was read, and `firstMs` since when the
+   * file has been changing.
    */
   waiting: { readonly reading: Reading; readonly atMs: number; readonly firstMs: number } | null;
 }
@@ -68,7 +70,9 @@ export const watchFiles: Source<FileLookup> = (lookup, sink, signal) => {
     timer ??= setTimeout(scan, GATHER_MS);
   };
   const folders = createFolderWatch(scanSoon);
+  // A version of a file was accepted since the last report.
   let hasChanged = true;
+  // A complete list of targets has been reported, with `sink.replace`.
   let hasReplaced = false;
   let lastProblem: string | undefined;
 
@@ -90,6 +94,7 @@ export const watchFiles: Source<FileLookup> = (lookup, sink, signal) => {
       if (error !== undefined && !names.has(name)) file.waiting = null;
       else if (updateFileState(file, names.has(name) ? name : null, lookup.labels, nowMs))
         hasChanged = true;
+      // A file is forgotten once its absence has settled.
       if (file.accepted === GONE && file.waiting === null) files.delete(name);
     }
 
@@ -194,6 +199,8 @@ function readTargets(name: string, labels: readonly string[]): Omit<Reading, "st
     value = parseJson(text);
     return { targets: parseTargetGroups(value, labels), isComplete: true };
   } catch (error) {
+    // No `value` means that the text is not JSON. It is then tried as YAML, unless the name ends in
+    // .json.
     if (value === undefined && !/\.json$/i.test(name)) return readYaml(name, octets, labels);
     return { error: `${name}: ${reasonOf(error)}` };
   }

@@ -67,6 +67,7 @@ export function createHostSource(world: DnsWorld): Source<HostLookup> {
       facts = round.facts;
       return round;
     };
+    // A name that stands for an endpoint has its changes reported without the usual delay.
     watchDns(world, context, sink, signal, ask, lookup.isEndpoint ? 0 : undefined);
   };
 }
@@ -83,7 +84,10 @@ function applyAnswer(family: Family, received: Answered | string, now: number): 
   family.scope = answer.scope;
 }
 
-/** Combines the state of both families into the result of a round. */
+/**
+ * Combines the state of both families into the result of a round. `before` has the facts of the
+ * previous round.
+ */
 function summarizeRound(
   families: readonly Family[],
   hasSubnet: boolean,
@@ -93,7 +97,9 @@ function summarizeRound(
   const withAddresses = answered.filter(({ addresses }) => addresses.length > 0);
   const hasFreshAddresses = withAddresses.length > 0;
 
-  // Some servers return NXDOMAIN for the family that a name lacks (RFC 4074 §4.2).
+  // Some servers return NXDOMAIN for the family that a name lacks (RFC 4074 §4.2). So a recent
+  // NXDOMAIN is no failure if its family had no addresses, and the other one has just returned
+  // some.
   const [firstFailed] = families.filter(
     ({ failure, isDoubted, addresses }) =>
       failure !== null && !(isDoubted && hasFreshAddresses && addresses.length === 0),
@@ -104,8 +110,10 @@ function summarizeRound(
   if (answered.length === 0) return summarizeFailedRound(targets, firstFailed!, before);
 
   const timing = (hasFreshAddresses ? withAddresses : answered).map(({ records }) => records);
+  // All addresses are left over from a failing family, so the earlier facts about them stay.
   const hasOnlyOldAddresses = !hasFreshAddresses && targets.length > 0;
   const isMissing = families.every(({ records }) => records.missingSince !== null);
+  // A scope of 0 means that the answer is the same for every client subnet.
   const ignoresSubnet =
     hasSubnet && hasFreshAddresses && withAddresses.every(({ scope }) => scope === 0);
   const ttlSecs = Math.min(...timing.map(({ fullTtlSecs }) => fullTtlSecs));
@@ -147,8 +155,10 @@ function parseClientSubnet(text: string | undefined): ClientSubnet | undefined {
   const octets = addressFromText(host);
   if (octets === null) return undefined;
   const source = Number(bits);
+  // The mask keeps the bits of this octet that lie within the prefix: 0xff00 >> 3 keeps three.
   const address = octets.map(
     (octet, i) => octet & (0xff00 >> Math.min(8, Math.max(0, source - i * 8))),
   );
+  // Families are numbered as in the option: 1 is IPv4, and 2 is IPv6.
   return { family: octets.length === 4 ? 1 : 2, source, scope: 0, address };
 }

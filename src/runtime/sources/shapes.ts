@@ -35,12 +35,17 @@ function locateSyntaxError(text: string, message: string): string {
   const place = /\((line \d+) (column \d+)\)$/.exec(message);
   if (place !== null) return ` in ${place[1]}, ${place[2]}`;
 
+  // Finds a comma before a closing bracket, or a line that begins with `//`, `/*` or `#`.
   const mistake = /,\s*[\]}]|^[ \t]*(?:\/[/*]|#)/m.exec(text.slice(0, SEARCHED_SIZE_MAX));
   if (mistake === null) return "";
   const line = text.slice(0, mistake.index).split("\n").length;
   return ` in line ${line}: ${mistake[0][0] === "," ? "a comma after the last item" : "a comment"}`;
 }
 
+/**
+ * Throws if the text is nested too deeply or has too many values. Values are estimated from the
+ * commas and opening brackets outside strings.
+ */
 function checkBounds(text: string): void {
   let depth = 0;
   let values = 0;

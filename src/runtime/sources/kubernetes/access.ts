@@ -103,6 +103,7 @@ export function createAccess(
   const plugin = createCredentialPlugin(folder, signal);
   const provideSecureContext = createSecureContextCache();
   const locate = (file: string): string => locateNamedFile(kubeconfig, file, stateFolder);
+  // A kubeconfig gives PEM either inline, in base64, or as a file. "" means neither.
   const loadPem = (data?: string | null, file?: string | null): string => {
     if (data) return Buffer.from(data, "base64").toString();
     return file ? textOf(readOrThrow(locate(file))) : "";
@@ -115,12 +116,15 @@ export function createAccess(
         kubeconfig === "" ? chooseInPod(pod) : chooseInFile(kubeconfig, context);
       const ca = loadPem(cluster["certificate-authority-data"], cluster["certificate-authority"]);
 
+      // `exec` names a program that prints credentials. A configured token wins over that program's
+      // token, but its client certificate wins over a configured one.
       if (user.exec) requireOutsideStateFolder(kubeconfig, stateFolder);
       const pluginCredential = user.exec ? await plugin.get(user.exec, cluster.server, ca) : {};
       const configuredToken = user.tokenFile
         ? requireFileToken(locate(user.tokenFile))
         : user.token;
       const token = (configuredToken || pluginCredential.token || "").trim();
+      // Only visible ASCII characters.
       if (!/^[!-~]*$/.test(token)) throw new Error("the token has characters that are not allowed");
 
       const access = { server: cluster.server, namespace, token, tls: {} };
@@ -188,6 +192,8 @@ function requireOutsideStateFolder(kubeconfig: string, stateFolder: string): voi
  */
 function locateNamedFile(kubeconfig: string, named: string, stateFolder: string): string {
   const file = resolve(dirname(kubeconfig), named);
+  // The folder of the revision (a configuration shared by the cluster) that the kubeconfig is in,
+  // if any.
   const revision = [SHARED_FOLDER, STAGED_FOLDER]
     .map((name) => join(stateFolder, name))
     .find((folder) => isAtOrBelow(folder, kubeconfig));
@@ -240,6 +246,8 @@ function chooseContext(
   ) => {
     const found = config[`${kind}s`].find((candidate) => candidate.name === name);
     if (found === undefined) throw new Error(`there is no ${kind} ${JSON.stringify(name)}`);
+    // The fields are validated inside an object, so that an error names the path, such as
+    // `cluster.server`.
     return requireShape(z.object({ [kind]: fields }), { [kind]: found[kind] ?? {} })[kind] as T;
   };
 

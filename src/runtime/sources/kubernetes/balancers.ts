@@ -72,6 +72,7 @@ export function buildBalancerCollection(
   }
 
   const { kind, resource, group } = KINDS_BY_ROLE[lookup.role];
+  // The name is `name` or `namespace/name`.
   const [name, namespace] = lookup.name!.split("/").reverse();
   const selectors = { fieldSelector: `metadata.name=${name}` };
   const keep = (balancer: Balancer) => listBalancerMentions(kind, balancer, undefined, lookup);
@@ -109,11 +110,13 @@ function listBalancerMentions(
   const { loadBalancer, addresses = [] } = balancer.status ?? {};
   const locations = [
     ...(loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip || hostname),
-    // Other types are names that only the provider knows.
+    // A Gateway's address counts if its type is IPAddress, Hostname or missing. Other types are
+    // names that only the provider knows.
     ...addresses.map(({ type, value }) => /^(?:IPAddress|Hostname)?$/.test(type ?? "") && value),
   ].flatMap((address) => parseTargetLocation(address || "") ?? []);
   if (locations.length === 0) return warnWithoutMentions(kind, balancer, "has no address yet");
 
+  // Exactly one IPv4 and one IPv6 address form a single target. Otherwise each address is its own.
   const isDualStack =
     locations.length === 2 && locations.some(({ v4 }) => v4) && locations.some(({ v6 }) => v6);
   const prefixed = prefixedLabels(lookup.labels, "service:", labels, annotations);
@@ -160,6 +163,8 @@ export function joinBackends(out: Table<Mentions>, { role }: KubernetesLookup) {
   const isService = role === "loadBalancers";
   let areSlicesHidden = false;
 
+  // Passes on one balancer, by `namespace/name`. A Service has only its own slices behind it. An
+  // Ingress or Gateway has all the watched slices.
   const update = (key: string): void => {
     const balancer = balancers.get(key);
     if (balancer === undefined) {
@@ -198,6 +203,7 @@ export function joinBackends(out: Table<Mentions>, { role }: KubernetesLookup) {
   return {
     balancers: { keys: () => balancers.keys(), set: setBalancer },
     backends: { keys: () => backends.keys(), set: setBackend },
+    /** Records whether permission to read the slices is missing. */
     hideSlices(isHidden: boolean): void {
       if (isHidden === areSlicesHidden) return;
       areSlicesHidden = isHidden;

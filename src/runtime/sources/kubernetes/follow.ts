@@ -95,7 +95,10 @@ export function followCollection<T extends ApiObject, Kept>(
   collection: Collection<T, Kept>,
   follower: Follower<Kept>,
 ): void {
+  // The resource version from which the next watch continues; "" if a new list is needed.
   let version = "";
+  // Watches in a row that brought no event and ended early. Each counts from its start, until an
+  // event or a long life resets the number.
   let emptyWatches = 0;
 
   const onEvent = (line: string): void => {
@@ -112,6 +115,8 @@ export function followCollection<T extends ApiObject, Kept>(
     }
 
     version = requireShape(versionFields, object).metadata.resourceVersion;
+    // After too many empty watches, only an event clears the problem, not the mere start of a
+    // watch.
     if (emptyWatches >= EMPTY_WATCHES_MAX) follower.onProblem(null);
     emptyWatches = 0;
   };
@@ -120,6 +125,7 @@ export function followCollection<T extends ApiObject, Kept>(
     if (emptyWatches < EMPTY_WATCHES_MAX) follower.onProblem(null);
   };
 
+  // One round of `repeat`: a list if needed, and then one watch. Returns the pause before the next.
   const step = async (): Promise<number> => {
     const startMs = performance.now();
     emptyWatches += 1;

@@ -18,6 +18,7 @@ export interface Merger {
   owner(kind: Owner): Table<Mapping>;
   /** The targets that may have changed since the last call; null for one that is gone. */
   takeTouched(): ReadonlyMap<string, Target | null>;
+  /** The number of targets. */
   size(): number;
   warning(): string | undefined;
 }
@@ -38,7 +39,8 @@ export function createMerger(labelNames: readonly string[]): Merger {
   const owners = new Map<Owner, { labels: Map<string, Mapping>; ids: Map<string, Set<string>> }>();
   let touched = new Set<string>();
 
-  // Adds a target to the index of each of its owners, or removes it.
+  // Adds a target to the index of each of its owners, or removes it. An owner's entry is deleted
+  // with its last target.
   const linkToOwners = (id: string, isLinked: boolean): void => {
     for (const mention of [...(byId.get(id)?.values() ?? [])].flat()) {
       for (const [kind, { ids }] of owners) {
@@ -50,6 +52,8 @@ export function createMerger(labelNames: readonly string[]): Merger {
     }
   };
 
+  // Replaces the mentions of one object. It visits each target that the object mentioned before or
+  // mentions now.
   const setMentions = (key: string, objectMentions: Mentions | null): void => {
     const newMentions = Map.groupBy(objectMentions?.mentions ?? [], (mention) => mention.id);
     for (const id of new Set([...(byObject.get(key) ?? []), ...newMentions.keys()])) {
@@ -110,6 +114,7 @@ function buildTarget(
 ): Target | null {
   if (objects === undefined) return null;
   const mentions = [...objects.keys()].sort().flatMap((key) => objects.get(key)!);
+  // `phases` is ordered from best to worst.
   const phase = phases.find((candidate) =>
     mentions.some((mention) => mention.phase === candidate),
   )!;

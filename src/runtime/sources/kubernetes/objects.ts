@@ -33,7 +33,7 @@ export interface Mention {
   readonly port: number | undefined;
   readonly phase: Phase;
   readonly labels: Mapping | undefined;
-  /** By `namespace/name`. */
+  /** The keys of its Pod, Node and Service, as `namespace/name`. A Node has an empty namespace. */
   readonly owners: Readonly<Partial<Record<Owner, string>>>;
 }
 

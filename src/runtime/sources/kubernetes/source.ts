@@ -41,7 +41,9 @@ type StartWatch = <T extends ApiObject, Kept>(
 export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) => {
   const cluster = { lookup, signal, access: createAccess(lookup, signal) };
   const merger = createMerger(lookup.labels);
+  // The collections (kinds of object) whose first list has not arrived yet (S1).
   const unlisted = new Set<object>();
+  // The current failure of each collection (S2).
   const problems = new Map<object, string>();
   const report = createReporter(merger, sink, () => reportSoon());
   let isDue = false;
@@ -74,11 +76,15 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
         reportSoon();
       },
       onProblem(reason, isForbidden) {
+        // Waived: the collection is optional, and only the permission is missing. That is a warning
+        // instead of a failure, and the collection counts as empty.
         const isWaived = onWaived !== undefined && isForbidden === true;
         if (reason === null || isWaived) problems.delete(collection);
         else problems.set(collection, reason);
 
         const warning = `Pods behind the balancers are not checked: ${reason}`;
+        // The warning is stored as an object without mentions, under the key "", which no real
+        // object has.
         if (onWaived) merger.mentions.set("", isWaived ? { mentions: [], warning } : null);
         // After another failure the slices are still unknown.
         if (isWaived || reason === null) onWaived?.(isWaived);
@@ -104,7 +110,8 @@ function startWatches(lookup: KubernetesLookup, merger: Merger, start: StartWatc
   } else {
     const { balancers, backends, hideSlices } = joinBackends(merger.mentions, lookup);
     start(buildBalancerCollection(lookup), balancers);
-    // Up to version 0.3 this role needed no right for slices.
+    // Up to version 0.3 the role `loadBalancers` needed no permission for slices, so they are
+    // optional for it.
     start(
       buildBackendCollection(lookup),
       backends,
@@ -134,6 +141,8 @@ function createReporter(merger: Merger, sink: Sink, wake: () => void) {
 
     for (const [id, target] of merger.takeTouched()) {
       const before = reported.get(id);
+      // A target that exists is reported if it has changed. One that has vanished is removed at
+      // once if it was not ready (only then it has a `phase`), and otherwise lingers (S3).
       if (target !== null) {
         lingering.delete(id);
         if (!sameValue(before, target)) put.push(target);
@@ -167,6 +176,8 @@ function createReporter(merger: Merger, sink: Sink, wake: () => void) {
     const { put, removed } = takeChanges();
     const warning = merger.warning();
     const facts = warning === undefined ? {} : { warning };
+    // The first report, and the first after a failure, has the whole list. Others have only the
+    // changes.
     if (lastReport === null || (lastReport.problem !== undefined && problem === undefined)) {
       sink.replace([...reported.values()], facts);
     } else if (put.length + removed.length > 0 || warning !== lastReport.warning) {
