@@ -35,10 +35,13 @@ import { boundEntry } from "./audit-entry.ts";
 
 /** Which entries of the audit log are wanted; src/app/api/routes.ts describes the keys. */
 export interface AuditQuery {
+  /** The id of an entry: only older ones are wanted. */
   readonly before?: string | undefined;
+  /** The id of an entry: only newer ones are wanted. */
   readonly after?: string | undefined;
   readonly who?: string | undefined;
   readonly result?: "done" | "failed" | undefined;
+  /** Words that must all occur in the entry. */
   readonly find?: string | undefined;
 }
 
@@ -78,7 +81,8 @@ const STAMP_PREFIX = "0-";
 const LINE_END = 10;
 
 /**
- * An operator's change with a status of 500 or more does not count as refused: it may be stored,
+ * `limited` marks a caller with restricted rights or a low role, and any of its failed requests
+ * counts as refused. An operator's change with a status of 500 or more does not: it may be stored,
  * but not yet served.
  */
 export function chooseSeries({ status, limited, follower }: AuditDocument): AuditSeries {
@@ -96,6 +100,7 @@ export function openAuditFile(folder: string, bounds: AuditBounds = BOUNDS): Aud
     refused: open("refused"),
   };
   const readAll = () => mergeSeries(Object.values(series).map(({ files }) => readSeries(files)));
+  // The last stamp given out. It is read from the files at the first append.
   let stamp: number | undefined;
 
   return {
@@ -114,6 +119,8 @@ export function openAuditFile(folder: string, bounds: AuditBounds = BOUNDS): Aud
       const entries: AuditDocument[] = [];
       let hasBegun = before === undefined;
 
+      // Newest first: entries are skipped until `before` is passed, and collected until `after` is
+      // reached.
       for (const stored of readAll()) {
         if (after !== undefined && isReached(stored, after)) break;
 
@@ -130,6 +137,7 @@ export function openAuditFile(folder: string, bounds: AuditBounds = BOUNDS): Aud
 
 /** `files` are the paths of the series, the newest first. */
 function openSeries(folder: string, name: string, { sizeMax, oldMax }: AuditBounds) {
+  // audit.jsonl, audit.1.jsonl, audit.2.jsonl and so on.
   const files = Array.from({ length: oldMax + 1 }, (_, age) =>
     join(folder, age === 0 ? name : name.replace(".", `.${age}.`)),
   );
@@ -143,6 +151,7 @@ function openSeries(folder: string, name: string, { sizeMax, oldMax }: AuditBoun
     }
   };
 
+  // True after this process has completely written a line, so that the file need not be checked.
   let endsWithNewline = false;
   const append = (line: string): void => {
     const { size } = statSync(current, { throwIfNoEntry: false }) ?? { size: 0 };
@@ -178,6 +187,7 @@ function matchesQuery(entry: AuditDocument, { who, result, find = "" }: AuditQue
   // Also match the verified name in brackets, so that a caller cannot hide its token behind a
   // claimed name.
   if (who !== undefined && entry.who !== who && !entry.who.endsWith(` (${who})`)) return false;
+  // A status of 400 or more is "failed", and any other is "done".
   if (result !== undefined && entry.status >= 400 !== (result === "failed")) return false;
   if (find === "") return true;
 
@@ -195,6 +205,7 @@ function matchesQuery(entry: AuditDocument, { who, result, find = "" }: AuditQue
 function* mergeSeries(readers: readonly Generator<StoredEntry, void>[]): Generator<StoredEntry> {
   try {
     const heads = readers.map((reader) => reader.next().value);
+    // Takes the newest of the series' next entries, until all series have ended.
     for (;;) {
       const stamps = heads.map((head) => head?.stamp ?? Number.NEGATIVE_INFINITY);
       const newest = stamps.indexOf(Math.max(...stamps));
@@ -252,6 +263,7 @@ function tryOpenFile(file: string): number | null {
 
 const PIECE_SIZE = 16 * 1024;
 
+/** Yields each non-empty line before `end` with its offset in the file, the last line first. */
 function* readLinesBackwards(
   fd: number,
   end: number,

@@ -49,6 +49,7 @@ export function addRow(
   if (times.length === rowsMax) {
     times.shift();
     for (const [key, column] of columns) {
+      // Moves the rates up by one row, and clears the last.
       column.copyWithin(0, 1).fill(0, -1);
       if (!column.some((rate) => rate > 0)) columns.delete(key);
     }
@@ -61,6 +62,10 @@ export function addRow(
   times.push(atMs);
 }
 
+/**
+ * Returns the column for a key. A POP without one gets that of OTHER_POPS if the table is full. A
+ * POP's new column is unknown in each row in which OTHER_POPS had traffic (B2).
+ */
 function findOrAddColumn({ columns, rowsMax, times }: Breakdown, key: string): Float32Array {
   const isPop = key.startsWith(breakdownKey("pop", ""));
   const columnKey = isPop && !columns.has(key) && columns.size >= COLUMNS_MAX ? OTHER_POPS : key;
@@ -106,6 +111,7 @@ export function largestPops(
   wanted = "",
 ) {
   const others = breakdown.columns.get(OTHER_POPS)?.slice() ?? new Float32Array(breakdown.rowsMax);
+  // The filter also adds each POP that it drops to `others`.
   const pops = rankColumns(breakdown, "pop", rows).filter(({ name, column }, i) => {
     if (i < countMax || name === wanted) return true;
     for (const row of rows) others[row]! += column[row] || 0;

@@ -54,9 +54,14 @@ export interface History {
   note(sample: Sample): void;
   /** Oldest first. */
   list(span: HistorySpan): readonly HistoryPoint[];
+  /** Like `list`, with the breakdown and with the step that is not over yet. */
   steps(span: HistorySpan): Steps;
+  /** The breakdown of each span in the form for saving, with at most `popsMax` POPs. */
   breakdowns(popsMax: number): SavedBreakdowns;
-  /** Unix time at which the last step with queries ended; 0 if there was none in this run. */
+  /**
+   * Unix time at which the last step with queries ended; 0 if there was none since this process
+   * started.
+   */
   busyAtMs(): number;
   /** Answers per second of a POP between the last two samples; null before there are two. */
   answersPerSecond(pop: string): number | null;
@@ -79,8 +84,8 @@ interface Ring {
 }
 
 /**
- * `earlier` and `saved` are the points and breakdowns of a previous run. This run begins at
- * `nowMs`.
+ * `earlier` and `saved` are the points and breakdowns that a previous process has saved. This one
+ * begins at `nowMs`.
  */
 export function createHistory(
   earlier: HistoryPoints | null = null,
@@ -172,7 +177,9 @@ function counterIncrease(previous: number, current: number): number {
 }
 
 /**
- * Estimates a quantile in microseconds. Like Prometheus, it assumes an even spread within a bucket.
+ * Estimates a quantile in microseconds; null without any answer. Like Prometheus, it assumes an
+ * even spread within a bucket. In the last bucket, which has no bound, it returns the highest
+ * bound.
  */
 function estimateQuantile(counts: readonly number[], fraction: number): number | null {
   const total = counts.reduce((sum, count) => sum + count, 0);

@@ -52,7 +52,10 @@ export function family<Name extends MetricName>(
   return { name, help, type, samples };
 }
 
-/** A metric of one sample. */
+/**
+ * A metric of one sample. The third argument, its labels, is required exactly if the metric has
+ * any.
+ */
 export function single<Name extends MetricName>(
   name: Name,
   value: number,
@@ -134,6 +137,7 @@ export function durationSamples(histograms: readonly Durations[]): readonly Samp
       count += words[i]!;
       return { labels: { ...labels, le }, value: count, suffix: "_bucket" };
     });
+    // The last word is the sum of all durations, in microseconds.
     const sum = words[HISTOGRAM_WORDS - 1]! / 1e6;
     return [
       ...buckets,
@@ -153,6 +157,7 @@ const LABEL_NAME = /^[a-zA-Z_][a-zA-Z0-9_]*$/;
 const COUNTER_ROWS = Object.values(counters).map((row) => ({
   name: row.metric as string,
   help: row.help as string,
+  /** A row has its labels as text, in the form `name="value"`. */
   labels: Object.fromEntries(
     [...row.labels.matchAll(/(\w+)="([^"]*)"/g)].map((match) => [match[1]!, match[2]!]),
   ),

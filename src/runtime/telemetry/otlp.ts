@@ -30,6 +30,7 @@ export interface Span {
   readonly error: string;
 }
 
+/** Numbers from the protocol's enumerations: aggregation temporality, span kind and status code. */
 const CUMULATIVE = 2;
 const KINDS = { internal: 1, server: 2 } as const;
 const STATUS_ERROR = 2;
@@ -107,6 +108,7 @@ function encodeAttributes(labels: Labels) {
 
 /** Converts the cumulative bucket samples of Prometheus to data points with a count per bucket. */
 function encodeHistograms(samples: readonly Sample[]) {
+  // The samples of one histogram differ only in `le`, the bound of a bucket.
   const byLabels = Map.groupBy(samples, ({ labels: { le, ...rest } }) => JSON.stringify(rest));
   return [...byLabels].map(([labels, series]) => {
     const buckets = series.filter(({ suffix }) => suffix === "_bucket");

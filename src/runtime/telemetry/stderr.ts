@@ -73,6 +73,8 @@ export function createLineWriter(writeSome: WriteSome, hasPriorities = false): L
     queuedOctets = 0;
   };
 
+  // Writes as much of the queue as possible. A full pipe (EAGAIN) is tried again later. Any other
+  // error drops the queue.
   const flush = (): void => {
     clearTimeout(retryTimer);
     try {
@@ -99,7 +101,8 @@ export function createLineWriter(writeSome: WriteSome, hasPriorities = false): L
       const dropped = unreportedDrops;
       flush();
 
-      // Report earlier drops once writing works again.
+      // Report earlier drops once writing works again: this line was written completely, and caused
+      // no new drop.
       if (dropped === 0 || unreportedDrops > dropped || queue.length > 0) return;
       unreportedDrops = 0;
       push(logLine("warn", { dropped }, "log lines were dropped"));
@@ -109,6 +112,7 @@ export function createLineWriter(writeSome: WriteSome, hasPriorities = false): L
       const deadline = performance.now() + LAST_LINES_MS;
       const sleepWord = new Int32Array(new SharedArrayBuffer(4));
       for (flush(); queue.length > 0 && performance.now() < deadline; flush()) {
+        // Sleeps for 5 ms without the event loop, which no longer runs. Nothing changes the word.
         Atomics.wait(sleepWord, 0, 0, 5);
       }
       dropQueue();

@@ -56,6 +56,7 @@ export interface Transition extends TransitionInput {
 
 /** A filter for transitions. All conditions must hold; `limit` keeps the newest. */
 export interface TransitionQuery {
+  /** Only transitions with a higher sequence number. */
   readonly after?: number;
   readonly kinds?: readonly string[] | undefined;
   readonly subject?: string;
@@ -95,6 +96,7 @@ export function createTransitionRing(
   let heldCount = 0;
   let lastTime = { atMs: Number.NaN, at: "" };
   const listeners = new Set<() => void>();
+  // False while a call of `notify` is scheduled.
   let isNotified = true;
 
   const notify = (): void => {
@@ -139,10 +141,11 @@ export function createTransitionRing(
     list(query = {}) {
       const matches: Transition[] = [];
       const limit = query.limit ?? capacity;
-      const oldest = Math.max(recordedCount - heldCount, query.after ?? 0);
+      // The sequence number just before the oldest entry that is wanted.
+      const lastExcluded = Math.max(recordedCount - heldCount, query.after ?? 0);
       for (
         let sequence = recordedCount;
-        sequence > oldest && matches.length < limit;
+        sequence > lastExcluded && matches.length < limit;
         sequence -= 1
       ) {
         const transition = ring[(sequence - 1) % capacity]!;

@@ -24,6 +24,7 @@ const WAIT_MS_MAX = 300_000;
 
 export interface WebhookQueue {
   push(transition: Transition): void;
+  /** The metrics of this queue. */
   families(): readonly Family[];
   close(): void;
 }
@@ -41,9 +42,11 @@ interface QueueState extends WebhookQueueOptions {
   readonly waiting: Transition[];
   /** The transitions being sent or retried. */
   batch: readonly Transition[];
+  /** Failed attempts for the current batch. */
   tries: number;
   timer: NodeJS.Timeout | null;
   isClosed: boolean;
+  /** `delivered` and `failed` count requests, and `dropped` counts transitions. */
   delivered: number;
   failed: number;
   dropped: number;
@@ -88,6 +91,7 @@ export function createWebhookQueue(options: WebhookQueueOptions): WebhookQueue {
 export function isNotable({ kind, from, to }: Pick<Transition, "kind" | "from" | "to">): boolean {
   if (kind === "endpoint" || kind === "pop") return from !== "unknown" || to !== "up";
   if (kind !== "zone") return true;
+  // A change of a zone is notable if its phase changes to or from a bad one.
   const [before, after] = [from, to].map((state) => state.split(" ")[0]!);
   return before !== after && [before, after].some((state) => ZONE_TROUBLE.has(state!));
 }
