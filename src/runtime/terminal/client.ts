@@ -74,6 +74,7 @@ export async function askRemote(
 
   const target: RequestOptions = {
     protocol,
+    /** A URL has an IPv6 address in brackets, which must be removed. */
     host: hostname.replace(/^\[|\]$/g, ""),
     ...(port === "" ? {} : { port }),
     headers: {
@@ -157,6 +158,8 @@ async function send(
     const text = new TextDecoder().decode(await readBody(response, REPLY_MAX));
     const isText = response.headers["content-type"]?.startsWith("text/plain") === true;
     const status = response.statusCode ?? 0;
+    // Takes the path of the next page from the header Link, without the prefix that a proxy may
+    // add.
     const next = /^<.*?(\/api\/v1\/[^>]*)>; rel="next"/.exec(String(response.headers["link"]))?.[1];
     return { ...readReply(status, text, isText), status, ...(next && { next }) };
   } catch (thrown) {

@@ -25,7 +25,8 @@ interface SharedOptions extends RemoteOptions {
 
 /**
  * One invocation of a verb, after parsing. `Options` are the verb's own, in camel case: `--dry-run`
- * is `dryRun`.
+ * is `dryRun`. `Own` is the type of the functions that its feature adds to `actions`
+ * (`withActions`).
  */
 export interface Call<Options = unknown, Own = unknown> extends VerbContext<Own> {
   readonly args: readonly (string | undefined)[];
@@ -96,6 +97,7 @@ export async function withServer<Own>(
   if (target === null) return withSocket(call, run);
   if ("misuse" in target) return target;
 
+  // A string is the reason why the connection cannot be made.
   const remote =
     (await actions.openRemote?.(target)) ?? "connections to other machines are not available";
   if (typeof remote !== "string") return run({ ...call, socketPath: "", remote });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Formats the faults of configuration and zone files, as text for people and editors, or as data
- * for programs.
+ * for programs. A fault is an error or a warning; the output calls it a finding.
  *
  *   zones/example.org:41:1 error ZONE_CNAME_NOT_ALONE www.example.org. has a CNAME and an A
  *     a CNAME may not stand beside other data at one name (RFC 2181 §10.1)
@@ -104,7 +104,9 @@ export interface FaultReport {
   readonly column: number;
   readonly severity: Severity;
   readonly code: string;
+  /** What is wrong in this case. */
   readonly detail: string;
+  /** The rule, which is the same for every fault with this code. */
   readonly text: string;
   readonly see?: string;
 }
@@ -125,6 +127,7 @@ export function faultReport(fault: Fault): FaultReport {
 
 /** All findings as plain data: what every `--json` form holds. */
 export interface FaultsDocument {
+  /** The number of `faults`, warnings included. */
   readonly findings: number;
   readonly errors: number;
   readonly faults: readonly FaultReport[];
