@@ -108,11 +108,14 @@ const ENDING_POLL_MS = 5;
  * control socket, or null if this process may be listening there itself.
  */
 export async function claimFolder(folder: string, socketName: string | null): Promise<() => void> {
+  // Whether a server listens on the control socket. That also reveals one in another container.
   const isServed = async () => socketName !== null && (await isListening(join(folder, socketName)));
   const file = join(folder, CLAIM_NAME);
   const ownClaim = `${process.pid} ${readProcessIdentity(process.pid)}\n`;
 
   try {
+    // Creates the lock file, which fails ("wx") if it exists. A living owner ends the attempt. A
+    // stale lock is removed, at most three times.
     for (let tries = 0; ; tries += 1) {
       try {
         writeFileSync(file, ownClaim, { flag: "wx", mode: 0o640 });
@@ -129,7 +132,7 @@ export async function claimFolder(folder: string, socketName: string | null): Pr
     }
   } catch (error) {
     if (error instanceof FolderTakenError) throw error;
-    // A full disk may have taken the file without its content.
+    // The lock could not be written. A full disk may have left an empty file.
     if (readOrEmpty(file) === "") removeQuietly(file);
     if (await isServed()) throw createTakenError(folder, INVISIBLE_HOLDER);
     throw new Unwritable(`cannot write into the state folder ${folder}: ${reasonOf(error)}`);
@@ -170,7 +173,8 @@ export function findServerPid(folder: string): number | null {
 /** Waits until no server holds a folder. Returns false after `patienceMs`. */
 export async function untilReleased(folder: string, patienceMs: number): Promise<boolean> {
   const deadline = Date.now() + patienceMs;
-  // A server in another container is invisible, so then only the removal of the file counts.
+  // The wait ends when the lock file is gone, or when its owner was visible and has died. A server
+  // in another container is invisible, so then only the removal of the file counts.
   const isVisible = findServerPid(folder) !== null;
   while (existsSync(join(folder, CLAIM_NAME)) && !(isVisible && findServerPid(folder) === null)) {
     if (Date.now() > deadline) return false;
@@ -209,7 +213,9 @@ function findLivingOwner(file: string): number | null {
   const currentIdentity = readProcessIdentity(pid);
   if (identity === currentIdentity) return pid;
 
-  // In a system container, a shell sees the boot id of the container, and a service that of the host.
+  // An identity is `boot id/start time`. In a system container, a shell sees the boot id of the
+  // container, and a service that of the host. So the same start time is enough, if the process is
+  // another one and the file was written since the boot.
   const isSameStart =
     currentIdentity !== "" && identity.split("/")[1] === currentIdentity.split("/")[1];
   return isSameStart && pid !== process.pid && isWrittenSinceBoot(file) ? pid : null;

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The start data and the messages of the control, failover, cluster and transfer threads. The main thread starts
- * them, and passes messages between them. A `...Command` goes from the main thread to a thread, and a `...Report`
- * goes back. The cluster thread is named `raft` here, also with etcd and on a follower.
+ * The start data and the messages of the control, failover, cluster and transfer threads. The main
+ * thread starts them, and passes messages between them. A `...Command` goes from the main thread to
+ * a thread, and a `...Report` goes from a thread to the main thread. The main thread forwards some
+ * reports unchanged, so they are also part of another thread's commands. The cluster thread is
+ * named `raft` here, also with etcd and on a follower: `RaftReport` comes from it, while
+ * `ClusterReport` is meant for it.
  *
  * The main thread keeps the last good configuration for the control thread, without reading it. So a control thread
  * that dies while the file is being edited continues with the configuration in force.
@@ -79,7 +82,10 @@ export interface ControlData extends ListeningReport {
   /** The forced states that the previous control thread reported last. */
   readonly forced?: readonly ForcedState[] | undefined;
   readonly startedAtMs: number;
-  /** False if the state folder could not be written at the start. */
+  /**
+   * Whether this process has locked the state folder (claim.ts). False if the folder could not be
+   * written at the start.
+   */
   readonly isClaimed: boolean;
   /** The end of a channel to the prober; also in the transfer list. */
   readonly prober: MessagePort;
@@ -141,6 +147,7 @@ export type ClusterHealth =
 export interface FailoverChannel {
   readonly kind: "failover";
   readonly port: MessagePort;
+  /** Shared words on which the control thread waits for a message. */
   readonly signal: Int32Array;
 }
 
@@ -165,7 +172,11 @@ export type FailoverReport = { readonly kind: "ready" } | HealthReport;
 /** To the main thread, from the thread that computes health and plans. `probes`: there is something to probe. */
 export type HealthReport = ClusterReport | { readonly kind: "probes" };
 
-/** The state that the failover thread hands to a new control thread. It is newer than the saved files. */
+/**
+ * The state that the failover thread hands to a new control thread. It is newer than the saved
+ * files. `earlier` is the health of probe targets, and `recalled` has the statuses, loads, shares
+ * and scores.
+ */
 export interface KnownHealth extends Required<Pick<Restored, "earlier" | "recalled">> {
   readonly delays: Delays;
 }
@@ -200,7 +211,10 @@ export interface PromotionProposed {
 
 /** Control → main. */
 export type ControlReport =
-  /** The API listens; sent once. */
+  /**
+   * The API listens at the addresses `api`; sent once. `task` is the operating system's id of the
+   * thread.
+   */
   | { readonly kind: "ready"; readonly api: readonly string[]; readonly task: number }
   /** A configuration came into force. `lastGood` is null if it is the same as the previous one. */
   | { readonly kind: "configured"; readonly lastGood: Packed | null }
@@ -209,9 +223,12 @@ export type ControlReport =
   | { readonly kind: "forced"; readonly states: readonly ForcedState[] }
   /** Start the failover thread: there is health or load to track. Sent once. */
   | { readonly kind: "needs-failover" }
-  /** Start the transfer thread: there is work for it. */
+  /** Asks for the start of the transfer thread, because there is work for it. */
   | { readonly kind: "transfers" }
-  /** The control thread can take the channel to the transfer thread, although it is not ready yet. */
+  /**
+   * The control thread can already accept its channel to the transfer thread, before it sends
+   * `ready`.
+   */
   | { readonly kind: "takes-transfers" }
   /** A heartbeat. One is sent at once when the first table is in force. */
   | { readonly kind: "alive"; readonly serving: boolean }
@@ -278,7 +295,10 @@ export interface RaftData {
 /** Main → cluster. */
 export type RaftCommand = { readonly kind: "stop" } | ClusterReport;
 
-/** Control → cluster, by way of the main thread. */
+/**
+ * Reports for the cluster thread, not from it (those are `RaftReport`). They come from the control
+ * thread or the failover thread, by way of the main thread.
+ */
 export type ClusterReport =
   /** The outcome of the command "revision". */
   | ({ readonly kind: "loaded" } & RevisionLoaded)
@@ -341,7 +361,11 @@ export interface LocatedReport {
   /** With `isOfAgent`, from release 0.5.0 on: checksums of the agent and of the network. */
   readonly agent?: number;
   readonly checksum?: number;
+  /**
+   * A short hash of the client's network. Thousands of networks share one, so it identifies nobody.
+   */
   readonly tag: number;
+  /** The client's region in each map. */
   readonly regions: readonly { readonly map: string; readonly region: string }[];
   readonly latencies: readonly { readonly pop: string; readonly ms: number }[];
   /** The POPs that it could not reach. Absent if it reports no failures, or a member has counted them already. */
@@ -412,14 +436,17 @@ export interface TransferData {
 export type TransferCommand =
   /** `finishMs` is given in an upgrade: requests that write get this much time to finish. */
   | { readonly kind: "stop"; readonly finishMs?: number }
-  /** Follows `left`. The thread ends when the readers have ended, or after `ms` and `finishMs` together. */
+  /**
+   * Is sent after the thread has replied `left` (see `TransferMessage`). The thread ends when the
+   * readers have ended, or after `ms` and `finishMs` together.
+   */
   | { readonly kind: "drain"; readonly ms: number; readonly finishMs: number }
   /** A new end of a channel to the control thread; the old one, if there was any, is dead. */
   | { readonly kind: "control"; readonly port: MessagePort }
   /** A new end of a channel to the reader of that name (slow.ts). */
   | { readonly kind: "slow"; readonly name: string; readonly port: MessagePort };
 
-/** Transfer → main. */
+/** Transfer → main: the reports of the transfer thread. */
 export type TransferMessage =
   | { readonly kind: "ready" }
   /** The answer to `stop` with `finishMs` if zones are forwarded: it writes no more, and only forwards. */

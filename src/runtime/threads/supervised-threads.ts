@@ -27,7 +27,9 @@ const FINISH_MS_MAX = 5000;
 export interface SupervisedThread {
   readonly name: string;
   readonly start: () => Worker;
+  /** Called whenever its worker has ended. */
   readonly onEnd: () => void;
+  /** Null while no worker runs. */
   worker: Worker | null;
   state: ThreadReport["state"];
   restarts: number;
@@ -77,8 +79,10 @@ interface State {
   readonly log: Log;
   readonly supervised: Map<string, SupervisedThread>;
   readonly threads: Map<string, Worker>;
+  /** Passes the states of all threads to `onChange`. */
   readonly report: () => void;
   stopping: boolean;
+  /** The threads stopped for an upgrade; null outside `hold` and `release`. */
   held: readonly SupervisedThread[] | null;
 }
 
@@ -115,6 +119,7 @@ export function createSupervisedThreads(
         state: "starting",
         restarts: 0,
         startedAt: 0,
+        /** Half, because the first restart doubles it. */
         delayMs: RESTART_MS_MIN / 2,
         isHeld: false,
       };
@@ -219,6 +224,7 @@ function releaseThreads(state: State): void {
       thread.isHeld = false;
       restart(state, thread);
     };
+    // A thread that has replied `left` is still running. It is terminated, and then started again.
     if (thread.worker === null) resume();
     else {
       thread.worker.once("exit", resume);
@@ -227,7 +233,10 @@ function releaseThreads(state: State): void {
   }
 }
 
-/** Asks a thread to stop, and terminates it after `limitMs`. */
+/**
+ * Asks a thread to stop, and terminates it after `limitMs`. Resolves when it has ended, or has
+ * replied `left` (see `hold`), or cannot be terminated.
+ */
 async function stopThread(
   log: Log,
   { name, worker }: SupervisedThread,

@@ -66,6 +66,7 @@ export function createNameServers(
   const { log, memory } = context;
   const lookup = createAddressLookup();
   const isOwn = createOwnAddressTest(context.listen);
+  // Every server found so far, by id.
   const servers = new Map<string, Remote>();
   /**
    * The zones to search, with their serials. The search waits for a later turn, because a new
@@ -83,10 +84,13 @@ export function createNameServers(
     onServer: (name: string, server: Remote) => void,
   ): Promise<void>[] => {
     const { primary, resolvers } = readNotifySettings(context, apex);
+    // `primary` tells whether the primary of the SOA is notified too. It is undefined if the zone
+    // does not notify its NS servers at all.
     if (primary === undefined) return [];
 
     const seen = new Set<string>();
     const addHosts = (name: string, hosts: readonly string[]): void => {
+      // Read again, because the configuration may have changed during a lookup.
       const transfer = context.zoneOf(apex)?.transfer;
       if (transfer?.notifyNs === undefined) return;
       if (hosts.length === 0) log.warn({ zone: apex, name }, "no address for NOTIFY was found");
@@ -106,6 +110,7 @@ export function createNameServers(
       }),
     );
 
+    // `hosts` is null for a name that needs a resolver.
     for (const { name, hosts } of names) if (hosts !== null) addHosts(name, hosts);
     return names
       .filter(({ hosts }) => hosts === null)
@@ -154,6 +159,7 @@ function listNsNames(
 
   const { rrsets } = zoneNode(table, zone, apex)!;
   const soa = rrsets.get(Type.SOA)!.rdatas[0]!;
+  // The data of a SOA begins with the name of the primary.
   return (rrsets.get(Type.NS)?.rdatas ?? [])
     .filter((name) => withPrimary || !equalName(name, soa.subarray(0, name.length)))
     .slice(0, NAMES_MAX)
@@ -173,7 +179,8 @@ function findLocalAddresses(table: TableViews, root: number, name: Uint8Array): 
 
 /**
  * Finds the addresses of a name in a zone, also by wildcard. `path` has the name and its ancestors
- * below the apex.
+ * below the apex, the name first. Without addresses it returns null if the name is delegated or
+ * steered, so that a resolver is asked, and otherwise an empty list.
  */
 function findAddressesInZone(
   table: TableViews,
@@ -183,6 +190,7 @@ function findAddressesInZone(
 ): string[] | null {
   const nodes = [...path, zone.apex].map((owner) => zoneNode(table, zone, owner));
   const isDelegated = nodes.slice(0, -1).some((pathNode) => pathNode?.rrsets.has(Type.NS));
+  // The closest encloser: the longest of these names that exists (RFC 4592).
   const encloser = path[nodes.findIndex((pathNode) => pathNode !== null)] ?? zone.apex;
   const usesWildcard = encloser.length < name.length && !isDelegated;
   const node = usesWildcard ? zoneNode(table, zone, nameFromText("*", encloser)!) : nodes[0];
@@ -208,6 +216,7 @@ function buildNotifyRemote(
   const matchingRemotes = context.wanted().remotes.filter(hasAddress);
   const isV6 = host.includes(":");
   const key = matchingRemotes.find((remote) => remote.key !== null)?.key ?? null;
+  // The first source address of the host's family. One of a matching remote wins over the zone's.
   const source =
     [...matchingRemotes.map((remote) => remote.source), ...sources].find(
       (address) => address?.includes(":") === isV6,
@@ -217,12 +226,17 @@ function buildNotifyRemote(
   return { id, addresses: [{ host, port }], key, source, tls: null };
 }
 
+/**
+ * False for multicast (ff00::/8), for `::`, and for IPv4 addresses that begin with 0, or with 224
+ * and above.
+ */
 const isUnicast = (host: string): boolean =>
   host.includes(":") ? !/^(?:ff..:|::$)/.test(host) : !/^(?:0|22[4-9]|2[3-5]\d)\./.test(host);
 
 /** The machine's addresses are read again after this time. */
 const MACHINE_MS = 10_000;
 
+/** Returns a test of whether this server itself listens at an address and port. */
 function createOwnAddressTest(listen: Context["listen"]): (host: string, port: number) => boolean {
   let machineAddresses: ReadonlySet<string> = new Set();
   let readAt = Number.NEGATIVE_INFINITY;
@@ -242,6 +256,7 @@ function createOwnAddressTest(listen: Context["listen"]): (host: string, port: n
   return (host, port) =>
     listen.some(({ address, every, family, port: listenPort }) => {
       if (listenPort !== port || (family === 6) !== host.includes(":")) return false;
+      // `every` marks a wildcard listener, which has all addresses of the machine.
       return every ? isOfMachine(host) : address === host;
     });
 }

@@ -34,6 +34,7 @@ import type { SlowHandler, SlowJob } from "./slow-jobs.ts";
 
 /** A request that was read, and whose signature is good if it has one. */
 export interface Asked {
+  /** The raw request, and the means to reply to it. */
   readonly job: SlowJob;
   /** The request without its signature. */
   readonly octets: Uint8Array;
@@ -73,6 +74,7 @@ export interface Handlers {
 export interface RequestHandlerOptions {
   readonly handlers: Handlers;
   readonly onUnknownKey?: UnknownKeyHandler;
+  /** Builds the EDNS of a reply. */
   readonly ednsOf: ReplyEdns;
   keyOf(name: Uint8Array): TsigKey | null;
   nowSecs(): number;
@@ -103,6 +105,7 @@ export function createRequestHandler(options: RequestHandlerOptions): SlowHandle
     }
 
     const asked = parseRequest(options, job, check);
+    // A request that cannot be parsed gets FORMERR, and an EDNS version above 0 gets BADVERS.
     if (asked === null) await job.send(buildBareReply(octets, Rcode.FORMERR), true);
     else if ((asked.message.edns?.version ?? 0) > 0) await asked.refuse(Rcode.BADVERS);
     else await chooseHandler(options.handlers, asked.message)(asked);
@@ -130,6 +133,7 @@ function parseRequest(
   };
 
   const room = limit - (key === null ? 0 : tsigSize(key));
+  // Only the first message of an answer is padded.
   let padsNextReply = wantsPadding(message, job.request.transport);
   const reply: Asked["reply"] = (unpadded, last = true) => {
     const outgoing = padsNextReply ? padReply(unpadded, room) : unpadded;
@@ -175,6 +179,7 @@ function stripSignature(
   { record }: TsigCheck & { status: "good" },
 ): Uint8Array {
   const out = octets.slice(0, record.at);
+  // ARCOUNT is octets 10 and 11 of the header.
   const count = get16(octets, 10) - 1;
   out[10] = count >> 8;
   out[11] = count & 0xff;
@@ -199,6 +204,7 @@ export function composeRefusal(
   extended: number | null,
   text = "",
 ): Uint8Array {
+  // Two octets of error code, of which the first is always 0 here, and then the text.
   const data = new Uint8Array([0, extended ?? 0, ...Buffer.from(text)]);
   const errorOptions = extended === null ? [] : [{ code: EdnsOption.EDE, data }];
   return composeMessage({
@@ -226,6 +232,7 @@ export function buildBareReply(octets: Uint8Array, rcode: number): Uint8Array {
   // Set QR, and keep opcode and RD.
   out[2] = 0x80 | (octets[2]! & 0x79);
   out[3] = rcode & 15;
+  // Clears the four section counts. Octet 5 is the low octet of QDCOUNT.
   out.fill(0, 4, HEADER_SIZE);
   if (questionEndOffset >= 0) out[5] = 1;
   return out;
@@ -235,8 +242,11 @@ export function buildBareReply(octets: Uint8Array, rcode: number): Uint8Array {
  * Returns the end of a message's only question, or -1 if it has none, several or a malformed one.
  */
 function findQuestionEnd(octets: Uint8Array): number {
+  // QDCOUNT is at offset 4.
   if (octets.length < HEADER_SIZE || get16(octets, 4) !== 1) return -1;
   for (let offset = HEADER_SIZE; offset < octets.length; offset += 1 + octets[offset]!) {
+    // The root label ends the name, and four octets of type and class follow. A length above 63 is
+    // not a label.
     if (octets[offset] === 0) return offset + 5 <= octets.length ? offset + 5 : -1;
     if (octets[offset]! > 63) return -1;
   }

@@ -36,7 +36,7 @@ export interface StoreLog extends Omit<StoreBackend, "apply"> {
   /** The name of this server. */
   readonly name: string;
   submit(transaction: Transaction): Promise<Result>;
-  /** Waits for this server too. */
+  /** Like `served` of the backend, but it also waits for this server. */
   served(change: StoredChange): Promise<readonly Unserved[]>;
   /** How much of the store this server serves, as last reported by the control thread. */
   progress(): Progress;
@@ -53,10 +53,12 @@ const BATCH_SIZE_MAX = 1024 * 1024;
 export class TooLarge extends Error {}
 
 export function createLocalBackend(stateFolder: string, onChange: () => void): StoreBackend {
+  // With `true`, each change is on disk when `apply` returns.
   const writer = openStoreWriter(stateFolder, true);
   return {
     async apply(transactions) {
-      // Position 0 lets a cluster that this server joins later see that it lacks these changes.
+      // The 0 is the position in a cluster's log. It lets a cluster that this server joins later
+      // see that it lacks these changes.
       const results = writer.apply(transactions, 0);
       onChange();
       return results;
@@ -71,6 +73,8 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
   let progress = NO_PROGRESS;
   const waiters = new Set<() => void>();
 
+  // Resolves to an empty list once this server serves the change. After a failure or a timeout, the
+  // list has this server with the reason.
   const waitUntilServedHere = (change: StoredChange): Promise<readonly Unserved[]> =>
     new Promise((resolve) => {
       const end = (reason: string | null): void => {
@@ -79,6 +83,7 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
         resolve(reason === null ? [] : [{ name, reason, isAbsent: false }]);
       };
       const check = (): void => {
+        // True if it is served, false if not yet, or the reason why it never will be.
         const serving = checkChangeServed(progress, change);
         if (serving !== false) end(serving === true ? null : serving);
       };
@@ -118,9 +123,11 @@ function createBatcher({ apply }: StoreBackend): StoreLog["submit"] {
 
   const drainQueue = async (): Promise<void> => {
     isRunning = true;
+    // Waits a turn of the event loop, so that more transactions can join the batch.
     await turn();
     while (queue.length > 0) {
       let [writes, size] = [0, 0];
+      // A batch ends before the transaction that exceeds a limit, but has at least one.
       const firstOverLimit = queue.findIndex(({ transaction }) => {
         writes += transaction.writes.length;
         size += estimateSize(transaction);
@@ -135,7 +142,8 @@ function createBatcher({ apply }: StoreBackend): StoreLog["submit"] {
         const results = await apply(batch.map(({ transaction }) => transaction));
         for (const [i, { resolve }] of batch.entries()) resolve(results[i]!);
       } catch (error) {
-        // The queued transactions would fail in the same way, each after its own delay.
+        // Unless the batch was too large, the queued transactions would fail in the same way, each
+        // after its own delay. So they are rejected at once.
         const others = error instanceof TooLarge ? [] : queue.splice(0);
         for (const { reject } of [...batch, ...others]) reject(error);
       }
