@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs the agent, a small program on a served machine that reports that machine's load to the name
- * servers. This file connects its parts: the periodic measurement, the HTTP server (`Door`), the
- * push of reports, the fetch of a remote file, and the reload of the configuration.
+ * servers. This file connects its parts: the periodic measurement, the HTTP server, the push of
+ * reports, the fetch of a remote file, and the reload of the configuration.
  *
  * Invariant
  *   A1  A configuration comes into force as a whole. One with an error, or with an address that
@@ -29,6 +29,7 @@ export interface Agent {
 
 interface State {
   readonly configFile: string;
+  /** The handler of HTTP requests. It is kept when the server is reopened. */
   readonly pages: RequestListener;
   readonly log: AgentLog;
   /** Logs when a part begins to fail (a reason) and when it recovers (null). */
@@ -46,6 +47,7 @@ interface State {
 /** Parses the text of the configuration file. Throws an error that lists all its faults. */
 export function readOptions(configFile: string, text: string): AgentOptions {
   const parsed = parseOptions(text, (path) => resolve(dirname(configFile), path));
+  // `parsed` is either the options, which have `listen`, or a list of faults.
   if ("listen" in parsed) return parsed;
 
   const lines = parsed.map(({ line, text: why }) => `${configFile}:${line}: ${why}`);
@@ -70,6 +72,7 @@ export async function startAgent(configFile: string, text: string, log: AgentLog
     timers: {},
     sampler: createSampler({ options, trouble }),
     server: await openAgentServer(options, pages),
+    /** A required token is null until `measure` has read it, so requests are refused until then. */
     token: options.tokenFile === "" ? "" : null,
   };
 
@@ -122,6 +125,7 @@ async function measure(state: State): Promise<void> {
   const { user, system } = process.cpuUsage(cpuBefore);
   const pauseMs = computeSamplePauseMs((user + system) / 1000, options.intervalMs);
 
+  // A reload during the measurement has replaced the sampler, and has started its own cycle.
   if (state.closed || sampler !== state.sampler) return;
   if (options.push !== null) void pushCurrentReport(state, options.push);
   // Rates need a second measurement.
@@ -151,12 +155,14 @@ function startFetching(state: State): void {
 
   const isAgentConfig = fetch.file === "" || fetch.file === resolve(configFile);
   const file = isAgentConfig ? resolve(configFile) : fetch.file;
+  // The callback runs before a new text replaces the file. If it throws, the old file stays.
   const fetched = createFetchedFile({ ...fetch, file }, async (newText) => {
     if (isAgentConfig) await applyOptions(state, readOptions(configFile, newText));
   });
 
   const poll = async (): Promise<void> => {
     try {
+      // Null if the file is unchanged. `hookError` is the failure of the operator's `hook` command.
       const changed = await fetched.poll();
       if (changed !== null) log("info", `${file} has changed`);
       trouble("fetch", null);
@@ -204,11 +210,13 @@ async function reopenServer(
   try {
     return await openAgentServer(next, pages);
   } catch (error) {
+    // The caller keeps its `server` object, so that object takes over the reopened listener.
     await openAgentServer(old, pages).then((reopened) => Object.assign(server, reopened));
     throw error;
   }
 }
 
+/** The syntax of a bearer token (RFC 6750 §2.1). */
 const TOKEN = /^[A-Za-z0-9._~+/-]+=*$/;
 
 /**

@@ -39,7 +39,9 @@ export type Measurement = Pick<Report, "latencies" | "latencyProblem">;
 
 type Problem = Omit<LatencyProblem, "at">;
 
+/** A problem that is certainly a fault of the set-up. */
 const faultProblem = (reason: string): Problem => ({ reason, mayBeIdle: false });
+/** A problem whose cause may be just that the machine has no clients now. */
 const idleProblem = (reason: string): Problem => ({ reason, mayBeIdle: true });
 
 /** Never rejects. If the source cannot be read there is no list, not even an empty one. */
@@ -89,6 +91,7 @@ async function readSource(
   // reach IPv6.
   for (const family of ["-4", "-6"]) {
     reader.begin(CONNECTIONS_MAX / 2);
+    // The flags: TCP only, with its internal times, numeric addresses, no header line.
     const words = ["ss", family, "-tinH", "state", "established", buildPortFilter(ports)];
     await runProgram("ss", words, reader.take);
   }
@@ -114,7 +117,8 @@ async function explainEmptyList(
       : idleProblem(`ss shows no connections to ${portsText}: ${remedy}`);
   }
 
-  // A pipe has the exit code of its last command, so only this shows that an earlier one has failed.
+  // A pipe has the exit code of its last command, so only the error output shows that an earlier
+  // command has failed.
   if (errorOutput !== "") return faultProblem(`the command gives no measurements: ${errorOutput}`);
 
   const name = source.kind === "file" ? source.file : "the output of the command";
@@ -166,7 +170,10 @@ interface LineReader {
 export function createReader(): LineReader {
   const networks = new Map<string, number[]>();
   let partialLine = "";
+  // In the output of `ss`: the client network of the last line with addresses, which waits for its
+  // time.
   let peer: string | null = null;
+  // How many more measurements may be used (T1).
   let remaining = CONNECTIONS_MAX;
   let unusableCount = 0;
 
@@ -194,6 +201,7 @@ export function createReader(): LineReader {
     }
 
     const pair = ADDRESS_PAIR.exec(line);
+    // The line is from `ss`. Group 1 is an IPv6 address, and group 2 an IPv4 address.
     if (pair !== null) peer = addressToClientNetwork(pair[1] ?? pair[2]!);
     const ms = /\sminrtt:([\d.]+)/.exec(line) ?? /\srtt:([\d.]+)/.exec(line);
     if (ms === null) return;
@@ -236,7 +244,10 @@ const PLAIN_LINE = /^"?([\da-f]*[.:][\da-f.:]+)(?:\/\d+)?"?[\s,;]+([\d.]+)\s*$/i
 /** The local address and port, then those of the client: `[::1]:443 [2001:db8::7]:50312`. */
 const ADDRESS_PAIR = /\S:\d+\s+(?:\[([\da-f.:]+)(?:%[^\s\]]*)?\]|([\d.]+)):\d+(?:\s|$)/i;
 
-/** The /24 or /48 of an address; null if it is none, or of a special kind. */
+/**
+ * Returns the /24 or /48 of an address. Null if the text is no address, or an IPv6 address that
+ * begins with `::`, such as `::1`.
+ */
 export function addressToClientNetwork(address: string): string | null {
   const [, a, b, c] = /^(?:::ffff:)?(\d+)\.(\d+)\.(\d+)\.\d+$/i.exec(address) ?? [];
   if (c !== undefined) return `${a}.${b}.${c}.0/24`;
@@ -255,6 +266,7 @@ function readFileEnd(file: string, reader: LineReader): void {
     const octets = Buffer.alloc(FILE_END_SIZE);
     const start = Math.max(0, size - octets.length);
     const text = octets.toString("latin1", 0, readSync(fd, octets, 0, octets.length, start));
+    // A read from the middle of the file begins inside a line, which is dropped.
     reader.take(start === 0 ? text : text.slice(text.indexOf("\n") + 1));
   } finally {
     closeSync(fd);
@@ -275,6 +287,7 @@ function runProgram(
   return new Promise((resolve, reject) => {
     const child = spawn(program!, words, { stdio: ["ignore", "pipe", "pipe"] });
     let errors = "";
+    // Stops the program and settles the promise; only the first call counts. Null means success.
     const end = (failure: string | null): void => {
       clearTimeout(timer);
       child.stdout.destroy();

@@ -141,7 +141,9 @@ export interface AgentOptions {
   readonly drainFile: string;
   readonly ports: readonly number[];
   readonly interfaces: readonly string[];
+  /** The source of the counter of requests. Null if there is none. */
   readonly requests: Source | null;
+  /** The sources of the options `number.<name>` and `capacity.<name>`, by name. */
   readonly numbers: ReadonlyMap<string, Source>;
   readonly capacities: ReadonlyMap<string, Source>;
   /** Null if they are not reported. */
@@ -158,7 +160,9 @@ export interface FetchOptions {
   /** "" for the configuration of the agent itself. */
   readonly file: string;
   readonly intervalMs: number;
+  /** The command that must accept a new file. "" for none. */
   readonly check: string;
+  /** The command that is run after a change. "" for none. */
   readonly hook: string;
 }
 
@@ -172,11 +176,13 @@ const builtInLoads = ["cpu", "memory", "connections", "requests", "bandwidth"] a
 const SECURE_URL = /^(?:https:\/\/[^\s/]|http:\/\/(?:127\.0\.0\.1|\[::1\]|localhost)(?:[:/]|$))/;
 const NAMED_KEY = /^(number|capacity)\.([A-Za-z_][A-Za-z0-9_]*)$/;
 
-/** `resolve` makes a path absolute. */
+/** Returns the options, or all faults (O1). `resolve` makes a path absolute. */
 export function parseOptions(
   text: string,
   resolve: (path: string) => string,
 ): AgentOptions | readonly AgentFault[] {
+  // A text can have several readings. The first valid one wins (only options have `listen`); if
+  // none is valid, the faults of the first are returned.
   const results = parseAgentReadings(text).map(({ entries, faults }) => {
     const allFaults = [...faults];
     return decodeOptions(indexEntries(entries, allFaults), resolve, allFaults);
@@ -221,6 +227,7 @@ function decodeOptions(
     push: decodePush(reader),
   };
 
+  // Whether clients must authenticate. Only then does the agent listen on all addresses by default.
   const isGuarded = options.tokenFile !== "" || options.clientCa !== "";
   const listenText = readText("listen") || (isGuarded ? "*:8080" : "127.0.0.1:8080");
   const listen = parseAddress(listenText);
@@ -243,7 +250,10 @@ function decodeOptions(
 
 type OptionReader = ReturnType<typeof createOptionReader>;
 
-/** Returns functions that read an option, or its default. They add their errors to `faults`. */
+/**
+ * Returns functions that read an option, or its default. On an error they add it to `faults` and
+ * return a placeholder, so that the other options are still checked.
+ */
 function createOptionReader(
   entries: ReadonlyMap<string, Entry>,
   resolve: (path: string) => string,
@@ -270,6 +280,7 @@ function createOptionReader(
     refuse(key, parsed);
     return { kind: "constant", value: 0 };
   };
+  // Reads all options `<group>.<name>`, where `group` is "number" or "capacity".
   const readNamedSources = (group: string): ReadonlyMap<string, Source> =>
     new Map(
       [...entries.keys()].flatMap((key) => {
@@ -349,7 +360,10 @@ function decodeLatencySource(
   return null;
 }
 
-/** A returned string is the error message. */
+/**
+ * Parses a number, `file PATH`, `command …` or `metric URL NAME`. A returned string is the error
+ * message.
+ */
 function parseSource(text: string, resolve: (path: string) => string): Source | string {
   const [kind = "", ...rest] = splitWords(text);
   const argument = text.slice(kind.length).trim();
@@ -368,7 +382,10 @@ function parseSource(text: string, resolve: (path: string) => string): Source | 
   return "must be `file PATH`, `command …` or `metric URL NAME`";
 }
 
-/** `*:8080`, `192.0.2.1:8080`, `[::1]:8080`. */
+/**
+ * Parses `*:8080`, `192.0.2.1:8080` or `[::1]:8080`; null if invalid. Port 0 lets the system choose
+ * one.
+ */
 function parseAddress(text: string): AgentOptions["listen"] | null {
   const match = /^(?:\[([0-9a-f:.]+)\]|([\d.]+|\*)):(\d+)$/i.exec(text);
   const port = Number(match?.[3]);

@@ -26,6 +26,7 @@ import { readSource } from "./sources.ts";
 interface Counters {
   readonly atMs: number;
   readonly cpu: CpuTimes | null;
+  /** Octets, summed over the chosen interfaces. */
   readonly traffic: { readonly received: number; readonly sent: number } | null;
   readonly requests: number | null;
 }
@@ -50,8 +51,8 @@ const BITS_PER_OCTET = 8;
 /** Interval between measurements of latencies: they change slowly, and the list is long. */
 const LATENCIES_MS = 60_000;
 /**
- * An empty list is cheap, so it is measured again after this many sample intervals, if that is
- * sooner.
+ * After a measurement of latencies that found no network, the next one comes after this many sample
+ * intervals, if that is sooner than LATENCIES_MS. An empty list is cheap to measure.
  */
 const RETRY_INTERVALS = 12;
 
@@ -65,6 +66,8 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
     trouble(optionKey, typeof value === "number" ? null : value.message);
     return typeof value === "number" ? value : null;
   };
+  // Reads the sources of the options `<group>.<name>`. Returns the values by name; null for a
+  // failure.
   const readGroup = async (group: string, sources: ReadonlyMap<string, Source>) => {
     const readings = [...sources].map(async ([name, source]) => {
       return [name, await readValue(`${group}.${name}`, source)] as const;
@@ -73,9 +76,12 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
   };
 
   let latencyMeasurement: Measurement = {};
+  // Renews `latencyMeasurement` if it is due. A source that could not be read left no list, so it
+  // is due at every sample.
   const readLatencies = async (): Promise<void> => {
     const source = options.latencies;
-    // After the clock was set back, the last list seems to be from the future.
+    // The age is an absolute value, because a list seems to be from the future after the clock was
+    // set back.
     const ageMs = Math.abs(Date.now() - (latencyMeasurement.latencies?.at ?? 0));
     const retryMs = Math.min(LATENCIES_MS, RETRY_INTERVALS * options.intervalMs);
     if (source === null || ageMs < (latencyMeasurement.latencyProblem ? retryMs : LATENCIES_MS))
@@ -89,7 +95,7 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
     last: () => last,
     async sample() {
       const { requests, numbers, capacities } = options;
-      const names = chooseInterfaces(options.interfaces, read("/proc/net/dev"), root);
+      const interfaceNames = chooseInterfaces(options.interfaces, read("/proc/net/dev"), root);
       const present = parseInterfaceTraffic(read("/proc/net/dev"));
       const absent = options.interfaces.filter((name) => !present.has(name));
       trouble(
@@ -97,11 +103,14 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
         absent.length === 0 ? null : `there is no interface ${absent.join(", ")}`,
       );
 
-      const speed = capacities.has("bandwidth") ? null : sumLinkSpeeds(names, root, trouble);
+      // The speed of the links is the capacity for `bandwidth`, unless the operator gives one.
+      const speed = capacities.has("bandwidth")
+        ? null
+        : sumLinkSpeeds(interfaceNames, root, trouble);
       const counters: Counters = {
         atMs: performance.now(),
         cpu: parseCpuTimes(read("/proc/stat")),
-        traffic: sumTraffic(names, read("/proc/net/dev")),
+        traffic: sumTraffic(interfaceNames, read("/proc/net/dev")),
         requests: requests === null ? null : await readValue("requests", requests),
       };
 
@@ -111,6 +120,8 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
         readLatencies(),
       ]);
 
+      // The first sample compares the counters with themselves, which gives no rates. `cpu` and
+      // `memory` are fractions, so their capacity is 1.
       last = {
         at: Date.now(),
         load: keepMeasured({
@@ -135,6 +146,10 @@ export function computeSamplePauseMs(usedMs: number, intervalMs: number): number
   return Math.max(intervalMs, 100 * usedMs);
 }
 
+/**
+ * Returns the busy fraction of the CPU, requests per second, and bits per second in the busier
+ * direction. Null means not measurable.
+ */
 export function computeCounterRates(
   earlier: Counters,
   later: Counters,
@@ -179,17 +194,17 @@ function readText(path: string): string {
  */
 function chooseInterfaces(
   configured: readonly string[],
-  dev: string,
+  procNetDev: string,
   root: string,
 ): readonly string[] {
   if (configured.length > 0) return configured;
-  const all = [...parseInterfaceTraffic(dev).keys()].filter((name) => name !== "lo");
+  const all = [...parseInterfaceTraffic(procNetDev).keys()].filter((name) => name !== "lo");
   const physical = all.filter((name) => existsSync(`${root}/sys/class/net/${name}/device`));
   return physical.length > 0 ? physical : all;
 }
 
-function sumTraffic(names: readonly string[], dev: string): Counters["traffic"] {
-  const rows = parseInterfaceTraffic(dev);
+function sumTraffic(names: readonly string[], procNetDev: string): Counters["traffic"] {
+  const rows = parseInterfaceTraffic(procNetDev);
   const counters = names.flatMap((name) => rows.get(name) ?? []);
   if (counters.length === 0) return null;
   const sum = (key: "received" | "sent") =>
@@ -209,11 +224,13 @@ function sumLinkSpeeds(
   const links = names.flatMap((name) => {
     const read = (file: string): string => readText(`${root}/sys/class/net/${name}/${file}`).trim();
     const [state, mbit] = [read("operstate"), Number(read("speed"))];
+    // If `operstate` cannot be read, a known speed shows that there is a link.
     const hasLink = state === "" ? mbit > 0 : state === "up" || state === "unknown";
     return hasLink ? [{ name, mbit }] : [];
   });
 
   const unknown = links.filter(({ mbit }) => !(mbit > 0)).map(({ name }) => name);
+  // Only a mix is logged as trouble: it is normal that no interface has a speed.
   const isPartial = unknown.length > 0 && unknown.length < links.length;
   trouble("capacity.bandwidth", isPartial ? `the speed of ${unknown.join(", ")} is unknown` : null);
 
@@ -223,9 +240,12 @@ function sumLinkSpeeds(
 
 const chunk = new Uint8Array(CHUNK_SIZE);
 
+/**
+ * Counts the established connections to these ports. Null if neither list in /proc can be opened.
+ */
 function readConnectionCount(ports: ReadonlySet<number>, root: string): number | null {
   const counter = countConnections(ports);
-  let files = 0;
+  let openedCount = 0;
   for (const name of ["tcp", "tcp6"]) {
     let fd: number;
     try {
@@ -233,9 +253,11 @@ function readConnectionCount(ports: ReadonlySet<number>, root: string): number |
     } catch {
       continue;
     }
-    files += 1;
+    openedCount += 1;
 
     try {
+      // `take` moves an incomplete last line to the start of `chunk`, and returns its size. The
+      // next read appends to that line, until the file ends.
       let leftoverSize = 0;
       for (;;) {
         const readSize = readSync(fd, chunk, leftoverSize, chunk.length - leftoverSize, null);
@@ -247,5 +269,5 @@ function readConnectionCount(ports: ReadonlySet<number>, root: string): number |
     }
   }
 
-  return files === 0 ? null : counter.count();
+  return openedCount === 0 ? null : counter.count();
 }

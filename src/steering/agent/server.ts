@@ -77,6 +77,7 @@ function isAllowed({ headers }: IncomingMessage, token: string | null): boolean 
   if (token === "") return true;
   const sentToken = /^Bearer +(\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
   const digest = (text: string) => createHash("sha256").update(text).digest();
+  // A null token refuses even a request without a token, whose digest would match that of "".
   return timingSafeEqual(digest(sentToken), digest(token ?? "")) && token !== null;
 }
 
@@ -119,6 +120,8 @@ export async function openAgentServer(
     server.listen(host === "" ? { port } : { host, port }, resolve);
   });
 
+  // The modification times of the certificate files at the last attempt to load them. Without TLS
+  // it is always "", so `renew` does nothing.
   let stamp = readFileStamp(options);
   return {
     port: (server.address() as AddressInfo).port,
