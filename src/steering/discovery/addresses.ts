@@ -34,7 +34,9 @@ const EMBEDDING = Object.entries({
   "2002::/16": 2,
 }).map(([text, at]) => ({ network: parsePrefix(text) as Prefix, at }));
 
-/** The setting `allowAddresses`: special networks that the operator permits. */
+/**
+ * The setting `allowAddresses`: special networks that the operator permits. Undefined permits none.
+ */
 export type Allowed = readonly string[] | undefined;
 
 const NONE: readonly string[] = [];
@@ -52,6 +54,7 @@ export function findAddressRefusal(address: string, allowed: Allowed = NONE): st
   if (special === undefined) return null;
 
   if (!parsedAllowLists.has(allowed)) parsedAllowLists.set(allowed, parsePrefixes(allowed));
+  // The operator may have listed the address as it is written, or the IPv4 address inside it.
   const isListed = parsedAllowLists
     .get(allowed)!
     .some((network) => contains(network, octets) || contains(network, unwrapped));
@@ -81,6 +84,9 @@ function unwrapAddress(octets: Uint8Array): Uint8Array {
   return offset === undefined ? octets : octets.subarray(offset, offset + 4);
 }
 
+/**
+ * The result of a lookup without its refused addresses. The inherited `refused` is their number.
+ */
 export interface Filtered extends Found {
   /** Why addresses were removed, such as `10.0.0.1 is private`. Absent if none was. */
   readonly refusals?: readonly string[];
@@ -91,11 +97,16 @@ interface FilteredTarget {
   readonly allowed: Allowed;
   /** The target without its refused addresses. Null if it has no address or host left. */
   readonly target: Target | null;
+  /** One line for each removed address, such as `10.0.0.1 is private`. */
   readonly refused: readonly string[];
 }
 
 const filteredTargets = new WeakMap<Target, FilteredTarget>();
 
+/**
+ * Removes the refused addresses of a target (one listed machine). If there are none, the result has
+ * the same target object.
+ */
 function filterTarget(target: Target, allowed: Allowed): FilteredTarget {
   const cached = filteredTargets.get(target);
   if (cached !== undefined && cached.allowed === allowed) return cached;
@@ -130,21 +141,20 @@ export function removeRefusedAddresses(found: Found, allowed: Allowed = NONE): F
   const cached = byAllowList.get(allowed);
   if (cached !== undefined) return cached;
 
+  // A copy of the targets, made at the first change. Undefined means that nothing was refused.
   let targets: Map<string, Target> | undefined;
-  const refused: string[] = [];
+  const refusals: string[] = [];
   for (const [id, target] of found.targets) {
     const filtered = filterTarget(target, allowed);
     if (filtered.target === target) continue;
     targets ??= new Map(found.targets);
-    refused.push(...filtered.refused);
+    refusals.push(...filtered.refused);
     if (filtered.target === null) targets.delete(id);
     else targets.set(id, filtered.target);
   }
 
   const result =
-    targets === undefined
-      ? found
-      : { ...found, targets, refused: refused.length, refusals: refused };
+    targets === undefined ? found : { ...found, targets, refused: refusals.length, refusals };
   filteredResults.set(found, byAllowList.set(allowed, result));
   return result;
 }

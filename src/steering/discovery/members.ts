@@ -22,6 +22,7 @@ export interface Members {
 
 const ID_SIZE_MAX = 100;
 const CAPACITY_MAX = 1e12;
+/** Most characters of a label that a message quotes. */
 const SHOWN_SIZE_MAX = 64;
 
 /**
@@ -30,14 +31,16 @@ const SHOWN_SIZE_MAX = 64;
  */
 export function buildMemberId(source: string, target: string): string {
   const safe = target.replace(/[^\w.:-]/g, "_").slice(0, ID_SIZE_MAX);
+  // `plainId` removes the revision suffix from an id such as `eu~12`.
   if (safe === target) return `${plainId(source)}:${target}`;
   const hash = mixHash(hashText(NAME_HASH_ROOT, target)) >>> 0;
   return `${plainId(source)}:${safe}-${hash.toString(36)}`;
 }
 
 /**
- * Names the endpoint by the source's `identity`: its address or a label. Without that, by the
- * target's id.
+ * Builds the id of a target's endpoint. The source's option `identity` chooses what names it:
+ * "address" takes its address, or its host name without the final dot; any other value is the name
+ * of a label. If that gives nothing, the target's id is used.
  */
 export function buildDiscoveredEndpointId(
   { id, identity }: DiscoverySource,
@@ -51,6 +54,7 @@ export function buildDiscoveredEndpointId(
   return buildMemberId(id, identityValue || target.id);
 }
 
+/** The results of `buildMember`: an endpoint, or the reason why there is none. */
 const memberCache = new WeakMap<DiscoverySource, WeakMap<Target, Endpoint | string>>();
 
 /** Builds the endpoints of a source's list. An unchanged target gives the same object. */
@@ -83,6 +87,7 @@ export function buildSourceMembers(
   return { endpoints, leftOut, idle };
 }
 
+/** Whether the target's labels are valid and give a POP that exists. */
 export function hasMember(source: DiscoverySource, target: Target, pops: readonly Pop[]): boolean {
   const member = buildMember(source, target);
   return typeof member !== "string" && findResource(pops, member.pop) !== undefined;
@@ -90,6 +95,8 @@ export function hasMember(source: DiscoverySource, target: Target, pops: readonl
 
 /** Returns the endpoint, or the reason why the target's labels give none. */
 function buildMember(source: DiscoverySource, target: Target): Endpoint | string {
+  // `labels` has the names of the labels to read. `pops` translates values of the POP label to ids
+  // of POPs; a value that it lacks is taken as the id.
   const { labels, pops } = source;
   const readLabel = (name: string): string | undefined =>
     readOwnProperty(target.labels ?? {}, name) || undefined;
@@ -105,10 +112,14 @@ function buildMember(source: DiscoverySource, target: Target): Endpoint | string
   }
 
   const capacity = parseLabelNumber(readLabel(labels.capacity), source.capacity);
+  // The negated comparison also refuses NaN.
   if (!(capacity <= CAPACITY_MAX)) {
     return `the capacity ${quoteLabel(readLabel(labels.capacity)!)} is not a number from 0 to ${CAPACITY_MAX}`;
   }
 
+  // The phase is "ready", or else "leaving" or "failing", which drain the endpoint. A held target
+  // is one that the source no longer lists, but that is kept for now. In the result, `target` is
+  // the CNAME target, which a member never has.
   const phase = phaseOf(target);
   return {
     id: buildDiscoveredEndpointId(source, target),
@@ -134,6 +145,7 @@ const readOwnProperty = (
   key: string,
 ): string | undefined => (Object.hasOwn(table, key) ? table[key] : undefined);
 
+/** Returns `fallback` for a missing label, and NaN for text that is not a number of at least 0. */
 function parseLabelNumber(text: string | undefined, fallback: number): number {
   if (text === undefined) return fallback;
   return /^\d+(\.\d+)?(e\+?\d+)?$/i.test(text) ? Number(text) : Number.NaN;

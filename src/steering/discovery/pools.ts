@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the results of lookups to the pools of the configuration (`DesiredState`): first the
- * endpoints that their discovery sources list, then the addresses of endpoints that are given by
- * host name. Results are cached by object identity.
+ * Adds the results of lookups to the pools of the configuration (`DesiredState`), which is called
+ * *expanding* them: first the endpoints that their discovery sources list, then the addresses of
+ * endpoints that are given by host name. `find` returns the result of a lookup, or null before its
+ * first answer; a pool that waits for one is *pending*. Results are cached by object identity.
  *
  * Invariants
  *   P1  The result depends only on the state and on the results of `find`, so it is equal on all
@@ -34,7 +35,9 @@ const expandedPools = new WeakMap<Pool, Expanded>();
 const expandedLists = new WeakMap<readonly Pool[], readonly Pool[]>();
 const expandedStates = new WeakMap<DesiredState, DesiredState>();
 
+/** Returns the state with expanded pools, or the same state if no pool needs a lookup. */
 export function expandPools<S extends DesiredState>(state: S, find: FindLookup): S {
+  // The list of the previous call is reused if every pool in it is unchanged (P2).
   const before = expandedLists.get(state.pools) ?? state.pools;
   const expanded = state.pools.map((pool) => expandPool(pool, state, find));
   const pools = expanded.every((pool, i) => pool === before[i]) ? before : expanded;
@@ -54,8 +57,9 @@ const keptPools = new WeakMap<Pool, Pool>();
 const keptLists = new WeakMap<readonly Pool[], readonly Pool[]>();
 
 /**
- * A pool whose only sources are new and have not answered yet keeps the addresses that it had in
- * `before`. Otherwise a typo in a source would cause an outage.
+ * A pending pool with discovery sources and no endpoint yet keeps the endpoints that it had in
+ * `before`, the pools of the previous configuration. Otherwise a typo in a new source would cause
+ * an outage. Endpoints with a CNAME target, or at a POP that is gone, are not kept.
  */
 export function keepPoolsOfUnansweredSources(
   state: DesiredState,
@@ -105,6 +109,7 @@ function expandPool(pool: Pool, settings: ExpansionSettings, find: FindLookup): 
     cached.probes === probes &&
     cached.sources === sources &&
     cached.allowAddresses === allowAddresses;
+  // Checking the cached lookups passes them to `find`, so they stay watched (P3).
   if (hasSameSettings && cached.asked.every(([lookup, found]) => find(lookup) === found))
     return cached.result;
 
@@ -114,20 +119,27 @@ function expandPool(pool: Pool, settings: ExpansionSettings, find: FindLookup): 
     return asked.at(-1)![1];
   };
   const findAllowed = withAddressFilter(findAndRecord, pool.allowAddresses ?? allowAddresses);
+  // Whether this server sends the probe itself. A verdict from outside, such as a push, needs no
+  // address.
   const isSent = (id: string): boolean => !isOutside(findResource(probes, id)?.kind ?? "tcp");
   const expanded = expandHosts(withDiscovered(pool, settings, findAllowed), findAllowed, isSent);
   if (asked.length === 0) return expanded;
 
+  // The pool waits for the first answer of a source's list, or for that of an endpoint's host name.
   const isPending =
     asked.some(([{ kind }, found]) => kind !== "host" && found === null) ||
     expanded.endpoints.some(({ host, unresolved }) => host && unresolved === "pending");
   const endpoints = reuseEqualEndpoints(cached?.result.endpoints ?? [], expanded.endpoints);
-  const next: Pool = { ...expanded, endpoints, ...(isPending && { isPending }) };
-  const result = cached !== undefined && sameValue(cached.result, next) ? cached.result : next;
+  const fresh: Pool = { ...expanded, endpoints, ...(isPending && { isPending }) };
+  const result = cached !== undefined && sameValue(cached.result, fresh) ? cached.result : fresh;
   expandedPools.set(pool, { pops, probes, sources, allowAddresses, asked, result } as Expanded);
   return result;
 }
 
+/**
+ * Adds the endpoints that the pool's sources list. Each gets the records that the pool has for its
+ * POP.
+ */
 function withDiscovered(
   pool: Pool,
   { pops, sources = [] }: ExpansionSettings,

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tracks the targets of one lookup as its source reports them, and protects against a list that
- * suddenly shrinks. Targets that vanish from such a list are *held*: they stay in service until the
- * list recovers, probes find them down, the hold expires, or an operator accepts the list.
+ * Tracks the targets (listed machines) of one lookup as its source reports them, and protects
+ * against a list that suddenly shrinks. Targets that vanish from such a list are *held*: they stay
+ * in service until the list recovers, probes find them down, the hold expires, or an operator
+ * accepts the list. A target *counts* for the size of the list if it is in service (ready or
+ * failing) and usable (see `Guard`). Each report first holds every counted target that it loses;
+ * `updateHold` then releases them at once if the list is still large enough.
  *
  * Invariants
  *   W1  A failure removes no target.
@@ -26,8 +29,11 @@ import type { LookupFacts, Target } from "./types.ts";
 
 /** The changes that a source has seen since its last report. */
 export interface SourceReport {
+  /** Identifies the lookup. */
   readonly key: string;
-  /** `put` is the complete list. */
+  /**
+   * True if `put` is the complete list. Otherwise `put` and `removed` are changes to the last list.
+   */
   readonly isWhole: boolean;
   readonly put: readonly Target[];
   readonly removed: readonly string[];
@@ -38,6 +44,10 @@ export interface SourceReport {
 }
 
 export interface Watch {
+  /**
+   * The stored part. In its `hold`, `before` is the size of the list before the drop, `listed` the
+   * number of counted targets that the source lists now, and `held` the number of held ones.
+   */
   state: LookupState;
   /** The listed targets and the held ones. */
   readonly targets: Map<string, Target>;
@@ -46,7 +56,9 @@ export interface Watch {
    * that the source lists, or null if it does not list the target.
    */
   readonly held: Map<string, Target | null>;
-  /** Ids of the targets that are not in service, or that `guard` finds unusable. */
+  /**
+   * Ids of the targets that do not count: they are not in service, or `guard` finds them unusable.
+   */
   readonly useless: Set<string>;
   guard: Guard | null;
   /** Ids that may differ from the store. */
@@ -59,17 +71,17 @@ export interface Watch {
   /** The source has reported. Until then everything is from the store. */
   hasReported: boolean;
   /**
-   * Another configuration of the source was served since the targets were stored, and no complete
-   * list has arrived yet (W8).
+   * Set after a rollback: another configuration of the source was served since the targets were
+   * stored, and no complete list has arrived yet (W8).
    */
   isOutdated: boolean;
 }
 
 /** The source's settings that decide when a hold begins. */
 export interface Guard {
-  /** `holdBelowRatio`. */
+  /** `holdBelowRatio`: a hold begins when the list falls below this fraction of its recent size. */
   readonly ratio: number;
-  /** Whether its address is allowed and its labels are valid. */
+  /** Whether the target's address is allowed and its labels are valid. */
   isUsable(target: Target): boolean;
 }
 
@@ -117,13 +129,14 @@ export function applySourceReport(
   takeMissingTargets(watch, report);
 
   const { failure: reason, facts = state.facts } = report;
+  // A failure that continues keeps its `sinceMs`, and gets the new reason.
   const failure = reason === null ? undefined : { sinceMs: nowMs, ...state.failure, reason };
   const isAnswered = state.isAnswered || report.isWhole || targets.size > 0;
   watch.state = { ...state, isAnswered, facts, failure };
   watch.hasReported = true;
 
-  // After a takeover from another server, only the first complete list shows which targets that
-  // server held.
+  // A complete list updates the hold even if nothing is held here: after a takeover from another
+  // server, only the first complete list shows which targets that server held.
   if (report.isWhole || wasHolding || held.size > 0)
     updateHold(watch, sizeBeforeReport, guard?.ratio ?? 0, nowMs);
 }
@@ -146,9 +159,11 @@ function takeListedTargets(watch: Watch, report: SourceReport, nowMs: number): n
     const { id } = reported;
     const old = targets.get(id);
     const target = { ...markFailingIfRelapsed(reported, old), sinceMs: old?.sinceMs ?? nowMs };
-    const wasUsed = isCounted(watch, id);
-    if (wasUsed && !isInService(target)) leavingCount += 1;
-    if (wasUsed && isInService(target) && !isCountable(watch, target)) held.set(id, target);
+    const wasCounted = isCounted(watch, id);
+    if (wasCounted && !isInService(target)) leavingCount += 1;
+    // A counted target that became unusable keeps its old form in `targets`. Its new form waits in
+    // `held`.
+    if (wasCounted && isInService(target) && !isCountable(watch, target)) held.set(id, target);
     else storeTarget(watch, id, target);
   }
   return leavingCount;
@@ -164,12 +179,15 @@ function takeMissingTargets(watch: Watch, report: SourceReport): void {
   }
 }
 
+/** Whether this form of a target would count if it were stored. */
 const isCountable = ({ guard }: Watch, target: Target): boolean =>
   isInService(target) && guard?.isUsable(target) !== false;
 
+/** Whether the stored target with this id counts. A held target does. */
 const isCounted = ({ targets, useless }: Watch, id: string): boolean =>
   targets.has(id) && !useless.has(id);
 
+/** The number of counted targets, including the held ones. */
 const countUsable = ({ targets, useless }: Watch): number => targets.size - useless.size;
 
 /** Stores a target, or removes it if null. It is no longer held. */
@@ -193,8 +211,10 @@ function releaseHeld(watch: Watch, ids: readonly string[]): void {
 }
 
 /**
- * Returns the size with which the reported list is compared. After a rollback it is 0, unless the
- * list is empty (W8).
+ * Returns the size with which the reported list is compared. During a hold it is the size before
+ * the hold, and otherwise the recent peak, which this call updates. After a rollback it is 0, so
+ * that nothing is held, unless the report has no target that counts (W8). A complete list clears
+ * `isOutdated`.
  */
 function takeReferenceSize(watch: Watch, { isWhole, put }: SourceReport, nowMs: number): number {
   if (!watch.isOutdated) return watch.state.hold?.before ?? updatePeak(watch, nowMs);
@@ -214,19 +234,21 @@ function updatePeak(watch: Watch, nowMs: number): number {
  * Ends the hold if enough targets are listed (W2). Otherwise starts or updates it, and limits its
  * size (W3).
  */
-function updateHold(watch: Watch, before: number, ratio: number, nowMs: number): void {
+function updateHold(watch: Watch, sizeBefore: number, ratio: number, nowMs: number): void {
   const { held, state } = watch;
   const listed = countUsable(watch) - held.size;
-  if (held.size === 0 || listed >= ratio * before) {
+  if (held.size === 0 || listed >= ratio * sizeBefore) {
     releaseHeld(watch, [...held.keys()]);
     watch.state = { ...state, hold: undefined };
     return;
   }
 
-  if (countUsable(watch) > before)
-    releaseHeld(watch, [...held.keys()].slice(before - countUsable(watch)));
+  // New targets have made the total larger than before the hold. The negative index releases the
+  // excess: those that went missing last.
+  if (countUsable(watch) > sizeBefore)
+    releaseHeld(watch, [...held.keys()].slice(sizeBefore - countUsable(watch)));
   markHeld(watch, listed > 0);
-  const hold = { sinceMs: nowMs, ...state.hold, before, listed, held: held.size };
+  const hold = { sinceMs: nowMs, ...state.hold, before: sizeBefore, listed, held: held.size };
   watch.state = { ...state, hold };
 }
 
@@ -244,7 +266,10 @@ function markHeld({ held, targets, changed }: Watch, isMarked: boolean): void {
 export type Probed = (id: string) => "up" | "down" | "unknown";
 
 /**
- * Removes held targets that are really gone. Returns whether there were any.
+ * Removes held targets that are really gone, and returns whether there were any. All are gone if an
+ * operator has accepted the list, holding is switched off, or the list is a replacement (W6).
+ * Otherwise, once the hold has expired while the source works, all are gone too, with the exception
+ * below. Before that, only those that are down.
  *
  * Down targets are removed early only while some target is up, because otherwise the cause may be
  * this server's network. A source that lists nothing at all never removes a target that is up.
@@ -277,6 +302,8 @@ export function reviewHold(watch: Watch, rules: HoldRules, probed: Probed, nowMs
 function isReplaced(watch: Watch, heldSinceMs: number, probed: Probed): boolean {
   const { targets, held } = watch;
   const sinceOf = (id: string): number => targets.get(id)!.sinceMs ?? 0;
+  // A target is new if it was first listed after every held one, and less than WINDOW_MS before the
+  // hold began or later.
   const oldUntilMs = held
     .keys()
     .reduce((last, id) => Math.max(last, sinceOf(id)), heldSinceMs - WINDOW_MS);
