@@ -9,7 +9,9 @@
  * The first five come from one database with the most exact location of each network, so they form
  * one layer of disjoint networks. Networks of resolvers get the location of their users instead of
  * their own. Private blocks override ASNs, because a database that places 10.0.0.0/8 is wrong. A
- * network of a dynamic record is split by the places that it covers.
+ * network of a dynamic record is split by the places that it covers. A layer is held as `Steps`:
+ * sorted start addresses, each with a value that lasts until the next start. A *path* names a
+ * place, such as `EU/DE`.
  *
  * Invariants
  *   B1  Neighbours with the same region are merged before they become ECS scopes, and no scope
@@ -84,7 +86,9 @@ export interface FoldInput {
 interface Slot {
   readonly name: string;
   readonly layer: GeoLayer;
-  /** For the region of a provider: the region that it was split from. */
+  /**
+   * For the region of a provider (one large AS within a place): the region that it was split from.
+   */
   readonly parent?: string;
   /** For a network of dynamic records: the region that its clients would have without it. */
   readonly place?: string;
@@ -113,6 +117,9 @@ interface Layers {
  * catalogue.
  */
 export function foldMap(input: FoldInput): Result<FoldedMap> {
+  // The steps: add slots for all sources; stack the layers of each family; find the places of the
+  // rules; split regions by record networks and providers; number the regions in use; cut the steps
+  // into CIDR networks.
   const { map, geo } = input;
   const place = input.place ?? { file: "", line: 0, column: 0 };
   const findings: Findings = { faults: [], place, mapId: map.id };
@@ -122,12 +129,13 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
     { name: "default", layer: geoLayers.PRIVATE },
   ];
   const geoSlots = addGeoSlots(input, slots, findings);
-  const asnValues = addRuleSlots("asn", map.asns, geoLayers.ASN, slots, findings);
-  const netValues = addRuleSlots("net", map.networks, geoLayers.NETWORK, slots, findings);
-  const byAsn = readAsnRules(map.asns, asnValues, findings);
-  const nets = readNetworkRules(map.networks, netValues, findings);
-  const asnSlots = findAsnSlots(input, byAsn, findings);
+  const asnRuleSlots = addRuleSlots("asn", map.asns, geoLayers.ASN, slots, findings);
+  const netRuleSlots = addRuleSlots("net", map.networks, geoLayers.NETWORK, slots, findings);
+  const slotByAsn = readAsnRules(map.asns, asnRuleSlots, findings);
+  const nets = readNetworkRules(map.networks, netRuleSlots, findings);
+  const asnSlots = findAsnSlots(input, slotByAsn, findings);
   const resolvers = addResolverSlots(input, slots);
+  // By path: the mean coordinates, and the other spelling (subdivision by name or by code).
   const [means, aliases] = [
     computeMeanCoordinates(geo),
     buildPathAliases(geo, map.granularity, input.stateCodes),
@@ -151,10 +159,13 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   }
 
   const indexes = new Map(names.map((name, i) => [name, i]));
+  // By slot: the index of its region and its layer, packed. An unused slot may get region 0.
   const leafWords = slots.map((slot) => leafValue(indexes.get(slot.name) ?? 0, slot.layer));
+  // Maps tell apart all 32 bits of an IPv4 address, and the first 64 of an IPv6 address.
   const coverV4 = coverFromSteps(stepsV4, 32);
   const coverV6 = coverFromSteps(stepsV6, 64);
 
+  // A region that was split off copies the location and coordinates of its `parent` or `place`.
   const buildRegion = (name: string): Region => {
     const { parent, place } = byName.get(name)!;
     if (parent !== undefined) return { ...buildRegion(parent), name, parent };
@@ -186,6 +197,7 @@ function addGeoSlots(input: FoldInput, slots: Slot[], findings: Findings): Uint3
   reportMissingLocationFields(geo, map.granularity, findings);
   reportMissingIpv6(geo, findings);
 
+  // A record without a place has the path "", and gets no slot.
   const byPath = new Map<string, number>([["", NONE]]);
   return Uint32Array.from(geo.records, (record) => {
     const path = pathOfRecord(record, map.granularity);
@@ -208,8 +220,10 @@ function addFeedSlots(
 ): PrefixValue[][] {
   if (feeds.length === 0) return [];
 
+  // Maps each spelling of a place to the path that the database uses.
   const knownPaths = new Map([...means.keys()].map((path) => [path, path]));
   for (const [path, alias] of aliases) if (!knownPaths.has(alias)) knownPaths.set(alias, path);
+  // The slots so far that are places: the layers up to CITY.
   const byPath = new Map(
     slots.flatMap(({ name, layer }, i) => (layer <= geoLayers.CITY ? [[name, i] as const] : [])),
   );
@@ -282,6 +296,7 @@ function findAsnSlots(
 
   if (byAsn.size > 0) reportMissingIpv6(input.asn, findings);
   const seen = new Set(input.asn.records.map((record) => record.asn));
+  // A record without an AS number has 0.
   const lacksAsns = seen.size === 0 || (seen.size === 1 && seen.has(0));
   if (lacksAsns && byAsn.size > 0) reportMissingFields(input.asn, ["asn"], findings);
   for (const asn of byAsn.keys()) {
@@ -292,10 +307,17 @@ function findAsnSlots(
   return Uint32Array.from(input.asn.records, (record) => byAsn.get(record.asn) ?? NONE);
 }
 
+/**
+ * The layers that are lists of networks, each with its slot. `nets` are the operator's networks.
+ */
 interface Lists extends Readonly<Record<"resolvers" | "nets", readonly PrefixValue[]>> {
   readonly feeds: readonly (readonly PrefixValue[])[];
 }
 
+/**
+ * Stacks the layers of one family, the weakest first. `geoSlots` and `asnSlots` give the slot of
+ * each record of their database.
+ */
 function foldFamily(
   input: FoldInput,
   family: 4 | 6,
@@ -322,15 +344,18 @@ function foldFamily(
  * network.
  */
 function splitRecordNetworks(slots: Slot[], v4: Layers, v6: Layers): [Steps, Steps] {
+  // By slot: the places that its network covers. Null if the slot is not that of a dynamic record.
   const placesBySlot = slots.map(({ name }) => (isRecordRegion(name) ? new Set<string>() : null));
   if (placesBySlot.every((places) => places === null)) return [v4.folded, v6.folded];
 
+  // `under` is the slot that the address would have without the operator's networks.
   for (const { folded, located } of [v4, v6]) {
     sweepSteps(folded, located, (_high, _low, slot, under) =>
       placesBySlot[slot]?.add(slots[under]!.name),
     );
   }
 
+  // By slot: the new slot for each of its places. A network in only one place keeps its name.
   const parts = placesBySlot.map((places, slot) => {
     if (places === null) return null;
     const { name: network, layer } = slots[slot]!;
@@ -359,14 +384,17 @@ function splitProviders(
 ): [Steps, Steps] {
   if (!map.splitsProviders || asn === null) return [v4, v6];
 
-  const numbers = Uint32Array.from(asn.records, (record) => record.asn || NONE);
-  const asnsV4 = stepsOfDatabase(asn, 4, numbers, NONE);
-  const asnsV6 = stepsOfDatabase(asn, 6, numbers, NONE);
+  // The values of these steps are AS numbers, not slots.
+  const asnByRecord = Uint32Array.from(asn.records, (record) => record.asn || NONE);
+  const asnsV4 = stepsOfDatabase(asn, 4, asnByRecord, NONE);
+  const asnsV6 = stepsOfDatabase(asn, 6, asnByRecord, NONE);
+  // By slot: its path, or "" if it is not to be split.
   const places = slots.map(({ name, layer }) =>
     layer >= geoLayers.CONTINENT && layer <= geoLayers.CITY ? name : "",
   );
   const room = Math.max(0, REGION_COUNT_MAX - slots.length);
 
+  // By slot and AS number: the new slot of that provider.
   const bySlot: Map<number, number>[] = [];
   for (const { slot, parent, asn: number } of chooseProviders(v4, asnsV4, places).slice(0, room)) {
     (bySlot[slot] ??= new Map()).set(number, slots.length);
@@ -427,8 +455,8 @@ function regionOfPath(path: string, point: Placement["point"]): Region {
 }
 
 /**
- * Each leaf has the region and layer of its slot in the low 16 bits, and the prefix length above
- * them.
+ * Packs a leaf for each network: the region in bits 0..15, the prefix length in bits 16..23, and
+ * the layer above them. `leafWords` has region and layer by slot.
  */
 function buildLeaves(cover: Cover, leafWords: readonly number[]): Uint32Array {
   const leaves = new Uint32Array(cover.values.length);

@@ -42,6 +42,7 @@ export interface PlaceIndex {
 
 /** A cell with at most this many places is not divided. */
 const CELL_PLACES = 4;
+/** The size of a geohash. */
 const BITS = 32;
 /** Allows for the rounding error of a distance, which is largest near antipodes. */
 const SLACK_KM = 0.01;
@@ -55,6 +56,7 @@ export function geohash(latitude: number, longitude: number): number {
 
 /** Scales a fraction (0 to 1) to 16 bits, and inserts a zero bit before each. */
 function spreadBits(fraction: number): number {
+  // Each step halves the groups of bits and moves them apart: bytes, nibbles, pairs, single bits.
   let bits = Math.min(0xffff, Math.floor(fraction * 0x10000));
   bits = (bits | (bits << 8)) & 0x00ff00ff;
   bits = (bits | (bits << 4)) & 0x0f0f0f0f;
@@ -66,9 +68,12 @@ export function indexPlaces(places: readonly Place[]): PlaceIndex {
   const hashes = places.map(({ latitude, longitude }) => geohash(latitude, longitude));
   const sorted = [...places.keys()].sort((a, b) => hashes[a]! - hashes[b]! || a - b);
 
+  // Divides `members` by this bit of their geohashes. They are sorted and share all higher bits, so
+  // those with a 0 come first.
   const buildCell = (members: readonly number[], bit: number): Cell => {
     if (members.length <= CELL_PLACES || bit < 0) return buildLeaf(places, members);
     const splitIndex = members.findIndex((place) => ((hashes[place]! >>> bit) & 1) === 1);
+    // All members have the same bit: -1 means all zeros, and 0 all ones.
     if (splitIndex <= 0) return buildCell(members, bit - 1);
     return joinCells(
       buildCell(members.slice(0, splitIndex), bit - 1),
@@ -94,6 +99,7 @@ function buildLeaf(places: readonly Place[], members: readonly number[]): Cell {
 }
 
 function joinCells(a: Cell, b: Cell): Cell {
+  // The first three numbers are minima, and the last three maxima.
   const box = a.box.map((side, i) => (i < 3 ? Math.min : Math.max)(side, b.box[i]!));
   const [factor, extraKm] = [Math.min(a.factor, b.factor), Math.min(a.extraKm, b.extraKm)];
   return { places: [], halves: [a, b], box, factor, extraKm };
@@ -101,17 +107,18 @@ function joinCells(a: Cell, b: Cell): Cell {
 
 /** Converts degrees to a point on a sphere of radius 1. */
 function toUnitVector(latitude: number, longitude: number): readonly [number, number, number] {
-  const flat = Math.cos(latitude * RADIANS);
+  const distanceFromAxis = Math.cos(latitude * RADIANS);
   return [
-    flat * Math.cos(longitude * RADIANS),
-    flat * Math.sin(longitude * RADIANS),
+    distanceFromAxis * Math.cos(longitude * RADIANS),
+    distanceFromAxis * Math.sin(longitude * RADIANS),
     Math.sin(latitude * RADIANS),
   ];
 }
 
 /**
- * Returns the `most` smallest sort keys of all places, in ascending order. `keyOf` gives the key of
- * a place. `keyFrom` gives a lower bound for the keys of all places at least that far away.
+ * Returns the `most` smallest sort keys of all places, in ascending order. A key is a number that
+ * the caller makes from a place's distance. `keyOf` gives the key of the place with that index.
+ * `keyFrom` gives a lower bound for the keys of all places at least that far away.
  */
 export function findNearestKeys(
   { root }: PlaceIndex,
@@ -123,6 +130,8 @@ export function findNearestKeys(
   const [x, y, z] = toUnitVector(latitude, longitude);
   const bestKeys: number[] = [];
 
+  // No place in the cell has a smaller key. The straight line to the box (the chord) is converted
+  // to a distance on the surface.
   const lowerBoundKey = ({ box, factor, extraKm }: Cell): number => {
     const dx = Math.max(0, box[0]! - x, x - box[3]!);
     const dy = Math.max(0, box[1]! - y, y - box[4]!);
@@ -148,6 +157,7 @@ export function findNearestKeys(
     const [a, b] = halves;
     const [toA, toB] = [lowerBoundKey(a), lowerBoundKey(b)];
     const isANearer = toA <= toB;
+    // The visit of the nearer half may improve `bestKeys` so much that the other half is skipped.
     if (canImprove(Math.min(toA, toB))) visit(isANearer ? a : b);
     if (canImprove(Math.max(toA, toB))) visit(isANearer ? b : a);
   };

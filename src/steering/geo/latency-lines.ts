@@ -21,6 +21,7 @@ export interface LineError {
 }
 
 export interface Header {
+  /** "," or ";" or a tab; " " stands for any white space. */
   readonly separator: string;
   /** The number of columns. */
   readonly width: number;
@@ -28,6 +29,7 @@ export interface Header {
   readonly client: number;
   readonly pop: number;
   readonly time: number;
+  /** The unit of the time column: 1000 for seconds, 0.001 for microseconds. */
   readonly msPerUnit: number;
 }
 
@@ -56,6 +58,7 @@ const OTHER_FIGURE = /\b(count|samples|jitter|stddev|mdev|var|loss|timestamp)\b/
 export function parseLatencyHeader(line: string): Header | null {
   const separator = findSeparator(line);
   const fields = splitFields(line.replace(/^\s*#\s*/, ""), separator);
+  // A header has at least three titles, and no field that is a number or an address.
   if (fields.filter(Boolean).length < 3) return null;
   if (fields.some((field) => /^[\d.,]+$/.test(field) || parseClientAddress(field) !== null))
     return null;
@@ -89,6 +92,7 @@ function normalizeTitle(title: string): string {
     .trim();
 }
 
+/** Returns the column that matches the first pattern with any match. -1 if none or several do. */
 function findColumn(titles: readonly string[], patterns: readonly RegExp[]): number {
   for (const pattern of patterns) {
     const matches = titles.filter((title) => pattern.test(title));
@@ -108,18 +112,26 @@ function findSeparator(line: string): string {
   return [";", "\t", ","].find((separator) => bare.includes(separator)) ?? " ";
 }
 
-/** Empty fields keep their place. */
+/**
+ * Splits at the separator, except inside double quotes, which are removed. Empty fields keep their
+ * place.
+ */
 function splitFields(line: string, separator: string): string[] {
   const fields = [""];
   for (const [i, part] of (separator === " " ? line.trim() : line).split('"').entries()) {
     const isQuoted = i % 2 === 1;
     const pieces = isQuoted ? [part] : part.split(separator === " " ? /\s+/ : separator);
+    // The first piece continues the current field; each further piece starts a new one.
     fields[fields.length - 1] += pieces.shift()!;
     for (const piece of pieces) fields.push(piece);
   }
   return fields.map((field) => field.trim());
 }
 
+/**
+ * Reads the line by the header's columns, or else by the form of its fields. `pops` has the known
+ * ids.
+ */
 export function parseLatencyLine(
   line: string,
   pops: ReadonlySet<string>,
@@ -168,6 +180,7 @@ function readByHeader(
   header: Header,
 ): Fields | string | null {
   const fields = splitFields(line, header.separator);
+  // The line has too few fields, or values beyond the header's last column.
   if (fields.length < 3 || fields.slice(header.width).some(Boolean)) return null;
   // Blanks and tabs may only align columns, so a shorter line does not show which one is missing.
   if (fields.length < header.width && header.separator.trim() === "") return null;
@@ -176,6 +189,7 @@ function readByHeader(
     return 'it has several addresses: name the client column "client" in the header line';
 
   const titledColumns = [header.client, header.pop, header.time];
+  // What the header does not name is sought by form among the other fields.
   const others = classifyWords(
     fields.filter((_, i) => !titledColumns.includes(i)),
     header.pop < 0 ? pops : NO_POPS,
@@ -185,13 +199,18 @@ function readByHeader(
     pop: header.pop < 0 ? others.pop : (fields[header.pop] ?? ""),
     times: header.time < 0 ? others.times : [(fields[header.time] ?? "").replace(/ ?ms$/, "")],
   };
+  // A line without an address has another layout, unless its client column is just empty.
   return result.address === null && fields[header.client] !== "" ? null : result;
 }
 
 const NO_POPS: ReadonlySet<string> = new Set();
 
-/** A number keeps its comma in quotes or after a tab, as spreadsheets write it. */
+/**
+ * A word ends at a blank, a comma or a quote. But a number such as `12,5` keeps its comma in quotes
+ * or after a tab, as spreadsheets write it.
+ */
 const WORD = /(?<=["\t])\d+,\d+(?:\.\d+)?(?=["\t]|\s*$)|[^\s,"]+/g;
+/** A number such as `1,250`, which may mean 1250 or 1.25. */
 const UNCLEAR_COMMA = /^[1-9]\d{0,2},\d{3}$/;
 
 /** Recognizes the fields by their form. A line with semicolons may have decimal commas. */
@@ -203,6 +222,7 @@ function readByForm(line: string, pops: ReadonlySet<string>): Fields {
   );
 }
 
+/** Picks the first known POP, the first address, and all numbers below DATE_MIN. */
 function classifyWords(words: readonly string[], pops: ReadonlySet<string>): Fields {
   let address: Uint8Array | null = null;
   let pop = "";
@@ -221,9 +241,11 @@ function parseNumber(word: string): number {
   return Number(word.replace(",", /,\d{3}\./.test(word) ? "" : "."));
 }
 
+/** Returns the octets of an address, or of the start of a network. Null for any other word. */
 function parseClientAddress(word: string): Uint8Array | null {
   const address = parseLoggedAddress(word);
   if (address !== null) return address.octets;
+  // `parsePrefix` refuses with a string, so "" here also means that it is no network.
   const prefix = word.includes("/") ? parsePrefix(word) : "";
   return typeof prefix === "string" ? null : prefix.octets;
 }

@@ -60,6 +60,7 @@ export function readMeasurements(
     // Concatenated files have several headers.
     const newHeader = parseLatencyHeader(line);
     header = newHeader ?? header;
+    // A first line without an address is taken for a heading, even if its titles are unknown.
     const isTitle = newHeader !== null || (lineNumber === 1 && parsed.lacksAddress);
     if (isTitle || /^[\s,;"]*$/.test(line)) continue;
 
@@ -75,7 +76,10 @@ export function computePercentile(values: number[], part: number): number {
   return values.sort((a, b) => a - b)[Math.ceil(values.length * part) - 1]!;
 }
 
-/** Identifies the address's network: its /24 as a negative number, or its IPv6 /32. */
+/**
+ * Identifies the address's network: its /24 as a negative number, or its IPv6 /32 as a number from
+ * 0 up. `keyHigh` gives the first 32 bits.
+ */
 const networkKey = (octets: Uint8Array): number =>
   octets.length === 4 ? -1 - (keyHigh(octets) >>> 8) : keyHigh(octets);
 
@@ -91,10 +95,14 @@ export function readLatencies(
     const key = `${region} ${pop}`;
     const cell = cells.get(key) ?? { region, pop, all: new Map<number, number[]>() };
     cells.set(key, cell);
+    // Without `isByNetwork` all samples share one list, and the median below is of one figure.
     const network = isByNetwork ? networkKey(address) : 0;
+    // Appends to the network's list, or starts that list.
     if (!cell.all.get(network)?.push(ms)) cell.all.set(network, [ms]);
   };
 
+  // A provider's region has the clients of one large AS within its parent region. Its samples count
+  // for both.
   const parents = indexParents(map.regions);
   const problems = readMeasurements(text, pops, (address, pop, ms) => {
     const region = findRegionIndex(map, address);
@@ -122,6 +130,7 @@ function completeProviders(
   const byRegion = Map.groupBy(rows, ({ region }) => region);
   for (const [region, parent] of parents) {
     const inherited = (byRegion.get(parent) ?? []).map((row) => ({ ...row, region }));
+    // The parent has every sample of the provider, so equal lengths mean the same POPs.
     if (byRegion.get(region)?.length !== inherited.length) byRegion.set(region, inherited);
   }
   return [...byRegion.values()].flat();
@@ -141,6 +150,7 @@ function findRegionIndex(
   { v4Starts, v4Leaves, v6High, v6Low, v6Leaves }: FoldedMap,
   octets: Uint8Array,
 ): number {
+  // `high` is the first 32 bits of the address, and `low` the next 32 of an IPv6 address.
   const view = new DataView(octets.buffer, octets.byteOffset);
   const high = view.getUint32(0);
   const low = octets.length === 4 ? 0 : view.getUint32(4);
@@ -155,6 +165,7 @@ function findRegionIndex(
     if (startsAfter(middle)) to = middle;
     else from = middle;
   }
+  // The low 16 bits of a leaf are the index of its region.
   return leaves[from]! & 0xffff;
 }
 

@@ -12,8 +12,10 @@
  *   over it    ──────x─────────.─────────   `.` is NONE: transparent
  *   folded     ──a───x─────────b─────────
  *
- * Keys have 64 bits: an IPv6 address without its interface half, or an IPv4 address followed by
- * zeros. So both families share every line, and only the longest prefix length differs.
+ * A start is a *key* of 64 bits, held in two halves, `high` and `low`. It is an IPv6 address
+ * without its interface half, or an IPv4 address followed by zeros. So both families share all
+ * code, and only the longest prefix length differs. A *run* is the range of keys from one start to
+ * the next.
  *
  * Invariants
  *   P1  Starts rise strictly, the first is 0, and neighbours have different values.
@@ -70,6 +72,7 @@ export function stepsFromNetworks(
   const steps = createSteps();
   appendStep(steps, 0, 0, otherwise);
 
+  // The first key after the previous network.
   let endHigh = 0;
   let endLow = 0;
   for (let i = 0; i < highs.length; i += 1) {
@@ -82,6 +85,7 @@ export function stepsFromNetworks(
     );
     appendStep(steps, high, low, valueAt(i));
 
+    // The end is the start plus the network's size, with a carry from the low half to the high one.
     endHigh = high;
     endLow = low;
     if (length <= 32) endHigh += POWERS_OF_TWO[32 - length]!;
@@ -90,6 +94,7 @@ export function stepsFromNetworks(
       endHigh += 1;
       endLow = 0;
     }
+    // A gap begins there, unless the address space ends. An adjacent network overrides this step.
     if (endHigh < TWO_32) appendStep(steps, endHigh, endLow, otherwise);
   }
   return steps;
@@ -151,8 +156,12 @@ export function sweepSteps(
   }
 }
 
-/** The unique minimal cover by aligned networks (P2). `bits` is 32 or 64. */
+/**
+ * Returns the unique minimal cover by aligned networks (P2). `bits` is 32 for IPv4 and 64 for IPv6.
+ * For example, the run from 10.0.1.0 to 10.0.3.255 becomes 10.0.1.0/24 and 10.0.2.0/23.
+ */
 export function coverFromSteps(steps: Steps, bits: 32 | 64): Cover {
+  // The arguments are only initial capacities. IPv4 has no `lows`.
   const highs = createList(steps.values.size + 64);
   const lows = createList(bits === 32 ? 0 : steps.values.size + 64);
   const values = createList(steps.values.size + 64);
@@ -171,6 +180,7 @@ export function coverFromSteps(steps: Steps, bits: 32 | 64): Cover {
       lastLow = 0xffffffff;
     }
 
+    // Cuts the largest possible network from the front of the run, until the run is used up.
     while (high < lastHigh || (high === lastHigh && low <= lastLow)) {
       const hostBits = blockBits(high, low, lastHigh, lastLow);
       push(highs, high);
@@ -197,6 +207,7 @@ export function coverFromSteps(steps: Steps, bits: 32 | 64): Cover {
 
 /** log2 of the largest aligned block that starts at (high, low) and does not pass the last key. */
 function blockBits(high: number, low: number, lastHigh: number, lastLow: number): number {
+  // A block must start at a multiple of its size, so the trailing zeros of the key limit it.
   const alignmentBits =
     low !== 0 ? trailingZeros(low) : 32 + (high !== 0 ? trailingZeros(high) : 32);
 
@@ -206,7 +217,9 @@ function blockBits(high: number, low: number, lastHigh: number, lastLow: number)
     spanLow += TWO_32;
     spanHigh -= 1;
   }
-  // A block of 2^k keys fits if 2^k − 1 ≤ span.
+  // The span is the number of keys minus one, so a block of 2^k keys fits if 2^k − 1 ≤ span. With a
+  // span of n bits, k is n if they are all ones, and otherwise n − 1: span 7 gives 3, and span 6
+  // gives 2.
   const spanBits = spanHigh !== 0 ? 64 - Math.clz32(spanHigh) : 32 - Math.clz32(spanLow);
   const isAllOnes = spanLow === lowOnes(spanBits) && spanHigh === lowOnes(spanBits - 32);
   return Math.min(alignmentBits, isAllOnes ? spanBits : spanBits - 1);
@@ -218,6 +231,7 @@ function lowOnes(count: number): number {
 }
 
 function trailingZeros(word: number): number {
+  // `word & -word` keeps only the lowest set bit. The word must not be 0.
   return 31 - Math.clz32(word & -word);
 }
 
@@ -232,6 +246,7 @@ function createSteps(capacity = 1024): Steps {
 function appendStep(steps: Steps, high: number, low: number, value: number): void {
   const { values } = steps;
   let last = values.size - 1;
+  // The last step has the same start, so it is removed.
   if (last >= 0 && steps.high.items[last] === high && steps.low.items[last] === low) {
     steps.high.size = steps.low.size = values.size = last;
     last -= 1;

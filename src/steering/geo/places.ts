@@ -15,7 +15,7 @@ import { addMapFault, type Findings } from "./rules.ts";
 import type { MapRules, PlacedPop, PlacedRule, Region } from "./types.ts";
 
 export interface Placement {
-  /** "" if unknown. */
+  /** A location path such as `EU/DE`; "" if unknown. */
   readonly location: string;
   readonly point: Point | null;
 }
@@ -23,6 +23,7 @@ export interface Placement {
 export interface PlaceInput {
   readonly map: MapRules;
   readonly pops: readonly PlacedPop[];
+  /** The mean coordinates of subdivisions and cities, by path. */
   readonly means: Means;
   /**
    * The partition of geography alone, and that of all layers. Their values are slots (see
@@ -32,6 +33,7 @@ export interface PlaceInput {
   readonly v6: { readonly geo: Steps; readonly folded: Steps };
   /** By slot: the region's name, which for geography is a path; "" for `default`. */
   readonly slotPaths: readonly string[];
+  /** Collects the faults. */
   readonly findings: Findings;
 }
 
@@ -45,6 +47,7 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
     placed.set(name, { name, location: place.location, latitude, longitude });
   };
 
+  // The placement of `default`, and of rules for which no place is found.
   let fallback: Placement = { location: "", point: null };
   if (map.defaultLocation !== "") {
     if (parseLocation(map.defaultLocation) === null) {
@@ -65,6 +68,7 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
     ...map.networks.map((rule) => ({ name: `net/${rule.name}`, rule })),
   ];
   const needsGeography = rules.some(({ rule }) => rule.location === null);
+  // IPv4 comes first, so it wins if it has a place for the rule.
   const byGeography = needsGeography
     ? [findMainPlaces(input.v4, slotPaths), findMainPlaces(input.v6, slotPaths)]
     : [];
@@ -78,6 +82,10 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
   return placed;
 }
 
+/**
+ * Places one rule. Its `location`, the id of a POP or a path, replaces `inferred`. Its own
+ * coordinates then replace the point, but not the location.
+ */
 function placeRule(
   name: string,
   rule: PlacedRule,
@@ -133,10 +141,12 @@ function findMainPlaces(
   family: PlaceInput["v4"],
   slotPaths: readonly string[],
 ): ReadonlyMap<string, string> {
+  // By the name of a rule and by path: how much of the address space they share.
   const sizes = new Map<string, Map<string, number>>();
   const add = (ruleSlot: number, geoSlot: number, size: number): void => {
     const name = slotPaths[ruleSlot]!;
     const path = slotPaths[geoSlot]!;
+    // Skips addresses that have no place, or that belong to no rule.
     if (path === "" || !/^(net|asn)\//.test(name)) return;
     const byPath = sizes.get(name) ?? new Map<string, number>();
     sizes.set(name, byPath.set(path, (byPath.get(path) ?? 0) + size));
@@ -145,8 +155,9 @@ function findMainPlaces(
   let lastRule = 0;
   let lastGeo = 0;
   let lastKey = 0;
-  // A key is one float in units of a /32. Its lost last digits do not change which place is
-  // largest.
+  // The size of a piece is known only when the next one starts, so each call adds the previous
+  // piece. A key is the start address as one float, in units of a /32. Its lost last digits do not
+  // change which place is largest.
   sweepSteps(family.folded, family.geo, (high, low, rule, geo) => {
     const key = high + low / 2 ** 32;
     add(lastRule, lastGeo, key - lastKey);

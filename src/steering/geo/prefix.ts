@@ -60,6 +60,7 @@ export function parsePrefix(text: string): Prefix | PrefixRefusal {
 
   const lengthText = text.slice(slash + 1);
   const length = Number(lengthText);
+  // The length is a decimal number without leading zeros.
   if (!/^(0|[1-9]\d{0,2})$/.test(lengthText) || length > address.octets.length * 8) {
     return "length out of range";
   }
@@ -102,6 +103,8 @@ export function covers(outer: Prefix, inner: Prefix): boolean {
 export function contains({ octets, length }: Prefix, address: Uint8Array): boolean {
   if (octets.length !== address.length) return false;
   for (let bit = 0; bit < length; bit += 8) {
+    // The mask has the bits of this octet that belong to the prefix: with 3 bits left, its low
+    // octet is 0xe0.
     const mask = length - bit >= 8 ? 0xff : 0xff00 >>> (length - bit);
     if (((octets[bit >>> 3]! ^ address[bit >>> 3]!) & mask & 0xff) !== 0) return false;
   }
@@ -123,6 +126,7 @@ function isZeroBeyond(octets: Uint8Array, length: number): boolean {
 /** Returns the network of this length that contains the address. */
 export function truncateToPrefix({ family, octets }: Address, length: number): Prefix {
   const octetCount = Math.ceil(length / 8);
+  // The bits of the last octet that lie beyond the prefix.
   const spareBits = octetCount * 8 - length;
   const network = octets.slice().fill(0, octetCount);
   if (spareBits > 0) network[octetCount - 1] = network[octetCount - 1]! & (0xff << spareBits);

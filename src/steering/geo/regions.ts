@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Derives regions from the records of a database: the name of a record at the granularity of a map,
- * and the coordinates of each name.
+ * and the coordinates of each name. The name is a location *path*:
+ * continent/country/subdivision/city, cut off at the granularity, such as `EU/DE`.
+ * `listPathAncestors` lists a path itself and then each path that contains it, the finest first.
  *
  * Coordinates of countries and continents are those of countries.ts, so that they do not move with
  * every database. Those of subdivisions and cities are the mean of their networks. It is computed
@@ -28,6 +30,7 @@ export type Means = ReadonlyMap<string, Point>;
 
 type Granularity = MapRules["granularity"];
 
+/** The number of parts of a path at each granularity. */
 const depths = { continent: 1, country: 2, subdivision: 3, city: 4 } as const;
 
 /** Layers by the depth of a path. Index 0 is the empty path. */
@@ -51,6 +54,7 @@ const vagueCodes: ReadonlyMap<string, string> = new Map([
 /** The location path of a record at a granularity (R2). "" if the record has no place. */
 export function pathOfRecord(record: GeoRecord, granularity: Granularity): string {
   const continent = continentOf(record.country);
+  // Without a known country, only the continent can be given.
   if (continent === null) {
     const vague = vagueCodes.get(record.country) ?? record.continent;
     return continents.has(vague) ? vague : "";
@@ -62,6 +66,7 @@ export function pathOfRecord(record: GeoRecord, granularity: Granularity): strin
   const country = `${continent}/${record.country}`;
   const subdivision = cleanName(record.subdivision);
   const city = cleanName(record.city);
+  // A city without a subdivision has a placeholder in its path.
   if (depth === 4 && city !== "") return `${country}/${subdivision || NO_SUBDIVISION}/${city}`;
   return depth >= 3 && subdivision !== "" ? `${country}/${subdivision}` : country;
 }
@@ -69,6 +74,7 @@ export function pathOfRecord(record: GeoRecord, granularity: Granularity): strin
 /** Shortens a location path to the granularity of a map. */
 export function truncatePath(path: string, granularity: Granularity): string {
   const parts = path.split("/").slice(0, depths[granularity]);
+  // The first ancestor is the path itself, unless it ends in the placeholder for no subdivision.
   return listPathAncestors(parts.join("/"))[0]!;
 }
 
@@ -84,10 +90,12 @@ export function buildPathAliases(
   const aliases = new Map<string, string>();
   if (depths[granularity] < 3) return aliases;
 
+  // Caches `codeOf`. Null if a subdivision has no known code.
   const codes = new Map<string, string | null>();
   for (const record of database?.records ?? []) {
     const name = `${record.country} ${record.subdivision}`;
     if (!codes.has(name)) codes.set(name, codeOf(record.country, record.subdivision));
+    // The other spelling. A record with `subdivisionName` has the code in `subdivision`.
     const subdivision = record.subdivisionName ?? codes.get(name)!;
     if (subdivision === null || subdivision === record.subdivision) continue;
 
@@ -127,6 +135,7 @@ export function computeMeanCoordinates(database: WalkedDatabase | null): Means {
   }
 
   for (const [path, sum] of sums) {
+    // Vectors that cancel out have no direction.
     if (sum.x === 0 && sum.y === 0 && sum.z === 0) continue;
     means.set(path, {
       latitude: toRoundedDegrees(Math.atan2(sum.z, Math.hypot(sum.x, sum.y))),
@@ -142,6 +151,8 @@ export function pointOfPath(path: string, means: Means): Point | null {
     const mean = means.get(name);
     if (mean !== undefined) return mean;
     const [continent = "", country, ...finer] = name.split("/");
+    // A subdivision or city without a mean is skipped. Countries and continents have fixed
+    // coordinates.
     if (finer.length > 0) continue;
     const row = country === undefined ? continents.get(continent) : countries.get(country);
     if (row !== undefined) return { latitude: row.latitude, longitude: row.longitude };
@@ -163,6 +174,7 @@ function countNetworksByRecord(database: WalkedDatabase): Float64Array {
   return counts;
 }
 
+/** Makes a name fit for a path. "" if it is empty or would look like the placeholder. */
 function cleanName(name: string): string {
   const clean = cleanPathPart(name);
   return clean === NO_SUBDIVISION ? "" : clean;

@@ -56,14 +56,16 @@ export interface ResolverList {
 
 /**
  * Whether the resolver is in the expected column, judged by the header or by the addresses.
- * `turned`: the columns seem to be swapped. `few`: no network is paired with USERS_MIN others, so
- * the uses locate no resolver.
+ * `right`: it is. `turned`: the columns seem to be swapped. `unknown`: both columns look equally
+ * like resolvers. `few`: no network is paired with USERS_MIN others, so the uses locate no
+ * resolver.
  */
 type ColumnOrder = "right" | "turned" | "unknown" | "few";
 
 /** Indexes of the columns that a header line names. */
 interface Columns {
   readonly resolver: number;
+  /** The column of the user's address or of the location. */
   readonly other: number;
 }
 
@@ -76,9 +78,11 @@ export function readResolvers(text: string): ResolverList {
   let columns: Columns | null = null;
 
   text.split(/\r\n|\r|\n/).forEach((line, i) => {
+    // Skips comments, and lines that have only separators.
     if (/^[\s,;"]*(#|$)/.test(line)) return;
 
     const fields = splitListColumns(line);
+    // Before the first entry, a line is a title if none of its fields begins like an address.
     const mayBeTitle = rows.length + uses.length + problems.skipped === 0;
     if (mayBeTitle && !fields.some((field) => /^(\d|[\da-f]*:)/i.test(field))) {
       columns = parseHeader(fields) ?? columns;
@@ -153,6 +157,8 @@ function readLine(
 function parseLocationAnyCase(text: string): string | null {
   // Invalid UTF-8 would give a city that no policy can name.
   if (!/^[a-z]{2}(\/|$)/i.test(text) || text.includes("\ufffd")) return null;
+  // Continent and country are codes, and so is a subdivision of up to three characters. Names keep
+  // their case.
   const path = text
     .split("/")
     .map((part, depth) =>
@@ -204,6 +210,7 @@ const KNOWN_RESOLVERS = new Set([
  * user few resolvers.
  */
 function guessColumnOrder(uses: readonly Use[]): ColumnOrder {
+  // For the first and the second column: the networks that each of its networks is paired with.
   const partners = [new Map<string, Set<string>>(), new Map<string, Set<string>>()] as const;
   const wellKnownCounts = [0, 0] as [number, number];
 
@@ -232,6 +239,7 @@ export function placeResolvers(
   geo: WalkedDatabase | null,
   granularity: MapRules["granularity"],
 ): readonly ResolverNetwork[] {
+  // By the network of a resolver: the location path of each distinct network of its users.
   const users = new Map<string, { readonly prefix: Prefix; readonly paths: Map<string, string> }>();
   for (const { resolver, user } of geo === null ? [] : uses) {
     const key = printPrefix(resolver);
@@ -255,6 +263,8 @@ export function findMajorityPath(paths: readonly string[]): string | null {
   const counts = new Map<string, number>();
   for (const path of paths.flatMap(listPathAncestors))
     counts.set(path, (counts.get(path) ?? 0) + 1);
+  // A path without a slash is only a continent. The majorities contain each other, so the longest
+  // path is the most specific.
   const shared = [...counts].filter(([path, n]) => path.includes("/") && 2 * n > paths.length);
   return shared.map(([path]) => path).sort((a, b) => b.length - a.length)[0] ?? null;
 }
@@ -284,9 +294,11 @@ function lookUpPath(
     else from = middle + 1;
   }
 
+  // The last network that starts at or before the address. The address may lie in the gap after it.
   const i = from - 1;
   if (i < 0) return "";
   const length = lengths[i]!;
+  // Compares the highest `bits` bits of two 32-bit words.
   const haveSameBits = (a: number, b: number, bits: number): boolean =>
     bits <= 0 || (a ^ b) >>> (32 - Math.min(32, bits)) === 0;
   const isInside =
@@ -297,6 +309,7 @@ function lookUpPath(
 /** Maps use only the first 64 bits of an IPv6 address. */
 const V6_BITS = 64;
 
+/** Parses an address or a network, and cuts it to at most 64 bits. A string is the error. */
 function parseResolverNetwork(text: string): Prefix | PrefixRefusal {
   const address = parseLoggedAddress(text);
   if (address !== null)

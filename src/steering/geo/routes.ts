@@ -65,8 +65,8 @@ const KM_PER_MS = 60;
 const CHINA_KM = 4000;
 
 /**
- * The gateways of each area. The key lists its countries, or parts of countries; `EU/` is the rest
- * of Europe.
+ * The gateways of each area. The key is the id of the area, and lists its countries, or parts of
+ * countries; `EU/` is all of Europe that no other key names.
  */
 const AREAS: Readonly<Record<string, readonly Hub[]>> = {
   "EU/ TR GE AM AZ": ["london", "frankfurt", "marseille"],
@@ -120,7 +120,10 @@ const AREA_BY_PLACE = new Map(
   Object.keys(AREAS).flatMap((area) => area.split(" ").map((place) => [place, area])),
 );
 
-/** `place`: a country, or a part of one, as in AU/west. */
+/**
+ * Returns the id of the area of `place`, which is a country or a part of one, as in AU/west. The
+ * first of these that an area lists decides: the place, its country, its continent.
+ */
 function areaOf(place: string): string {
   const country = place.slice(0, 2);
   const keys = [place, country, `${continentOf(country)}/`];
@@ -130,10 +133,12 @@ function areaOf(place: string): string {
 const kmTo = ({ latitude, longitude }: Point, hub: Hub): number =>
   distanceKm(latitude, longitude, HUBS[hub][1], HUBS[hub][2]);
 
+/** The result of `computeHubDistances`, computed at its first use. */
 let betweenHubs: readonly Float64Array[] | undefined;
 
 /** Computes the shortest distance between every two hubs (Floyd-Warshall). */
 function computeHubDistances(): Float64Array[] {
+  // The direct links: a cable, or else the great circle between hubs of one area.
   const distances = HUB_NAMES.map((from) => {
     const [country, latitude, longitude] = HUBS[from];
     return Float64Array.from(HUB_NAMES, (to) => {
@@ -150,7 +155,10 @@ function computeHubDistances(): Float64Array[] {
   return distances;
 }
 
-/** Western Australia and the Pacific south of Russia have their own cables. POPs name no state, so coordinates decide. */
+/**
+ * Returns the area of a point in a country. Western Australia and the south of Russia's Pacific
+ * coast have their own cables. POPs name no state, so coordinates decide.
+ */
 export function findArea(country: string, { latitude, longitude }: Point): string {
   if (country === "AU" && longitude < 129) return "AU/west";
   if (country === "RU" && longitude > 125 && latitude < 58) return "RU/east";
@@ -167,9 +175,11 @@ export function hadOtherArea(point: Point, country: string): boolean {
   );
   const distanceTo = ([, latitude, longitude]: readonly [string, number, number]): number =>
     distanceKm(point.latitude, point.longitude, latitude, longitude);
+  // Hubs and centres are both [country, latitude, longitude].
   const [nearest] = [...Object.values(HUBS), ...centres].sort(
     (a, b) => distanceTo(a) - distanceTo(b),
   );
+  // `continentOf` gives null for a country that is missing or unknown.
   return (
     areaOf(continentOf(country) === null ? nearest![0] : country) !==
     toRoutedPlace(point, country).area
@@ -189,6 +199,7 @@ export function toRoutedPlace(point: Point, knownCountry = ""): Routed {
   );
 
   const hubDistances = (betweenHubs ??= computeHubDistances());
+  // A hub of the place's own area is reached directly, and any other through the best gateway.
   const toHubs = Float64Array.from(HUB_NAMES, (hub, to) =>
     areaOf(HUBS[hub][0]) === area
       ? kmTo(point, hub)
@@ -211,6 +222,7 @@ export function routeKm(a: Routed, b: Routed): number {
   const direct = distanceKm(a.latitude, a.longitude, b.latitude, b.longitude);
   if (a.area === b.area) return direct;
 
+  // Traffic between areas passes a gateway of one of them; the best one counts.
   let shortest = Infinity;
   for (const hub of [...a.gateways, ...b.gateways])
     shortest = Math.min(shortest, a.toHubs[hub]! + b.toHubs[hub]!);

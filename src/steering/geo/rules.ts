@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks the network rules and ASN rules of a map, and turns lists of prefixes into a layer
- * (partition.ts). It also has the collector for the faults of a map.
+ * Checks the network rules and ASN rules of a map, and turns lists of prefixes into a layer: a
+ * value for each address (`Steps` of partition.ts). It also has the collector for the faults of a
+ * map.
  *
  * Operator networks may be nested; the longer prefix wins. So they are split by depth of nesting:
  * the networks of one depth are disjoint, and each depth overrides the one around it.
@@ -14,6 +15,7 @@ import type { MapRules } from "./types.ts";
 
 export interface PrefixValue {
   readonly prefix: Prefix;
+  /** What the layer gives the addresses of this prefix: a slot of build.ts. */
   readonly value: number;
 }
 
@@ -36,7 +38,9 @@ export function readNetworkRules(
   values: readonly number[],
   findings: Findings,
 ): readonly PrefixValue[] {
+  // IPv6 networks whose addresses contain an IPv4 address. Such clients are looked up as IPv4.
   const embedded = embeddedPrefixes.map((text) => parsePrefix(text) as Prefix);
+  // The name of the rule that has each prefix.
   const owners = new Map<string, string>();
   const list: PrefixValue[] = [];
 
@@ -53,6 +57,7 @@ export function readNetworkRules(
         continue;
       }
 
+      // A valid IPv4 prefix has one spelling only; an IPv6 prefix has several.
       const key = prefix.family === 4 ? text : printPrefix(prefix);
       const owner = owners.get(key);
       if (owner !== undefined) {
@@ -109,6 +114,8 @@ export function readAsnRules(
 export function stepsOfPrefixes(list: readonly PrefixValue[], family: 4 | 6): Steps {
   const sorted = list.filter((p) => p.prefix.family === family).toSorted(comparePrefixes);
 
+  // `levels[n]` gets the prefixes that lie inside n others. `enclosing` is a stack of the prefixes
+  // around the current one, the outermost first.
   const levels: PrefixValue[][] = [];
   const enclosing: Prefix[] = [];
   for (const entry of sorted) {

@@ -40,11 +40,14 @@ export interface Region {
  * neighbours are merged to the largest aligned networks.
  */
 export interface FoldedMap {
-  /** Sorted by name. The leaf words index into it. */
+  /** Sorted by name. Leaves refer to a region by its index here. */
   readonly regions: readonly Region[];
   /** First address of each IPv4 network. */
   readonly v4Starts: Uint32Array;
-  /** region | prefix length << 16 | layer << 24, see leafLayers of src/base/layout/table.ts. */
+  /**
+   * One packed *leaf* for each network: region | prefix length << 16 | layer << 24. The layer shows
+   * which source assigned the region; see leafLayers of src/base/layout/table.ts.
+   */
   readonly v4Leaves: Uint32Array;
   /** First address of each IPv6 network: bits 0..31 and 32..63. None is longer than /64. */
   readonly v6High: Uint32Array;
@@ -86,6 +89,9 @@ export interface WalkedDatabase {
   readonly fields?: readonly string[];
   /** One record for each distinct offset in the data section that a network points to. */
   readonly records: readonly GeoRecord[];
+  /**
+   * The networks of each family are in parallel arrays: first address, prefix length and record.
+   */
   readonly v4Starts: Uint32Array;
   readonly v4Lengths: Uint8Array;
   /** Index into `records`. */
@@ -125,6 +131,8 @@ export interface MapRules {
   readonly granularity: "continent" | "country" | "subdivision" | "city";
   readonly networks: readonly (PlacedRule & { readonly prefixes: readonly string[] })[];
   readonly asns: readonly (PlacedRule & { readonly asns: readonly number[] })[];
+  /** The location path of clients that no layer covers. "" for none. */
   readonly defaultLocation: string;
+  /** Large providers get regions of their own. */
   readonly splitsProviders?: true;
 }
