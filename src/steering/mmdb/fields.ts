@@ -46,6 +46,8 @@ export function createFieldReader(
       return octets.toString("latin1", from, head.next);
     }
 
+    // For a pointer, `size` is its target. Reading the target overwrites `head`, so `next` is
+    // restored afterwards.
     const { size: target, next } = head;
     let key = keys.get(target);
     if (key === undefined) {
@@ -57,6 +59,8 @@ export function createFieldReader(
     return key;
   };
 
+  // Reads the wanted items of the map or array whose header is in `head`, and skips the others. An
+  // array also becomes an object, with its indices as keys.
   const readContainer = (wantedKeys: KeyTree, isMap: boolean): unknown => {
     const values: Record<string, unknown> = {};
     const { size } = head;
@@ -78,6 +82,8 @@ export function createFieldReader(
     return values;
   };
 
+  // Reads any value, and leaves `head.next` behind it; for a pointer, behind the pointer itself. It
+  // recurses through `readContainer`; guard.ts has limited the depth.
   const readValue = (offset: number, wantedKeys: KeyTree): unknown => {
     readHead(octets, offset, base, head);
     const { type, size, next } = head;
@@ -87,6 +93,7 @@ export function createFieldReader(
       return value;
     }
     if (isContainer(type)) return readContainer(wantedKeys, type === types.MAP);
+    // A boolean has its value in the size field, and no further octets.
     head.next = type === types.BOOLEAN ? next : next + size;
     return readScalar(octets, type, next, size);
   };
@@ -113,6 +120,7 @@ export function listRecordFieldNames(
   for (let remaining = head.size, keyOffset = head.next; remaining > 0; remaining -= 1) {
     readHeadAfterPointers(keyOffset);
     names.push(octets.toString("utf8", head.next, head.next + head.size));
+    // Skips the key, and then its value.
     keyOffset = skipValue(octets, skipValue(octets, keyOffset, base, head), base, head);
   }
   return names;
@@ -142,16 +150,19 @@ function readHead(
   base: number,
   head: { type: number; size: number; next: number },
 ): void {
+  // The control octet has the type in its top 3 bits, and the size in the other 5.
   const control = octets[offset]!;
   head.type = control >>> 5;
   head.next = offset + 1;
 
   if (head.type === types.POINTER) {
     head.size = pointerTarget(octets, control, offset + 1, base);
+    // Bits 3 and 4 give the number of the pointer's further octets, minus one.
     head.next = offset + 2 + ((control >>> 3) & 3);
     return;
   }
 
+  // Type 0 means that the next octet has the type, minus 7.
   if (head.type === 0) {
     head.type = octets[offset + 1]! + 7;
     head.next += 1;
@@ -161,6 +172,7 @@ function readHead(
   // The sizes 29, 30 and 31 mean that 1, 2 or 3 further octets hold the size.
   if (head.size < 29) return;
   const extraOctets = head.size - 28;
+  // Each range begins where the previous one ends: 285 = 29 + 2^8, and 65821 = 285 + 2^16.
   const sizeBase = head.size === 29 ? 29 : head.size === 30 ? 285 : 65821;
   head.size = sizeBase + readUint(octets, head.next, extraOctets);
   head.next += extraOctets;

@@ -34,6 +34,7 @@ export const MARKER_SIZE = MARKER.length;
 
 /** A city record with names in eight languages has a few hundred parts. */
 const VALUE_STEPS_MAX = 10_000;
+/** Most levels of containers and pointers in one value. */
 const DEPTH_MAX = 24;
 /**
  * The budget of a file is this many steps per octet, plus STEPS_FREE. Real city databases need less
@@ -91,6 +92,7 @@ export function createGuard(octets: Uint8Array, end: number): Guard {
  */
 export function findMetadataMarker(octets: Uint8Array): number {
   let matched = 0;
+  // Scans backwards, and matches the marker from its last octet. A mismatch resets `matched` to 0.
   for (let offset = octets.length - 2; offset >= 0; offset -= 1) {
     matched += octets[offset] === MARKER[MARKER_SIZE - 1 - matched] ? 1 : -matched;
     if (matched === MARKER_SIZE) return offset;
@@ -109,7 +111,11 @@ export function isSound(guard: Guard, offset: number, base: number): boolean {
   return sound;
 }
 
-/** Returns the offset at which the value ends, or −1 if it is invalid or exceeds a budget. */
+/**
+ * Returns the offset at which the value ends, or −1 if it is invalid or exceeds a budget. It
+ * recurses into the items of containers and the targets of pointers. Each call costs a step, so the
+ * recursion ends.
+ */
 function skipValue(guard: Guard, offset: number, base: number, depth: number): number {
   const { octets, end } = guard;
   guard.valueSteps -= 1;
@@ -130,6 +136,7 @@ function skipValue(guard: Guard, offset: number, base: number, depth: number): n
   if (size >= 29) {
     const extraOctets = size - 28;
     if (next + extraOctets > end) return -1;
+    // Each range begins where the previous one ends: 285 = 29 + 2^8, and 65821 = 285 + 2^16.
     const sizeBase = size === 29 ? 29 : size === 30 ? 285 : 65821;
     size = sizeBase + readUint(octets, next, extraOctets);
     next += extraOctets;
@@ -138,8 +145,10 @@ function skipValue(guard: Guard, offset: number, base: number, depth: number): n
   if (isContainer(type)) {
     return skipContainerItems(guard, next, type === types.MAP, size, base, depth);
   }
+  // A boolean has its value in the size field, and no further octets.
   if (type === types.BOOLEAN) return size <= 1 ? next : -1;
   if (type === types.STRING || type === types.BYTES) {
+    // Long data costs one more step for each 16 octets.
     guard.valueSteps -= size >>> 4;
     return next + size <= end ? next + size : -1;
   }
@@ -149,6 +158,7 @@ function skipValue(guard: Guard, offset: number, base: number, depth: number): n
   return next + size <= end ? next + size : -1;
 }
 
+/** Like `skipValue`, for the `count` items of an array, or pairs of key and value of a map. */
 function skipContainerItems(
   guard: Guard,
   offset: number,
@@ -174,11 +184,13 @@ function skipContainerItems(
 function isKey(guard: Guard, offset: number, base: number): boolean {
   if (offset >= guard.end) return false;
   const control = guard.octets[offset]!;
+  // The top 3 bits of a control octet are the type.
   if (control >>> 5 !== types.POINTER) return control >>> 5 === types.STRING;
   const target = pointerTarget(guard.octets, control, offset + 1, base);
   return target < guard.end && guard.octets[target]! >>> 5 === types.STRING;
 }
 
+/** Checks the target of a pointer. Returns the offset behind the pointer itself, or −1. */
 function skipPointer(
   guard: Guard,
   control: number,
@@ -203,6 +215,8 @@ export function pointerTarget(
   offset: number,
   base: number,
 ): number {
+  // The control octet is `001ssvvv`: ss + 1 octets follow, and vvv are the top bits of the value,
+  // unless 4 follow. The ranges begin at 0, at 2048 = 2^11, and at 526336 = 2^11 + 2^19.
   const top = control & 7;
   switch ((control >>> 3) & 3) {
     case 0:
@@ -224,6 +238,7 @@ export function isContainer(type: number): boolean {
   return type === types.MAP || type === types.ARRAY;
 }
 
+/** Reads a big-endian number of `size` octets. */
 export function readUint(octets: Uint8Array, offset: number, size: number): number {
   let value = 0;
   for (let i = 0; i < size; i += 1) value = value * 256 + (octets[offset + i] ?? 0);

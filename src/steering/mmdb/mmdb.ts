@@ -41,6 +41,7 @@ const FIELD_NAME_MAX = 40;
  * blocks until it has finished, so call it in a compiler worker.
  */
 export function readMmdb(file: string): Result<WalkedDatabase> {
+  // A string is the reason why the file cannot be read.
   const octets = readRegular(file);
   if (typeof octets !== "string") return walkMmdb(octets, file);
   return bad([fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, octets)]);
@@ -56,18 +57,21 @@ export function walkMmdb(octets: Uint8Array, file: string): Result<WalkedDatabas
 }
 
 function walkOrThrow(octets: Buffer, file: string): Result<WalkedDatabase> {
+  // The magic number of gzip.
   if (octets[0] === 0x1f && octets[1] === 0x8b)
     throw new Corruption("it is compressed: unpack it with gzip -d");
 
   const marker = findMetadataMarker(octets);
   if (marker < 0) throw new Corruption("it has no metadata");
   const guard = createGuard(octets, octets.length);
+  // The metadata begins after the marker, and its pointers are relative to that offset.
   if (!isSound(guard, marker + MARKER_SIZE, marker + MARKER_SIZE)) {
     throw new Corruption("its metadata is damaged");
   }
 
   const reader = openReader(octets);
   const { metadata } = reader;
+  // The file is: search tree, separator, data section, marker, metadata.
   const tree: Tree = {
     octets,
     nodeCount: metadata.nodeCount,
@@ -126,14 +130,19 @@ function checkMetadata(tree: Tree, majorVersion: unknown): void {
   }
 
   if (tree.dataSize < 0) throw new Corruption("it is incomplete: the tree is larger than the file");
-  const dataStart = (tree.nodeCount * tree.recordSize) / 4;
-  for (let i = dataStart; i < dataStart + SEPARATOR_SIZE; i += 1) {
+  // A node has two records of `recordSize` bits, which is recordSize / 4 octets.
+  const treeSize = (tree.nodeCount * tree.recordSize) / 4;
+  for (let i = treeSize; i < treeSize + SEPARATOR_SIZE; i += 1) {
     if (tree.octets[i] !== 0)
       throw new Corruption("the separator between tree and data is missing");
   }
 }
 
-/** Decodes each distinct data offset once, in the order of the networks that point there. */
+/**
+ * Decodes each distinct data offset once, in the order of the networks that point there. `indexes`
+ * maps an offset to its index in `records`, and `fields` has names of top-level fields, for
+ * messages.
+ */
 function decodeRecords(
   octets: Buffer,
   guard: Guard,

@@ -36,7 +36,10 @@ export interface Tree {
   readonly dataSize: number;
 }
 
-/** Values are offsets into the data section. */
+/**
+ * The networks of each family, in parallel arrays. `v6High` and `v6Low` are bits 0..31 and 32..63
+ * of the first address. Values are offsets into the data section.
+ */
 export interface WalkedTree {
   readonly v4Starts: Uint32Array;
   readonly v4Lengths: Uint8Array;
@@ -52,8 +55,10 @@ export interface WalkedTree {
 /** Shared subtrees are legal, but no known database shares more than the IPv4 node. */
 const VISITS_PER_NODE = 4;
 
+/** Octets of zeros between the tree and the data section. */
 const SEPARATOR_SIZE = 16;
 
+/** The bits of an IPv6 address. */
 const DEPTH_MAX = 128;
 
 interface NetworkLists {
@@ -68,6 +73,8 @@ export function walkTree(tree: Tree): WalkedTree {
   const v4 = createNetworkLists();
   const v6 = createNetworkLists();
   const budget = { visits: tree.nodeCount * VISITS_PER_NODE };
+  // Node 0 is the root, an IPv4 address has 32 bits, and -1 skips no node. If `v4Root` is a leaf
+  // and not a node, there is nothing to skip.
   if (tree.ipVersion === 4) {
     walkSubtree(tree, 0, 32, -1, v4, budget);
   } else {
@@ -110,6 +117,7 @@ function walkSubtree(
   out: NetworkLists,
   budget: { visits: number },
 ): void {
+  // The stack, as parallel arrays: a node, its depth (the prefix length), and its address so far.
   const nodes = new Uint32Array(DEPTH_MAX + 2);
   const depths = new Uint8Array(DEPTH_MAX + 2);
   const highs = new Uint32Array(DEPTH_MAX + 2);
@@ -124,6 +132,7 @@ function walkSubtree(
     const high = highs[stackSize]!;
     const low = lows[stackSize]!;
 
+    // `nodeCount` means no data, and a larger value is a leaf with data.
     if (node === skippedNode || node === tree.nodeCount) continue;
     if (node > tree.nodeCount) {
       emitNetwork(tree, out, high, low, depth, node);
@@ -134,7 +143,8 @@ function walkSubtree(
     budget.visits -= 1;
     if (budget.visits < 0) throw new Corruption("its tree has more paths than nodes");
 
-    // The right child is pushed first, so that networks come out in address order.
+    // The right child is pushed first, so that networks come out in address order. It has bit
+    // number `depth` of the address set; bits beyond the first 64 are not kept.
     nodes[stackSize] = readBranch(tree, node, 1);
     depths[stackSize] = depth + 1;
     highs[stackSize] = depth < 32 ? high | (1 << (31 - depth)) : high;
@@ -174,10 +184,12 @@ function emitNetwork(
   push(out.values, offset);
 }
 
+/** Reads the left (0) or right (1) record of a node. A node has recordSize / 4 octets. */
 function readBranch(tree: Tree, node: number, side: 0 | 1): number {
   const { octets, recordSize } = tree;
   let offset = (node * recordSize) / 4;
   if (recordSize === 28) {
+    // The 7 octets are: 24 bits of left, the top 4 bits of left and of right, 24 bits of right.
     const middle = octets[offset + 3]!;
     if (side === 1) offset += 4;
     const rest = (octets[offset]! << 16) | (octets[offset + 1]! << 8) | octets[offset + 2]!;
