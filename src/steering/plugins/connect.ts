@@ -28,8 +28,9 @@ export interface Connection {
 }
 
 /**
- * Calls `ready` with the connection, or settles the attempt if it cannot be made. `protocol` is
- * offered by ALPN (RFC 7301), if given. Returns a function that aborts the connection.
+ * Calls `ready` with the connection, or ends the attempt through `settle` if it cannot be made.
+ * `protocol` is offered by ALPN (RFC 7301), if given. Returns a function that aborts the
+ * connection.
  */
 export function openConnection(
   target: ProbeTarget,
@@ -39,7 +40,9 @@ export function openConnection(
   ready: (connection: Connection) => void,
 ): () => void {
   const { address, port, family, probe } = target;
+  // Only a request for load can have a client certificate.
   const { certificate = "", key = "" } = target.load ?? {};
+  // Null means no TLS. A string is a local error, so the prober abstains: it gives no verdict.
   const context = hasTls(probe.kind) ? tools.secureContext(probe.ca, certificate, key) : null;
   if (typeof context === "string") {
     settle.abstained(context);
@@ -73,6 +76,7 @@ export function openConnection(
   socket.on("error", settle.broken);
   socket.once("secureConnect", () => {
     const certificate = readCertificateDates(socket);
+    // Records the dates for the result, even if the certificate is refused below.
     settle.shown(certificate);
     const refusal = probe.verify ? explainCertificateRefusal(socket, name) : null;
     if (refusal === null) ready({ socket, certificate, drop });
@@ -86,6 +90,7 @@ export function certificateName({ address, probe: { host, sni } }: ProbeTarget):
   if (sni !== undefined) return sni;
   if (host === "") return address;
   if (isIP(host) !== 0) return host;
+  // Removes the brackets of an IPv6 address, and the port.
   return /^\[(.+)\](:\d+)?$/.exec(host)?.[1] ?? host.replace(/:\d+$/, "");
 }
 
@@ -108,8 +113,10 @@ function readCertificateDates(socket: TLSSocket): CertificateDates | null {
 }
 
 /**
- * Whether the certificate is for `name`. Node falls back to the common name where no subjectAltName
- * holds a DNS name; browsers do not (RFC 9110 §4.3.4, RFC 9525 §2).
+ * Returns an error unless the certificate is for `name`. Node falls back to the common name where
+ * no subjectAltName holds a DNS name; browsers do not (RFC 9110 §4.3.4, RFC 9525 §2). So the check
+ * runs with the common name blanked. A failure that the common name would have prevented gets its
+ * own code.
  */
 function checkIdentity(name: string, certificate: PeerCertificate): Error | undefined {
   const subject = { ...certificate.subject, CN: "" };

@@ -3,9 +3,7 @@
  * Runs probes over reusable connections: one connection for each target is kept from one round of
  * probes to the next.
  *
- * A connection carries at most `requestsPerConnection` requests. The count starts at a hash of the
- * target's key, so that thousands of targets that were added or recovered together do not all need
- * a handshake in the same round.
+ * An *attempt* is one probe of one target. It ends through the callbacks of `Settle` (probe.ts).
  *
  * Invariants
  *   L1  A connection carries at most `requestsPerConnection` requests. Which attempt opens the next
@@ -85,6 +83,7 @@ export function startPooledProbes<L extends ReusedConnection>(
   const pool = createConnectionPool<{ line: L; connection: Connection } & ReusedConnection>();
   const request = (target: ProbeTarget, headers: RequestHeaders) =>
     runProbeAttempt(target.probe.timeoutMs, (settle) => {
+      // The connection of this attempt. Null while a new one is being opened.
       let current = pool.take(target);
       let isOver = false;
       let abortConnecting = () => {};
@@ -96,6 +95,8 @@ export function startPooledProbes<L extends ReusedConnection>(
         const closed = (error: Error) => {
           // Ignore a connection that closes after the attempt has ended, or after it was replaced.
           if (isOver || current?.line !== line) return;
+          // The server may have closed a kept connection while it was idle, so the request is sent
+          // once more on a new one. If a new one closes, the attempt fails.
           if (reused) openNewConnection();
           else settle.broken(error);
         };
@@ -148,9 +149,11 @@ export interface ConnectionPool<C extends ReusedConnection> {
   retain(keys: ReadonlySet<string>): void;
 }
 
+/** The pool's state for one target. */
 interface Row<C> {
   /** Counts the attempts, starting at a hash of the key (L1). */
   asked: number;
+  /** Null if none is kept, or while an attempt uses it (L2). */
   connection: C | null;
 }
 
@@ -158,9 +161,11 @@ export function createConnectionPool<C extends ReusedConnection>(
   max = POOL_SIZE_MAX,
 ): ConnectionPool<C> {
   const rows = new Map<string, Row<C>>();
+  // The keys of the last call of `retain`. Null before the first, when all targets are wanted.
   let retainedKeys: ReadonlySet<string> | null = null;
   let keptCount = 0;
 
+  // Takes the connection out of its row, without closing it.
   const release = (row: Row<C>): C | null => {
     const { connection } = row;
     if (connection !== null) keptCount -= 1;
@@ -184,6 +189,8 @@ export function createConnectionPool<C extends ReusedConnection>(
       const row = rows.get(key);
       const isWanted = retainedKeys === null || retainedKeys.has(key);
       const isUseful = probe.requestsPerConnection > 1 && probe.intervalMs <= POOL_IDLE_MS_MAX;
+      // The connection is also closed if the target was removed during the attempt, another
+      // connection is already kept for it, or the pool is full.
       if (
         row === undefined ||
         row.connection !== null ||

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An `HttpLine` (http-line.ts) that sends the requests of probes with the public HTTP client of
- * Node.js.
+ * An `HttpLine` (http-line.ts) is one connection that sends the requests of probes, one at a time.
+ * This one uses the public HTTP client of Node.js.
  *
  * Node's agent decides whether a connection can be used again (RFC 9112 §9.3). Each connection has its own
  * agent, which cannot open another one, so it is known which connection a request uses.
@@ -23,6 +23,7 @@ import {
  */
 const http = () => process.getBuiltinModule("node:http");
 
+/** The error for a response with status 101. It is reported like a reset connection. */
 const SWITCHED = Object.assign(new Error("the server switched protocols"), { code: "ECONNRESET" });
 
 export class ClientLine implements HttpLine {
@@ -45,6 +46,7 @@ export class ClientLine implements HttpLine {
   }
 
   isOpen(): boolean {
+    // The agent lists the socket as free once a response has ended and allows another request.
     return this.#connection.socket.writable && Object.keys(this.#agent.freeSockets).length > 0;
   }
 
@@ -82,6 +84,7 @@ class Exchange {
   readonly #clientRequest: ClientRequest;
   readonly #onEnd: () => void;
   #response: IncomingMessage | null = null;
+  /** Receives the body. Null if the probe does not read it, or when it has ended. */
   #body: BodyReader | null = null;
 
   constructor(request: HttpRequest, clientRequest: ClientRequest, onEnd: () => void) {
@@ -133,6 +136,8 @@ class Exchange {
     if (this.isComplete()) this.#finish();
 
     const isClosedByPeer = error.code === "ECONNRESET" || error.code === "EPIPE";
+    // A close before any response goes to `closed`, which retries if the connection was reused.
+    // `broken` ends the attempt with the error.
     if (isClosedByPeer && this.#response === null) this.#request.closed(error);
     else this.#request.settle.broken(error);
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An `HttpLine` (http-line.ts) that writes the HTTP/1.1 requests of probes directly to the socket,
- * and parses the responses with http-parser.ts. It is cheaper than the HTTP client of Node.js.
+ * An `HttpLine` (http-line.ts) is one connection that sends the requests of probes, one at a time.
+ * This one writes HTTP/1.1 directly to the socket, and parses the responses with http-parser.ts. It
+ * is cheaper than the HTTP client of Node.js.
  */
 import type { Connection } from "./connect.ts";
 import type { RequestHeaders } from "./connection-pool.ts";
@@ -19,9 +20,12 @@ const spareParsers: ResponseParser[] = [];
 
 export class DirectLine implements HttpLine {
   readonly #connection: Connection;
+  /** The request that waits for its response. Null while the connection is idle. */
   #request: HttpRequest | null = null;
+  /** Borrowed from `spareParsers`, from the first octet of a response to its end. */
   #parser: ResponseParser | null = null;
   #isClosed = false;
+  /** The socket has been set up for idle times, after its first response. */
   #wasKept = false;
   /**
    * Caches the text of the last request. A connection has one target, so only other headers can
@@ -66,6 +70,7 @@ export class DirectLine implements HttpLine {
 
   #onData(chunk: Buffer): void {
     const request = this.#request;
+    // Data that answers no request would be mistaken for the next response.
     if (request === null) {
       this.close();
       return;
@@ -101,6 +106,7 @@ export class DirectLine implements HttpLine {
   #onEnd(): void {
     this.#isClosed = true;
     this.#connection.socket.destroy();
+    // The end of the connection completes a body that has no length.
     this.#parser?.finish();
 
     if (this.#parser?.phase === "complete") this.#endRequest();
@@ -114,6 +120,8 @@ export class DirectLine implements HttpLine {
     this.close();
 
     const isClosedByPeer = error.code === "ECONNRESET" || error.code === "EPIPE";
+    // A close before a complete head goes to `closed`, which retries if the connection was reused.
+    // `broken` ends the attempt with the error.
     if (isClosedByPeer && !isAnswered) request?.closed(error);
     else request?.settle.broken(error);
   }

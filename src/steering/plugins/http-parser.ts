@@ -23,6 +23,7 @@ interface Llhttp {
   initialize(type: number, resource: object, headSizeMax: number, leniency: number): void;
   execute(chunk: Buffer): number | Error;
   finish(): void;
+  /** Callbacks are installed at the numeric indexes that the class exports, such as `kOnBody`. */
   [callback: number]: unknown;
 }
 
@@ -54,6 +55,7 @@ export class ResponseParser {
   readonly #class = findLlhttp()!;
   readonly #llhttp = new this.#class();
   #method = "";
+  /** Is called with the head of the response, and returns the reader of its body. */
   #onResponse: OnResponse | null = null;
   #body: BodyReader | null = null;
   /** If there are many headers, llhttp passes them in several parts. */
@@ -68,6 +70,7 @@ export class ResponseParser {
     this.#llhttp[kOnHeadersComplete] = this.#takeHead.bind(this);
     this.#llhttp[kOnBody] = (chunk: Buffer) => this.#body?.data(chunk);
     this.#llhttp[kOnMessageComplete] = () => {
+      // The end of an interim response (1xx) leaves the phase at "head", and is ignored.
       if (this.phase !== "body") return;
       this.phase = "complete";
       this.#body?.end();
@@ -100,6 +103,10 @@ export class ResponseParser {
     this.#headerParts.length = 0;
   }
 
+  /**
+   * llhttp calls this after the headers of each response. `headers` is undefined if they came in
+   * parts. Returns a value of NEXT.
+   */
   #takeHead(
     major: number,
     minor: number,
@@ -111,6 +118,8 @@ export class ResponseParser {
     isUpgrade: boolean,
     keepsAlive: boolean,
   ): number {
+    // Parsing stops at an upgrade, and at a second response to one request. Either makes the
+    // connection unusable.
     if (this.phase !== "head" || isUpgrade) {
       if (this.phase === "head") this.phase = "switched";
       this.isPersistent = false;
@@ -129,6 +138,7 @@ export class ResponseParser {
 
     this.phase = "body";
     this.#body = this.#onResponse!(head);
+    // Status 304 (Not Modified) has no body either.
     return isHead || status === 304 ? NEXT.skipBody : NEXT.readBody;
   }
 }

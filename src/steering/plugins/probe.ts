@@ -10,9 +10,9 @@
  *
  * Some errors only show that this prober cannot send probes: no file descriptors, no free port, no
  * IPv6 in the kernel. Then it *abstains* (gives no verdict), because a local problem must not take
- * every endpoint down at once. Other errors mean that there is no route to the target. Their cause
- * may be on either side, so src/steering/health/abstain.ts decides by the results of the other
- * targets.
+ * every endpoint down at once. Other errors mean that there is no route to the target (`noWayOut`).
+ * Their cause may be on either side, so src/steering/health/abstain.ts decides by the results of
+ * the other targets.
  */
 
 import type { SecureContext } from "node:tls";
@@ -26,16 +26,19 @@ export interface ProbeResult {
    * Time from sending the request, or from the start if there is none, to the end of the attempt.
    */
   readonly rttMs: number;
+  /** A short text about the outcome, for the operator. */
   readonly reason: string;
   /** The prober could not send the probe. `passed` is false. */
   readonly abstained: boolean;
-  /** It abstained, and will keep doing so until the operator acts on `reason`. */
+  /** The prober abstained, and will keep doing so until the operator acts on `reason`. */
   readonly blocked?: true;
   /** No verdict about the target is available. `passed` is false. */
   readonly noVerdict?: true;
   /** A problem to show in the server's status, although there is a result. */
   readonly warning?: string;
-  /** Whether the error means that the target is unreachable. */
+  /**
+   * The error means that there is no route to the target. The cause may be this prober's network.
+   */
   readonly noWayOut: boolean;
   /** The request used the connection of an earlier round. */
   readonly reused: boolean;
@@ -101,6 +104,7 @@ export interface IcmpSocket {
 export interface Settle {
   /** `agoMs`: the answer arrived that long before this call. */
   passed(reason: string, agoMs?: number): void;
+  /** The endpoint has answered wrongly. */
   failed(reason: string): void;
   /**
    * Ends the attempt with a socket or protocol error. Its code decides whether the prober abstains.
@@ -166,8 +170,10 @@ export function runProbeAttempt(
       broken: (error) => {
         const code = error.code ?? "";
         const reason = REASONS[code] ?? (code || error.message);
+        // The last two arguments are `abstained` and `noWayOut`. Some codes are both.
         end(false, reason, OWN_FAULTS.has(code), NO_WAY_OUT.has(code));
       },
+      /** The third argument is `abstained`. */
       abstained: (reason) => end(false, reason, true),
       shown: (dates) => {
         certificate = dates;
@@ -219,6 +225,7 @@ export function createLazyRunner(load: () => Promise<ProbeRunner["run"]>): Probe
       return loading.then(
         (run) => run(target),
         (error) => {
+          // The next attempt tries to load it again.
           loading = undefined;
           return blockedResult(
             `the ${target.probe.kind} probe cannot be loaded: ${reasonOf(error)}`,

@@ -10,6 +10,10 @@ import { parseSelector, sumSeries } from "../../../base/common/prometheus.ts";
 import { mapResources } from "../../health/load.ts";
 import type { Figure, LoadFigures, LoadQuery } from "../../health/types.ts";
 
+/**
+ * Where the page has the two figures: JSON paths, or the names of an agent's loads. `capacity` is
+ * "" if it is not configured.
+ */
 type Names = Pick<LoadQuery, "load" | "capacity">;
 
 /**
@@ -36,6 +40,8 @@ export function readFigures(
     load: toFigure(findAtJsonPath(value, load)),
     capacity: capacity === "" ? null : toFigure(findAtJsonPath(value, capacity)),
   });
+  // `resources` are further loads of the endpoint, such as bandwidth. Each is read like the main
+  // one.
   return {
     ...readPair(query),
     ...mapResources(query.resources, readPair),
@@ -99,12 +105,14 @@ function readMetrics(
   nowMs: number,
   headerAge: number | null,
 ): LoadFigures {
+  // Sums all series that match the selector. Null if the selector is invalid or empty.
   const sumMetric = (name: string) => {
     const selector = parseSelector(name);
     return selector === null ? null : sumSeries(page, selector);
   };
 
   const loadSum = sumMetric(load);
+  // The timestamp that the page gives for the series, if any.
   const claimedAtMs = loadSum?.claimedAtMs ?? null;
   return {
     load: loadSum?.value ?? null,

@@ -35,6 +35,7 @@ import {
  */
 const ANSWER_SIZE_MAX = 1024;
 
+/** One HTTP/2 connection, which is kept from one probe to the next. */
 interface GrpcLine extends ReusedConnection {
   readonly session: ClientHttp2Session;
 }
@@ -52,6 +53,8 @@ export function startGrpcProbes(tools: ProbeTools): ProbeRunner {
         // Before the attempt, so that loading does not count towards its timeout.
         messages ??= await import("./message.ts");
       } catch (error) {
+        // This attempt only builds the result: the prober abstains (gives no verdict), and has
+        // nothing to clean up.
         return runProbeAttempt(target.probe.timeoutMs, (settle) => {
           settle.abstained(`the gRPC probe cannot be loaded: ${reasonOf(error)}`);
           return () => {};
@@ -63,6 +66,7 @@ export function startGrpcProbes(tools: ProbeTools): ProbeRunner {
   };
 }
 
+/** Starts HTTP/2 on a new connection. A string is the reason why the probe fails. */
 function beginSession(target: ProbeTarget, { socket }: Connection): GrpcLine | string {
   const isSecure = socket instanceof TLSSocket;
   if (isSecure && socket.alpnProtocol !== "h2") return NOT_THIS_PROTOCOL;
@@ -90,6 +94,11 @@ function beginSession(target: ProbeTarget, { socket }: Connection): GrpcLine | s
 
 type Headers = IncomingHttpHeaders & IncomingHttpStatusHeader;
 
+/**
+ * Sends one check, and reports its result to `settle`. If the connection ends before the response
+ * headers, it calls `closed` instead, so that a reused connection can be replaced and the check
+ * repeated.
+ */
 function sendHealthCheck(
   target: ProbeTarget,
   line: GrpcLine,
