@@ -84,8 +84,10 @@ export function guessIntendedCountry(written: string, hint: CountryHint = {}): s
   if (countries.has(code)) return code;
 
   const replacement = findReplacementCountry(code, hint);
+  // A continent's code or a user-assigned one is no typo, and gets no guess.
   if (replacement !== null || continents.has(code) || PRIVATE.test(code)) return replacement;
 
+  // A longer text is taken for the name of a country.
   if (code.length > 3) {
     const name = suggest(written, [...countries.values()].map(nameOf));
     return [...countries].find(([, row]) => row.name === name)?.[0] ?? null;
@@ -94,6 +96,8 @@ export function guessIntendedCountry(written: string, hint: CountryHint = {}): s
   const similar = [...countries.keys()].filter(
     (country) => isLikelyTypo(code, country) && isOnContinent(country, hint),
   );
+  // A single candidate is suggested. Among several, the nearest must be close, and less than half
+  // as far as the next. Without coordinates all distances are 0, so none wins.
   const [best, next] = sortByDistance(similar, hint);
   if (best === undefined || next === undefined) return best?.code ?? null;
   return best.km <= TYPO_KM_MAX && best.km * 2 < next.km ? best.code : null;

@@ -26,6 +26,7 @@ export type Rows = Readonly<Record<string, unknown>>;
 
 export type EditOptions = Pick<DecodeOptions, "resolvePath" | "zonesFolder">;
 
+/** The edited rows of `zones`, in their old and new form, and the edited files. */
 export interface ZonesEdit {
   readonly before: Rows;
   readonly after: Rows;
@@ -63,6 +64,8 @@ export function editPolicies(
   const decoded = decodeRows(state, raw, [], options);
   if (decoded === null || !passChecks(state, decoded, raw)) return null;
 
+  // `site` is the location of this server. It is added after decoding, so the old value is carried
+  // over.
   const put = decoded.state.policies.map((policy) => {
     const { site } = findResource(state.policies, policy.id)!;
     return site === undefined ? policy : { ...policy, site };
@@ -80,6 +83,8 @@ export function editZones(
   shared: Rows,
   options: EditOptions,
 ): ListChanges<Zone> | null {
+  // `apexes` gets all zones that the edit touches, by a row or by a file, and `oldZones` their
+  // current forms.
   const hadRow = new Set(Object.keys(before).map(canonicalName));
   const names = [...Object.keys(after), ...[...files.removed, ...files.put].map(files.zoneOf)];
   const apexes = new Set([...hadRow, ...names.map(canonicalName)]);
@@ -88,14 +93,16 @@ export function editZones(
   if (state.catalogs?.some(({ apex }) => apexes.has(apex))) return null;
   if (oldZones.some(({ apex, isFromFolder }) => !isFromFolder && !hadRow.has(apex))) return null;
 
-  const isListed = ({ apex, file }: Zone): boolean =>
+  // Whether the zone's file is still in a zone folder, under the zone's name.
+  const isStillInFolder = ({ apex, file }: Zone): boolean =>
     findRow(files.all, file, (listed) => listed) !== undefined &&
     canonicalName(files.zoneOf(file)) === apex;
-  const folderZones = [...oldZones.filter(isListed).map(({ file }) => file), ...files.put].map(
-    (file) => {
-      return { apex: files.zoneOf(file), file, place: NOWHERE([]) };
-    },
-  );
+  const folderZones = [
+    ...oldZones.filter(isStillInFolder).map(({ file }) => file),
+    ...files.put,
+  ].map((file) => {
+    return { apex: files.zoneOf(file), file, place: NOWHERE([]) };
+  });
 
   const raw = { ...shared, zones: after };
   const decoded = decodeRows(state, raw, folderZones, options);
@@ -113,6 +120,7 @@ export function editZones(
   };
 }
 
+/** Decodes a partial configuration. Null if it has any fault or warning. */
 function decodeRows(
   { maps }: PlainState,
   raw: Rows,
@@ -168,6 +176,7 @@ function areSamePoliciesUsed(
       (zone) =>
         listSteeringRows(zone.steered).some(({ policy }) => policy === id) && !edited.has(zone),
     );
+  // A policy that the edited zones begin or cease to use must be used by another zone too.
   return [...usedBefore, ...usedAfter].every(
     (id) => usedBefore.has(id) === usedAfter.has(id) || isUsedElsewhere(id),
   );

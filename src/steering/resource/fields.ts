@@ -140,6 +140,7 @@ export function weeklyField(doc: string) {
 
 /** Days, such as holidays. */
 export function datesField(doc: string) {
+  // Ten characters are a date without a time: YYYY-MM-DD.
   const isDate = (text: string): boolean => text.length === 10 && parseMoment(text) !== null;
   const date = z.string().check(checkThat("CONFIG_VALUE", isDate, "not a date such as 2026-12-31"));
   return z
@@ -179,6 +180,7 @@ export function referenceList(doc: string) {
     .register(z.globalRegistry, { description: doc, "x-type": "id or list of ids" });
 }
 
+/** `family` 0 accepts both IPv4 and IPv6. */
 export function addressField(family: 4 | 6 | 0, doc: string) {
   const kind = family === 0 ? "IP address" : `IPv${family} address`;
   const isValid = (value: string) => {
@@ -279,6 +281,7 @@ export function pushFieldIssue(context: CheckContext, key: FaultKey, message: st
   } as never);
 }
 
+/** Builds a zod check that gives the fault `key` with `message` if the value is not valid. */
 function checkThat(key: FaultKey, isValid: (value: string) => boolean, message: string) {
   return (context: CheckContext): void => {
     if (!isValid(context.value)) pushFieldIssue(context, key, message);

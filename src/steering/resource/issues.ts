@@ -68,6 +68,8 @@ export function salvageValidPart<S extends z.ZodType>(
   const rest: Record<string, unknown> = { ...raw };
 
   for (const issue of issues) {
+    // Two kinds of issue can be cut out: unknown keys at the top, and anything inside a row, whose
+    // path begins like `endpoints`, `fra1`.
     const [key, row] = issue.path;
     if (key === undefined && issue.code === "unrecognized_keys") {
       for (const unknownKey of issue.keys) delete rest[unknownKey];
@@ -99,6 +101,8 @@ function parse<S extends z.ZodType>(
   parseCount += 1;
   const result = schema.safeParse(raw, { jitless: parseCount < COMPILE_AFTER });
 
+  // The first parse shows where a list was expected. Single values there are wrapped, and the copy
+  // is parsed again.
   const listPaths = result.success
     ? []
     : result.error.issues.flatMap((issue) => findExpectedLists(issue, []));
@@ -133,8 +137,9 @@ function findExpectedLists(issue: Issue, base: Path): Path[] {
 export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
   const path = issue.path.map((step) => (typeof step === "symbol" ? String(step) : step));
   const fullPath = [...context.base, ...path];
+  // Values and keys that may be secrets are redacted before they go into a message.
   const value = redactValue(fullPath, valueAt(context.raw, path));
-  const faultsWith = (key: FaultKey, detail: string) => [
+  const oneFault = (key: FaultKey, detail: string) => [
     fault(key, context.placeOf(fullPath), detail),
   ];
   const name = pathText(redactPath(fullPath));
@@ -150,23 +155,23 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
       });
     }
     case "invalid_type":
-      if (value === undefined) return faultsWith("CONFIG_KEY_MISSING", `${name} is missing`);
-      return faultsWith(
+      if (value === undefined) return oneFault("CONFIG_KEY_MISSING", `${name} is missing`);
+      return oneFault(
         "CONFIG_TYPE",
         `${name} is ${describeConfigValue(value)}, but must be ${describeType(issue.expected)}${buildTypeHint(value, issue.expected, findSchemaAt(context.schema, path))}`,
       );
     case "too_small":
     case "too_big":
-      return faultsWith(
+      return oneFault(
         "CONFIG_RANGE",
         `${name} is ${describeSize(value)}, but ${describeBound(issue)}`,
       );
     case "invalid_value": {
       const words = issue.values.map(String);
       const suggestion = typeof value === "string" ? suggestionText(value, words) : "";
-      if (value === undefined) return faultsWith("CONFIG_KEY_MISSING", `${name} is missing`);
+      if (value === undefined) return oneFault("CONFIG_KEY_MISSING", `${name} is missing`);
       const detail = `${name} is ${describeConfigValue(value)}, but must be ${joinWithOr(words)}${suggestion}`;
-      return faultsWith(typeof value === "string" ? "CONFIG_VALUE" : "CONFIG_TYPE", detail);
+      return oneFault(typeof value === "string" ? "CONFIG_VALUE" : "CONFIG_TYPE", detail);
     }
     case "invalid_key": {
       const place = context.placeOf(fullPath, "key");
@@ -177,18 +182,15 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
     case "invalid_union":
       return unionFaults(issue, value, fullPath, context);
     case "custom":
-      return faultsWith(
+      return oneFault(
         readFaultKey(issue.params),
         `${name} is ${describeConfigValue(value)}: ${issue.message}`,
       );
     case "invalid_format":
       // The message comes from `pattern` in fields.ts, and explains what to write.
-      return faultsWith(
-        "CONFIG_VALUE",
-        `${name} is ${describeConfigValue(value)}: ${issue.message}`,
-      );
+      return oneFault("CONFIG_VALUE", `${name} is ${describeConfigValue(value)}: ${issue.message}`);
     default:
-      return faultsWith("CONFIG_VALUE", `${name} is ${describeConfigValue(value)}`);
+      return oneFault("CONFIG_VALUE", `${name} is ${describeConfigValue(value)}`);
   }
 }
 
@@ -238,6 +240,7 @@ function unionFaults(
     return [fault("CONFIG_TYPE", place, detail)];
   }
 
+  // The paths of a branch's issues are relative to the union's value, so the context moves there.
   const schema = findSchemaAt(context.schema, issue.path as Path) ?? context.schema;
   const inner = { ...context, raw: value, base: fullPath, schema };
   return intendedBranch.flatMap((i) => faultsOfIssue(i, inner));
@@ -320,10 +323,15 @@ function joinWithOr(words: readonly string[]): string {
 /** The part of zod's definitions that is walked here. */
 interface Definition {
   readonly type: string;
+  /** The fields of an object. */
   readonly shape?: Readonly<Record<string, z.ZodType>>;
+  /** The schema inside a wrapper such as `optional`. */
   readonly innerType?: z.ZodType;
+  /** The schema of the values of a record. */
   readonly valueType?: z.ZodType;
+  /** The schema of the items of an array. */
   readonly element?: z.ZodType;
+  /** The branches of a union. */
   readonly options?: readonly z.ZodType[];
 }
 
@@ -353,6 +361,7 @@ function findSchemaAt(schema: z.ZodType, path: Path): z.ZodType | null {
   if (step === undefined) return schema;
   const inner = definition.shape?.[String(step)] ?? definition.valueType ?? definition.element;
   if (inner !== undefined) return findSchemaAt(inner, rest);
+  // In a union, the first branch that has the path decides.
   for (const option of definition.options ?? []) {
     const subschema = findSchemaAt(option, path);
     if (subschema !== null) return subschema;

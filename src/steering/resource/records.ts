@@ -76,6 +76,7 @@ export function decodeRecords(
   return [...byType.values()].sort((a, b) => (a.type < b.type ? -1 : 1));
 }
 
+/** Returns why `key` cannot be the next type of these records, or null. */
 function findKeyRefusal(key: string, byType: ReadonlyMap<string, EndpointRecords>): string | null {
   const refusal = findSteeredTypeRefusal(key);
   if (refusal !== null) return refusal;
@@ -103,6 +104,7 @@ export function parseEndpointRecord(type: number, text: string): Uint8Array | st
 
 /** Encodes a literal text, split into as many character strings as it needs. */
 function encodePlainText(type: number, text: string): Uint8Array | string {
+  // The text is passed to the zone-file parser as one quoted token that spans all its octets.
   const tokens = createTokenList(new TextEncoder().encode(text), 1);
   tokens.end[0] = tokens.octets.length;
   tokens.flags[0] = TOKEN_QUOTED;
@@ -113,13 +115,14 @@ function encodePlainText(type: number, text: string): Uint8Array | string {
 }
 
 /**
- * A dummy origin. Parsing with it shows whether a name lacks its final dot, because such a name
- * gets longer.
+ * A dummy origin, the name `*.` in wire form. Parsing with it shows whether a name lacks its final
+ * dot, because such a name gets longer.
  */
 const ANY_ZONE = Uint8Array.of(1, 0x2a, 0);
 
 /** Refuses an IP address in place of a name, and a single label without a final dot. */
 function findNameRefusal(type: number, text: string, rdata: Uint8Array): string | null {
+  // Each name is a view of the RDATA from the offset at which the name begins.
   const names = rdataNames(type, rdata).map(({ at }) => rdata.subarray(at));
   const address = names.map((name) => nameToText(name)).find(isAddress);
   if (address !== undefined)
@@ -134,6 +137,7 @@ function findNameRefusal(type: number, text: string, rdata: Uint8Array): string 
   return `${name.slice(0, -1)} is not a complete name: write it with its domain, or as ${name}`;
 }
 
+/** Whether a name, without its final dot, reads as an IP address. */
 function isAddress(name: string): boolean {
   return addressFromText(name.slice(0, -1)) !== null;
 }

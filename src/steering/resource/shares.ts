@@ -41,6 +41,8 @@ export function listRuleSteps({
   shares = [],
 }: GeoMatch): (string | readonly WeightedEntry[])[] {
   const steps: (string | readonly WeightedEntry[])[] = [];
+  // `pools` is flat. A step with shares begins at its index `at`, and has one entry for each
+  // weight.
   for (let i = 0; i < pools.length; ) {
     const weights = shares.find(({ at }) => at === i)?.weights;
     steps.push(weights?.map((weight, n) => ({ entry: pools[i + n]!, weight })) ?? pools[i]!);
@@ -80,8 +82,9 @@ export function isBranch(id: string): boolean {
 type Way = readonly string[];
 
 /**
- * Returns a function that lists all ways through the shares of a policy. It stops at BRANCHES_MAX +
- * 1.
+ * Returns a function that lists all ways through the shares of a policy. For example, `[{ a: 1, b:
+ * 1 }, { c: 1, d: 1 }]` has the ways a c, a d, b c and b d. A list is cut at BRANCHES_MAX + 1 ways,
+ * which is enough to show that there are too many.
  */
 export function createWayLister(byId: PolicyFinder): (policy: Policy) => readonly Way[] {
   const cache = new Map<Policy, readonly Way[]>();
@@ -91,11 +94,13 @@ export function createWayLister(byId: PolicyFinder): (policy: Policy) => readonl
       BRANCHES_MAX + 1,
     );
 
+  // A pool has one way, with no choice. A policy has its own ways, so the three functions recurse.
   const listEntryWays = (entry: string): readonly Way[] => {
     const named = findNamedPolicy(entry, byId);
     return named === undefined ? [[]] : listPolicyWays(named);
   };
 
+  // Combines every way so far with every way of the next step.
   const listRowWays = (row: GeoMatch): readonly Way[] => {
     let ways: readonly Way[] = [[]];
     for (const step of listRuleSteps(row)) {
@@ -124,7 +129,10 @@ export function createWayLister(byId: PolicyFinder): (policy: Policy) => readonl
   return listPolicyWays;
 }
 
-/** Lists the ids of the branches on these ways, each before its own branches. */
+/**
+ * Lists the ids of the branches on these ways, each before its own branches: the way a c of `www`
+ * gives `www/a` and `www/a/c`.
+ */
 export function listBranchIds(policy: string, ways: readonly Way[]): readonly string[] {
   const ids = ways.flatMap((way) =>
     way.map((_, i) => way.slice(0, i + 1).reduce(branchId, policy)),
@@ -152,6 +160,8 @@ function expand(policies: readonly Policy[]): readonly Policy[] {
     // A staged version is chosen before the branch, so branches have no `staged`.
     const { staged: _staged, ...options } = policy;
     const branch = (id: string): Policy => {
+      // The hidden policy of an ALIAS is a copy of another policy. Its branch copies the same
+      // branch of that one.
       const copyOf = policy.copyOf && branchId(policy.copyOf, wayOfBranch(id));
       return { ...options, id, ...(copyOf && { copyOf }) };
     };

@@ -57,6 +57,10 @@ interface StagedSection<T extends Resource> {
   readonly added: readonly T[];
 }
 
+/**
+ * Returns the configuration in force, `before`, plus the staged versions. Each changed policy
+ * points to its staged version in `staged`.
+ */
 export function withStaged(before: DesiredState, { revision, state, share }: Staged): WithStaged {
   const { pops, probes, loads, maps, sources, pools, policies } = createStagedSections(
     before,
@@ -87,7 +91,11 @@ export function withStaged(before: DesiredState, { revision, state, share }: Sta
   };
 }
 
-/** Creates a section for each kind. Taking a resource also takes those that it refers to. */
+/**
+ * Creates a section for each kind. `before` is the configuration in force, and `state` the staged
+ * one. To *take* a resource is to put its staged version into the result, which also takes those
+ * that it refers to.
+ */
 function createStagedSections(before: DesiredState, state: DesiredState, revision: number) {
   const sectionFor = <T extends Resource>(
     kind: Kind,
@@ -185,7 +193,9 @@ function stageAllowAddresses(
   before: DesiredState,
   { allowAddresses = [] }: DesiredState,
 ) {
+  // Truthy if the pool has discovery sources, or an endpoint that is given by name.
   const hasLookups = pool.discover ?? pool.endpoints.some(({ host, target }) => host ?? target);
+  // False if no copy is needed; spreading it adds nothing.
   return (
     hasLookups && !sameValue(before.allowAddresses ?? [], allowAddresses) && { allowAddresses }
   );
@@ -210,6 +220,9 @@ function createStagedSection<T extends Resource>(
 
       const adapted = adapt(staged.get(id)!);
       const inForce = before.get(id);
+      // A new resource keeps its id and is added. An equal one is shared. One that differs is added
+      // under an id such as `www~12`. References are rewritten first, so a policy differs if one of
+      // its pools does.
       const resultId =
         inForce === undefined || sameValue(inForce, adapted) ? id : stagedId(id, revision);
       taken.set(id, resultId);

@@ -3,7 +3,10 @@
  * Reads, compares and changes the steered names of a zone (`SteeredNames`), which have two forms. A
  * few names are a plain list of *rows*, each with owner, types and policy. More are a packed map by
  * owner, because a zone may have a million, and they are kept in memory, saved and sent to other
- * threads.
+ * threads. A packed map is a list of *pages*. In a page, `keys` is one string with a newline after
+ * each owner, `values` has the distinct values, and `valueAt` has one character for each owner,
+ * whose code is an index into `values`. A value is a `Steering`: the owner's rows without the
+ * owner.
  *
  * Both forms are arrays that are empty without names, and every function here takes either.
  */
@@ -35,11 +38,13 @@ const PLAIN_MAX = 16;
 export const RELEASED_NAMES_MAX = 20_000;
 
 export function isPacked(names: SteeredNames): names is PackedMap<Steering> {
+  // Only a page has `keys`. An empty array counts as plain.
   return names.length > 0 && "keys" in names[0]!;
 }
 
 export function toPackedNames(names: SteeredNames): PackedMap<Steering> {
   if (isPacked(names)) return names;
+  // The second function joins the rows of an owner that is added several times.
   return packEntries<Steering>(
     (add) => {
       for (const { owner, ...row } of names) add(owner, [row]);
@@ -101,6 +106,7 @@ export function findSteeredRows(names: SteeredNames, owner: string): readonly St
  */
 export function listOwnersBelow(names: SteeredNames, name: string): readonly string[] {
   const suffix = name === "." ? name : `.${name}`;
+  // A search in the whole text of a page skips the pages without such an owner.
   return toPackedNames(names)
     .filter(({ keys }) => keys.includes(`${suffix}\n`))
     .flatMap((page) => keysOfPage(page).filter((owner) => owner.endsWith(suffix)));
@@ -111,6 +117,7 @@ export function countNames(names: SteeredNames): number {
   if (!isPacked(names)) return names.length;
   let count = 0;
   for (const { values, valueAt } of names) {
+    // If every value has one row, the page has as many rows as owners.
     if (values.every(({ length }) => length === 1)) count += valueAt.length;
     else for (let i = 0; i < valueAt.length; i += 1) count += values[valueAt.charCodeAt(i)]!.length;
   }
@@ -134,6 +141,7 @@ const listPoliciesOfPage = remembered(({ values }: Page<Steering>) =>
   values.flat().map(({ policy }) => policy),
 );
 
+/** Compares two values, but ignores their field `isFromApi`. */
 const answersAlike = (a: Steering, b: Steering): boolean => sameValue(a, b, "isFromApi");
 
 /**
@@ -182,8 +190,9 @@ export interface NameSample {
 type Zones = Iterable<{ readonly apex: string; readonly steered: SteeredNames }>;
 
 /**
- * Picks all owners that have changed, and up to `alikeMax` unchanged ones for each way in which a
- * zone steers them, if that way `isWanted`. `hasWanted` is the same test for a whole page.
+ * Picks all owners that have changed. Of the unchanged owners of a zone, it picks up to `alikeMax`
+ * for each distinct `Steering` that `isWanted` accepts. `hasWanted` is the same test for a whole
+ * page.
  */
 export function sampleNames(
   before: Zones,
@@ -201,10 +210,13 @@ export function sampleNames(
   const more = new Map<string, number>();
   for (const apex of [...new Set([...oldByApex!.keys(), ...newByApex!.keys()])].sort()) {
     const old = oldByApex!.get(apex) ?? [];
+    // Each entry is an owner, its old steering and its new one.
     const sampled = [...diffSteeredNames(old, newByApex!.get(apex) ?? [])];
     const changed = new Set(sampled.map(([owner]) => owner));
 
     const pages = toPackedNames(old).filter((page) => hasWanted(page));
+    // Groups the unchanged owners by their steering. `count` is the size of a group, of which
+    // `owners` are the first.
     for (const { value: steering, keys: owners, count } of groupKeys(pages, alikeMax, changed)) {
       if (!isWanted(steering)) continue;
 

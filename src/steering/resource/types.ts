@@ -90,8 +90,9 @@ export interface Endpoint extends ProbeChoice {
   /** A name, in the same form, whose addresses are looked up and served. Its members keep the name. */
   readonly host?: string;
   /**
-   * Only for a member. Either the configured endpoint with the `host`, and the member's number among
-   * the addresses of its family; or the source, and the time at which it first listed the member.
+   * Only for a member: where it comes from. A member of a `host` has the id of that configured
+   * endpoint, and a `seat`, its number among the addresses of its family. A member of a source has
+   * the id of the source, and the time at which the source first listed it.
    */
   readonly from?:
     | { readonly endpoint: string; readonly seat: number }
@@ -104,6 +105,7 @@ export interface Endpoint extends ProbeChoice {
   readonly records?: readonly EndpointRecords[];
   /** 0..65535; 0 is standby: used only if nothing else is left. */
   readonly weight: number;
+  /** Maximum load, in the unit of `Pop.capacity`; 0 if not set. */
   readonly capacity: number;
   /** Capacities of additional resources such as bandwidth, by the name of the resource. */
   readonly capacities?: Readonly<Record<string, number>>;
@@ -113,6 +115,7 @@ export interface Endpoint extends ProbeChoice {
   readonly probeAddresses?: readonly string[];
   /** Overrides the port of the probe, unless it is 0. */
   readonly probePort: number;
+  /** Probe settings that differ for this endpoint, such as the Host header. */
   readonly probe?: EndpointProbe;
   /** Overrides the port of the pool's LoadSource, unless it is 0. */
   readonly loadPort?: number;
@@ -153,6 +156,7 @@ export interface Pool extends ProbeChoice {
   readonly failbackDelaySecs?: number;
   /** Clients return only on an operator's command. */
   readonly manualResume?: boolean;
+  /** Ids of the probes of each endpoint that has none of its own. */
   readonly probes: readonly string[];
   /** Id of a LoadSource. Without one, the endpoints are not asked for their load. */
   readonly load?: string | null;
@@ -324,11 +328,15 @@ export interface Policy {
   /** Weights for the scorer `geo-latency-inverse`. Defaults: 0.4 and 0.6. */
   readonly distanceWeight?: number;
   readonly latencyWeight?: number;
+  /** That scorer adds its terms as they are, instead of comparing each with the best POP. */
   readonly raw?: boolean;
+  /** How an endpoint is chosen if several are equally good. */
   readonly picker: "rendezvous" | "wrr" | "random" | "independent" | "all" | "name";
   /** With the picker `name`: how many endpoints of a POP one name uses. Default: 2. */
   readonly machines?: number;
+  /** The most records in one answer. */
   readonly answers: number;
+  /** The answer when all endpoints are down: as if all were up, no data, or SERVFAIL. */
   readonly allDown: "all" | "none" | "servfail";
   /**
    * The policy uses a pending pool. Clients without an endpoint get SERVFAIL, because an empty answer
@@ -347,7 +355,9 @@ export interface Policy {
   readonly families: "apart" | "together";
   /** Clients never get the pools of another rule, even if all their own endpoints are down. */
   readonly fence: boolean;
+  /** The TTL in normal operation. */
   readonly ttlSecs: number;
+  /** The TTL after an endpoint has failed at a POP that the clients use. */
   readonly ttlDegradedSecs: number;
   /** The lowest TTL, used before a planned change, and the highest, used while nothing fails. */
   readonly ttlMinSecs?: number;
@@ -356,17 +366,23 @@ export interface Policy {
   readonly ttlHoldSecs: number;
   /** How long a recovered endpoint takes to reach its full weight. */
   readonly slowStartSecs: number;
+  /** Prefix lengths of the networks whose clients get the same answer. */
   readonly stickyV4Bits: number;
   readonly stickyV6Bits: number;
+  /**
+   * What locates a client: the client subnet or else the resolver; always the resolver; or the
+   * client subnet or else this server's place.
+   */
   readonly client: "ecs" | "resolver" | "site";
   /** During a rollout, `share` 256ths of the clients are answered by `policy` instead (staged.ts). */
   readonly staged?: { readonly policy: string; readonly share: number };
   /** Where this server is; given with `client: site`. */
   readonly site?: ServerPlace;
+  /** The largest TTL of a negative answer for a steered name. */
   readonly negativeTtlSecs: number;
   /**
-   * Only for the hidden policy of an ALIAS with a steered target: that target's policy. Other ALIAS
-   * policies answer with a whole pool.
+   * Only for the hidden policy that the server makes for an ALIAS with a steered target: the id of
+   * that target's policy. Other ALIAS policies answer with a whole pool.
    */
   readonly copyOf?: string;
   /** With `copyOf`: the steered name at which the ALIAS ends. */
@@ -549,6 +565,7 @@ export interface SigningPolicy {
   readonly algorithm?: number | undefined;
   /** Default: what the zone already uses, or else NSEC. */
   readonly denial?: "nsec" | "nsec3" | undefined;
+  /** How long a signature is valid. */
   readonly validitySecs: number;
   readonly renewSecs: number;
   /** Lifetime of the ZSK. Without it there are no scheduled rollovers, and a new zone gets a single key. */
@@ -622,7 +639,9 @@ export interface DesiredState {
   readonly written?: readonly WrittenRow[];
   /** If the files come from an export: its number. */
   readonly exportNumber?: number;
-  /** The `StorePoint` at which that export was made. */
+  /**
+   * The version of the store at which that export was made, such as `12.9f3a01bc` (`StorePoint`).
+   */
   readonly exportPoint?: string;
   /** The changes by API that the export omits because they were suspended, each as its `resourceText`. */
   readonly exportOmits?: readonly string[];

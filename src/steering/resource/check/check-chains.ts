@@ -43,6 +43,7 @@ interface Link {
 }
 
 export function checkChains(context: CheckContext): void {
+  // `broken` has the ids of resources that could not be decoded, by section.
   const { state, broken } = context.decoded;
   const outer = listOuterPolicies(state.policies);
   const faultCountBefore = context.faults.length;
@@ -60,6 +61,7 @@ export function checkChains(context: CheckContext): void {
   }
 
   checkDepth(links, context);
+  // Branches can be listed only if the links are sound, so this is skipped after a finding above.
   if (context.faults.length === faultCountBefore) checkBranches(context);
 
   for (const policy of outer) {
@@ -69,6 +71,8 @@ export function checkChains(context: CheckContext): void {
     if (listsOnlyPolicies) checkOuterOptions(policy, context);
   }
 
+  // A broken zone may have a name that uses an inner policy directly, so no warning is certain
+  // then.
   if (outer.length === 0 || broken.zones.size > 0) return;
   const steered = new Set(context.decoded.steers.map((steer) => steer.steered.policy));
   const inner = new Set(links.map(({ to }) => to));
@@ -80,6 +84,8 @@ export function checkSkip(policy: Policy, context: CheckContext): void {
   const { id, skip = 0, fence, match } = policy;
   if (skip === 0) return;
 
+  // Without `fence`, a row also falls back to the pools of the other rows, except those for a
+  // network or an AS.
   const fallbackPools = fence ? [] : listSharedPools(match);
   for (const row of match) {
     const { pools } = collectPolicyReach(
@@ -109,8 +115,8 @@ function listLinks(from: Policy, context: CheckContext): Link[] {
 }
 
 /**
- * Limits shares: the kernel follows only a few levels of them, and every branch needs its own
- * plans.
+ * Limits shares, which split the clients of a rule among several entries. The kernel follows only a
+ * few levels of them, and every branch (the policy with one entry chosen) needs its own plans.
  */
 function checkBranches(context: CheckContext): void {
   const { policies } = context.decoded.state;
@@ -120,6 +126,7 @@ function checkBranches(context: CheckContext): void {
   for (const policy of policies) {
     if (!hasShares(policy) && listReferencedPolicyIds(policy).length === 0) continue;
     const { id } = policy;
+    // Each way is one sequence of choices through nested shares, so its length is their depth.
     const ways = waysOf(policy);
     if (ways.some(({ length }) => length > SHARES_DEPTH_MAX)) {
       const detail = `policy ${id}: shares are nested more than ${SHARES_DEPTH_MAX} levels deep`;
@@ -132,8 +139,9 @@ function checkBranches(context: CheckContext): void {
 }
 
 /**
- * Repeatedly removes the last link of every chain. Only cycles, and the links that lead to them,
- * remain in the end.
+ * Reports chains that are too long, and cycles. Each round removes the last link of every chain,
+ * until nothing changes. Only cycles, and the links that lead to them, remain in the end. A link
+ * that survives DEPTH_MAX rounds but not all of them starts a chain that is too long.
  */
 function checkDepth(links: readonly Link[], context: CheckContext): void {
   let remaining = links;
@@ -158,11 +166,13 @@ function checkDepth(links: readonly Link[], context: CheckContext): void {
  * cycle.
  */
 function checkCycles(links: readonly Link[], context: CheckContext): void {
+  // The first link of each policy. The list is reversed because a later entry of a Map wins.
   const firstLinks = new Map(links.toReversed().map((link) => [link.from, link]));
   const seen = new Set<Policy>();
   for (const start of firstLinks.keys()) {
     const route: Link[] = [];
     let current = start;
+    // Follows first links until a policy that was seen before, on this route or an earlier one.
     for (; !seen.has(current); current = route.at(-1)!.to) {
       seen.add(current);
       route.push(firstLinks.get(current)!);
@@ -190,6 +200,7 @@ function checkOuterOptions(policy: Policy, context: CheckContext): void {
   for (const key of listSchemaKeys(policyFields)) {
     // With shares, the picker chooses the branch.
     if (key === "picker" && hasShares(policy)) continue;
+    // These options act in an outer policy itself.
     if (OUTER_OPTIONS.some((option) => option === key)) continue;
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${id}: ${key} has no effect, because this policy lists only other policies; set it in those`;
@@ -197,7 +208,10 @@ function checkOuterOptions(policy: Policy, context: CheckContext): void {
   }
 }
 
-/** The API lists warnings in the order of the checks, so these two stay before the other options of names. */
+/**
+ * The options that act only in a policy that a name uses directly. The API lists warnings in the
+ * order of the checks, so `allDown` and `client` stay before the others.
+ */
 const INNER_WARNING_ORDER = new Set<(typeof NAME_OPTIONS)[number]>([
   "allDown",
   "client",

@@ -22,17 +22,24 @@ export interface CheckContext {
   readonly decoded: Decoded;
   /** The document as written, to distinguish short forms from long ones. */
   readonly raw: unknown;
+  /** Gives the file, line and column of a path in the document. */
   readonly placeOf: PlaceOf;
-  /** Valid targets of references. Broken resources are included, to avoid follow-up faults. */
+  /**
+   * Valid targets of references. Broken resources (those that could not be decoded) are included,
+   * to avoid follow-up faults.
+   */
   readonly ids: Readonly<Record<SectionName, KnownIds>>;
   readonly pools: ReadonlyMap<string, Pool>;
   readonly maps: ReadonlyMap<string, GeoMap>;
   readonly policies: PolicyFinder;
-  /** Caches the endpoints of policies; see `check-policies.ts`. */
+  /**
+   * Caches, by policy, its endpoints with their full ids. Null if they cannot be checked; see
+   * `check-policies.ts`.
+   */
   readonly endpoints: Map<string, readonly (readonly [string, Endpoint])[] | null>;
   /**
-   * Caches, by policy and type, a row that has no address of that type; null if there is no such
-   * row.
+   * Caches, by policy and record type, the location of a row of `match` that has no address of that
+   * type; null if there is no such row.
    */
   readonly rowsWithout: Map<string, string | null>;
   /** Findings are added here. */
@@ -49,6 +56,9 @@ export function createCheckContext(decoded: Decoded, raw: unknown, placeOf: Plac
     sources: collectIds(state.sources ?? [], broken.sources),
     pools: collectIds(state.pools, broken.pools),
     maps: collectIds(state.maps, broken.maps),
+    /**
+     * The set of all ids is built only if it is iterated, to suggest a name for a wrong reference.
+     */
     policies: {
       has: (id: string) => broken.policies.has(id) || policies.get(id) !== undefined,
       [Symbol.iterator]: () => collectIds(state.policies, broken.policies).values(),
@@ -73,6 +83,7 @@ export function createCheckContext(decoded: Decoded, raw: unknown, placeOf: Plac
   };
 }
 
+/** Cached by the identity of the list. */
 const listIds = remembered((rows: readonly { id: string }[]) => new Set(rows.map(({ id }) => id)));
 
 function collectIds(
@@ -123,6 +134,7 @@ export function checkReference(
   const known = context.ids[section];
   if (known.has(id)) return true;
 
+  // The operator may have named a policy where a pool is expected, without the prefix `policy:`.
   const isPolicy = section === "pools" && context.ids.policies.has(id);
   const suggestion = isPolicy ? `; did you mean policy:${id}?` : suggestionText(id, known);
   const detail = `${pathText(path)}: there is no ${WORDS[section]} ${JSON.stringify(id)}${suggestion}`;

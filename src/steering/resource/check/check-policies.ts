@@ -35,6 +35,8 @@ export function checkPolicy(policy: Policy, context: CheckContext): void {
   for (const row of policy.match) {
     const [rowPath] = findRowPath(policy, row, context);
     checkRowEntries(policy, row, context);
+    // A map that is known but undefined is broken, and its rows' locations are not checked. Without
+    // a known map, only their syntax is.
     if (isMapKnown && map !== undefined) checkRowLocation(row, map, rowPath, context);
     else if (!isMapKnown) checkLocationSyntax(row, rowPath, context);
   }
@@ -97,7 +99,10 @@ function checkPicker({ id, picker, machines, answers }: Policy, context: CheckCo
   }
 }
 
-/** Lists the pools and policies of a row, each with its path in the configuration. */
+/**
+ * Lists the pools and policies of a row, each with its path in the configuration. `isShared` marks
+ * an entry that has a share of the clients.
+ */
 export function listRowEntries(
   policy: Policy,
   row: GeoMatch,
@@ -107,6 +112,9 @@ export function listRowEntries(
   const overflow = ["policies", policy.id, "overflow"];
   const isOverflowList = Array.isArray(valueAt(context.raw, overflow));
 
+  // A step is one entry, or a list of entries with shares. If the row is written as a list, step i
+  // is its item i. In the short form the first step is the row itself, and the others are in
+  // `overflow`.
   return listRuleSteps(row).flatMap((step, i) => {
     const overflowPath = isOverflowList ? [...overflow, i - 1] : overflow;
     const path = isList ? [...rowPath, i] : i === 0 ? rowPath : overflowPath;
@@ -135,12 +143,17 @@ function findRowPath(policy: Policy, row: GeoMatch, context: CheckContext): [Pat
 
 function checkLocationSyntax(row: GeoMatch, path: Path, context: CheckContext): void {
   if (row.location === "default" || /^(net|asn)\//.test(row.location)) return;
+  // Only a wrong spelling such as `Default` gets here.
   const isDefault = row.location.toLowerCase() === "default";
   const refusal = isDefault ? "did you mean default?" : locationRefusal(row.location);
   if (refusal === null) return;
   addFindingAtKey(context, "CONFIG_LOCATION", path, `${row.location}: ${refusal}`);
 }
 
+/**
+ * Checks that some client of the map can match the row: a rule must exist, and a place be
+ * reachable.
+ */
 function checkRowLocation(row: GeoMatch, map: GeoMap, path: Path, context: CheckContext): void {
   if (row.location === "default") return;
 
@@ -165,6 +178,7 @@ function checkRowLocation(row: GeoMatch, map: GeoMap, path: Path, context: Check
   addFindingAtKey(context, "CONFIG_LOCATION_UNREACHABLE", path, `${row.location}: ${reason}`);
 }
 
+/** The number of parts of a location at each granularity: `EU/DE` has 2. */
 const DEPTHS = { continent: 1, country: 2, subdivision: 3, city: 4 } as const;
 
 /** Returns why no client of `map` can be at `location`, or null if one can. */
@@ -179,6 +193,7 @@ function explainUnreachable(location: Location, map: GeoMap, context: CheckConte
   const places = [...map.networks, ...map.asns].map((rule) => rule.location ?? "");
   // The location of a POP is known only when the map is built, so such a rule might match.
   if (places.some((place) => context.ids.pops.has(place))) return null;
+  // A rule that is placed in Berlin makes `EU/DE` reachable, even without a database.
   for (const place of [...places, map.defaultLocation]) {
     const inner = parseLocation(place);
     if (inner !== null && isAtOrBelow(inner, location)) return null;
@@ -213,6 +228,7 @@ export function checkAliases(context: CheckContext): readonly string[] {
  * Checks a steered name: its policy must exist, and the endpoints must have answers for its types.
  */
 export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
+  // The paths are for findings. `typesPath` is null if `types` is not written.
   const { steered, policyPath, typesPath } = steer;
   const { owner, types, policy } = steered;
   const isCname = types.includes("CNAME");
@@ -227,18 +243,19 @@ export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
 
   // For A and AAAA, an endpoint needs only one of the two. It must have each other type.
   const addressTypes = types.filter(isAddress);
-  const requests = [
+  // Each requirement is the list of the address types, or one other type.
+  const requirements = [
     ...(addressTypes.length > 0 ? [addressTypes] : []),
     ...types.filter(isNonAddress),
   ];
-  for (const request of requests) {
-    const acceptedTypes = typeof request === "string" ? [request] : ["A", "AAAA"];
+  for (const requirement of requirements) {
+    const acceptedTypes = typeof requirement === "string" ? [requirement] : ["A", "AAAA"];
     const unfit = endpoints.find(
       ([, endpoint]) =>
         !isEmpty(endpoint) && !acceptedTypes.some((type) => hasAnswer(endpoint, type)),
     );
     if (unfit === undefined) continue;
-    const typesText = typeof request === "string" ? request : request.join(", ");
+    const typesText = typeof requirement === "string" ? requirement : requirement.join(", ");
     const detail = `${owner} ${typesText}: endpoint ${unfit[0]} ${describeMissingAnswer(unfit[1], acceptedTypes[0]!)}`;
     addFinding(context, "CONFIG_STEER_KIND", typesPath ?? policyPath, detail);
     return;
@@ -254,6 +271,8 @@ function listPossibleEndpoints(pool: Pool | undefined): readonly Endpoint[] {
   if (pool === undefined) return [];
   if (pool.discover === undefined) return sampleEndpoints(pool);
   const records = (pool.popRecords ?? []).flatMap((popRow) => popRow.records);
+  // `host: ""` makes `hasAnswer` true for both A and AAAA. Only the fields that these checks read
+  // are set.
   const standIn = { v4: null, v6: null, target: null, host: "", records };
   return [
     ...sampleEndpoints(pool),
@@ -302,6 +321,8 @@ function checkFamilies(
   const { owner, policy } = steered;
   // Rows are checked for A if it is steered, because many clients have no IPv6.
   const wanted = types.includes("A") ? "A" : types[0]!;
+  // The first row without the type. It is not sought if the whole policy lacks the type, which is
+  // reported below.
   const row = missing.includes(wanted) ? undefined : findRowWithoutType(policy, wanted, context);
 
   if (row !== undefined) {

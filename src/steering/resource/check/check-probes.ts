@@ -31,6 +31,7 @@ export function checkProbeUse(context: CheckContext): void {
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
   for (const pool of pools) {
     const path = ["pools", pool.id];
+    // A probe with `observe` only reports, and never takes an endpoint down.
     const hasDecidingProbe = listPoolProbeIds(pool).some((id) => !byId.get(id)?.observe);
     for (const key of hasDecidingProbe ? [] : NEED_PROBES) {
       if (!pool[key]) continue;
@@ -40,6 +41,7 @@ export function checkProbeUse(context: CheckContext): void {
 
     checkChoice(pool, pool.probes, byId, path, context);
     for (const endpoint of pool.endpoints) {
+      // An endpoint without probe options of its own is covered by the check of its pool.
       if ((endpoint.probes ?? endpoint.probesUpMin ?? endpoint.probe) === undefined) continue;
       const endpointPath = [...path, "endpoints", endpoint.id];
       const ids = resolveProbeChoice(pool, endpoint).probes;
@@ -69,6 +71,10 @@ function checkChoice(
   addFinding(context, "CONFIG_RANGE", [...path, "probesUpMin"], detail);
 }
 
+/**
+ * Warns of each key under an endpoint's `probe` that none of its probes supports. An unknown probe
+ * might, so it prevents the warning.
+ */
 function checkOwnSettings(
   { id, probe = {} }: Endpoint,
   ids: readonly string[],
@@ -119,12 +125,14 @@ function checkEndpointPort(
   byId: Probes,
   context: CheckContext,
 ): void {
+  // 0 means that the endpoint has no port of its own.
   if (endpoint.probePort === 0) return;
 
   const path = ["pools", pool.id, "endpoints", endpoint.id];
   for (const id of resolveProbeChoice(pool, endpoint).probes) {
     const probe = byId.get(id);
     if (probe === undefined) continue;
+    // The port can be written in two places. `checkPort` warns only at the one that is used.
     checkPort(probe, endpoint.probePort, [...path, "probePort"], context);
     checkPort(probe, endpoint.probePort, [...path, "probe", "port"], context);
   }
@@ -138,6 +146,8 @@ function mayVerifyByAddress({ id, forceHost }: Probe, pools: readonly Pool[]): b
   const users = pools.flatMap((pool) =>
     pool.endpoints.filter((endpoint) => resolveProbeChoice(pool, endpoint).probes.includes(id)),
   );
+  // An endpoint has a name if it sets `host` or `sni` for its probes. One that is given by name,
+  // without an address, is verified by that name, unless the probe has `forceHost`.
   const hasName = ({ v4, v6, probeAddress, probe }: Endpoint) =>
     (probe?.host ?? probe?.sni) !== undefined ||
     (!forceHost && (v4 ?? v6 ?? probeAddress) === null);
@@ -152,6 +162,7 @@ function describeMissingHost(name: string): string {
 
 /** Warns of TLS on port 80, or none on 443, but only if the port is written at `path`. */
 function checkPort(probe: Probe, port: number, path: Path, context: CheckContext): void {
+  // The twin is the same kind with TLS switched, as https for http.
   const otherKind = findKindFacts(probe.kind)?.twin;
   const isWrong = hasTls(probe.kind) ? port === 80 : port === 443;
   if (otherKind === undefined || !isWrong || valueAt(context.raw, path) === undefined) return;

@@ -42,6 +42,7 @@ const NEAR_RATIO = 0.9;
 /** Returns all faults of a state that has passed the schema. Pure. */
 export function checkState(decoded: Decoded, raw: unknown, placeOf: PlaceOf): readonly Fault[] {
   const context = createCheckContext(decoded, raw, placeOf);
+  // With null as the last checks, nothing is skipped.
   checkResources(context, retainPassedChecks(null, decoded.state));
   checkUnused(context, checkAliases(context));
   checkCapacities(context);
@@ -50,8 +51,12 @@ export function checkState(decoded: Decoded, raw: unknown, placeOf: PlaceOf): re
 
 /** Remembers which checks found nothing in a state, so that they can be skipped after a change. */
 export interface PassedChecks {
+  /** The state that the checks were run on. */
   readonly state: PlainState;
-  /** Passed checks, identified by their resource or by a name. */
+  /**
+   * Passed checks other than those of policies and steered names. Each is identified by its pool or
+   * map object, or by a name such as "TLS".
+   */
   readonly general: Set<object | string>;
   /** Ids of the policies whose own check has not passed. */
   readonly duePolicies: Set<string>;
@@ -60,17 +65,22 @@ export interface PassedChecks {
    * passed.
    */
   readonly byPolicy: Map<string, Set<object | string>>;
-  /** Groups of steered names that have all passed. It is replaced when the check of a name may no longer hold. */
+  /**
+   * Groups of steered names that have all passed, by identity; ../overlay/zone-names.ts fills it.
+   * The set is replaced by an empty one when an entry of `byPolicy` is dropped.
+   */
   readonly names: WeakSet<object>;
 }
 
 /**
- * Returns the passed checks that still hold for `state`. It modifies `last`, which must not be used
- * again.
+ * Returns the passed checks that still hold for `state`. None do if one of the `sharedParts` has
+ * changed, and all do if pools and policies are also the same. Otherwise the checks of unchanged
+ * pools, of unaffected policies and of their names are kept. It modifies `last`, which must not be
+ * used again.
  */
 export function retainPassedChecks(last: PassedChecks | null, state: PlainState): PassedChecks {
-  const common = ["written", "loads", "sources", "pops", "probes", "maps"] as const;
-  if (last === null || common.some((part) => last.state[part] !== state[part])) {
+  const sharedParts = ["written", "loads", "sources", "pops", "probes", "maps"] as const;
+  if (last === null || sharedParts.some((part) => last.state[part] !== state[part])) {
     const duePolicies = new Set(state.policies.map(({ id }) => id));
     return { state, general: new Set(), duePolicies, byPolicy: new Map(), names: new WeakSet() };
   }
@@ -109,8 +119,8 @@ export function needsAllSteers({ pools, policies }: PlainState): boolean {
 }
 
 /**
- * Like `checkState`, but without the search for unused resources, and without the checks that have
- * `passed`.
+ * Like `checkState`, but without the checks of unused resources, aliases and capacities, and
+ * without the checks that have `passed`.
  */
 export function checkChanged(
   decoded: Decoded,
@@ -123,6 +133,7 @@ export function checkChanged(
   return context.faults;
 }
 
+/** Lists the policies that have the option `skip`. */
 const listSkipping = createPolicyFilter(({ skip }) => Boolean(skip));
 
 function checkResources(context: CheckContext, passed: PassedChecks): void {
@@ -145,6 +156,7 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
     checkPeriod(pop.active, ["pops", pop.id], context);
   }
   for (const probe of state.probes) checkProbe(probe, context);
+  // These two check the whole state, so the subject is the context and the key is a name.
   checkOnce(context, checkProbeUse, "probes");
   checkOnce(context, checkProbeTls, "TLS");
   for (const source of state.sources ?? []) checkSource(source, context);
@@ -174,6 +186,7 @@ function checkDuePolicies(context: CheckContext, { duePolicies, byPolicy }: Pass
     const faultCountBefore = context.faults.length;
     checkPolicy(context.policies.get(id)!, context);
     if (context.faults.length === faultCountBefore) duePolicies.delete(id);
+    // Creates the set in which the passed uses of this policy are remembered.
     getOrCompute(byPolicy, id, () => new Set());
   }
 }
@@ -263,6 +276,8 @@ function checkPool(pool: Pool, context: CheckContext): void {
   for (const endpoint of pool.endpoints) {
     const endpointPath = [...path, "endpoints", endpoint.id];
     checkReference(context, "pops", endpoint.pop, [...endpointPath, "pop"]);
+    // An endpoint with `host` must have no address. Any other needs an address, a target or
+    // records.
     if (endpoint.host !== undefined) {
       if (endpoint.v4 === null && endpoint.v6 === null) continue;
       const detail = `endpoint ${pool.id}/${endpoint.id}: give either host or addresses, not both`;
@@ -378,6 +393,7 @@ function checkUnused(context: CheckContext, mapsOfAliases: readonly string[]): v
   for (const [section, users, usedIds] of listUses(state, steering, mapsOfAliases)) {
     if (broken[users].size > 0) continue;
     const used = new Set(usedIds);
+    // The cast is only for the type checker: the rows of all these sections have an id.
     for (const row of state[section as "pools"] ?? []) {
       if (used.has(row.id)) continue;
       addFindingAtKey(

@@ -30,7 +30,8 @@ interface Decoders {
 }
 
 /**
- * Returns null for a zone that is not a catalog. `zoneSettings` are those of the catalog zone
+ * Decodes the option `catalog` of a zone. Returns null for a zone that is not a catalog (`false`);
+ * `true` is a catalog without settings of its own. `zoneSettings` are those of the catalog zone
  * itself.
  */
 export function decodeCatalog(
@@ -61,12 +62,15 @@ export function decodeCatalog(
 
 const EMPTY: CatalogFields = { members: {}, groups: {} };
 
+/** Decodes the settings of member zones. Each key that `fields` lacks comes from `inherited`. */
 function decodeTemplate(
   fields: CatalogFields["members"],
   inherited: MemberTemplate,
   path: Path,
   { transfer: context, decodeDnssec }: Decoders,
 ): MemberTemplate {
+  // `decodeTransfer` wants its defaults in two parts: options in their written form, and decoded
+  // access lists.
   const { notify, notifyNs, steered, zonemd, ...lists } = inherited.transfer;
   const defaults = { notify: [...notify], notifyNs, transferSteered: steered, zonemd };
   const transfer = decodeTransfer(fields, defaults, lists, path, context);
@@ -96,6 +100,7 @@ export function decodeProducedCatalogs(
   for (const [written, { zones: members, exceptZones = [], ...fields }] of rows) {
     const path = ["catalogs", written];
     const place = context.placeOf(path, "key");
+    // Octets in wire form. An invalid name gives 0, and the root 1.
     const size = nameFromText(written)?.length ?? 0;
     if (size < 2 || size > APEX_SIZE_MAX) {
       const detail = `${JSON.stringify(written)} is not a domain name of at most ${APEX_SIZE_MAX} bytes`;
@@ -109,6 +114,7 @@ export function decodeProducedCatalogs(
       continue;
     }
 
+    // This server generates the catalog, so it accepts neither NOTIFY nor updates for it.
     const accessDefaults = {
       ...lists,
       allowNotify: [],

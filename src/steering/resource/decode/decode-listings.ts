@@ -26,6 +26,7 @@ import type { RowContext } from "./decode-rows.ts";
 export interface ListingContext extends RowContext {
   /** The path of the fields: `sources`, the id, the kind. */
   readonly path: Path;
+  /** The names of the labels that the source reads from each listed target. */
   readonly labels: readonly string[];
 }
 
@@ -38,6 +39,7 @@ function addFault(
   subPath: Path,
   detail: string,
 ) {
+  // `path[1]` is the id of the source.
   faults.push(fault(key, placeOf([...path, ...subPath]), `source ${path[1]}: ${detail}`));
 }
 
@@ -47,6 +49,7 @@ function resolveOptionalPath(file: string | undefined, { resolvePath }: ListingC
 
 export function decodeFile(fields: FileFields, context: ListingContext): FileLookup {
   const written = [fields].flat();
+  // A wildcard before a slash would be in the name of a folder.
   if (written.some((path) => /[*?].*\//.test(path))) {
     addFault(context, "CONFIG_VALUE", [], "only the last part of a path may be a glob");
   }
@@ -125,6 +128,7 @@ export function decodeKubernetes(
   context: ListingContext,
 ): KubernetesLookup {
   const { role, namespace = "", service = "", selector = "", port = "" } = fields;
+  // Neither is given.
   if (service + selector === "") {
     addFault(context, "CONFIG_KEY_MISSING", [], "service or selector is missing");
   }
@@ -168,6 +172,10 @@ export function decodeKubernetes(
   };
 }
 
+/**
+ * Decodes a source that reads SRV records. Its `pattern` is split at the dots; without one the list
+ * is empty.
+ */
 export function decodeSrv({ name, pattern }: SrvFields, { labels }: ListingContext): SrvLookup {
   // Convert the pattern to lower case, except the names of labels in braces.
   const lower = pattern?.replace(/\{\w+\}|[A-Z]/g, (match) =>

@@ -31,10 +31,12 @@ interface Findings {
 }
 
 interface ProbeContext extends Findings {
+  /** The document as written, to tell a written key from a default. */
   readonly raw: unknown;
   readonly resolvePath: (path: string) => string;
 }
 
+/** Returns a function that adds a fault at a path relative to `path`. */
 function createReporter(path: Path, { placeOf, faults }: Findings): Report {
   return (key, subPath, detail) =>
     void faults.push(fault(key, placeOf([...path, ...subPath]), detail));
@@ -42,6 +44,7 @@ function createReporter(path: Path, { placeOf, faults }: Findings): Report {
 
 export function decodeProbe(id: string, fields: ProbeFields, context: ProbeContext): Probe {
   const { kind, sni, headers, trustedHosts, file, maxAgeSecs, otherwise, command } = fields;
+  // What is known of this kind of probe, such as its default port and the keys that it needs.
   const facts = findKindFacts(kind);
   const report = createReporter(["probes", id], context);
   const isWritten = (key: string) => valueAt(context.raw, ["probes", id, key]) !== undefined;
@@ -50,6 +53,7 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
   const statuses = decodeStatuses(fields.statuses, report);
   const host = decodeHost(fields, report);
 
+  // Each entry of `needs` lists alternatives, one of which must be written.
   for (const keys of facts?.needs ?? []) {
     if (keys.some(isWritten)) continue;
     report("CONFIG_KEY_MISSING", ["kind"], `a ${kind} probe needs ${keys.join(" or ")}`);
@@ -120,6 +124,8 @@ function checkExclusiveKeys(
 
 /** The key that checks the body of an answer; undefined if none does. */
 function findBodyKey({ kind, expect, json }: ProbeFields): "expect" | "json" | undefined {
+  // Only in an HTTP-like probe does `expect` check a body. `json && "json"` is undefined without
+  // `json`.
   return expect !== "" && hasHeaders(kind) ? "expect" : json && "json";
 }
 
@@ -148,6 +154,7 @@ export function decodeEndpointProbe(
 
   const report = createReporter([...path, "probe"], context);
   const { host, sni, port = probePort, headers, statuses } = probe;
+  // A `probePort` of 0 means that it is not given.
   if (probe.port !== undefined && probePort !== 0) {
     report("CONFIG_KEYS_EXCLUSIVE", ["port"], "give either probePort or probe.port, not both");
   }
@@ -166,6 +173,7 @@ export function decodeEndpointProbe(
   };
 }
 
+/** Turns each status, or range such as `200-299`, into a pair of the first and the last. */
 function decodeStatuses(
   statuses: ProbeFields["statuses"],
   report: Report,
@@ -184,6 +192,7 @@ function decodeName(text: string, path: Path, report: Report): string {
   return name ?? text;
 }
 
+/** Decodes the host names of `trustedHosts`. Each may begin with `*.`. */
 function decodePatterns(patterns: readonly string[], report: Report): readonly string[] {
   return patterns.map((text, i) => {
     const star = text.startsWith("*.") ? "*." : "";
@@ -246,6 +255,10 @@ function decodeHeaders(
   return Object.fromEntries(entries);
 }
 
+/**
+ * Lists the headers whose values are read from files: those of `headerFiles`, and Authorization for
+ * `tokenFile`. `written` keeps the path as the operator wrote it.
+ */
 function decodeSecrets(
   { headers = {}, headerFiles = {}, tokenFile, trustedHosts }: ProbeFields,
   resolvePath: (path: string) => string,
@@ -276,6 +289,10 @@ function decodeSecrets(
   return secrets;
 }
 
+/**
+ * Decodes the octets that a probe sends and expects. Text in `send` becomes `sendHex`; `expect`
+ * stays text.
+ */
 function decodeDialogue(
   { send, sendHex, expect, expectHex }: ProbeFields,
   report: Report,

@@ -45,9 +45,11 @@ import { decodeEndpointProbe } from "./decode-probes.ts";
 const DAY_MS = 86_400_000;
 
 export interface RowContext {
+  /** The document as written, to tell a written key from a default. */
   readonly raw: Readonly<Record<string, unknown>>;
   readonly placeOf: PlaceOf;
   readonly resolvePath: (path: string) => string;
+  /** The database file that `country: default` selects. */
   readonly defaultCountryFile: string;
   /** The absolute path of the folder for learned data. */
   readonly learnedFolder: string;
@@ -83,6 +85,7 @@ export function decodePool(
   const pool = { id, ...plain, endpoints, load, ...decodeActivePeriod(active) };
   if (discover === undefined) return pool;
 
+  // Endpoints that discovery adds later need the records of their POP too, so the pool keeps them.
   const recordsByPop = [...popRecords].flatMap(([pop, records]) =>
     records.length > 0 ? { pop, records } : [],
   );
@@ -105,7 +108,9 @@ export function decodeActivePeriod(active: PoolFields["active"]): { readonly act
   const period = { fromMs: parseMs(active.from), untilMs: parseMs(active.until) };
   if (weekly === undefined) return { active: period };
 
+  // The schema has already accepted these texts, so parsing cannot fail.
   const spans = [weekly].flat().flatMap((text) => parseWeekly(text) as Weekly["spans"]);
+  // Days since 1970-01-01.
   const days = [except].flat().map((text) => parseMoment(text)! / DAY_MS);
   const exceptions = days.length === 0 ? {} : { except: days };
   return { active: { ...period, weekly: { timeZone, spans, ...exceptions } } };
@@ -151,11 +156,15 @@ export function decodeMap(id: string, fields: MapFields, context: RowContext): G
   checkMapKeys(id, fields, context);
 
   const path = ["maps", id];
+  // A map names its database in one of two ways. `database` is a file or "builtin"; it also makes
+  // distances follow the cables (`isRouted`), and the default granularity finer. `city` or
+  // `country` do neither.
   const { database } = fields;
   const resolve = (file: string | undefined) =>
     file === undefined ? "" : context.resolvePath(file);
   const isBuiltin = database === "builtin";
-  const isDefault = fields.country === "default";
+  // `country: default` selects the default database file.
+  const usesDefaultCountryFile = fields.country === "default";
 
   return {
     id,
@@ -163,12 +172,16 @@ export function decodeMap(id: string, fields: MapFields, context: RowContext): G
     ...(isBuiltin && { isBuiltin }),
     ...(database !== undefined && { isRouted: true }),
     ...(fields.geofeeds?.length && { feedFiles: fields.geofeeds.map(resolve) }),
-    countryFile: isDefault ? context.defaultCountryFile : resolve(fields.country),
+    countryFile: usesDefaultCountryFile ? context.defaultCountryFile : resolve(fields.country),
     asnFile: resolve(fields.asn),
     ...(fields.latency === undefined ? {} : { latencyFile: resolve(fields.latency) }),
     ...(fields.latencySmoothing === undefined ? {} : { latencySmoothing: fields.latencySmoothing }),
     ...(fields.reachability && { reachability: fields.reachability }),
     ...decodeResolverSource(id, fields, context),
+    /**
+     * Only a map with a latency file, resolvers, geofeeds or the built-in database needs the
+     * folder.
+     */
     ...((fields.latency ?? fields.resolvers ?? fields.geofeeds) === undefined && !isBuiltin
       ? {}
       : { listFolder: context.learnedFolder }),
@@ -243,6 +256,7 @@ function decodeAsns(rules: MapFields["asns"], path: Path, context: RowContext): 
     .sort(compareByCodeUnits)
     .map((name) => {
       const fields = rules[name]!;
+      // An AS number is written as 64500 or as AS64500.
       const asns = fields.asns.map((asn) =>
         typeof asn === "number" ? asn : Number(asn.slice("AS".length)),
       );
@@ -294,6 +308,8 @@ export function decodePolicy(id: string, fields: PolicyFields, context: RowConte
 
   const { map: _map, match: _match, pool: _pool, pools: _pools, sticky, ...rest } = fields;
   const { preset, learn = "off", shares: _shares, overflow: _overflow, ...plain } = rest;
+  // Later entries win: `learn: on` implies the preset `fastest`, a written preset overrides that,
+  // and a written scorer or allocator overrides both.
   return {
     id,
     ...(learn === "on" && PRESETS.fastest),
@@ -324,6 +340,7 @@ function decodeMatch(id: string, fields: PolicyFields, context: RowContext): Geo
   // as missing.
   const hasDefault = rows.some((row) => row.location.toLowerCase() === "default");
   const isMistyped = hasMistypedKey(valueAt(context.raw, path), MATCH_KEYS, POLICY_KEYS);
+  // The first two short forms that are written. At most one is allowed.
   const [key, secondKey] = SHORT_KEYS.filter((shortKey) => fields[shortKey] !== undefined);
   const { overflow = [] } = fields;
 

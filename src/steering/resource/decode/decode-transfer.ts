@@ -34,6 +34,7 @@ export interface TransferContext {
   readonly remotes: ReadonlyMap<string, Remote>;
   /** All ids in the configuration, including those of broken rows. */
   readonly remoteIds: ReadonlySet<string>;
+  /** The same for keys. */
   readonly keyIds: ReadonlySet<string>;
 }
 
@@ -50,6 +51,7 @@ export function decodeKey(
   const { algorithm, secret, secretFile, rights, fromApi = false } = fields;
   const path = ["keys", id];
 
+  // A key has exactly one source of its secret. The final `true` puts the fault at the key's id.
   if ([secret !== "", secretFile !== undefined, fromApi].filter(Boolean).length !== 1) {
     addFault(
       context,
@@ -90,6 +92,7 @@ export function decodeKey(
   };
 }
 
+/** Four characters give three octets, and each `=` of padding removes one. */
 function countBase64Octets(text: string): number {
   return (text.length / 4) * 3 - (/=*$/.exec(text)?.[0].length ?? 0);
 }
@@ -101,12 +104,14 @@ export function decodeRemote(
 ): Remote {
   const { resolvePath } = context;
   const { key, source, tls } = fields;
+  // The default ports of DNS and of DNS over TLS.
   const port = tls === undefined ? 53 : 853;
   const addresses = fields.addresses
     .map((text) => parseServer(text, port))
     .filter((server): server is ServerAddress => typeof server !== "string");
   const ca = tls?.ca === undefined ? null : resolvePath(tls.ca);
 
+  // This server's own certificate and key, which must be given together.
   const clientIdentity =
     tls?.certificate === undefined || tls.key === undefined
       ? null
@@ -128,6 +133,7 @@ export function decodeRemote(
   };
 }
 
+/** The meaning of `notifyNs: true`. */
 const PLAIN_NS_NOTIFY: NsNotify = { port: 53, primary: false };
 
 /** The default permissions of zones. */
@@ -152,11 +158,15 @@ export function decodeTransfer(
   context: TransferContext,
 ): ZoneTransfer {
   const { primaries = [] } = fields;
+  // In `notify` and `allowTransfer`, the entry DEFAULTS stands for the list of the defaults, so
+  // that a zone can add to it.
   const notify = expandDefaultEntries(fields, defaults).notify ?? defaults.notify ?? [];
   primaries.forEach((id, i) => {
     checkRemoteReference(id, [...path, "primaries", i], context);
   });
 
+  // A list that is not written is inherited. A written one replaces the default rules; if
+  // `allowTransfer` has the entry DEFAULTS, they are appended instead.
   const decodeList = (key: ClosedList): readonly AccessRule[] => {
     const written = fields[key];
     if (written === undefined) return lists[key];
@@ -239,6 +249,10 @@ export function decodeDefaults(
 
 type UpdateForwarding = Pick<ZoneTransfer, "allowUpdateForwarding">;
 
+/**
+ * Decodes `allowUpdateForwarding`, or takes the inherited rules if it is not written. No rules give
+ * no key.
+ */
 function decodeForwarding(
   { allowUpdateForwarding: rows }: ZoneDefaultsFields,
   { allowUpdateForwarding: inherited = [] }: UpdateForwarding,
@@ -263,6 +277,8 @@ function decodeQueryList(
   if (rows === undefined) return undefined;
 
   const rules = decodeAccessList(rows, [...path, "allowQuery"], context);
+  // Whether some rule admits this whole family without a key or TLS. A null prefix matches any
+  // address.
   const admitsAll = (network: string): boolean =>
     rules.some(({ prefix, key, tls }) => (prefix ?? network) === network && key === null && !tls);
   return admitsAll("0.0.0.0/0") && admitsAll("::/0") ? undefined : rules;
@@ -289,6 +305,10 @@ export function keepListsWithRemotes(
   return lists.length === 0 ? {} : { writtenLists: Object.fromEntries(lists) };
 }
 
+/**
+ * Decodes a list into rules. In a rule, a null `prefix` admits any address, and a null `key` needs
+ * no TSIG key.
+ */
 export function decodeAccessList(
   list: readonly (string | AccessFields)[],
   path: Path,
@@ -318,6 +338,7 @@ function decodeAccessRule(fields: AccessFields, path: Path, context: TransferCon
   const rule = { prefix: canonical, key: key ?? null, tls };
   if (certificate === undefined) return rule;
 
+  // `certificate` is the name that the client's certificate must have, so it implies TLS.
   const name = (asciiHost(certificate) ?? certificate).toLowerCase().replace(/\.$/, "");
   return { ...rule, tls: true, certificate: name };
 }
@@ -348,6 +369,7 @@ function decodeShortRule(
     return [];
   }
 
+  // `path` ends with the name of the list and the index in it.
   if (remote.tls !== null && path.at(-2) === "allowTransfer") {
     const detail = `remote ${text} has tls, but may also transfer in clear text; to require TLS, write a rule with prefix, key and \`tls: true\``;
     addFault(context, "CONFIG_TRANSFER_CLEAR", path, detail);

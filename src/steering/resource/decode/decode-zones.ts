@@ -61,8 +61,11 @@ export interface ZoneOptions {
   readonly placeOf: PlaceOf;
   readonly resolvePath: (path: string) => string;
   readonly foundZones: readonly FoundZone[];
+  /** The folder in which secondary zones are saved. */
   readonly zonesFolder: string;
+  /** The section `zoneDefaults`, as written. */
   readonly defaults: ZoneDefaultsFields;
+  /** The decoded access lists of `zoneDefaults`. */
   readonly lists: AccessDefaults;
   readonly transfer: TransferContext;
   readonly decodeDnssec: DnssecDecoder;
@@ -85,6 +88,9 @@ const TRANSFER_KEYS = [
 const SOURCE_KEYS = ["file", "primaries", "forward"];
 const ZONE_KEYS = listSchemaKeys(zoneFields);
 
+/**
+ * Reports a zone without a file, unless a misspelt key explains that; such a key has its own fault.
+ */
 function missingFileFaults(apex: string, row: unknown, place: Place): readonly Fault[] {
   if (hasMistypedKey(row, SOURCE_KEYS, ZONE_KEYS)) return [];
   const detail = `${apex} has no file, neither here nor in a zone folder`;
@@ -99,7 +105,11 @@ function twoFilesFault(apex: string, first: string, second: string, place: Place
   return fault("CONFIG_ZONE_TWICE", place, `${apex} has two zone files: ${first} and ${second}`);
 }
 
-/** Returns the path of the zone's file, or "" if it has none. */
+/**
+ * Returns the path of the zone's file, or "" if it has none. A secondary zone gets the path at
+ * which it is saved. Any other has the file of its row or the one found in a folder; if both exist,
+ * they must be the same.
+ */
 function decodeFile(
   apex: string,
   { primaries, file: inRow }: ZoneFields,
@@ -143,6 +153,7 @@ interface ZoneDecoding {
 
 /** A row of `zones` with a valid name. */
 interface ZoneRow {
+  /** The name in canonical text form; `name` is its wire form. */
   readonly apex: string;
   readonly name: Uint8Array;
   readonly fields: ZoneFields;
@@ -172,6 +183,7 @@ export function decodeZones(
     if (row === null) continue;
 
     const inFolder = folderZones.get(row.apex);
+    // Null unless the zone is forwarded.
     const forwarded = decodeForward(row.apex, fields, row.path, inFolder?.file, options);
     zones.push(forwarded ?? decodeZone(row, inFolder, decoding));
   }
@@ -248,6 +260,9 @@ function decodeTransferWithCatalog(
 
 const NO_NAMES: Zone["steered"] = [];
 
+/**
+ * Builds the zones that have a file in a folder and no row. All their settings are the defaults.
+ */
 function buildFolderOnlyZones(
   folderZones: ReadonlyMap<string, FoundZone>,
   rows: ReadonlyMap<string, string>,
@@ -272,6 +287,7 @@ function buildFolderOnlyZones(
  * become %xx.
  */
 export function buildSavedZonePath(folder: string, apex: string): string {
+  // The name must not begin with a dot, which would hide the file.
   const stem = apex === "." ? "%2e" : apex.slice(0, -1);
   const name = stem.replaceAll(/[^a-z0-9._-]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
   return `${folder}/${name.startsWith(".") ? `%2e${name.slice(1)}` : name}.zone`;
@@ -322,7 +338,8 @@ function indexFolderZones(list: readonly FoundZone[], faults: Fault[]): Map<stri
 function parseOwner(written: string, origin: Uint8Array): Uint8Array | null {
   const absolute = written.endsWith(".") ? null : nameFromText(`${written}.`);
   const isInZone = absolute !== null && isSubdomain(absolute, origin);
-  // The exception is a single label: in the zone `lan`, the name `lan` is relative.
+  // The exception is the apex of a zone with a single label: in the zone `lan`, the name `lan` is
+  // relative.
   if (isInZone && (absolute.length > origin.length || labelCount(origin) > 1)) return absolute;
   return nameFromText(written, origin);
 }
@@ -343,6 +360,10 @@ function looksAbsolute(written: string, apex: string): boolean {
   return top === apexTop || next === apexNext;
 }
 
+/**
+ * Whether the name was read as relative, although it looks like an absolute one without its final
+ * dot.
+ */
 function lacksDot(written: string, owner: string, apex: string): boolean {
   return owner === `${written.toLowerCase()}.${apex}` && looksAbsolute(written, apex);
 }
@@ -358,6 +379,7 @@ const PLAIN_SIZE_MAX = 250;
 export interface KeyReader {
   /** Returns the owner for a key of `steer`; null if it is not a name in the zone. */
   ownerOf(written: string): string | null;
+  /** Whether the key would get the warning about a missing final dot. */
   hasWarning(written: string, owner: string): boolean;
 }
 
@@ -368,6 +390,8 @@ export function createKeyReader(origin: Uint8Array): KeyReader {
   return {
     ownerOf(written) {
       const isPlain = written.length + apex.length < PLAIN_SIZE_MAX && PLAIN_NAME.test(written);
+      // The fast cases: absolute and below the apex; the same without its final dot; relative. A
+      // key as long as the apex without its dot might be the apex, and is left to `parseOwner`.
       if (isPlain && apex !== ".") {
         if (written.endsWith(end)) return written;
         if (written.endsWith(endWithoutDot)) return `${written}.`;
@@ -413,6 +437,7 @@ function decodeAliases(
   return entries.length === 0 ? {} : { aliases: Object.fromEntries(entries) };
 }
 
+/** The default of `types`, read from the schema by parsing a dummy row. */
 const DEFAULT_TYPES: readonly string[] = steerFields.parse({ policy: "-" }).types;
 
 /** Steered names of one zone in order of owner. */

@@ -204,6 +204,7 @@ function decodeZoneSections(
 
 function decodePop(id: string, fields: PopFields): PlainState["pops"][number] {
   const { active, records: _records, ...plain } = fields;
+  // A code such as UK is replaced by the official one. The POP's coordinates decide among several.
   const country = findReplacementCountry(fields.country, fields) ?? fields.country;
   return { id, ...plain, ...decodeActivePeriod(active), country };
 }
@@ -228,6 +229,7 @@ function decodeMapsAndPolicies(
   return { maps: markLearningMaps(maps, policies), policies };
 }
 
+/** Decodes the discovery sources and `allowAddresses`. `parts` go into the state. */
 function readSources(context: RowContext) {
   const section = readSection<SourceFields>(
     "sources",
@@ -235,6 +237,7 @@ function readSources(context: RowContext) {
     context.placeOf,
     context.faults,
   );
+  // A source that cannot be decoded leaves its id, a string, and so counts as broken.
   const rows = mapRowsSorted(section.rows, (id, fields) => decodeSource(id, fields, context) ?? id);
   const sources = rows.filter((row) => typeof row !== "string");
   const broken = new Set([...section.broken, ...rows.filter((row) => typeof row === "string")]);
@@ -276,7 +279,9 @@ function readTemplate(
   return result.value === null ? {} : { zoneTemplate: result.value };
 }
 
+/** A section after the check of shapes. */
 interface Section<T> {
+  /** The valid rows, and the valid parts of broken ones, by id. */
   readonly rows: ReadonlyMap<string, T>;
   readonly broken: ReadonlySet<string>;
 }
@@ -307,11 +312,15 @@ function readSection<T>(
       continue;
     }
 
+    // The keys of zones and catalogs are domain names, which their decoders check. All others are
+    // ids.
     const keyFaults =
       name === "zones" || name === "catalogs" ? [] : checkId(id, [name, id], placeOf);
     const result = checkRowShape(name, id, row, placeOf);
     append(faults, [...keyFaults, ...result.faults]);
 
+    // A row with a wrong shape is broken, but its valid part is kept. A row with an invalid id is
+    // dropped.
     if (result.value === null || keyFaults.length > 0) broken.add(id);
     const value = result.value ?? salvageValidPart(sections[name], row, result.issues);
     if (value !== null && keyFaults.length === 0) rows.set(id, value as T);

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Combines the steering resources of the configuration files with the changes made through the API.
- * It decodes the resulting *view* (view.ts) and validates it as a whole, with the same code as for
- * azimuth.yaml.
+ * A *view* (view.ts) holds these resources in their written form: `files` is the view of the files
+ * alone, and `view` has the changes too. This file decodes `view` and validates it as a whole, with
+ * the same code as for azimuth.yaml.
  *
  * Invariant
  *   same-as-fresh  The cache skips the work for everything that equals the last view, and never changes the result.
@@ -50,6 +51,9 @@ export interface Finding {
 
 export interface Combined {
   readonly view: View;
+  /**
+   * The decoded lists of resources, such as pools and policies, which replace those of the state.
+   */
   readonly parts: Lists;
   /** All steered names of each zone that has changed names, by apex. */
   readonly names: SortedMap<SteeredNames>;
@@ -59,6 +63,7 @@ export interface Combined {
   readonly warnings: readonly Finding[];
 }
 
+/** No resource is broken, because the checks run only if decoding found no error. */
 const NOTHING_BROKEN = Object.fromEntries(
   Object.keys(allSections).map((name) => [name, new Set()]),
 ) as unknown as Decoded["broken"];
@@ -73,9 +78,10 @@ export function combineView(
   context: CombineContext,
   edited: readonly string[] = [],
 ): Combined {
+  // `apiMax` limits how many names from the API are checked.
   const combined = combineAndCheck(files, view, context, { edited, apiMax: CHECKED_MAX });
-  // Only a sample of the names was checked. After an error, check all: each faulty name has to be
-  // suspended.
+  // Only a sample of the names was checked. After an error in a name, all are checked, because each
+  // faulty name has to be found and suspended.
   const concernsName = ({ path }: Finding): boolean => resourceKeyFromPath(path)?.kind === "names";
   if (!combined.errors.some(concernsName)) return combined;
   return combineAndCheck(files, view, context, { edited, apiMax: Number.POSITIVE_INFINITY });
@@ -93,6 +99,8 @@ function combineAndCheck(
   if (!hasError(listFaults)) cache.passed = retainPassedChecks(cache.passed, state);
 
   cache.names.update(view);
+  // The steered names that need a check: those that have not passed before, or all if some check
+  // needs them all.
   const due = cache.names.listDue(checked, needsAllSteers(state) ? null : cache.passed);
   const shapeFaults = [...listFaults, ...due.shapes];
   const checkFaults = [...due.faults];
@@ -122,7 +130,7 @@ function combineAndCheck(
   };
 }
 
-/** An earlier call of `withCombined`. */
+/** The arguments and the result of an earlier call of `withCombined`. */
 export interface Earlier {
   readonly state: DesiredState;
   readonly names: Combined["names"];
@@ -139,6 +147,7 @@ export function withCombined(
   { parts, names }: Combined,
   earlier: Earlier = { state, names: new SortedMap(), result: state },
 ): DesiredState {
+  // Only zones that changed since `earlier`, or whose steered names did, are built again.
   const { removed, put: changedZones } = diffZones(earlier.state, state);
   const apexesWithChangedNames = names.changesSince(earlier.names).map(([apex]) => apex);
   const apexes = new Set([...changedZones.map(apexOf), ...apexesWithChangedNames]);

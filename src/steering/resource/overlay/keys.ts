@@ -3,13 +3,20 @@
  * Defines how steering resources are identified (`ResourceKey`), and how a change made through the
  * API is stored (`Override`). An override, or *row*, is served in place of the value in the
  * configuration files. Its *base* is the value that the files had at the time, which shows whether
- * they were edited since. An export of the configuration *takes up* the change into the files.
+ * they were edited since. An *export* writes the served configuration as new files, with an export
+ * number, and so *takes up* the change into the files. In a cluster each version of the files is a
+ * numbered *revision*. A new one may first be *rolled out* (staged) to a part of the clients,
+ * beside the one *in force*.
  */
 
 import type { Place } from "../../../base/common/faults.ts";
 import type { Path } from "../place.ts";
 import { canonicalText, writtenSections } from "../written.ts";
 
+/**
+ * The sections of the configuration that the API can change, and two kinds that are nested in
+ * others: the endpoints of pools and the steered names of zones.
+ */
 export const resourceKinds = [...writtenSections, "endpoints", "names"] as const;
 export type ResourceKind = (typeof resourceKinds)[number];
 
@@ -34,8 +41,9 @@ export interface Override {
    */
   readonly base: string | null;
   /**
-   * A second base, for the revisions of a cluster from `from` up to, but not including, `until`. If `from` is 0, it is
-   * for servers that do not have the latest revision yet. Else it is for a revision that was being rolled out.
+   * A second base, which replaces `base` for the revisions of a cluster from `from` up to, but not
+   * including, `until`. If `from` is 0, it serves the servers that do not have the latest revision
+   * yet. Otherwise it serves a revision that was being rolled out when the row was written.
    */
   readonly other?: {
     readonly base: string;
@@ -43,7 +51,7 @@ export interface Override {
     readonly until: number;
     /** The value that is served with this base. Missing if it is the value of the row. */
     readonly value?: unknown;
-    /** Both values before the first change during the rollout. */
+    /** The value in force and the staged value, before the first change during the rollout. */
     readonly began?: readonly [inForce: unknown, staged: unknown];
   };
   /** Earlier changes of this resource that exported files have taken up, the oldest first. */
@@ -68,15 +76,16 @@ export interface Uptake {
   /** The first revision that had the change. */
   readonly revision?: number;
   /**
-   * The revisions that alternately rolled back past it and forward again. Files that were made in
-   * between lack the change.
+   * The revisions at which the files lost the change by a rollback and got it back, alternately.
+   * Files that were made between a loss and the next return lack the change.
    */
   readonly crossings?: readonly number[];
 }
 
 /**
- * An earlier change that is remembered for rollbacks. A merge sorts those with `isAhead` last, and
- * one with `isOpen` at the very end. An open change is always ahead.
+ * An earlier change that is remembered for rollbacks. It has no flag while the files in force have
+ * taken it up; the flags below mark the other cases. A merge sorts the changes with `isAhead` last,
+ * and one with `isOpen` at the very end. An open change is always ahead.
  */
 export interface TakenChange extends Change, Uptake {
   /**
@@ -178,6 +187,7 @@ export const placeAtPath = (path: Path): PathPlace => ({ file: "", line: 0, colu
 
 /** Returns the key of the resource that contains a path, or null. */
 export function resourceKeyFromPath(path: Path): ResourceKey | null {
+  // For example `pools`, `edge`, `endpoints`, `fra1`.
   const [section, id, part, innerId] = path.map(String);
   if (id === undefined) return null;
 

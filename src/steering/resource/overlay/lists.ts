@@ -33,6 +33,7 @@ interface Row {
 interface DecodedSection {
   /** Everything else that its rows depend on. If one of these changes, the section is rebuilt. */
   readonly inputs: readonly unknown[];
+  /** The written values, by id, from which `list` was decoded. */
   readonly section: SortedMap<unknown>;
   readonly list: readonly Row[];
   /** The faults of each row that has any, by id. */
@@ -40,6 +41,7 @@ interface DecodedSection {
 }
 
 interface DecodedRow {
+  /** The input as JSON. The cached row is valid while the text is the same. */
   readonly text: string;
   readonly decoded: Decoded;
   readonly faults: readonly Fault[];
@@ -68,6 +70,7 @@ export class ListDecoder {
 
     const sections = [...this.#sections];
     const plain = Object.fromEntries(sections.map(([name, { list }]) => [name, list])) as Lists;
+    // Marks the maps that learning policies use. It needs both lists, so it follows the decoding.
     const marked = { ...plain, maps: markLearningMaps(plain.maps, plain.policies) };
     const kept = writtenSections.map((name) => [name, this.#reuseList(name, marked[name], files)]);
     return {
@@ -87,6 +90,11 @@ export class ListDecoder {
     return kept;
   }
 
+  /**
+   * Decodes one section by patching its last result with the rows that differ. If there is no
+   * usable last result, it starts from the decoded list of the files, or from an empty list if the
+   * files' pools cannot be used.
+   */
   #decodeSection(
     name: WrittenSection,
     files: View,
@@ -110,9 +118,12 @@ export class ListDecoder {
     const section = view.sections[name];
     const changes = section.changesSince(last.section);
     const put: Row[] = [];
+    // Changes to the faults, by id. Undefined clears those of a row.
     const faults = new Map<string, readonly Fault[] | undefined>();
     for (const [id, value] of changes) {
       faults.set(id, undefined);
+      // An undefined value means that the row was removed. A value that is the files' own is
+      // already decoded.
       if (value === undefined) continue;
       if (canUseFiles && value === files.sections[name].get(id)) {
         put.push(findResource(fileRows, id)!);
@@ -125,11 +136,13 @@ export class ListDecoder {
       if (row.faults.length > 0) faults.set(id, row.faults);
     }
 
+    // Every changed id is removed, and those that still exist are put back.
     const removed = changes.map(([id]) => id);
     const list = arrayWithChanges(last.list, { removed, put }, ({ id }) => id);
     return { inputs: allInputs, section, list, faults: last.faults.with(faults) };
   }
 
+  /** Decodes one resource, given as a small configuration `raw`, or returns the cached result. */
   #decodeRow(files: DesiredState, key: string, raw: Written, options: ListOptions): DecodedRow {
     const soleMap = findSoleMap(files);
     const text = JSON.stringify([soleMap, raw]);
@@ -146,6 +159,7 @@ export class ListDecoder {
       foundZones: [],
     });
 
+    // Reuses the unchanged parts of the pool's earlier version, so that they keep their identity.
     const earlier = cached?.decoded.state.pools ?? files.pools;
     const pools = decoded.state.pools.map((pool) =>
       reusePool(pool, findResource(earlier, pool.id)),
@@ -188,6 +202,7 @@ function buildPoolInput(view: View, id: string, value: unknown): Written {
   return { pools: { [id]: pool }, pops: Object.fromEntries(pops) };
 }
 
+/** Whether the pool names a `load` that the files do not define. */
 export function lacksLoad({ state }: View, pool: unknown): boolean {
   const load = valueAt(pool, ["load"]);
   return typeof load === "string" && findResource(state.loads ?? [], load) === undefined;

@@ -39,10 +39,13 @@ export type Sections = Readonly<Record<WrittenSection, SortedMap<unknown>>>;
 export interface View {
   /** The state of the files, without overrides. Its steered names apply unless `names` has them. */
   readonly state: DesiredState;
-  /** Those of its zones that have steered names, in their order. */
+  /** The zones of `state` that have steered names, in their order. */
   readonly steeredZones: readonly Zone[];
   readonly sections: Sections;
-  /** The overridden steered names, by `keyText`; null for a deleted one. */
+  /**
+   * The overridden steered names, by `keyText`; null for a deleted one. `names.names` has them by
+   * apex, each zone as a packed map by owner.
+   */
   readonly names: RowMap<unknown>;
 }
 
@@ -92,6 +95,10 @@ export function withValues(sections: Sections, values: readonly SectionValue[]):
   return next;
 }
 
+/**
+ * The result of a call of `withOverrides`, with the overrides and the held keys that it was made
+ * from.
+ */
 interface Overridden extends Pick<View, "sections" | "names"> {
   readonly rows: RowMap<Override>;
   readonly heldKeys: readonly string[];
@@ -100,10 +107,13 @@ interface Overridden extends Pick<View, "sections" | "names"> {
 /** For the sections of the files, the last view with overrides. The next one is derived from it. */
 const lastViews = new WeakMap<Sections, Overridden>();
 
+/** Turns a zone's packed map of overrides into one of their values. */
 const listValues = createValueMapper(({ value }: Override) => value);
 
 /**
- * Puts overrides on top of the files. `held` has whole resources that are used in place of both.
+ * Puts overrides on top of the files. `held` has saved copies of whole resources, by `keyText`,
+ * which are used in place of both the files and the overrides. Only the differences from the last
+ * call are applied.
  */
 export function withOverrides(
   files: View,
@@ -118,6 +128,8 @@ export function withOverrides(
     names: new RowMap(),
   };
 
+  // `others` are the overrides of everything but steered names. A resource is looked up again if
+  // its override changed, or if it is or was held. A changed endpoint touches its whole pool.
   const changed = rows.others.changesSince(last.rows.others).map(([text]) => text);
   const heldKeys = [...held.keys()];
   const touched = [...changed, ...last.heldKeys, ...heldKeys].map((text) =>
@@ -130,6 +142,8 @@ export function withOverrides(
   });
   const sections = withValues(last.sections, values);
 
+  // Then the steered names, for each zone whose overrides changed. `pages` is undefined if none is
+  // left.
   const zones = rows.names
     .changesSince(last.rows.names)
     .map(([apex, pages]): MapChange<PackedMap<unknown>> => [apex, pages && listValues(pages)]);
@@ -149,6 +163,7 @@ function findOverriddenValue(files: View, { others }: RowMap<Override>, key: Res
   const value = row === undefined ? inFiles : row.value;
   if (key.kind !== "pools" || !isMapping(value)) return value;
 
+  // The key with an empty id is the common prefix of the pool's endpoints.
   const endpointRows = others.entriesBelow(keyText({ kind: "endpoints", parent: key.id, id: "" }));
   const changes = Array.from(
     endpointRows,
@@ -160,8 +175,9 @@ function findOverriddenValue(files: View, { others }: RowMap<Override>, key: Res
 const lastPools = new WeakMap<Written, { readonly inputs: unknown; readonly pool: Written }>();
 
 /**
- * Returns the same object for the same input, because the text and the references of a large pool
- * are cached by its identity.
+ * Builds a pool from its `settings` and the endpoints of `inFiles`, the pool in the files, with
+ * `changes` applied. Returns the same object for the same input, because the text and the
+ * references of a large pool are cached by its identity.
  */
 function withEndpoints(
   settings: Written,
@@ -211,7 +227,10 @@ export function findValueInView({ state, sections, names }: Values, key: Resourc
   return writtenName(findSteeredRows(findZoneByApex(state, parent)?.steered ?? [], id));
 }
 
-/** The value of one owner: a mapping, or a list of them if its types have different policies. */
+/**
+ * Returns the written form of one owner: a mapping, or a list of them if its types have different
+ * policies. The default types are left out. Null if the owner is not steered.
+ */
 export function writtenName(steered: Steering): Written | readonly Written[] | null {
   const rows = steered.map(({ policy, types }) =>
     types.join() === "A,AAAA" ? { policy } : { policy, types },
@@ -246,9 +265,12 @@ export function listResourceReferences(
   key: ResourceKey,
   value: unknown,
 ): ResourceKey[] {
+  // `ids` is an id, or lists of them up to two levels deep. Anything that is not a string is
+  // ignored.
   const toKeys = (kind: ResourceKey["kind"], ids: unknown): ResourceKey[] =>
     [ids].flat(2).flatMap((id) => (typeof id === "string" ? { kind, parent: "", id } : []));
   const readField = (name: string): unknown => valueAt(value, [name]);
+  // Reads one field of each row of a mapping or list.
   const readColumn = (rows: unknown, name: string): unknown[] =>
     Object.values(rows ?? {}).map((row) => valueAt(row, [name]));
 
@@ -275,11 +297,13 @@ export function listResourceReferences(
     case "policies": {
       const shortForms = ["pool", "pools", "shares", "overflow"].map(readField);
       const steps = [...Object.values(readField("match") ?? {}), ...shortForms].flat();
+      // A step with shares is a mapping whose keys are the entries.
       const lists = steps.map((step) => (isMapping(step) ? Object.keys(step) : step));
       const entries = toKeys("pools", lists).map((entry): ResourceKey => {
         const policy = policyIdFromEntry(entry.id);
         return policy === null ? entry : { kind: "policies", parent: "", id: policy };
       });
+      // A policy that names no map keeps the one of its decoded form in the files.
       const map = readField("map") ?? findResource(view.state.policies, key.id)?.map;
       return [...toKeys("maps", map), ...entries];
     }
@@ -294,13 +318,15 @@ export function listResourceDependencies(
   first: readonly ResourceKey[],
 ): ResourceKey[][] {
   const seen = new Set<string>();
-  const isNew = (key: ResourceKey): boolean => seen.size < seen.add(keyText(key)).size;
+  // Adds the key to `seen`, and is true if that made the set grow.
+  const addIfNew = (key: ResourceKey): boolean => seen.size < seen.add(keyText(key)).size;
   const levels: ResourceKey[][] = [];
+  // Each level is the input of the next. The last level of the result is empty.
   for (let level = first; level.length > 0; level = levels.at(-1)!) {
     levels.push(
       level
         .flatMap((key) => listResourceReferences(view, key, findValueInView(view, key)))
-        .filter(isNew),
+        .filter(addIfNew),
     );
   }
   return levels;

@@ -5,9 +5,9 @@
  *
  * Only the zones that differ from the last view are combined again. Names that use the same policy
  * for the same types pass or fail together, so a name is checked only until that use has passed. A
- * new name therefore touches no other zone, and in its own zone only its page of the packed map.
- * With chains of policies or endpoints that are host names, each check still gets all zones
- * (`needsAllSteers`).
+ * new name therefore touches no other zone, and in its own zone only its *page*: a packed map is a
+ * list of pages, each with some hundred names. With chains of policies or endpoints that are host
+ * names, each check still gets all zones (`needsAllSteers`).
  */
 
 import { append } from "../../../base/common/append.ts";
@@ -52,6 +52,7 @@ export interface NameCheckScope {
 }
 
 export interface DueNames {
+  /** The names to check, each with its paths in the configuration. */
   readonly steers: readonly WrittenSteer[];
   /** Faults that decoding has found in single names. */
   readonly shapes: readonly Fault[];
@@ -67,6 +68,7 @@ interface DueLists {
 }
 
 interface FileSteers {
+  /** All names of the zone when the sample was made. */
   readonly names: SteeredNames;
   /** The sample of these names that is checked. It has only names from the files. */
   readonly steers: readonly WrittenSteer[];
@@ -100,10 +102,11 @@ export class NameCombiner {
   /** Returns the zone with all its steered names; undefined if it has none. */
   #updateZone(view: View, apex: string): Zone | undefined {
     const zone = findZoneByApex(view.state, apex);
-    const written = view.names.names.get(apex);
-    if (written !== undefined && canSteer(zone)) {
+    // The zone's names from the API, in their written form; undefined if it has none.
+    const apiNames = view.names.names.get(apex);
+    if (apiNames !== undefined && canSteer(zone)) {
       const last = this.#combined.get(apex);
-      this.#combined.set(apex, combineNames(zone.steered, decodeValues(written), last));
+      this.#combined.set(apex, combineNames(zone.steered, decodeValues(apiNames), last));
     } else this.#combined.delete(apex);
 
     const steered = this.#combined.get(apex)?.steered;
@@ -113,8 +116,10 @@ export class NameCombiner {
       this.#fileSteers.set(apex, updateFileSteers(apex, steered ?? fileZone.steered, last));
     } else this.#fileSteers.delete(apex);
 
-    if (written !== undefined || fileZone !== undefined) this.#due.add(apex);
+    if (apiNames !== undefined || fileZone !== undefined) this.#due.add(apex);
     if (zone !== undefined && steered !== undefined) return withSteered(zone, steered);
+    // Without names from the API, the zone is returned as it is, if the files steer any of its
+    // names.
     return fileZone && zone;
   }
 
@@ -135,6 +140,7 @@ export class NameCombiner {
 
   /** Returns the zones that may have names which have not passed, and empties `#due`. */
   #takeDueApexes(passed: PassedChecks | null): Iterable<string> {
+    // `passed.names` is replaced when earlier results no longer hold. Then every zone is due.
     const isDueSetValid = passed !== null && passed.names === this.#passed;
     const apexes = isDueSetValid
       ? this.#due
@@ -155,11 +161,15 @@ export class NameCombiner {
     const view = this.#view!;
     const written = view.names.names.get(parent) ?? [];
     const hasZone = canSteer(findZoneByApex(view.state, parent));
+    // The pages with a name that has not passed. If the zone is missing, all are, because each name
+    // gets a fault.
     const pages = written.filter(
       (page) => !hasZone || !havePassed(passed, page, () => page.values.map(decodeValue)),
     );
+    // The zone stays due, so that the next call sees whether these names have passed.
     if (pages.length > 0) this.#due.add(parent);
 
+    // At most `apiMax` owners for each distinct value.
     const listed = groupKeys(pages, apiMax).flatMap(({ keys }) => keys);
     const editedOwners = edited.map(({ id }) => id);
     for (const id of new Set([...listed, ...editedOwners].sort())) {
@@ -206,7 +216,10 @@ function refuseMissingZone(key: ResourceKey): Fault {
   return fault("CONFIG_REFERENCE", placeAtPath(pathOfKey(key)), detail);
 }
 
-/** Whether all names of `group` have passed. If so, the group is remembered in `passed`. */
+/**
+ * Whether all names of `group` have passed. The group is a page of names from the API, or the
+ * sample of a zone's files. If they have, the group is remembered in `passed`.
+ */
 function havePassed(
   passed: PassedChecks | null,
   group: object,
@@ -239,6 +252,7 @@ export function withSteered(zone: Zone, steered: SteeredNames): Zone {
   return next;
 }
 
+/** Builds a configuration with only this name. The file "-" is a dummy, since a zone needs one. */
 function wrapInConfig({ parent, id }: ResourceKey, value: unknown): Written {
   return { zones: { [parent]: { file: "-", steer: { [id]: value } } } };
 }
@@ -296,6 +310,7 @@ function buildSteers(key: ResourceKey, value: unknown, shapes: Fault[]): readonl
   }
 
   const namePath = pathOfKey(key);
+  // Replaces the path of the root's name by that of this name. Both have the same length.
   const movePath = (path: Path): Path => [...namePath, ...path.slice(namePath.length)];
   return steers.map(({ steered, policyPath, typesPath }) => ({
     zone: key.parent,
@@ -305,6 +320,10 @@ function buildSteers(key: ResourceKey, value: unknown, shapes: Fault[]): readonl
   }));
 }
 
+/**
+ * Returns the sample of a zone's names from the files. The last sample is kept if only names from
+ * the API have changed.
+ */
 function updateFileSteers(
   apex: string,
   names: SteeredNames,
@@ -321,6 +340,10 @@ function updateFileSteers(
   return { names, steers: onlyApiNamesChanged ? last.steers : sampleFileSteers(apex, names) };
 }
 
+/**
+ * Picks the names from the files that are checked: all of a plain list, and of a packed map at most
+ * CHECKED_MAX for each way of steering.
+ */
 function sampleFileSteers(apex: string, names: SteeredNames): readonly WrittenSteer[] {
   const rows = isPacked(names)
     ? groupKeys(names, CHECKED_MAX).flatMap(({ value, keys }) =>

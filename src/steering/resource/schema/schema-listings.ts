@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The schemas of each kind of discovery source: `file`, `url`, `kubernetes`, `consul` and `srv`.
+ * `deferStrictObject` is `z.strictObject`, but builds its fields at their first use, to save
+ * memory.
  */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
@@ -28,6 +30,7 @@ const tlsShape = {
   key: pathField("PEM file with the private key of `certificate`.").optional(),
 };
 
+/** Text that must match `regex`. `wanted` is the error message, and `doc` the description. */
 const patternText = (regex: RegExp, wanted: string, doc: string) =>
   pattern(regex, wanted).register(z.globalRegistry, { description: doc, "x-type": "text" });
 
@@ -140,7 +143,10 @@ export type UrlFields = z.infer<typeof urlFields>;
 export type KubernetesFields = z.infer<typeof kubernetesFields>;
 export type ConsulFields = z.infer<typeof consulFields>;
 
-/** At most two stars in a label, which bounds the time of a match. */
+/**
+ * One label of a `pattern`: not empty, with at most one `{name}`, and at most two stars, which
+ * bounds the time of a match.
+ */
 const PATTERN_LABEL = /^(?!(?:.*\*){3})(?=.)[\w*-]*(?:\{[A-Za-z_]\w*\}[\w*-]*)?$/;
 
 export const srvFields = deferStrictObject(() => ({

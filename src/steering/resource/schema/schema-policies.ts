@@ -24,7 +24,7 @@ import { rowField, sharesField, stepsField } from "./schema-shares.ts";
 export interface PolicyOption {
   readonly field: z.ZodType;
   /**
-   * Where it has an effect. Elsewhere it causes a warning.
+   * Where the option has an effect. Elsewhere it causes a warning.
    * - `pools`: in a policy that lists pools.
    * - `list`: also in a policy that lists only other policies.
    * - `name`: in the policy that a steered name uses directly.
@@ -330,6 +330,9 @@ export const listPolicyOptions = () =>
       affects: ["table"],
     },
     sticky: {
+      /**
+       * `prefault` parses `{}` if the option is missing, so the defaults of `v4` and `v6` apply.
+       */
       field: stickyFields.prefault({}),
       scope: "name",
       affects: ["table"],

@@ -53,6 +53,7 @@ const headers = z.record(z.string(), z.union([z.string(), z.number()])).register
   "x-type": "texts by name",
 });
 
+/** Text that a probe sends or expects. */
 const octetText = (description: string) =>
   z.string().max(1024).register(z.globalRegistry, { description, "x-type": "text" });
 const hex = (description: string) =>
@@ -69,6 +70,7 @@ export const probeFields = deferStrictObject(() => ({
     "HTTP only: method of the request. It is GET if `expect` or `json` is given. Some pages refuse HEAD.",
   ).default("HEAD"),
   path: text({ max: 2048, doc: "HTTP only: path of the request." }).default("/"),
+  /** `true` accepts any text here; decode-probes.ts checks it. */
   host: hostField(
     "HTTP, gRPC and TLS: Host header. With TLS, the certificate must be valid for this name. If empty, the endpoint's address is used. An endpoint with its own `host` is probed under that name. If this option is empty, an endpoint with a `target` is probed under the target's name.",
     true,
@@ -154,11 +156,16 @@ function describeKinds(): string {
   return `Kind of probe: ${sent}. With \`push\`, \`file\` and \`command\` another program supplies the result.`;
 }
 
+/**
+ * Builds the description of `port` from the default port of each kind of probe that this server
+ * sends.
+ */
 function describePorts(): string {
   let defaults = "443 with TLS";
   let needs = "";
   for (const kind of sentKinds) {
     const facts = findKindFacts(kind)!;
+    // A usual port needs no mention. 0 means that the kind has no default port.
     const isUsual = facts.port === 0 || facts.port === (hasTls(kind) ? 443 : 80);
     if (facts.needs?.flat().includes("port")) needs += ` \`${kind}\` needs one.`;
     else if (!isUsual) defaults += `, ${facts.port} for \`${kind}\``;
@@ -166,6 +173,7 @@ function describePorts(): string {
   return `Port on the endpoint; if not given, ${defaults}, else 80.${needs}`;
 }
 
+/** The keys that probe plug-ins define, each with its schema. */
 type OwnKeys = typeof ownKeys;
 type OwnFields = { [Key in keyof OwnKeys]: z.ZodOptional<OwnKeys[Key]["schema"]> };
 

@@ -62,6 +62,7 @@ export const keyFields = deferStrictObject(() => ({
 export const serverAddress = z
   .string()
   .check((context) => {
+    // The port 53 does not matter here: only the syntax is checked.
     const server = parseServer(context.value, 53);
     if (typeof server === "string") pushFieldIssue(context, "CONFIG_ADDRESS", server);
   })
@@ -108,6 +109,7 @@ const accessList = (doc: string) =>
       "x-type": "access list",
     });
 
+/** A rule of `allowTransfer`, which alone may also require a client certificate. */
 const transferRuleFields = accessFields
   .extend({
     certificate: text({
@@ -203,7 +205,10 @@ export const forwardShape = {
   ).optional(),
 };
 
-/** A member of a catalog takes its data from primaries alone, and none of its names is steered. */
+/**
+ * `memberShape` is `transferShape` without three keys: a member of a catalog takes its data from
+ * primaries alone, none of its names is steered, and it has no groups of its own.
+ */
 const {
   allowUpdate: _update,
   transferSteered: _steered,

@@ -7,6 +7,8 @@
  * A schema describes the text of the configuration, not the values of `types.ts`: short forms are
  * not expanded, and names may be relative. `decode.ts` converts the one to the other. Errors of a
  * single field are found here, and errors that concern several resources in `check.ts`.
+ * `deferStrictObject` is `z.strictObject`, but builds its fields at their first use, to save
+ * memory.
  */
 
 import * as z from "zod";
@@ -146,6 +148,7 @@ export const endpointFields = deferStrictObject(() => ({
   }).default(100),
   capacity: capacity.default(0),
   capacities: capacities.optional(),
+  /** The family 0 accepts IPv4 and IPv6. */
   probeAddress: addressField(
     0,
     "Address for probes and load requests, instead of the one in answers.",
