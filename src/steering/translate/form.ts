@@ -72,8 +72,8 @@ export interface Geography {
 }
 
 /**
- * Hints for the id of the written row. Without them, the writer derives it from the owner and the
- * location.
+ * Hints for the id of the pool or policy that is written for this part. Without them, the writer
+ * derives the id from the owner and the location.
  */
 interface Named {
   /** A suffix for the id: with the owner `www`, `eu` gives `www-eu`. */
@@ -98,6 +98,7 @@ export interface Route extends Named {
   readonly skipsNearest?: boolean;
 }
 
+/** The three are told apart by their fields: `members`, `branches` and `rows`. */
 export type Tier = RecordSet | Shares | Route;
 
 /**
@@ -106,6 +107,7 @@ export type Tier = RecordSet | Shares | Route;
  */
 export type Choice = "all" | "random" | "sticky" | "name" | "each";
 
+/** Records among which an answer is chosen. It becomes a pool. */
 export interface RecordSet extends Named {
   readonly members: readonly Member[];
   readonly choice: Choice;
@@ -167,7 +169,10 @@ export interface ImportedPop {
   readonly bias?: number;
 }
 
-/** A row of `probes` with a name for it, or the id of one that is already written. */
+/**
+ * A health check: the settings of a probe as in `probes`, with a name for it, or the id of a probe
+ * that is already written.
+ */
 export type Check = { readonly name: string; readonly probe: Readonly<object> } | string;
 
 /** A member with one record, whose data is written as in a zone file with complete names. */
@@ -212,16 +217,20 @@ export const hasChecks = ({ members, checks = [] }: RecordSet): boolean =>
  * record, else `Shares`.
  */
 export function createWeightedTier(branches: readonly Branch[], choice: Shares["choice"]): Tier {
+  // The branches that consist of one record set, and nothing else.
   const sets = branches.flatMap(({ tiers }) =>
     tiers.length === 1 && "members" in tiers[0]! ? tiers[0] : [],
   );
 
+  // The sets can be merged if each has one member, which is no host name, and all have the same
+  // TTL.
   const isSingle = ({ members, ttlSecs }: RecordSet): boolean =>
     members.length === 1 && members[0]!.host === undefined && ttlSecs === sets[0]!.ttlSecs;
   if (sets.length === 0 || sets.length < branches.length || !sets.every(isSingle)) {
     return { branches, choice };
   }
 
+  // Later entries win: the member's own id and checks override those of its branch and its set.
   const members = sets.map(({ members: [member], checks }, i): Member => {
     const { label, weight } = branches[i]!;
     return {

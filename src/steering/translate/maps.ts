@@ -17,7 +17,11 @@ export const UNINHABITED = "AN/HM";
 
 type Target = Omit<PolicyTarget, "map">;
 
-/** Returns the id of the map, and the route without the rows for networks that the map lacks. */
+/**
+ * Returns the id of the map, and the route without the rows for networks that the map lacks.
+ * `target.put` writes a row under the first free id of a list, or finds an equal row; `target.stem`
+ * is the prefix of generated ids.
+ */
 export function writeMap(target: Target, geography: Geography, route: Route) {
   const locations = new Set(
     [...collectTiers(route)].flatMap((tier) => ("rows" in tier ? [...tier.rows.keys()] : [])),
@@ -43,20 +47,23 @@ export function writeMap(target: Target, geography: Geography, route: Route) {
     },
   );
 
+  // A map with a database is called `world`. One with only a default location treats all clients
+  // alike. A map with networks or AS numbers is specific to this name, and gets its stem.
   const genericId =
     Object.keys(locationSettings).length > 1 || "database" in locationSettings
       ? "world"
       : "everybody";
   const wanted = networks.size + asns.size > 0 ? [target.stem] : [genericId, target.stem];
 
-  const exists = (location: string): boolean =>
+  // Whether the map has this location. `slice(4)` removes `net/` or `asn/`.
+  const isInMap = (location: string): boolean =>
     location === "default" ||
     isPlace(location) ||
     (location.startsWith("net/") ? networks : asns).has(location.slice(4));
   const fitted = mapRouteRows(route, (rows) => {
-    const kept = new Map([...rows].filter(([location]) => exists(location)));
-    // If unknown clients are placed on the island, it needs the row `default`, not that of its
-    // continent.
+    const kept = new Map([...rows].filter(([location]) => isInMap(location)));
+    // If unknown clients are placed on the island UNINHABITED, the island gets a copy of the row
+    // `default`. Otherwise they would get the row of its continent.
     const usesIsland = geography.unknown === undefined && locationSettings.default === UNINHABITED;
     if (usesIsland && kept.size > 1) kept.set(UNINHABITED, rows.get("default") ?? []);
     return kept;
@@ -92,6 +99,9 @@ function selectRules<T>(
   return rules;
 }
 
+/**
+ * Returns the canonical prefix. Null if a map cannot have it, which is reported through `differs`.
+ */
 function normalizePrefix({ differs }: Target, text: string): string | null {
   const prefix = parsePrefix(text);
   if (typeof prefix !== "string" && prefix.length <= V6_LENGTH_MAX) return printPrefix(prefix);
@@ -111,15 +121,21 @@ interface Places {
   readonly default?: string;
 }
 
-/** Chooses the database, the granularity and the default location that these rows need. */
+/**
+ * Chooses the database, the granularity and the default location that these rows need. `rows` has
+ * their location paths. There are three cases: no row needs a place, so no database is written; the
+ * map uses `database`, or the built-in one; or it uses a `city` or `country` file.
+ */
 function chooseLocationSettings(
   geography: Geography,
   rows: readonly string[],
   isNearest: boolean,
 ): Places {
+  // A map without a database must have a default location, and any will do.
   if (rows.length === 0 && !isNearest) return { default: "EU" };
 
   const { database, city, country, unknown } = geography;
+  // The parts of the longest path: 1 for a continent, 2 a country, 3 a subdivision, 4 a city.
   const depth = rows.reduce((most, row) => Math.max(most, row.split("/").length), 0);
   if (database !== undefined || (city ?? country) === undefined) {
     return {
@@ -129,8 +145,8 @@ function chooseLocationSettings(
     };
   }
 
-  // Such a map needs a default location. A continent without a row gives unknown clients the row
-  // `default`.
+  // A map with a `city` or `country` file needs a default location. A continent without a row gives
+  // unknown clients the row `default`. Antarctica is tried first.
   const defaultLocation =
     unknown ?? ["AN", ...continents.keys()].find((continent) => !rows.includes(continent));
   if (city === undefined) return { country: country!, default: defaultLocation ?? UNINHABITED };

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes an imported route (form.ts) as a row of `policies`, with its pools. A policy has one
- * picker, one order and one TTL: its *style*. A tier that needs another style gets a policy of its
- * own, to which the outer one refers as `policy:<id>`.
+ * Writes an imported route (form.ts) as a row of `policies`, with its pools. A route has a list of
+ * *tiers* in failover order for each location. A tier is a record set (it has `members`), shares
+ * (`branches`), or another route (`rows`). A policy has one picker, one order and one TTL: its
+ * *style*. A tier that needs another style gets a policy of its own, to which the outer one refers
+ * as `policy:<id>`.
  *
  * Invariants
  *   W1  A policy with several rows has `fence`, so that clients get only the records of their own
@@ -26,6 +28,7 @@ import { omitDefaults, type PutRow } from "./ids.ts";
 import { scaleWeights, writePool } from "./pools.ts";
 
 export interface PolicyTarget {
+  /** Writes a row under the first free id of a list, or finds an equal row, and returns the id. */
   readonly put: PutRow;
   /** Id of the map. */
   readonly map: string;
@@ -71,6 +74,7 @@ interface Style {
 /** An id, or shares by id. */
 type Entry = string | Readonly<Record<string, number>>;
 
+/** Azimuth's defaults. An option with such a value is not written. */
 const DEFAULTS = {
   order: "nearest",
   picker: "rendezvous",
@@ -79,11 +83,16 @@ const DEFAULTS = {
   slowStartSecs: 60,
   negativeTtlSecs: 5,
 };
+/** The default of `ttlDegradedSecs`. */
 const TTL_DEGRADED_SECS = 60;
 /** Limits a TTL to a week, the most that a policy accepts. */
 const clampTtl = (secs: number): number => Math.min(secs, 604_800);
 
-/** `idHint` is the id if the route gives none. `nameOptions` belong only to the policy of the name itself. */
+/**
+ * Writes a route as a policy, and returns its id. A nested tier may need a policy too, so this
+ * recurses through `writeRow` and `writeTier`. `idHint` is the id if the route gives none.
+ * `nameOptions` belong only to the policy of the name itself.
+ */
 function writeRoute(
   context: WriteContext,
   route: Route,
@@ -158,6 +167,7 @@ function toShortForm(row: Entry | readonly Entry[]): object {
   return Array.isArray(row) ? { pools: row } : { shares: row };
 }
 
+/** Returns the options of a policy with this style. Undefined leaves an option out. */
 function buildOptions(
   context: WriteContext,
   route: Route,
@@ -172,6 +182,8 @@ function buildOptions(
   if (ttlSecs === undefined) return { skip, picker };
 
   const defaultDegradedSecs = Math.min(ttlSecs, TTL_DEGRADED_SECS);
+  // If the old server has no TTL for failures, it keeps its normal one. Without checks nothing
+  // fails, so the default will do and need not be written.
   const degradedSecs = Math.min(
     ttlSecs,
     name.ttlDegradedSecs ?? (canFail ? ttlSecs : defaultDegradedSecs),
@@ -210,6 +222,10 @@ function simplifyTiers(tiers: readonly Tier[]): readonly Tier[] {
   });
 }
 
+/**
+ * Splits a set into its normal members and its standbys (weight 0), which get the weight 1. An
+ * empty part is left out.
+ */
 function splitStandbys(set: RecordSet): readonly RecordSet[] {
   const members = set.members.filter(({ weight }) => weight !== 0);
   const standbys = set.members.flatMap((member) =>
@@ -241,6 +257,9 @@ function findNeededStyle({ name }: WriteContext, tier: RecordSet | Shares): Styl
 
   const hasSeveralSites = new Set(members.map(({ site }) => site?.name)).size > 1;
   const answers = choice === "all" || choice === "each" ? 1 : (tier.answers ?? 1);
+  // The order matters only if the nearest site is wanted or there are several sites. The picker and
+  // the number of answers matter only if there is a choice, or a host name may give several
+  // addresses.
   return {
     ...((isNearest || hasSeveralSites) && { order: isNearest ? "nearest" : "weight" }),
     ...((countCandidates(tier) > 1 || members.some(({ host }) => host !== undefined)) && {
@@ -251,6 +270,7 @@ function findNeededStyle({ name }: WriteContext, tier: RecordSet | Shares): Styl
   };
 }
 
+/** Whether each option of `needed` is unset in `style`, or has the same value there. */
 const isCompatible = (needed: Style, style: Style): boolean =>
   Object.entries(needed).every(([key, value]) => (style[key as keyof Style] ?? value) === value);
 
@@ -264,6 +284,7 @@ function countCandidates({ members, isNearest }: RecordSet): number {
   return sizes.reduce((most, size) => Math.max(most, size), 0);
 }
 
+/** Lists the ids to try for a part: its own `ids`, or the stem with its `label`, or else `hint`. */
 function listWantedIds(
   { stem }: WriteContext,
   { ids, label }: Pick<Tier, "ids" | "label">,
@@ -279,6 +300,9 @@ interface Outer {
   readonly style: Style;
 }
 
+/**
+ * Writes one step of a row. Shares that fit the outer style are written in place, as weights by id.
+ */
 function writeEntry(outer: Outer, tier: Tier, hint: string): Entry {
   const canInlineShares =
     "branches" in tier && isCompatible(findNeededStyle(outer.writing, tier), outer.style);
@@ -309,6 +333,7 @@ function writeTier({ writing, route, style }: Outer, tier: Tier, hint: string): 
     return writePool(writing.put, listWantedIds(writing, tier, hint), tier);
   }
 
+  // The tier needs another style, so it becomes the only tier of a policy of its own.
   const ids = "policyId" in tier ? [tier.policyId!] : listWantedIds(writing, tier, innerHint);
   const wrapperRoute = { ...routeFromTiers([tier]), ids, isTogether: route.isTogether === true };
   return `policy:${writeRoute(writing, wrapperRoute, innerHint)}`;
@@ -317,6 +342,10 @@ function writeTier({ writing, route, style }: Outer, tier: Tier, hint: string): 
 /** The most branches that one step may have (src/steering/resource/schema/schema-shares.ts). */
 const STEP_BRANCHES_MAX = 16;
 
+/**
+ * Writes each branch, and returns the weights by id. Branches that get the same id add their
+ * weights, and a single id is returned alone. If all weights are 0, the branches share equally.
+ */
 function writeShares(outer: Outer, shares: Shares, hint: string): Entry {
   const [baseId] = listWantedIds(outer.writing, shares, hint);
   const areAllZero = shares.branches.every(({ weight }) => weight === 0);

@@ -17,11 +17,14 @@ import type { DynamicRecord, DynamicValue } from "./dynamic.ts";
 
 export type Row = Readonly<Record<string, unknown>>;
 
+/** The POP of all dynamic records. Its coordinates are placeholders. */
 export const POP_ROW: Row = NOWHERE;
 
+/** What the rows depend on, besides the record itself. */
 export interface Surroundings {
   /** The key of a map that names the geographic database. */
   readonly database: Readonly<Partial<Record<"database" | "city" | "country", string>>>;
+  /** The configuration has the probe with the id OCTODNS, which then checks all values. */
   readonly hasProbe: boolean;
   /**
    * The sender's rights are limited, so it must not be able to aim the probe at the name server
@@ -55,6 +58,7 @@ export const nameMap = (key: object): string => `${OCTODNS}-${digest(JSON.string
 function shortId(text: string, size: number): string {
   if (text.length <= size && /^[a-z0-9][a-z0-9._-]*$/i.test(text)) return text;
   const plain = text.replaceAll(/[^a-z0-9._-]/gi, "-").replace(/^[._-]+/, "");
+  // Nine characters are left for the hyphen and the hash.
   return `${plain.slice(0, size - 9) || "x"}-${digest(text, 8)}`;
 }
 
@@ -63,6 +67,7 @@ function shortId(text: string, size: number): string {
  */
 export function buildDynamicPolicyId(apex: string, owner: string): string {
   const readablePart = owner.replaceAll(/[^a-z0-9.-]/g, "").replaceAll(/^[.-]+|\.$/g, "");
+  // At most 39 characters. With a dot and POOL_NAME_MAX, the id of a pool is within ID_MAX.
   return `${readablePart.slice(0, 26) || "x"}-${digest(`${apex} ${owner}`, 12)}`;
 }
 
@@ -91,6 +96,7 @@ export function buildDynamicRows(
   if (typeof map === "string") return map;
 
   const written = writeRows(id, nameMap(map), match, ttl);
+  // The mark makes servers refuse to probe the pool's endpoints at their own addresses.
   const mark = hasProbe && isLimited ? LIMITED_MARK : {};
   const poolRows = Array.from(written.pools, ([name, row]) => [name, { ...row, ...mark }] as const);
   return { policy: [id, written.policies.get(id)!], map, pools: poolRows };
@@ -104,6 +110,7 @@ function convertRules(rules: DynamicRecord["rules"], buildPoolSet: (name: string
   const match = new Map<string, readonly Tier[]>();
   const networks: Record<string, Row> = {};
   for (const [index, { pools: chain, locations, subnets }] of rules.entries()) {
+    // The last rule is for all other clients.
     const rowKeys = index === rules.length - 1 ? ["default"] : [...locations];
     if (subnets.length > 0) {
       networks[`rule-${index + 1}`] = { prefixes: subnets };
@@ -122,6 +129,7 @@ function buildMap(
   database: Surroundings["database"],
 ): Row | string {
   const locations = rules.flatMap((rule) => rule.locations);
+  // A path of three parts, such as `NA/US/CA`, which a country database cannot match.
   const province = locations.find((location) => location.split("/").length > 2);
   if (province !== undefined && "country" in database) {
     return `the geo ${province.replaceAll("/", "-")} needs a map with a city database`;
@@ -146,6 +154,7 @@ function writeRows(id: string, mapId: string, match: Map<string, readonly Tier[]
     return wanted!;
   };
 
+  // `stem` is the prefix of generated ids. Differences from octoDNS are not reported.
   const target = { put, map: mapId, stem: id, differs: () => {} };
   writePolicy(target, { route: { rows: match }, ttlSecs: ttl, ...TIMES });
   return written;

@@ -12,6 +12,7 @@ import { WEIGHT_MAX } from "../../../base/layout/limits.ts";
 import { isNameText } from "../../../dns/protocol/names.ts";
 import { covers, type Prefix, parseAddress, parsePrefix, printPrefix } from "../../geo/prefix.ts";
 
+/** The start of such a record. The groups are its type, and the JSON in base64url. */
 const MARKER = /^(A|AAAA|CNAME) ";-- octodns-dynamic:v1:([\w=-]+)\n/;
 /** Characters of a whole record. */
 const CONTENT_MAX = 256 * 1024;
@@ -71,6 +72,7 @@ export interface DynamicRecord {
   readonly rules: readonly DynamicRule[];
 }
 
+/** Ends the parsing. `parseDynamicRecord` returns its message. */
 class Invalid extends Error {}
 
 /** Returns the record, or why `content` cannot be served. */
@@ -118,6 +120,7 @@ function decodePayload(encoded: string): Payload {
 /** Lists a pool and its fallbacks, in order. */
 function listFallbackChain({ pools }: Payload, first: string): readonly string[] {
   const chain = new Set<string>();
+  // The chain ends at a pool without a fallback, or at one that it already has.
   for (let name: string | null = first; name !== null && !chain.has(name); ) {
     if (!Object.hasOwn(pools, name)) throw new Invalid(`there is no pool ${name}`);
     chain.add(name);
@@ -172,24 +175,27 @@ function checkOrder(rules: Payload["rules"]): void {
 
   const earlierGeos: string[] = [];
   const earlierSubnets: Prefix[] = [];
-  let hasGeoRule = false;
+  let hasSeenRuleWithoutSubnets = false;
   for (const [index, { geos, subnets }] of rules.entries()) {
     const rule = `rule ${index + 1}`;
+    // A rule is without geos and subnets exactly if it is the last one.
     if ((geos.length + subnets.length === 0) !== (index === rules.length - 1)) {
       throw new Invalid(`${rule}: the last rule, and no other, must be without geos and subnets`);
     }
-    if (hasGeoRule && subnets.length > 0) {
+    if (hasSeenRuleWithoutSubnets && subnets.length > 0) {
       throw new Invalid(`${rule}: rules with subnets must come before those with geos alone`);
     }
-    hasGeoRule ||= subnets.length === 0;
+    hasSeenRuleWithoutSubnets ||= subnets.length === 0;
 
-    const hidden =
+    // A geo or subnet that lies inside one of an earlier rule, as `EU-DE` after `EU`. octoDNS would
+    // never reach it, but in Azimuth it would win.
+    const covered =
       geos.find((geo) => earlierGeos.some((earlier) => `${geo}-`.startsWith(`${earlier}-`))) ??
       subnets.find((subnet) => {
         const prefix = parseSubnet(subnet);
         return earlierSubnets.some((earlier) => covers(earlier, prefix));
       });
-    if (hidden !== undefined) throw new Invalid(`${rule}: an earlier rule covers ${hidden}`);
+    if (covered !== undefined) throw new Invalid(`${rule}: an earlier rule covers ${covered}`);
 
     earlierGeos.push(...geos);
     earlierSubnets.push(...subnets.map(parseSubnet));

@@ -2,7 +2,8 @@
 /**
  * Puts the subnets of many dynamic records of octoDNS (dynamic.ts) into one shared map, because
  * each map has a whole copy of its database. Each record has its own policy, and every subnet is a
- * network of the map. Decision 48 has the alternatives.
+ * network of the map. A policy's *row* for a network is its entry `net/<name>` in `match`; the type
+ * `Row` is any resource as written. Decision 48 has the alternatives.
  *
  * Invariants
  *   own-rules-only  No record changes the answers of another. A policy has a row for each network inside its own
@@ -41,6 +42,7 @@ const BORROWED_ROWS_MAX = 256;
 /** About the number of countries. */
 const PLACES_MAX = 250;
 
+/** The one network that has the private blocks which no record lists (private-apart). */
 const PRIVATE_NETWORK = nameRecordNetwork("private");
 const PRIVATE_BLOCKS = privatePrefixes
   .filter((text) => !embeddedPrefixes.includes(text))
@@ -65,9 +67,11 @@ interface Network {
 interface SharedMap {
   /** All keys of the map except `networks`. */
   readonly base: Row;
+  /** The map is for records with private subnets (private-apart). */
   readonly isPrivate: boolean;
   /** By name. */
   readonly networks: Map<string, Network>;
+  /** Ids of the policies that use the map. */
   readonly policies: Set<string>;
 }
 
@@ -87,8 +91,10 @@ export interface ChangedRows {
  * write.
  */
 export class SharedMaps {
+  /** The maps and policies before the changes, by id. */
   readonly #givenMaps: ReadonlyMap<string, Row>;
   readonly #givenPolicies: ReadonlyMap<string, Row>;
+  /** The policies with the changes so far. Their rows for networks are rewritten in `finish`. */
   readonly #policies: Map<string, Row>;
   /** The shared maps that were read or created so far, by id. */
   readonly #shared = new Map<string, SharedMap>();
@@ -108,6 +114,7 @@ export class SharedMaps {
     return new SharedMaps(byId(maps), byId(policies));
   }
 
+  /** Removes the policy with this id, and its rows from its shared map. */
   remove(id: string): void {
     const mapId = this.#policies.get(id)?.["map"];
     const map = typeof mapId === "string" ? this.#loadMap(mapId) : undefined;
@@ -169,6 +176,8 @@ export class SharedMaps {
       map?.isPrivate === isPrivate && sameValue(map.base, base) && hasRoom(map, subnets);
     if (typeof formerId === "string" && isSuitable(this.#loadMap(formerId))) return formerId;
 
+    // Shared maps with one base are numbered. The loop ends at the first that is suitable, or at
+    // the first unused id.
     for (let number = 0; ; number += 1) {
       const id = nameMap({ base, isPrivate, number });
       if (isSuitable(this.#loadMap(id))) return id;
@@ -209,12 +218,14 @@ export function hasPrivateSubnet({ networks = {} }: WrittenMap): boolean {
  */
 function isSharedMap({ networks = {} }: WrittenMap): boolean {
   const recordNetworks = Object.entries(networks).filter(([name]) => name !== PRIVATE_NETWORK);
+  // This file writes each network with one prefix, no other key, and a name made from that prefix.
   const isWrittenHere = ([name, network]: (typeof recordNetworks)[number]): boolean =>
     sameValue(network, { prefixes: [network.prefixes[0]] }) &&
     name === nameRecordNetwork(network.prefixes[0]!);
   return recordNetworks.length > 0 && recordNetworks.every(isWrittenHere);
 }
 
+/** Parses a shared map. `users` are the policies that use it, with their ids. */
 function readMap(written: WrittenMap, users: readonly (readonly [string, Row])[]): SharedMap {
   const { networks: writtenNetworks, ...base } = written;
   const networks = new Map<string, Network>();
@@ -241,6 +252,8 @@ function createNetwork(prefix: Prefix, rows: Network["rows"] = new Map()): Netwo
  */
 function estimateRegions(prefix: Prefix): number {
   if (PRIVATE_BLOCKS.some((block) => covers(block, prefix))) return 1;
+  // The estimate doubles with every 2 bits by which an IPv4 prefix is shorter than /24, and with
+  // every 4 bits of IPv6.
   const doublings = prefix.family === 4 ? (24 - prefix.length) / 2 : (48 - prefix.length) / 4;
   return Math.min(PLACES_MAX, 2 ** Math.max(0, doublings));
 }
@@ -258,6 +271,10 @@ function findEnclosing<T extends { readonly prefix: Prefix }>(
   return narrowest;
 }
 
+/**
+ * Whether one more record with these subnets fits within PLAN_ROWS_MAX and BORROWED_ROWS_MAX. An
+ * empty map takes any record.
+ */
 function hasRoom({ networks, policies }: SharedMap, subnets: readonly Subnet[]): boolean {
   if (policies.size === 0) return true;
 
@@ -267,6 +284,9 @@ function hasRoom({ networks, policies }: SharedMap, subnets: readonly Subnet[]):
   for (const { prefix } of added) regions += estimateRegions(prefix);
   if ((policies.size + 1) * regions > PLAN_ROWS_MAX) return false;
 
+  // The new policy borrows a row for each existing network inside its subnets, except those that
+  // equal one of its subnets; the negative start discounts these. Other policies borrow a row for
+  // each new network inside one of theirs.
   let borrowed = added.length - subnets.length;
   for (const { prefix } of networks.values()) if (findEnclosing(subnets, prefix)) borrowed += 1;
   for (const { prefix } of added)
@@ -299,7 +319,10 @@ function addToSharedMap(
 
 /** Drops each network that all policies treat like the addresses around it. */
 function dropNeedlessNetworks({ networks }: SharedMap): void {
+  // `value` is only there because `comparePrefixes` wants it. It sorts by start, the outer network
+  // first.
   const sorted = [...networks].map(([name, network]) => ({ name, ...network, value: 0 }));
+  // A stack of the kept networks around the current one.
   const enclosing: Network[] = [];
   for (const network of sorted.sort(comparePrefixes)) {
     while (enclosing.length > 0 && !covers(enclosing.at(-1)!.prefix, network.prefix))
@@ -319,6 +342,8 @@ function writeMap({ base, isPrivate, networks }: SharedMap): Row {
     return [name, { prefixes: [printPrefix(prefix)] }] as const;
   });
 
+  // A private map lists all private blocks, so it gets those that no network covers
+  // (private-apart).
   const unlisted = PRIVATE_BLOCKS.filter((block) => !findEnclosing(networks.values(), block));
   if (isPrivate && unlisted.length > 0)
     written.push([PRIVATE_NETWORK, { prefixes: unlisted.map(printPrefix) as [string] }]);
