@@ -57,7 +57,7 @@ async function prepareNpm(t: TestContext): Promise<Package> {
   const modules = join(await install(t), "node_modules");
   const link = (folder: string): string =>
     `ln -sf ${folder}/bin/azimuth.mjs /usr/local/bin/azimuth`;
-  const present = `ln -s node_modules/azimuth-dns /opt/azimuth-0.5; ${link("/opt/azimuth-0.5")}`;
+  const present = `ln -s node_modules/azimuth-dns /opt/azimuth-0.6; ${link("/opt/azimuth-0.6")}`;
   return {
     isDebian: false,
     mounts: [
