@@ -249,17 +249,16 @@ export function computeOverrideBase(files: View, key: ResourceKey, value: unknow
   );
 }
 
-const listPops = remembered((pool: Written): readonly unknown[] => [
-  ...new Set(
-    readWrittenEndpoints(pool)
-      .values()
-      .map((endpoint) => valueAt(endpoint, ["pop"])),
-  ),
-]);
+/** The POPs and the probes that the endpoints of a pool name. */
+const listEndpointReferences = remembered((pool: Written) => {
+  const endpoints = [...readWrittenEndpoints(pool).values()];
+  const listDistinct = (field: string): readonly unknown[] => [
+    ...new Set(endpoints.flatMap((endpoint) => valueAt(endpoint, [field]))),
+  ];
+  return { pops: listDistinct("pop"), probes: listDistinct("probes") };
+});
 
-/**
- * Lists the resources that a value refers to. For a pool, that includes the POPs of its endpoints.
- */
+/** Lists the resources that a value refers to. For a pool, that includes those of its endpoints. */
 export function listResourceReferences(
   view: { readonly state: Pick<DesiredState, "policies"> },
   key: ResourceKey,
@@ -278,12 +277,14 @@ export function listResourceReferences(
     case "names":
       return toKeys("policies", readColumn([value].flat(), "policy"));
     case "endpoints":
-      return toKeys("pops", readField("pop"));
-    case "pools":
+      return [...toKeys("probes", readField("probes")), ...toKeys("pops", readField("pop"))];
+    case "pools": {
+      const ofEndpoints = isMapping(value) ? listEndpointReferences(value) : null;
       return [
-        ...toKeys("probes", readField("probes")),
-        ...toKeys("pops", isMapping(value) ? listPops(value) : []),
+        ...toKeys("probes", [readField("probes"), ofEndpoints?.probes]),
+        ...toKeys("pops", ofEndpoints?.pops),
       ];
+    }
     case "maps":
       // A location may be a path instead of a POP. Its key then matches no resource, which is
       // harmless.

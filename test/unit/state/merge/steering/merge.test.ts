@@ -7,6 +7,7 @@ import { withCombined } from "../../../../../src/steering/resource/overlay/combi
 import { changeOf, createWorld, loadFiles } from "../../../steering/resource/overlay/support.ts";
 
 const VIDEO = "names example.org. video.example.org.";
+const OWN_PROBE = { pop: "fra", v4: "192.0.2.99", probes: ["own"] };
 
 function withVideo(policy: object) {
   const world = createWorld();
@@ -46,6 +47,19 @@ test("a removed pool is held in its last version, until nothing needs it", () =>
     [null, []],
   );
 });
+
+for (const [kind, change] of [
+  ["an endpoint", changeOf("endpoints edge own", { value: OWN_PROBE })],
+  ["a pool", changeOf("pools  video", { value: { endpoints: { own: OWN_PROBE } } })],
+]) {
+  test(`a removed probe is held for ${kind} by API whose machine has its own probes`, () => {
+    const world = createWorld();
+    world.edit({ probes: { own: { kind: "tcp", port: 80 } } });
+    world.change(change);
+    const { held, suspended } = world.edit({ probes: { own: null } });
+    assert.deepEqual([[...held.keys()], [...suspended.keys()]], [["probes  own"], []]);
+  });
+}
 
 test("all that a name needs is held when the files lose their steering", () => {
   const world = createWorld();
