@@ -48,13 +48,17 @@ interface State {
   readonly test: ReturnType<typeof createSelfTest>;
   /** Names of all sites that share the anycast address. */
   readonly names: readonly string[];
+  /** This site's health, and the last decision on its announcement. */
   site: AnnouncementState;
   /**
    * False while the route's state at the start is unknown, and the server has neither passed a test
    * nor been found unhealthy. No decision is made until then.
    */
   isSettled: boolean;
-  /** The last reply of the server; null before the first. */
+  /**
+   * The last reply of the server; null before the first. It has the server's readiness, the state
+   * that an operator has forced, and the zone to query in the test (`ask`).
+   */
   order: AnycastOrder | null;
   /** Whether a request to the server's control socket is in progress. */
   isAsking: boolean;
@@ -70,6 +74,7 @@ export async function startAnnouncer(
   route = openRoute(anycast),
 ): Promise<Announcer> {
   const keeper = await createKeeper(route, log);
+  // Null if it is unknown whether the prefixes are announced.
   const wasAnnounced = keeper.inForce();
   const state: State = {
     node,
@@ -144,6 +149,8 @@ async function runRound(state: State, sites: Sites): Promise<Decision | null> {
  */
 async function testServer({ node, anycast, order, silence, test }: State): Promise<Finding> {
   const prefixes = anycast.prefixes.map(({ text }) => text);
+  // `ask` is the zone to query. The configured one wins; with "" the server chooses it. If the
+  // server has chosen a private zone, REFUSED is a valid answer (`mayRefuse`).
   const zone = anycast.ask === "" ? (order?.ask ?? null) : anycast.ask;
   const mayRefuse = anycast.ask === "" && order?.mayRefuse === true;
   const finding = await test(await findTestTargets(node.listen, prefixes), zone ?? ".", mayRefuse);
@@ -178,10 +185,12 @@ async function exchangeWithServer(state: State): Promise<void> {
 async function sendReports(state: State): Promise<void> {
   const socket = `${state.node.stateFolder}/${CONTROL_SOCKET_NAME}`;
   for (const report of state.keeper.takeReports()) {
+    // null and "": the request has no API address and no user.
     const reply = await askServer(socket, "POST", "/api/v1/anycast", null, "", report);
     state.silence = reply.kind === "unreachable" ? reply.reason : "";
     if (reply.kind === "document") {
       const order = reply.document as AnycastOrder;
+      // A reply without a zone to query keeps the zone of the earlier reply.
       const { ask, mayRefuse = false } = order.ask === null ? (state.order ?? order) : order;
       state.order = { ...order, ask, mayRefuse };
     }

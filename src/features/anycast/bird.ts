@@ -68,11 +68,13 @@ interface Line {
   readonly text: string;
 }
 
+/** Reads the fourth column of the protocol's row, which is its state. */
 function isUp(reply: readonly Line[]): boolean {
   const protocolLine = reply.find(({ code }) => code === PROTOCOL);
   return protocolLine?.text.trim().split(/\s+/)[3] === "up";
 }
 
+/** A route has its protocol in square brackets. The name of a table has the same code, but none. */
 function isRoute({ code, text }: Line): boolean {
   return code === ROUTE && text.includes("[");
 }
@@ -121,6 +123,7 @@ function sendCommands(
 /** The lines of a reply; null while it is not complete. */
 export function readReply(text: string): readonly Line[] | null {
   const rows = text.split("\n");
+  // A complete reply ends with a line break, and its last line has a space after the code.
   if (rows.pop() !== "" || !/^\d{4} /.test(rows.at(-1) ?? "")) return null;
 
   let code = 0;

@@ -10,7 +10,7 @@
  * would lose the other addresses too.
  *
  * Invariants
- *   N1  After a problem the server has to pass all tests for `upMs`.
+ *   N1  A server turns unhealthy only after a problem has lasted for `downMs`.
  *   N2  After a problem the server has to work for `upMs`.
  *   N3  Two sites never withdraw working servers at the same time: each has its own turns on the
  *       common clock, and counts the other sites at the beginning of its turn.
@@ -31,7 +31,9 @@ export interface Finding {
 export type Forced = "draining" | "down" | "up" | null;
 
 export interface Rules {
+  /** How long a healthy server must fail tests to turn unhealthy. */
   readonly downMs: number;
+  /** How long an unhealthy server must pass all tests to turn healthy. */
   readonly upMs: number;
   /**
    * How many other sites must be announced before this one withdraws a server that still answers.
@@ -107,6 +109,7 @@ export function decideAnnouncement(
   if (!wantsToLeave(site, forced)) return { announced: true, reason: finding.reason };
 
   const why = describeWhyLeaving(finding, forced);
+  // A server that is silent at some addresses leaves as soon as one other site is announced.
   const hasEnoughOthers = others >= (!isWell && finding.kind === "partial" ? 1 : keepAnnounced);
   const othersText = `${others} other ${others === 1 ? "site is" : "sites are"} announced`;
   const staysText = `but this site is not withdrawn, because only ${othersText}`;
@@ -119,6 +122,8 @@ export function decideAnnouncement(
     return { announced: true, reason: `${why}, ${whyNotWithdrawn}` };
   }
 
+  // The site is withdrawn, and wants to stay so. It returns if too few others are announced,
+  // provided that its server passes the tests or was once healthy (N4).
   const canReturn = finding.kind === "sound" || wasWell;
   if (hasEnoughOthers || !canReturn) return { announced: false, reason: why };
   return { announced: true, reason: `${why}, ${staysText}` };

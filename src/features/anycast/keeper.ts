@@ -30,13 +30,16 @@ export interface Keeper {
 interface State {
   readonly route: Route;
   readonly log: AgentLog;
+  /** Whether the daemon announces the prefixes; null if that is unknown, or true of only some. */
   inForce: boolean | null;
+  /** The reason for `inForce`. */
   reason: string;
   /** Why the daemon does not follow the decision; "" if it does. */
   trouble: string;
   /** The wrong state that the daemon was last found in, until it is reported. */
   corrected: AnycastReport | null;
   polledAt: number;
+  /** The running `enforceDecision`; null if there is none. */
   busy: Promise<void> | null;
 }
 
@@ -50,6 +53,7 @@ const CONFIRM_PAUSE_MS = 100;
 const UNKNOWN = "the state of the routes is not known yet";
 
 export async function createKeeper(route: Route, log: AgentLog): Promise<Keeper> {
+  // How many prefixes the daemon announces: all, some or none. Null if it cannot show that.
   const holding = await route.read().catch(() => null);
   const state: State = {
     route,
@@ -95,6 +99,8 @@ async function enforceDecision(state: State, decision: Decision): Promise<void> 
   const { announced } = decision;
   const wanted = announced ? "all" : "none";
   try {
+    // The decision has not changed, so this is a poll. A daemon that cannot show its state (null)
+    // gets the command again, which does not count as a correction.
     if (announced === state.inForce) {
       const holding = await state.route.read();
       if (holding === wanted) return markInForce(state, decision);

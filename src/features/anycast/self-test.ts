@@ -52,7 +52,9 @@ export async function findTestTargets(
   listed: readonly string[] = listInterfaceAddresses(),
   isLocal = isLocalAddress,
 ): Promise<Targets> {
-  const wanted = listen
+  // A wildcard listener (`every`) stands for all addresses of its family on the interfaces
+  // (`listed`). Of those in an anycast prefix, each host is kept once.
+  const anycastAddresses = listen
     .flatMap(({ address, every, family, port }) => {
       const hosts = every
         ? listed.filter((host) => host.includes(":") === (family === 6))
@@ -63,10 +65,12 @@ export async function findTestTargets(
     .filter(({ host }, i, all) => all.findIndex((other) => other.host === host) === i);
 
   const isPresent = await Promise.all(
-    wanted.map(({ host }) => isLocal(host, listed.includes(host))),
+    anycastAddresses.map(({ host }) => isLocal(host, listed.includes(host))),
   );
-  const present = wanted.filter((_, i) => isPresent[i]).map(({ host, port }) => ({ host, port }));
-  const absent = wanted.filter(({ every }, i) => !every && !isPresent[i]);
+  const present = anycastAddresses
+    .filter((_, i) => isPresent[i])
+    .map(({ host, port }) => ({ host, port }));
+  const absent = anycastAddresses.filter(({ every }, i) => !every && !isPresent[i]);
   const prefixesWithoutAddress = prefixes.filter(
     (prefix) => ![...present, ...absent].some(({ host }) => isWithin(host, prefix)),
   );
@@ -98,6 +102,7 @@ export function createSelfTest(threads: number) {
     isStream: boolean,
   ): Promise<string | null> => {
     const id = Math.floor(Math.random() * 0x10000);
+    // The first query has a new client cookie of 8 octets (RFC 7873 §4.1).
     const cookieData = cookies.get(target.host) ?? crypto.getRandomValues(new Uint8Array(8));
     const options = [{ code: EdnsOption.COOKIE, data: cookieData }];
     const query = composeQuery({ name: zone, type: "SOA", id, edns: { options } });
@@ -134,6 +139,8 @@ export function createSelfTest(threads: number) {
       }),
     );
 
+    // Dead if no address answers, and partial if some are silent or missing. Otherwise the first
+    // faulty finding is the result, if there is one.
     const silent = present.filter((_, i) => findings[i]!.kind === "dead");
     if (silent.length === present.length) return findings[0]!;
     const lost = [...missing, ...silent.map(({ host }) => `the server does not answer at ${host}`)];
@@ -181,6 +188,7 @@ function queryOverTcp({ host, port }: Target, query: Uint8Array): Promise<Uint8A
     socket.on("close", () => end(null));
     socket.on("data", (part) => {
       octets = Buffer.concat([octets, part]);
+      // Over TCP, a message follows its length in two octets.
       const size = octets.length < 2 ? Number.POSITIVE_INFINITY : 2 + octets.readUInt16BE(0);
       if (octets.length >= size) end(octets.subarray(2, size));
     });
