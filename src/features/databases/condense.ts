@@ -46,6 +46,7 @@ export function condense(v4: WalkedDatabase, v6: WalkedDatabase): Uint8Array {
   const internPlace = ({ country, subdivision: state }: GeoRecord): number => {
     if (continentOf(country) === null) return NOTHING;
     const key = `${country} ${state}`;
+    // `push` returns the new length, so the new place has the index one below it.
     if (!placeIndexes.has(key)) placeIndexes.set(key, places.push({ country, state }) - 1);
     return placeIndexes.get(key)!;
   };
@@ -56,6 +57,8 @@ export function condense(v4: WalkedDatabase, v6: WalkedDatabase): Uint8Array {
   const nodes: [Branch, Branch][] = [];
   const buildRoot = (family: 4 | 6, networks: Networks) =>
     buildTree(networks, LENGTHS[family], places, nodes);
+  // Starts are converted to units of the smallest network: the first 24 bits of an IPv4 address,
+  // and the first 48 of an IPv6 address (32 from `v6High`, 16 from `v6Low`).
   const roots = {
     v4: buildRoot(4, {
       count: v4.v4Starts.length,
@@ -117,6 +120,7 @@ function buildTree(
     const [place, largestSize] = [...sizes].reduce((best, entry) =>
       entry[1] > best[1] ? entry : best,
     );
+    // A block of the smallest size cannot be split, so its largest place wins.
     if (length === lengths.most) return place;
 
     const isOneCountry = sizes
@@ -133,6 +137,7 @@ function buildTree(
   const buildBranch = (start: number, length: number, from: number, to: number): Branch => {
     const size = 2 ** (lengths.most - length);
     if (from === to) return { record: NOTHING };
+    // One network covers the whole block.
     if (sizeAt(from) >= size) return { record: placeAt(from) };
 
     const record = length >= lengths.majority ? findDominantPlace(from, to, length) : null;
@@ -142,6 +147,7 @@ function buildTree(
     while (middle < to && startAt(middle) < start + size / 2) middle += 1;
     const left = buildBranch(start, length + 1, from, middle);
     const right = buildBranch(start + size / 2, length + 1, middle, to);
+    // A branch is either a leaf (an object) or the index of a node. Two equal leaves become one.
     const isSame =
       typeof left === "object" && typeof right === "object" && left.record === right.record;
     return isSame ? left : nodes.push([left, right]) - 1;

@@ -47,8 +47,12 @@ export interface DatabaseNote {
   readonly error: string;
   /** Number of consecutive failed checks. */
   readonly failures: number;
-  /** SHA-256 of the last version that was checked, as it was offered, in hexadecimal; "" for none. */
+  /**
+   * SHA-256 of the last version that was checked, as it was offered, in hexadecimal; "" for none. A
+   * download with this digest counts as unchanged.
+   */
   readonly seen: string;
+  /** The HTTP validators of that download, for a conditional request. */
   readonly version: Version;
   /** The server of the cluster that produced `state`; absent if it was this one. */
   readonly by?: string | undefined;
@@ -83,6 +87,7 @@ export function readNote(file: string): DatabaseNote {
 
 /** Returns null if the value is not a valid note. */
 export function parseDatabaseNote(value: unknown): DatabaseNote | null {
+  // `Object` turns null and undefined into an empty object, so that destructuring cannot throw.
   const { state, detail, since, lookedAt, error, failures, seen, version, by } = Object(value);
   const { etag, lastModified } = Object(version);
   const isValid =
@@ -91,8 +96,8 @@ export function parseDatabaseNote(value: unknown): DatabaseNote | null {
     [since, lookedAt, failures].every((number) => Number.isSafeInteger(number) && number >= 0);
   if (!isValid) return null;
 
-  const origin = { since, lookedAt, failures, ...(typeof by === "string" && { by }) };
-  return { ...origin, state, detail, error, seen, version: { etag, lastModified } };
+  const otherFields = { since, lookedAt, failures, ...(typeof by === "string" && { by }) };
+  return { ...otherFields, state, detail, error, seen, version: { etag, lastModified } };
 }
 
 /** Records a failed update in the note, if the note can be written. */
@@ -174,6 +179,7 @@ function timeText(ms: number | null): string | null {
 export function keepPrevious(file: string): void {
   if (!existsSync(file)) return;
   const aside = `${previousVersionPath(file)}.new`;
+  // FICLONE shares the blocks of the file if the file system can, and copies them otherwise.
   copyFileSync(file, aside, constants.COPYFILE_FICLONE);
   renameSync(aside, previousVersionPath(file));
 }

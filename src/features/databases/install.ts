@@ -129,8 +129,9 @@ export async function updateDatabase(
       report: null,
     };
 
-  // The note is read each time it is needed, since the cluster's version may arrive during the
-  // download.
+  // The note is the saved result of the last check (files.ts). It is read each time it is needed,
+  // since the cluster's version may arrive during the download. An empty note makes the vendor's
+  // version count as new.
   const readLastNote = (): DatabaseNote =>
     force || dryRun || !existsSync(database.file) ? NOTHING_NOTED : readNote(database.file);
   const fetched = await downloadIfNew(database, readLastNote);
@@ -161,7 +162,8 @@ export function putDatabase(
 /** Returns to the previous version. A second rollback undoes the first. */
 export function rollbackDatabase(database: DatabaseConfig): DatabaseOutcome {
   const lastNote = readNote(database.file);
-  // A job that rolls back on each server of a cluster must not undo its own work.
+  // `by` is set if another server has rolled back. A job that rolls back on each server of a
+  // cluster must not undo its own work.
   if (lastNote.state === "restored" && lastNote.by !== undefined) {
     const detail = `${lastNote.by} has already rolled it back on all servers; to undo that, roll back again on that server`;
     return { result: "restored", detail, report: null };
@@ -250,12 +252,14 @@ async function downloadIfNew(
       checksumReply.kind === "document" ? Buffer.from(checksumReply.octets).toString("latin1") : "";
     if (checksumReply.kind === "failed")
       return { ...checksumReply, reason: `checksum: ${checksumReply.reason}` };
+    // The first run of exactly 64 hexadecimal digits is the SHA-256.
     vendorChecksum = /(?<![\da-f])[\da-f]{64}(?![\da-f])/i.exec(text)?.[0].toLowerCase() ?? "";
     if (vendorChecksum === "")
       return { kind: "failed", reason: "checksum: the document has no SHA-256" };
     if (vendorChecksum === readLastNote().seen) return { kind: "unchanged" };
   }
 
+  // The HTTP validators are sent only if no checksum has shown that the version is new.
   const knownVersion = vendorChecksum === "" ? readLastNote().version : undefined;
   const downloaded = await download({
     ...buildRequest(database.url, FILE_SIZE_MAX, DOWNLOAD_MS),
@@ -282,8 +286,10 @@ async function checkAndInstall(
 ): Promise<DatabaseOutcome> {
   const { file } = database;
   const skipsNote = dryRun || version === null;
+  // The stamp changes with the file, and so reveals another update during this one (G3).
   const stamp = databaseStamp(file);
   const unpacked = isFeed(file) ? offered : await extractDatabase(offered);
+  // In `unpacked` and `octets`, a string is an error.
   const octets =
     database.isBuiltin && typeof unpacked !== "string" ? condenseToBuiltin(unpacked) : unpacked;
   if (typeof octets === "string") return reportFailure(database, octets, skipsNote);
@@ -297,6 +303,7 @@ async function checkAndInstall(
       const compared = await compareWithVersionInUse(database, config, candidate);
       const isInUse = hasOctets(file, octets);
       if (databaseStamp(file) !== stamp && !isInUse) return REPLACED;
+      // `force` installs a version that could not be compared, but never an unreadable one.
       if ("error" in compared && !(force && compared.isReadable)) {
         return reportFailure(database, compared.error, skipsNote);
       }
@@ -331,6 +338,8 @@ function noteOutcome(
 ): void {
   const now = Date.now();
   const checkResult = { lookedAt: now, error: "", failures: 0, seen: sha256Of(offered) };
+  // A download (`version` is not null) counts as a check of the vendor. An operator's file leaves
+  // the data of the last check as they are.
   const baseNote =
     version === null ? { ...readNote(database.file), by: undefined } : { ...checkResult, version };
   if (state !== "refused" || version !== null)
@@ -388,9 +397,14 @@ interface Comparison {
   readonly refusal?: string | null;
 }
 
+/** `isReadable` is false if the version is damaged, and true if only the comparison failed. */
 type Incomparable = Comparison & { readonly error: string; readonly isReadable: boolean };
 
-/** Finds out what a new version would change for clients, and whether that is too much. */
+/**
+ * Finds out what a new version would change for clients. It gives a `refusal` if more than the
+ * fraction `movedMax` of a name's clients would move, a POP would lose all its clients, or IPv6
+ * networks would vanish.
+ */
 async function compareWithVersionInUse(
   { file, movedMax, isBuiltin }: DatabaseConfig,
   config: string,
@@ -407,6 +421,7 @@ async function compareWithVersionInUse(
     return { report: null, moves: "the built-in database is at least as recent, and stays in use" };
   if (!existsSync(inUse)) return { report: null, moves: "it is the first version" };
 
+  // Both sides have the same configuration, and differ only in the database.
   const sameConfig = {
     before: config,
     after: config,
@@ -422,6 +437,7 @@ async function compareWithVersionInUse(
     return { error: `it cannot be compared: ${reason}`, isReadable: true };
   }
 
+  // A case is a group of steered names. `moved` is the fraction of its clients that move.
   const [mostMoved] = report.cases.toSorted((a, b) => b.moved - a.moved);
   // A sum of fractions may slightly exceed 1.
   const movedFraction = Math.min(1, mostMoved?.moved ?? 0);

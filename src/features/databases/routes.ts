@@ -132,6 +132,7 @@ function outcomeToReply(id: string, outcome: DatabaseReply, isDry: boolean): Rep
     case "failed":
       return problemReply(422, sentence(`The database was not changed: ${outcome.detail}`));
     case "refused":
+      // A dry run reports a refusal as an ordinary result.
       if (isDry) break;
       return problemReply(
         422,
@@ -142,6 +143,7 @@ function outcomeToReply(id: string, outcome: DatabaseReply, isDry: boolean): Rep
   const { result, detail, report } = outcome;
   const cases = (report?.cases ?? []).map(({ names, policies, moved, pops, moves, moreMoves }) => ({
     names,
+    // The policies before and after are the same, since only the database has changed.
     policy: policies[1],
     moved,
     moves,

@@ -84,6 +84,7 @@ export async function changeRemoteDatabase(
     const subpath = action === "update" ? `update?${query}` : "rollback";
     reply = await fetchDocument(server, `${path}/${subpath}`, "POST");
   }
+  // A failed request has already been reported, and gives the exit code.
   if ("code" in reply) return reply.code;
 
   const change = (await server.actions.readers()).databaseChange(reply.document);
@@ -96,7 +97,7 @@ const PATH = "/api/v1/databases";
 
 /**
  * Expands the API's reply to a `what-if` report for printing. An update leaves the policies the
- * same before and after.
+ * same before and after. The fields that the reply lacks get placeholders.
  */
 function changeToOutcome({ cases, ...change }: DatabaseChange): DatabaseOutcome {
   const rows = cases.map(({ policy, pops, ...otherFields }) => ({

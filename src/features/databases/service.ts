@@ -126,8 +126,11 @@ export function createDatabases(options: DatabasesOptions): Databases {
     options.cluster && createSharing({ ...options.cluster, name, now, run: work.run });
 
   let configuredDatabases: readonly DatabaseConfig[] = [];
+  // The result of the last update check of each database, by id.
   let notes = new Map<string, DatabaseNote>();
+  // Lists the database files whose age is reported: those of the maps, and those with updates.
   let listFiles = (): readonly string[] => [];
+  // When `tick` last did its work. Minus infinity makes the next tick do it.
   let steppedAt = Number.NEGATIVE_INFINITY;
 
   /**
@@ -173,6 +176,7 @@ export function createDatabases(options: DatabasesOptions): Databases {
         );
     },
     onStore(changes) {
+      // Null means that any row may have changed.
       if (changes?.some(({ scope }) => scope === DATABASE_SCOPE) ?? true)
         steppedAt = Number.NEGATIVE_INFINITY;
     },
@@ -200,6 +204,10 @@ export function createDatabases(options: DatabasesOptions): Databases {
   };
 }
 
+/**
+ * A database without a URL is never polled. In a cluster, `sharing` may forbid a poll or demand one
+ * now. Otherwise the schedule decides.
+ */
 function isPollDue(
   { name, now }: DatabasesOptions,
   sharing: Sharing | undefined,
@@ -235,6 +243,7 @@ function createJobRunner({ configFile: config, entry, log, transitions, now }: D
 
     if (outcome === null)
       return { result: "failed", detail: "the server is stopping", report: null };
+    // An examination and a dry run change nothing, so they are not reported.
     if (order.kind !== "examine" && !("dryRun" in order && order.dryRun))
       reportOutcome(database.id, outcome);
     return outcome;
@@ -292,6 +301,9 @@ function listUpdateWarnings(id: string, { error, state, detail }: DatabaseNote):
   return state === "refused" ? [`a new version of database ${id} was refused: ${detail}`] : [];
 }
 
+/**
+ * Ages in days above which a database is reported: any file, and the one that comes with Azimuth.
+ */
 const [OLD_DAYS, OLD_PACKAGED_DAYS] = [45, 365];
 
 /**

@@ -65,7 +65,8 @@ export function buildDatabaseRowKey({
 
 /**
  * Chooses between `publish`, which writes the local version to the row, `take`, which adopts the
- * row's version and note, and `keep`, which does nothing.
+ * row's version and note, and `keep`, which does nothing. In a note, `lookedAt` is the time of the
+ * last poll, and `since` that of the last update, refusal or rollback.
  */
 export function chooseSharingStep(
   entry: Entry,
@@ -76,13 +77,19 @@ export function chooseSharingStep(
   if (digest === null) return "take";
 
   const hasPolledLater = note.error === "" && note.lookedAt > row.note.lookedAt;
+  // The files are equal, so only the notes can differ. A changed row is adopted first. After that,
+  // a newer local note is published.
   if (digest === row.digest) {
     if (!sameValue(agreed, row)) return "take";
     return hasPolledLater || note.since > row.note.since ? "publish" : "keep";
   }
 
+  // The files differ. No voter polls any more, but this server does (unattended-row-ends).
   if (hasPolledLater && isUnattended(entry, row, note.lookedAt)) return "publish";
+  // This server has just joined, and adopts the row (newcomer-adopts). The exception is a file
+  // without a URL that the cluster has never had (own-file-stays).
   if (agreed === null) return entry.url !== "" || row.past.includes(digest) ? "take" : "keep";
+  // The row still names the agreed version, so it is the local file that has changed.
   if (agreed.digest === row.digest) return "publish";
 
   // Timestamps decide only if both the file and the row have changed.
@@ -90,6 +97,7 @@ export function chooseSharingStep(
   return hasChanged && note.since > row.note.since ? "publish" : "take";
 }
 
+/** Whether no voter has polled for UNATTENDED_POLLS intervals. Never true without a URL. */
 export function isUnattended({ url, everyMs }: Entry, row: SharedVersion, nowMs: number): boolean {
   return url !== "" && nowMs > row.note.lookedAt + UNATTENDED_POLLS * everyMs;
 }

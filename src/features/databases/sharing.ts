@@ -60,6 +60,7 @@ export interface SharingOptions extends ClusterPlace {
   readonly name: string;
   /** UNIX time in milliseconds. */
   readonly now: () => number;
+  /** Runs a job in a database thread. */
   readonly run: (database: DatabaseConfig, order: DatabaseOrder) => Promise<DatabaseOutcome>;
 }
 
@@ -84,6 +85,7 @@ type Measured = Pick<SharedVersion, "size" | "hasLineEnd"> & { readonly digest: 
 interface SyncState {
   /** The local file as it was last read. `isDamaged` is absent until it has been examined. */
   own: Measured & { stamp: string; isDamaged?: boolean };
+  /** The cluster's version as it was last read; null if there is none. */
   row: SharedVersion | null;
   /** The local version differs from the cluster's, and this server cannot publish it. */
   isApart: boolean;
@@ -109,11 +111,13 @@ const PAUSE_MS_MAX = 600_000;
 
 export function createSharing(options: SharingOptions): Sharing {
   const { now, canPublish } = options;
-  const tracks = new Map<string, SyncState>();
+  // The state of each database, by the path of its file.
+  const syncStates = new Map<string, SyncState>();
   let wanted: readonly DatabaseConfig[] = [];
+  // The channel on which servers request and serve pieces of a database.
   const line = openLine<DatabaseQuestion, DatabaseQuestion>(
     options.stateFolder,
-    (question) => readPiece(tracks, question),
+    (question) => readPiece(syncStates, question),
     DATABASE_LINE,
   );
 
@@ -134,29 +138,31 @@ export function createSharing(options: SharingOptions): Sharing {
   return {
     step(databases) {
       wanted = databases;
-      for (const file of tracks.keys())
-        if (!wanted.some((database) => database.file === file)) tracks.delete(file);
+      for (const file of syncStates.keys())
+        if (!wanted.some((database) => database.file === file)) syncStates.delete(file);
 
       for (const database of wanted) {
-        const track = tracks.get(database.file) ?? createSyncState();
-        tracks.set(database.file, track);
+        const track = syncStates.get(database.file) ?? createSyncState();
+        syncStates.set(database.file, track);
         if (!track.isRunning && now() >= track.retryAt) void trySync(database, track);
       }
     },
     polls(database) {
-      const track = tracks.get(database.file)!;
+      const track = syncStates.get(database.file)!;
       const { row, own, failures } = track;
       if (row === null || isUnattended(database, row, now())) return "usual";
       if (own.digest === row.digest) return canPublish() ? "usual" : "never";
 
-      // After a rollback the vendor offers exactly the version that is not wanted.
+      // This server lacks the cluster's version. It turns to the vendor only when fetching from
+      // other servers keeps failing. It never does after a rollback, since the vendor then offers
+      // exactly the version that is not wanted.
       if (failures < FAILURES_MIN || row.note.state === "restored") return "never";
       if (track.polledFor === row.digest) return "usual";
       track.polledFor = row.digest;
       return "now";
     },
-    digestOf: ({ file }) => tracks.get(file)?.row?.digest,
-    warnings: () => wanted.flatMap(({ id, file }) => listSyncWarnings(id, tracks.get(file)!)),
+    digestOf: ({ file }) => syncStates.get(file)?.row?.digest,
+    warnings: () => wanted.flatMap(({ id, file }) => listSyncWarnings(id, syncStates.get(file)!)),
     close: line.close,
   };
 }
@@ -187,15 +193,18 @@ async function syncDatabase(
   const row = readRow(context, database);
   track.row = row;
 
+  // The stamp changes with the file. If it changes during these reads, the next step starts anew.
   const stamp = databaseStamp(file);
   if (track.own.stamp !== stamp) track.own = { stamp, ...(await measureFile(file)) };
   const { own } = track;
   const note = readNote(file);
+  // The row that this server last published or adopted.
   const agreed = readAgreement(database);
   if (databaseStamp(file) !== stamp) return;
 
   let step = chooseSharingStep(database, row, { digest: own.digest, note, agreed });
   const hasClusterVersion = own.digest === row?.digest;
+  // A damaged file is never published, but replaced by the cluster's (damage-stays-here).
   if (step === "publish" && !hasClusterVersion) {
     own.isDamaged ??= isTruncatedFeed(file, own, note, row) || (await isDamaged(context, database));
     if (own.isDamaged) step = row === null ? "keep" : "take";
@@ -296,6 +305,7 @@ async function adoptClusterVersion(
   }
 
   const { by, lookedAt, ...note } = row.note;
+  // `by` is left out of the local note if it names this server.
   const author = by !== undefined && by !== context.name && { by };
   // A clock that is ahead must not put off the polls of others.
   writeNote(file, { ...note, ...author, lookedAt: Math.min(lookedAt, context.now()) });
@@ -314,6 +324,8 @@ async function fetchVersion(
 ): Promise<void> {
   // Without this check every retry would fill the disk. A missing folder is created below.
   const disk = await statfs(dirname(file)).catch(() => null);
+  // Room is needed for the new version, and for the copy of the present one that is kept for a
+  // rollback.
   if (disk !== null && disk.bavail * disk.bsize < size + sizeOf(file)) {
     throw new Error(`${dirname(file)} has no room for the cluster's version (${size} bytes)`);
   }
@@ -344,11 +356,11 @@ async function fetchVersion(
  * does not have it.
  */
 async function readPiece(
-  tracks: ReadonlyMap<string, SyncState>,
+  syncStates: ReadonlyMap<string, SyncState>,
   { digest, at: offset }: DatabaseQuestion,
 ): Promise<DatabasePiece> {
   const [file] =
-    tracks
+    syncStates
       .entries()
       .find(([file, { own }]) => own.digest === digest && own.stamp === databaseStamp(file)) ?? [];
   if (file === undefined || !Number.isSafeInteger(offset) || offset < 0) return null;
@@ -386,6 +398,7 @@ async function measureFile(file: string): Promise<Measured> {
 }
 
 function readRow({ store }: Context, database: DatabaseConfig): SharedVersion | null {
+  // Null if the row is absent or invalid.
   const value = store.reader.get(buildDatabaseRowKey(database))?.value ?? null;
   return value && decodeVersion(value);
 }

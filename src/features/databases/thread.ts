@@ -15,6 +15,7 @@ import type { DatabaseOutcome } from "../../state/documents/databases.ts";
 import { noteFailure } from "./files.ts";
 
 export interface DatabaseJob {
+  /** Path of the configuration file. */
   readonly config: string;
   readonly database: DatabaseConfig;
   readonly order: DatabaseOrder;
@@ -68,6 +69,8 @@ export function startDatabaseThread(
   const stopped = new AbortController();
   const run = async ({ signal }: RunningWork): Promise<DatabaseOutcome | null> => {
     const thread = startThread(entry, job, deadlineMs);
+    // `signal` aborts the run, for example when `stop` is called. The thread's outcome is then
+    // null.
     signal.addEventListener("abort", () => void thread.stop());
     const outcome = await thread.outcome;
     if (outcome === null) signal.throwIfAborted();
