@@ -26,6 +26,7 @@ import { createExpander, type Expander } from "./expander.ts";
 import { createPace } from "./pace.ts";
 
 export interface Answers {
+  /** Adds the results of the lookups to the configured state, as endpoints. */
   readonly expander: Expander;
   /** The lookups as they are in the store. */
   book(): LookupBook;
@@ -51,8 +52,8 @@ export interface Answers {
   /** A counter that rises each time changes are applied. */
   generation(): number;
   /**
-   * Reports the first version of the store that is not served yet. `isLate` means that applied
-   * changes are not all served.
+   * Returns the first version of the store that is not served yet, and forgets it once nothing
+   * waits any more. `isLate` means that applied changes are not all served.
    */
   lags(isLate: boolean): readonly Lag[];
   /** Why the rows cannot be read; null if they can. */
@@ -65,6 +66,7 @@ export interface Answers {
  * does not wait twice. Milliseconds.
  */
 const PERIOD_MS = 900;
+/** So many changes may be applied without a pause. */
 const BURST = 4;
 
 export function createAnswers(
@@ -75,12 +77,15 @@ export function createAnswers(
   const { store, configuration, now } = host;
   let book = createLookupBook();
   let trouble: string | null = null;
+  // This server's own result wins. Next is a stored result with an answer, and last any stored row.
   const known = (key: string) =>
     getLocalResult(key) ?? book.answered(key) ?? book.lookups.get(key) ?? null;
   const expander = createExpander(known, () => signingOf(configuration.state.loaded.node), keep);
 
   const pace = createPace(PERIOD_MS, BURST);
+  // Keys of the lookups that have changed since the last `apply`.
   const waiting = new Set<string>();
+  // `isDue` keeps a forced `apply` in mind while the rate limit delays it.
   let [isDue, generation] = [false, 0];
   let timer: NodeJS.Timeout | undefined;
   /** The first version of the store that is not served. */
@@ -106,6 +111,7 @@ export function createAnswers(
     const keys = addLookupsOfSameSources([...waiting], expander);
     waiting.clear();
     [isDue, generation] = [false, generation + 1];
+    // Only a real change counts against the rate limit.
     if (applyChangedLookups(host, expander, keys) && !isAtOnce) pace.taken(now());
   };
 
@@ -118,6 +124,7 @@ export function createAnswers(
       return taken;
     }
 
+    // All rows are read again: the changes are unknown (null), or the last reading failed.
     try {
       [book, trouble] = [store.reader.consistently(() => readLookups(store.reader)), null];
       changed(expander.wanted().keys());
@@ -178,6 +185,7 @@ function applyChangedLookups(host: Host, expander: Expander, keys: readonly stri
     return false;
   }
 
+  // `desired()` makes the expander recompute. Its results keep their identity unless they change.
   const takeSnapshot = () => {
     configuration.desired();
     return [expander.state(), expander.wanted()];

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs the lookups that this server must make itself according to its role in the cluster
- * (duty.ts), and has their results written to rows of the store. A watch is the state of one
- * running lookup. A server without lookups does not load this file.
+ * (duty.ts), and has their results written to rows of the store. The leader runs all lookups.
+ * Another voter (`member`) runs one as a stand-in when the store has had no working result for a
+ * while. A server that is cut off (`alone`) runs all for itself. A watch is the state of one
+ * running lookup. A hold keeps serving the targets that vanished when a source's list shrank too
+ * much. A server without lookups does not load this file.
  *
  * Invariant
  *   K1  A server serves its own results only while the store cannot keep up with them. It returns
@@ -46,6 +49,7 @@ export interface Looker {
 
 export interface LookerOptions {
   readonly host: Host;
+  /** The results of lookups as they are in the store. */
   readonly book: () => LookupBook;
   /** The current role of this server in its cluster. */
   readonly duty: () => Duty;
@@ -68,19 +72,22 @@ const REVIEW_MS = 1000;
 const SWEEP_MS = 60_000;
 
 interface State extends LookerOptions {
+  /** The connection to the discovery thread, which makes the lookups. */
   readonly link: Link;
   readonly writer: RowWriter;
   readonly holds: Holds;
   readonly watches: Map<string, Watch>;
   /**
-   * Since when each wanted lookup has had no working result in the store. It is minus infinity if
-   * this server is its stand-in already, or if its rows are foreign.
+   * Since when each wanted lookup has had no working result in the store. It is minus infinity, and
+   * so due at once, if this server is its stand-in already, or if a later version of Azimuth wrote
+   * its rows.
    */
   readonly needy: Map<string, number>;
   /** Since when each stored lookup has not been needed. */
   unwanted: ReadonlyMap<string, number>;
   wanted: ReadonlyMap<string, Lookup>;
   resolvers: readonly string[];
+  /** Follows `duty()`, but turns "alone" only after ALONE_AFTER_MS. */
   role: Duty;
   /**
    * When the server was last in contact with its cluster, when its role began, and when the last
@@ -120,13 +127,13 @@ export function createLooker(options: LookerOptions): Looker {
   return {
     want(lookups) {
       const { resolvers = [] } = host.configuration.state.loaded.node;
-      const again = !sameValue(resolvers, looker.resolvers);
-      if (lookups === looker.wanted && !again) return;
+      const hasNewResolvers = !sameValue(resolvers, looker.resolvers);
+      if (lookups === looker.wanted && !hasNewResolvers) return;
 
       [looker.wanted, looker.resolvers] = [lookups, resolvers];
       for (const key of looker.needy.keys()) if (!lookups.has(key)) looker.needy.delete(key);
       for (const key of lookups.keys()) updateStandInNeed(looker, key);
-      syncWatches(looker, again);
+      syncWatches(looker, hasNewResolvers);
     },
     stored(changed) {
       for (const key of (changed ?? looker.wanted).keys())
@@ -166,6 +173,9 @@ function updateStandInNeed(looker: State, key: string): void {
 
 /**
  * Starts and stops watches, so that exactly the lookups run that this server is responsible for.
+ * The leader, and a server that serves its own results, run all. A member runs those that have
+ * needed a stand-in for long enough, and any other server only those with foreign rows. `again` is
+ * set when the resolvers have changed.
  */
 function syncWatches(looker: State, again = false): void {
   const { watches, wanted, role } = looker;
@@ -187,6 +197,7 @@ function createWatchFromRows({ book }: State, key: string): Watch {
   const stored = book().lookups.get(key);
   const watch = createWatch(book().answered(key) ?? (stored?.isForeign ? null : (stored ?? null)));
   watch.isOutdated = book().isOutdated(key);
+  // Marking the stored targets as changed makes the writer compare them with the watch.
   for (const id of stored?.targets.keys() ?? []) watch.changed.add(id);
   return watch;
 }
@@ -215,6 +226,7 @@ function handleChangedRows(looker: State, key: string, ids: readonly string[] | 
   }
 
   const { hold } = stored?.state ?? {};
+  // The store shows that this very hold was accepted: `sinceMs` identifies a hold.
   if (hold?.isAccepted && hold.sinceMs === watch.state.hold?.sinceMs) acceptHeldList(looker, key);
   looker.writer.note(key);
 }
@@ -301,6 +313,9 @@ function tick(looker: State): void {
  * caught up (K1).
  */
 function findReasonToServeOwn({ role, writer, whyOwn, times }: State, now: number): string | null {
+  // A server that is cut off starts to serve its own results, and so does a leader that cannot
+  // write. The earlier reason (`whyOwn`) then stays: on the leader until all is written, elsewhere
+  // for CATCH_UP_MS after the change of role.
   if (role === "alone") return "it receives no changes from its cluster";
   if (role !== "leader") return now < times.role + CATCH_UP_MS ? whyOwn : null;
   return writer.trouble() ?? (writer.isIdle() ? null : whyOwn);

@@ -21,10 +21,15 @@ import type { LookupStatus, SourceStatus } from "./schemas.ts";
 /** A snapshot of the lookups as they are served. */
 export interface View {
   readonly state: Pick<DesiredState, "sources" | "pools" | "pops" | "allowAddresses">;
+  /** The lookups that the configuration needs, by key. */
   readonly wanted: ReadonlyMap<string, Lookup>;
+  /** Discovered endpoints that a pool cannot take because of a limit. */
   readonly cuts: readonly Cut[];
+  /** The state of a lookup, which may be only a failure. */
   known(key: string): Known | null;
+  /** The targets of a lookup; null if it has no answer yet. */
   found(key: string): Found | null;
+  /** Which server stored the result, and when. */
   writer(key: string): Writer | null;
 }
 
@@ -56,6 +61,7 @@ function describeCondition(view: View, key: string) {
   const found = view.found(key);
   const { refusals = [] } = found ? removeRefusedAddresses(found, view.state.allowAddresses) : {};
   const refused = `allowAddresses does not allow ${refusals.length === 1 ? "1 address" : `${refusals.length} addresses`}: ${joinExamples(refusals)}`;
+  // During a hold, a list has shrunk too much, and its missing targets are still served.
   const shrunk = hold && `the list has shrunk from ${hold.before} to ${hold.listed} usable targets`;
 
   let status: LookupStatus["status"] = found ? "ok" : "pending";
@@ -115,6 +121,9 @@ function buildSourceStatus(view: View, source: DiscoverySource, pools: string[])
     targets: size,
     held: view.known(key)?.state.hold?.held ?? 0,
     draining: idle + endpoints.filter(({ drain }) => drain).length,
+    /**
+     * The targets that are neither idle nor endpoints, plus the most that any one pool cannot take.
+     */
     leftOut: size - idle - endpoints.length + Math.max(0, ...cuts.map(({ count }) => count)),
   };
 }
@@ -228,6 +237,8 @@ const SIZE_MS = 60_000;
  * at once, and changes of size at most every SIZE_MS.
  */
 export function createTransitions(): (report: Report, atMs: number) => TransitionInput[] {
+  // The last reported status and size of each source. `atMs` is the time of its last transition
+  // about size.
   let before: Map<string, { status: string; targets: number; atMs: number }> | undefined;
   let wereFailing = false;
   return ({ sources, hosts }, atMs) => {
@@ -238,6 +249,8 @@ export function createTransitions(): (report: Report, atMs: number) => Transitio
 
     const entries = sources.map(({ source, status, targets, reason }) => {
       const isFirst = before === undefined;
+      // In the first report no status counts as changed. A source that is added later starts from
+      // "pending".
       const old = before?.get(source) ?? { status: isFirst ? status : "pending", targets, atMs: 0 };
       add(source, old.status, status, reason || `it has ${targets} targets`);
       if (old.status !== status) return [source, { status, targets, atMs: old.atMs }] as const;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Assembles the parts of discovery that are loaded only on a server with lookups: the looker, which
- * runs them, the keeper for signed zones, and all status reporting.
+ * runs them, the keeper, which serves earlier endpoints in signed zones until the new ones have
+ * signatures (signed.ts), and all status reporting.
  */
 
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -46,7 +47,10 @@ export interface Running {
   tick(): void;
 }
 
-/** Both in milliseconds. */
+/**
+ * Intervals at which transitions are recorded, and at which forced states of vanished endpoints are
+ * ended. Milliseconds.
+ */
 const REPORT_MS = 1000;
 const GONE_CHECK_MS = 60_000;
 
@@ -55,6 +59,8 @@ const EXCESS = `only ${LOOKUPS_MAX} host names and sources can be looked up, so 
 export function createRunning(host: Host, answers: Answers, duty: () => Duty): Running {
   const { loop, now } = host;
   const { expander } = answers;
+  // Called when this server's own results, which it may serve instead of the stored ones, have
+  // changed.
   const onOwn = (keys: Iterable<string>): void => {
     answers.changed(keys);
     answers.apply();
@@ -78,9 +84,11 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     cuts: expander.cuts(),
     known: answers.known,
     found: expander.found,
+    /** A result that this server serves from its own lookup has no writer. */
     writer: (key) => (looker.own(key) ? null : (answers.book().lookups.get(key)?.writer ?? null)),
   });
 
+  // The last report, and in `of` the inputs from which it was built.
   let cached: { readonly of: readonly unknown[]; readonly report: Report } | undefined;
   const getReport = (): Report => {
     const { pools, sources } = loop.core.desired;
@@ -122,6 +130,7 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     metrics: () => buildDiscoveryMetrics(getReport(), whyOwn() !== null),
     tick() {
       looker.tick();
+      // true forces a new `apply`, so that the keeper runs again although no lookup has changed.
       if (signed.tick()) answers.apply(true);
       endGoneStates();
 
@@ -140,6 +149,7 @@ function listLocalWarnings(whyOwn: string | null, signed: SignedKeeper): readonl
   const servesOwnWarning = `this server serves the results of its own lookups of sources and host names instead of the stored ones, because ${whyOwn}`;
   const describeZones = ([apex, ...more]: readonly string[]): string =>
     more.length > 0 ? `${apex} and ${more.length} more` : `${apex}`;
+  // `zones` lack signatures. `sharing` are other zones that use the same pools.
   const [zones, sharing] = [signed.zones(), signed.sharing()];
   const others =
     sharing.length > 0 ? `zones that use the same pools (${describeZones(sharing)}), and to ` : "";
@@ -165,6 +175,7 @@ function createGoneStateEnder({ loop, services, now }: Host, duty: () => Duty): 
 
     const drains = services.get(drainService);
     for (const { id, shared } of findGone(loop.core, now())) {
+      // The action "auto" ends a forced state.
       const order = { action: "auto", subject: id, forMs: null, reason: "" } as const;
       const request = { ...order, author: "discovery", force: true, dryRun: false };
       if (!shared) drains.local.order(request);

@@ -3,7 +3,8 @@
  * Keeps newly discovered endpoints from blocking steering in DNSSEC-signed zones. A new address can
  * be served only once its signature exists, and steering is published as a whole, so all changes
  * would wait for it. While signatures are late or do not come, this file keeps the affected pools
- * at their earlier, signed endpoints.
+ * at their earlier, signed endpoints. Those endpoints are "kept", and the newer desired state is
+ * "held back". A zone is "uncovered" while it lacks signatures for a state.
  *
  * Invariants
  *   S1  Only the results of lookups are kept. A change of the configuration waits or is refused as
@@ -70,12 +71,16 @@ const HELD_BACK_MAX = 4;
 export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
   const { core, isReceived, isBusy, hasNewSteering, holdBack, now } = options;
   const isHopeless = (apex: string) => core.signingFaults.has(apex) || options.isCutOff(apex);
+  // Since when new steering has waited for signatures; null if it does not wait.
   let waitsSince: number | null = null;
+  // `tick` sets it when the wait is over. `keep` clears it when no signature is missing any more.
   let isKeeping = false;
   let zones: readonly string[] = [];
   let sharing: readonly string[] = [];
+  // The zones that lacked signatures for each held-back state at the last `keep`, as JSON.
   let lastCoverage = "";
 
+  // Another server signs the zone, a long job is running on it, or it has a problem with its keys.
   const cannotSignSoon = (apex: string): boolean =>
     isReceived(apex) ||
     isBusy(apex) ||
@@ -94,7 +99,9 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
       [zones, sharing, lastCoverage] = [[], [], describeCoverage()];
 
       const policyIds = waiting.flatMap((apex) => listUncoveredPolicies(core, apex, state));
-      // Use the endpoints of the most recent state for which all signatures exist.
+      // Use the endpoints of the most recent state for which all signatures exist. The candidates
+      // are the held-back states, newest first, then the desired state, and last the one in
+      // service.
       for (const old of isKeeping
         ? new Set([...earlier, core.desired, servingConfiguration(core).desired])
         : []) {
@@ -151,10 +158,12 @@ function restoreDiscoveredEndpoints(
   state: DesiredState,
   ids: readonly string[],
 ): DesiredState {
+  // If any of these settings has changed, nothing is restored.
   const rules = ["pops", "probes", "sources", "allowAddresses"] as const;
   if (rules.some((key) => !sameValue(old[key], state[key]))) return state;
 
   const oldPolicies = new Map(old.policies.map((policy) => [policy.id, policy]));
+  // A policy may have a staged version, whose pools are restored too.
   const stagedIds = ids.flatMap((id) => oldPolicies.get(id)?.staged?.policy ?? []);
   const reaches = [...new Set([...ids, ...stagedIds])].flatMap((id) =>
     oldPolicies.has(id) ? collectPolicyReach(oldPolicies.get(id)!, oldPolicies) : [],
@@ -164,6 +173,8 @@ function restoreDiscoveredEndpoints(
   for (const id of new Set(reaches.flatMap((reach) => [...reach.pools]))) {
     const [oldPool, newPool] = [findResource(old.pools, id), pools.get(id)];
     if (oldPool === undefined) continue;
+    // A hidden pool exists only for ALIAS records, and is restored whole. Any other pool is
+    // restored only if its configuration is unchanged.
     if (isHidden(id)) pools.set(id, oldPool);
     else if (newPool && sameValue(stripLookupResults(oldPool), stripLookupResults(newPool)))
       pools.set(id, applyCurrentDrains(newPool, oldPool));
@@ -190,10 +201,12 @@ function stripLookupResults({ isPending: _pending, endpoints, ...pool }: Pool): 
  * source has dropped is drained, if others of its address families remain.
  */
 function applyCurrentDrains(present: Pool, kept: Pool): Pool {
-  const listed = new Set(present.endpoints.flatMap(({ id, drain }) => (drain ? [] : id)));
+  // The endpoints that are in service in the present pool.
+  const idsInService = new Set(present.endpoints.flatMap(({ id, drain }) => (drain ? [] : id)));
   const phases = new Map(present.endpoints.map(({ id, phase }) => [id, phase]));
   const isFromSource = ({ from }: Endpoint): boolean => from !== undefined && "source" in from;
-  const staying = kept.endpoints.filter(({ id }) => listed.has(id));
+  const staying = kept.endpoints.filter(({ id }) => idsInService.has(id));
+  // Whether, for each address family of this endpoint, some kept endpoint stays in service.
   const isReplaced = (endpoint: Endpoint): boolean =>
     staying.length > 0 &&
     (["v4", "v6"] as const).every(
@@ -201,7 +214,9 @@ function applyCurrentDrains(present: Pool, kept: Pool): Pool {
     );
 
   const endpoints = kept.endpoints.map((endpoint): Endpoint => {
-    const isGone = !listed.has(endpoint.id) && isReplaced(endpoint);
+    const isGone = !idsInService.has(endpoint.id) && isReplaced(endpoint);
+    // The phase is the reason why a source drains an endpoint. Without one the endpoint is in
+    // service.
     const phase = isGone ? (phases.get(endpoint.id) ?? "leaving") : undefined;
     if (!isFromSource(endpoint) || phase === endpoint.phase) return endpoint;
     const { drain: _drain, phase: _phase, ...rest } = endpoint;

@@ -43,16 +43,20 @@ export interface RowWriterOptions {
   readonly self: () => Self;
 }
 
+/** A transaction is full at this many writes. */
 const WRITES_MAX = 2000;
 /**
  * Transactions allowed at once. A source may list a host name, whose addresses then follow
  * immediately.
  */
 const BURST = 3;
-/** All in milliseconds. */
+/** Average time between two transactions. All times are in milliseconds. */
 const PERIOD_MS = 1000;
+/** The longest wait for all servers to serve a transaction. */
 const SERVED_MS_MAX = 10_000;
+/** A store that takes longer to reply is reported as trouble. */
 const SLOW_MS = 3000;
+/** The pause after a failed write. */
 const RETRY_MS = 2000;
 /**
  * Least time between writes that change only the reason of a failure, since some reasons differ at
@@ -62,11 +66,13 @@ const REASON_MS = 30_000;
 
 export function createRowWriter(options: RowWriterOptions): RowWriter {
   const { store, transfer, now } = options.host;
+  // Keys of the lookups whose rows must be updated, and of those whose rows must be removed.
   const [pending, unwanted] = [new Set<string>(), new Set<string>()];
   const pace = createPace(PERIOD_MS, BURST);
   const stop = new AbortController();
   const wait = (ms: number) => pause(ms, null, { signal: stop.signal, ref: false }).catch(() => {});
   let failure: string | null = null;
+  // When the transaction in progress was sent; null if there is none.
   let sentAt: number | null = null;
   let isRunning = false;
 
@@ -145,6 +151,8 @@ function collectNextWrites(
 
   for (const key of unwanted) {
     const size = book().lookups.get(key)?.targets.size;
+    // A key leaves `unwanted` when its rows are gone, it is watched again, or this server no longer
+    // leads. Otherwise its removal is added, and its targets count towards WRITES_MAX.
     if (size === undefined || watches.has(key) || self.duty !== "leader") unwanted.delete(key);
     else if (writes.push(...writesOfRemovedLookup(key)) + size >= WRITES_MAX) break;
   }
@@ -163,7 +171,12 @@ function buildLookupWrites(
   limit: number,
 ): Write[] {
   const rows = planTargetWrites(key, stored, watch, limit);
+  // A stand-in is a member that makes a lookup which fails on the leader. The value is true or
+  // undefined, as in the stored row.
   const isStandIn = (duty === "member" && watch.state.failure === undefined) || undefined;
+  // If no target has changed, only the head row, with the lookup's state and writer, may be due. It
+  // is skipped if the state is the same, unless a stand-in must renew it. For REASON_MS after a
+  // write, the comparison ignores `reason`.
   if (rows.length === 0 && stored !== undefined && stored.writer.isStandIn === isStandIn) {
     const ageMs = Math.abs(nowMs - stored.writer.atMs);
     const isSame = sameValue(stored.state, watch.state, ageMs < REASON_MS ? "reason" : undefined);
