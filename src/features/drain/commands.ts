@@ -230,6 +230,7 @@ function selectEndpoints(
 ): readonly EndpointStatus[] | { readonly refusal: string } {
   const subject = findSubject(name, listDistinctSubjects(endpoints));
   if ("refusal" in subject) {
+    // `unknown` means that no POP, pool or endpoint has this name. It may then be an IP address.
     const address = subject.unknown ? normaliseAddress(name) : null;
     if (address === null) return subject;
 
@@ -238,6 +239,7 @@ function selectEndpoints(
   }
 
   const wanted = subjectText(subject);
+  // A member, one address of an endpoint with a host name, is selected together with its endpoint.
   return endpoints.filter(
     (endpoint) =>
       plainId(endpoint.memberOf ?? "") === wanted ||
@@ -266,6 +268,7 @@ interface ForcedOptions {
 function createForceHandler(action: ForcedAction): Verb["run"] {
   return (call: Call<ForcedOptions>) => {
     const { args, options } = call;
+    // `force auto` needs exactly one of a subject and --all.
     if (action === "auto" && (args[0] === undefined) !== (options.all === true)) {
       return { misuse: "force auto needs either a POP, pool, endpoint or address, or --all" };
     }
@@ -297,6 +300,11 @@ function runForced(
     path: `/api/v1/forced/${action}?${query}`,
     read: ({ forced }) => forced,
     print: formatForcedResult,
+    /**
+     * The exit code. `lastLiving` lists the policies whose clients would lose their last endpoint,
+     * so a dry run (`done` is false) shows that the order would be refused. `shared` is false if
+     * the order did not reach the whole cluster.
+     */
     code: ({ done, saved, shared = true, forced, lastLiving }) => {
       const isRefused = !done && force === undefined && lastLiving.length > 0;
       const isStillForced = endsState && forced !== null;

@@ -59,6 +59,10 @@ const autoQuery = endForcedQuery.extend({
   ),
 });
 
+/**
+ * Options for a time in ISO 8601: it may have a UTC offset, and a malformed one skips the later
+ * checks.
+ */
 const TIME = { offset: true, abort: true, error: "is not a time such as 2027-01-31T18:00:00Z" };
 
 const forcedQuery = endForcedQuery.extend({
@@ -151,6 +155,7 @@ export const routes: readonly RouteRow[] = [
 
 /** Builds the route of one action, which sets or ends a forced state. */
 function buildForcedRoute(action: ForcedAction): RouteRow {
+  // The id and the description of each action's route.
   const rows = {
     drain: ["drain", "Takes a POP, a pool or an endpoint out of service. It gets no new clients."],
     undrain: ["undrain", "Ends a drain."],
@@ -184,11 +189,13 @@ function buildForcedRoute(action: ForcedAction): RouteRow {
       if (refusal !== null) return refusal;
 
       const { subject = null, all = "false" } = query as Partial<z.infer<typeof autoQuery>>;
+      // Exactly one of `subject` and `all` must be given.
       if ((subject === null) !== (all === "true")) {
         return fieldReply("subject", "Give either subject or all=true, not both.");
       }
 
-      // The name that the client gives is shown beside its verified identity.
+      // The name that the client gives is shown beside its verified identity: the authenticated
+      // caller and the address of the peer. If one of the two is missing, the other stands alone.
       const identity = [caller, peer ?? ""].filter((part) => part !== "").join(", ");
       const name = query.author === "" ? "an unnamed user" : query.author;
       let author = name;
@@ -208,6 +215,7 @@ function buildForcedRoute(action: ForcedAction): RouteRow {
       });
 
       if ("result" in outcome) return { ...jsonReply(outcome.result), ...tagged };
+      // A refusal that ends with a question gets no full stop.
       const detail = outcome.refusal.endsWith("?") ? outcome.refusal : `${outcome.refusal}.`;
       if (!outcome.unknown) return problemReply(422, detail, outcome.reasons);
       return problemReply(404, detail, outcome.reasons, [{ field: "subject", detail }]);

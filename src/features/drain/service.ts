@@ -62,6 +62,7 @@ import { listForcedSymptoms } from "./symptoms.ts";
 export interface ForcedService {
   /** Ends expired states, adjusts to a change of the system clock, and retries a failed save. */
   tick(): void;
+  /** Carries out a request on this server, or refuses it. */
   order(change: ForcedRequest): ForcedReply;
   /**
    * Computes what `order` would do, without doing it. `complete` may add states that will also
@@ -183,10 +184,11 @@ function createRestartableService(
   post: (report: ControlReport) => void,
 ): ForcedService & { close(): void } {
   const { core, feed } = options.loop;
-  let isOpen = false;
+  // False while the saved states are loaded, which is no change to post.
+  let hasLoaded = false;
   let hasChanged = false;
   const feedAndPost: typeof feed = (event) => {
-    if (isOpen && event.kind === "forced") {
+    if (hasLoaded && event.kind === "forced") {
       hasChanged = true;
       post({ kind: "forced", states: event.states });
     }
@@ -194,7 +196,7 @@ function createRestartableService(
   };
 
   const forced = createForcedService({ ...options, loop: { core, feed: feedAndPost } });
-  isOpen = true;
+  hasLoaded = true;
   if (earlier !== undefined && !sameValue(earlier, core.forced)) {
     forced.replace(earlier, "it had ended, but that could not be saved");
   }
@@ -212,10 +214,13 @@ function createRestartableService(
 export function createForcedService(options: ForcedServiceOptions): ForcedService {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const { core } = loop;
+  // The difference between UNIX time and the monotonic clock. It changes when the system clock is
+  // set.
   let offsetMs = unixNow() - now();
   let isUnsaved = false;
   let savedAt = Number.NEGATIVE_INFINITY;
 
+  // `why` is recorded as the reason for the states that end; null if none ends.
   const applyStates = (states: readonly ForcedState[], why: string | null): void =>
     loop.feed({ kind: "forced", now: now(), unixMs: unixNow(), states, why });
 
@@ -231,6 +236,7 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
   };
 
   const stored = readSavedStates(options, unixNow());
+  // All saved states are applied first, so that those that have expired end with a reason below.
   applyStates(stored.states, null);
   const resumed = resumeForced(stored.states, unixNow());
   isUnsaved = stored.isDamaged || resumed.length < stored.states.length;
@@ -314,6 +320,7 @@ function planOrder(
   const subjects = decision.subject === null ? [name] : listSubjects(decision).map(subjectText);
 
   const preview = previewForced(core, states, now());
+  // `lastLiving` lists the policies whose clients would lose their last endpoint in service (D2).
   if (preview.lastLiving.length > 0 && !change.force && !change.dryRun)
     return refuseLastEndpoint(name, preview);
 
@@ -324,6 +331,8 @@ function planOrder(
   ];
 
   const forced = findStatus(core, states, decision);
+  // Whether the probes alone decide afterwards: neither the subject's own state nor another one
+  // applies.
   const byProbes = forced === null && otherStateLines.length === 0;
   const result = { ...describeSubject(decision), done: !change.dryRun, forced, byProbes };
   const reply = () => ({ result: { ...result, saved: isSaved(), ...preview, warnings } });
@@ -331,6 +340,7 @@ function planOrder(
 }
 
 function describeSubject(decision: ForcedDecision) {
+  // `machine` is given if the order names an IP address. `ordered` are its affected endpoints.
   const endpoints = decision.machine?.ordered.map(subjectText);
   return { subject: nameDecided(decision), ...(endpoints && { endpoints }) };
 }
@@ -470,11 +480,13 @@ function refuseLastEndpoint(subject: string, { lastLiving, moves }: Preview, whe
   const more = affectedMoves.length - MOVES_MAX;
   if (more > 0) reasons.push(`and ${more} more moves, which a dry run shows`);
 
+  // `isRule`: no client would get worse endpoints, but `popsOutMax` forbids the change.
   const why = lastLiving.every(({ isRule }) => isRule === true) ? RULE_BROKEN : NOBODY_LEFT;
   return { refusal: `${unchangedText}: ${why}${where}. ${WAY_OUT}`, reasons, unknown: false };
 }
 
 function describeMove({ policy, regions, ...move }: Preview["moves"][number]): string {
+  // If the POPs stay the same, the pools are named instead.
   const isSame = move.from.join() === move.to.join();
   const [from, to] = isSame ? [move.fromPools, move.toPools] : [move.from, move.to];
   const place = (names: readonly string[]): string => names.join(", ") || "nobody";
@@ -519,6 +531,7 @@ function listOrderWarnings(
   change: ForcedRequest,
 ): readonly string[] {
   const warnings = [...otherStateLines];
+  // The same object means that the order changes nothing. A null subject stands for all states.
   if (states === core.forced) {
     if (decision.subject === null)
       warnings.unshift("no drain or forced state had been set by a command");

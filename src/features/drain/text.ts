@@ -45,6 +45,8 @@ export function formatForcedResult(result: ForcedResult, colour: boolean): strin
   if (!saved)
     lines.push(paint("The state could not be saved and is lost at a restart.", "bad", colour));
 
+  // `lastLiving` lists the policies whose clients lose their last endpoint in service. `done` is
+  // false for a dry run.
   const losses = lastLiving.map(({ policy, why }) => `policy ${policy}: ${why}`);
   if (losses.length > 0) lines.push("", ...losses.map((loss) => paint(loss, "bad", colour)));
   if (losses.length > 0 && !done) lines.push("Without --force this is refused.");
@@ -73,6 +75,8 @@ function describeResultingState({
   }
   if (subject === SERVER.id) return [`${subject} ${verb} not forced.`];
   if (byProbes) return [`${subject} ${verb} not forced; the probes decide.`];
+  // The subject has no state of its own, but that of another subject applies. For an endpoint
+  // (`pool/endpoint`) the warnings say it all.
   return subject.includes("/")
     ? []
     : [`${subject} ${done ? "has" : "would have"} no forced state of its own.`];
@@ -85,6 +89,7 @@ type Move = ForcedResult["moves"][number];
  * move alike.
  */
 function formatMoves(moves: readonly Move[], colour: boolean): string {
+  // Moves that differ only in their policy share a row.
   const alike = Map.groupBy(moves, (move) => JSON.stringify({ ...move, policy: "" }));
   const rows = [...alike.values()].map((equalMoves) => {
     const { regions } = equalMoves[0]!;
@@ -120,7 +125,8 @@ function summarizeMoves(moves: readonly Move[]): string {
   const places = moves.map(listPlaces);
 
   // If clients share several POPs, only the POPs that are lost or gained are named, if there are
-  // any.
+  // any. Side 0 is where clients come from, and side 1 where they go. So a move from [ams, fra] to
+  // [ams, iad] reads "from fra to iad".
   const [from, to] = [0, 1].map((side) => {
     const changed = places.map((pair) =>
       pair[side]!.filter((name) => !pair[1 - side]!.includes(name)),
@@ -138,6 +144,7 @@ function listPlaces({ from, to, fromPools, toPools }: Move): readonly [string[],
   const isSame = from.join() === to.join();
   const list = (pops: readonly string[], pools: readonly string[]): string[] => {
     if (pops.length === 0) return ["nobody"];
+    // The pools are appended to the last POP: `ams, fra (edge + spare)`.
     return isSame ? pops.with(-1, `${pops.at(-1)} (${pools.join(" + ")})`) : [...pops];
   };
   return [list(from, fromPools), list(to, toPools)];
@@ -405,7 +412,8 @@ export function formatEndpointTable(endpoints: readonly EndpointStatus[], colour
 
   const allProbes = endpoints.flatMap(listProbes);
   const hasTls = allProbes.some((probe) => probe.certificateExpiresAt);
-  // The column of probe names is left out if it would be the same in every line.
+  // The column of probe names is left out if it would be the same in every line, unless some probe
+  // only observes.
   const showsProbeNames =
     new Set(allProbes.map(describeProbe)).size > 1 ||
     endpoints.some((endpoint) => endpoint.observed);
@@ -448,6 +456,7 @@ function buildEndpointRows(endpoint: EndpointStatus, columns: ProbeColumns): Cel
 
   const { host, memberOf, unresolved } = endpoint;
   if (unresolved !== undefined) {
+    // The host name has no address. Dashes fill the columns before the reason.
     const dashes = Array.from({ length: columns.hasTls ? 5 : 4 }, () => cell("-"));
     return [[...head, ...dashes, cell(unresolved, "warn")]];
   }
@@ -464,6 +473,7 @@ function buildProbeCells(
   endpoint: EndpointStatus,
   { hasTls, showsProbeNames }: ProbeColumns,
 ): Cell[][] {
+  // `listProbes` puts the probes that only observe last.
   return listProbes(endpoint).map((probe, i) => [
     cell(probe.address),
     ...(showsProbeNames
