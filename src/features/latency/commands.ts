@@ -118,6 +118,7 @@ function formatGains({ policies, omitted }: Gains, showsAll: boolean, colour: bo
 function formatPolicyGain(learning: Learning, showsAll: boolean, colour: boolean): string {
   const { policy, learn, isInForce, regions, popsWithoutAgent } = learning;
   const lines = [paint(`policy ${policy}, learn: ${learn}`, "bold", colour)];
+  // `isInForce` means that measured latencies already choose the POPs of this policy.
   if (regions.length > 0) lines.push(describeGain(learning));
   else if (learn === "off" && !isInForce)
     lines.push("Add `learn: preview` to see what it would gain.");
@@ -140,6 +141,10 @@ function formatPolicyGain(learning: Learning, showsAll: boolean, colour: boolean
   return `${lines.join("\n")}\n`;
 }
 
+/**
+ * A region is worth a line if a faster POP than the map's is known, a trial runs, or all POPs are
+ * slow.
+ */
 function isNotable({ mapPop, bestPop, triedPop, isSlow }: LearnedRegion): boolean {
   return bestPop !== mapPop || triedPop !== null || isSlow;
 }

@@ -31,6 +31,7 @@ export function createLearningReporter(
   progress: TrialProgress = {},
 ): (policy: string) => Learning {
   const { balance } = core.planned;
+  // Null before the first balance, which is the solver's result. No region is reported then.
   const describeRegion = balance && createRegionDescriber(core, balance, progress);
 
   return (policy) => {
@@ -43,8 +44,11 @@ export function createLearningReporter(
     const sumByTraffic = (read: (region: LearnedRegion) => number): number =>
       regions.reduce((total, region) => total + region.trafficRatio * read(region), 0);
 
+    // The policy itself, and those that it names.
     const policies = [structure.policy, ...(structure.named ?? [])];
     const isInForce = policies.some(isScored);
+    // In force, only the clients that really go to the fastest POP gain. A preview counts all of
+    // them.
     const gainMs = sumByTraffic(
       ({ gainMs, movedRatio }) => (gainMs ?? 0) * (isInForce ? movedRatio : 1),
     );
@@ -73,6 +77,7 @@ function weighRegions({ structure }: PolicyRecord, rates: Float64Array | null): 
 }
 
 function listPopsWithoutAgent({ measured }: SteeringCore, record: PolicyRecord): string[] {
+  // The POPs whose agents report latencies. Without any agent, no POP is singled out.
   const reporting = measured.trials?.pops ?? [];
   if (reporting.length === 0) return [];
 
@@ -97,7 +102,8 @@ function isSlowSite(site: Candidate): boolean {
 
 /**
  * Returns a function that describes one region of a policy, or gives null if no measurement applies
- * to it. A "site" here is a POP in the solver's input.
+ * to it. A "site" here is a POP in the solver's input. A "row" of the solver is one region of one
+ * policy, and `shares` gives the part of its clients that each site gets.
  */
 function createRegionDescriber(
   core: SteeringCore,
@@ -112,12 +118,13 @@ function createRegionDescriber(
   return (record: PolicyRecord, region: number, trafficRatio: number): LearnedRegion | null => {
     const { policy, regions, lineOf } = record.structure;
     const { name, parent = name } = regions[region]!;
+    // The region or its parent must have latencies for at least 1 POP.
     if (![name, parent].some((place) => findLatencySource(core, policy.map, place, 1))) return null;
 
     // A region with shares is skipped below: its branches are reported as policies of their own.
     const { entries, branches, trials = [], by = policy } = record.rows[region]!;
-    // The options that count are those of the policy that names the pool, not those of an enclosing
-    // one.
+    // The options that count are those of the policy that names the pool (`by`), not those of an
+    // enclosing one.
     if (policy.learn !== undefined && !isBalanced(by)) return null;
 
     const policyIndex = policyIndexes.get(findBalancedId(rows.merging, policy.id, lineOf[region]!));
@@ -127,8 +134,9 @@ function createRegionDescriber(
     const sites = listSiteCandidates(input, rows, loads, resolveRow(input, rows, row));
     if (sites.every(({ rttMs }) => rttMs === null)) return null;
 
-    // `sites[0]` is the POP that the map prefers. `served`, `tried` and `best` are indexes into
-    // `sites`.
+    // `sites[0]` is the POP that the map prefers. `served` (the first choice of the plan), `tried`
+    // (the POP on trial) and `best` (the fastest) are indexes into `sites`. The first two are -1 if
+    // there is no such site.
     const [ms, scores] = [estimateLatencies(sites), scorers.rtt(sites)];
     const [served, tried] = [entries[0], trials[0]].map((entry) =>
       sites.findIndex(({ site }) => site === rows.sites.ofGroup[entry?.group ?? -1]),
@@ -136,6 +144,8 @@ function createRegionDescriber(
     const best = scores.indexOf(Math.max(...scores));
 
     const comparedCount = sites.filter(({ rttMs }) => rttMs !== null).length;
+    // A gain is shown only if the map's POP and the fastest one are measured, and at least two POPs
+    // in all.
     const isCompared = comparedCount > 1 && sites[0]!.rttMs !== null && sites[best]!.rttMs !== null;
     const shareAtBest = shares[row]!.find(({ group }) => group === sites[best]!.site)?.part ?? 0;
 
@@ -155,6 +165,7 @@ function createRegionDescriber(
       triedPop,
       triedNetworks,
       neededNetworks: triedNetworks === null ? null : countNeededNetworks(triedNetworks),
+      /** Each entry of `trials` takes one of TRIAL_BUCKETS parts of the region's clients. */
       trialCostMs: round((detourMs * trials.length) / TRIAL_BUCKETS),
       isSlow: sites.every(isSlowSite),
     };

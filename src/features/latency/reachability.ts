@@ -56,10 +56,16 @@ interface Summary {
    * them.
    */
   readonly suspects: readonly string[];
+  /** The counts of pairs. A pair is a region of a map and a destination. */
   readonly pairs: readonly PairSummary[];
 }
 
 export interface ReachabilityStatus extends Figures {
+  /**
+   * "left out": the region's clients are no longer sent there. "held back": they cannot reach it,
+   * but are still sent there, because of a limit or because it cannot be separated from reachable
+   * endpoints.
+   */
   readonly state: "serves" | "left out" | "held back";
 }
 
@@ -84,6 +90,7 @@ export type ReachabilityHost = LeaseHost & { readonly loop: Pick<Loop, "core" | 
 interface State {
   readonly host: ReachabilityHost;
   readonly leases: Leases<Summary | Decision>;
+  /** This server's own counts of successes and failures. */
   readonly tallies: Tallies;
   /**
    * The key of this server's summary row. It is new at each start, and the old row counts until it
@@ -92,6 +99,7 @@ interface State {
   readonly key: string;
   /** The reachability settings of each map that has them. */
   rules: ReadonlyMap<string, Reachability>;
+  /** Infinite while a write is in progress. */
   nextRoundAt: number;
   /** Why the last write failed; "" if it did not. */
   trouble: string;
@@ -225,6 +233,7 @@ async function runRound(state: State): Promise<void> {
       trouble =
         "this server is a follower, and cannot share them with the cluster; send the reports to a server of the cluster";
   } else if ("transaction" in prepareWrites(state, localSummaries)) {
+    // The call above only tests whether there is anything to write. The commit prepares it anew.
     state.nextRoundAt = Number.POSITIVE_INFINITY;
     const result = await store.commit(() => prepareWrites(state, localSummaries));
     if (result.kind === "unavailable") trouble = result.reason;
@@ -245,12 +254,14 @@ function prepareWrites(state: State, localSummaries: readonly PairSummary[]): Pr
   const others = listOtherSummaries(state);
   const leftOutBefore = readDecision(state).leftOut;
   const suspects = listSuspectRegions(localSummaries);
+  // Counts are shared only for regions that are left out already, or that some server suspects.
   const regionsOfInterest = [
     ...leftOutBefore.map(regionKey),
     ...suspects,
     ...others.flatMap((summary) => summary.suspects),
   ];
   const pairs = selectRegionSummaries(localSummaries, regionsOfInterest);
+  // Nothing to report, and no earlier summary of this server to remove.
   if (pairs.length === 0 && leases.get(key) === undefined) return { declined: null };
 
   const figures = mergeSummaries([...pairs, ...others.flatMap((summary) => summary.pairs)]);

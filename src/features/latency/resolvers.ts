@@ -36,6 +36,7 @@ const WRITE_MS = 600_000;
 const FIRST_MS = 5000;
 const RETENTION_DAYS = 7;
 const DAY_MS = 86_400_000;
+/** The largest list that is read. Octets. */
 const SIZE_MAX = 4 * 1024 * 1024;
 
 export interface ResolverService {
@@ -93,6 +94,8 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
       noteResolverUser(table, name, network, places, now());
     },
     tick() {
+      // The lists are written every WRITE_MS. While there are no results, a check every FIRST_MS
+      // also writes them as soon as the first one appears.
       const isDue = now() >= writtenAt + WRITE_MS;
       if (!isDue && (hasPlaces || now() < checkedAt + FIRST_MS)) return;
 
@@ -124,6 +127,7 @@ export function mergeResolverList(
   const rows = new Map<string, string>();
   for (const line of before.split("\n")) {
     const [network = "", , confirmed = ""] = line.split(",");
+    // Days in ISO form compare correctly as texts.
     if (confirmed > oldest) rows.set(network, line);
   }
   for (const { network, path } of places)

@@ -96,6 +96,7 @@ export interface LatencyServiceOptions {
   readonly log: Log;
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
+  /** Finds the network and the regions of an address. */
   readonly userAt?: UserLocator;
   /** The orders to forget at the start. The file may have been written before them. */
   readonly orders?: ReadonlyMap<string, Selection>;
@@ -106,6 +107,7 @@ export interface LatencyServiceOptions {
 interface LatencyCluster {
   readonly shared: SharedLatencies;
   isLeader(): boolean;
+  /** Forwards a report to the other servers. */
   passOn(report: LocatedReport): void;
 }
 
@@ -113,6 +115,7 @@ export const service = defineService("latency", (host) => {
   const userAt = createUserLocator(host.loop.publisher);
   const healthMode = healthRole(host.data.node);
   const role = () => getCluster(host.services).role();
+  // Null on a single server.
   const shared =
     healthMode === "alone"
       ? null
@@ -121,6 +124,7 @@ export const service = defineService("latency", (host) => {
   const outbox = createOutbox(host.post);
   const isLeader = (): boolean => role() === "leader";
   const cluster = shared ? { shared, isLeader, passOn: outbox.add } : undefined;
+  // The orders of `azimuth relearn` to forget results.
   const orders = createForgetOrders(createLeaseHost(host), () => latencies.forget(orders.list()));
   const latencies: LatencyService = createLatencyService({
     ...host,
@@ -138,11 +142,14 @@ export const service = defineService("latency", (host) => {
     ...located
   }: LocatedReport): ReportOutcome => {
     const user = userAt.of(located);
+    // The last argument is the checksum of the reporting agent (0 if the report has none), or
+    // undefined for a browser.
     const outcome = latencies.measuredBy(
       user,
       measurements,
       located.isOfAgent && (located.agent ?? 0),
     );
+    // "impossible" means that the times are below the travel time of light.
     // A report without `failed` lists only successes, so it would distort the failure ratio.
     if (outcome === "impossible" || failed === undefined) return outcome;
     const reached = measurements.map(({ pop }) => pop);
@@ -168,6 +175,7 @@ export const service = defineService("latency", (host) => {
       reachability.onCommand(command);
       orders.onCommand(command);
       shared?.onCommand(command);
+      // "load-news" brings the reports that other servers have received.
       if (command.kind !== "load-news" || shared === null) return;
       const reports = command.reports?.flatMap(
         (report) => validateForwardedReport(host.loop.core, report) ?? [],
@@ -219,6 +227,7 @@ export const service = defineService("latency", (host) => {
     /** Records the report of the browser with this address, and forwards it to the cluster. */
     measured(client: string, { latencies: list, name, failed }: BrowserReport): ReportOutcome {
       if (name !== undefined) resolvers.reported(name, client);
+      // A report with a name and no latencies only links the browser to its resolver.
       if (name !== undefined && list.length === 0) return "taken";
 
       const { tag, regions } = userAt(client);
@@ -239,6 +248,7 @@ export function createLatencyService({
   orders = new Map(),
   cluster,
 }: LatencyServiceOptions): LatencyService {
+  // Converts between the monotonic clock and the UNIX times in the file.
   const offsetMs = (): number => Date.now() - now();
   const saved = readLatencies(stateFolder, offsetMs(), now());
   logReadProblem(log, LATENCIES_FILE_NAME, saved);
@@ -251,6 +261,7 @@ export function createLatencyService({
 
   const publish = (): void => {
     const localFigures = estimator.summarize();
+    // In a cluster, the results that the leader has stored replace the local ones.
     const { trials, ...figures } = cluster?.shared.over(localFigures) ?? localFigures;
     const round = Math.floor(Date.now() / TRIAL_ROUND_MS);
     const latencies = {
@@ -276,6 +287,7 @@ export function createLatencyService({
     },
   });
 
+  // Evaluates the new measurements, and passes the results on to the plans.
   const settle = (): void => {
     settledAt = now();
     hasUnsavedChanges ||= table.changed.size > 0;
@@ -343,6 +355,7 @@ function createProbeLatencyTracker({ core }: Pick<Loop, "core">, startedAt: numb
     last: latest,
     configured(location: string | null, { pops }: Pick<DesiredState, "pops">): void {
       const resolved = location === null ? "" : resolveServerPlace(location, pops);
+      // A string is an error.
       place = typeof resolved === "string" ? "" : resolved.location;
     },
     check(now: number): void {
@@ -381,6 +394,7 @@ function createAgentReportHandler(
     if (loop.publisher.image.maps.length === 0) return;
     for (const { key, figures } of readings) {
       const { at = 0, networks = [] } = figures?.latencies ?? {};
+      // Skip a list that was already handled, or whose time is too far from this server's clock.
       if (at === lastListAt.get(key) || Math.abs(Date.now() - at) > REPORT_AGE_MAX_MS) continue;
 
       const reporter = findAgent(key);
@@ -389,6 +403,7 @@ function createAgentReportHandler(
 
       const { pop, agent } = reporter;
       const isPushed = loop.core.loadTable.plan.targets.get(key)?.load?.format === "push";
+      // An empty list only registers the agent. The 1 ms is a placeholder.
       if (networks.length === 0) onMeasurement(null, { pop, ms: 1 }, agent, isPushed);
       for (const [text, ms] of networks.slice(0, NETWORKS_MAX)) {
         const prefix = parsePrefix(text);
@@ -407,13 +422,18 @@ function createAgentReportHandler(
 function createAgentFinder({ core }: Pick<Loop, "core">) {
   return (key: string): { readonly pop: string; readonly agent: number } | null => {
     const { at, endpoints } = core.endpoints;
-    const users = (core.loadTable.users.get(key) ?? []).map((id) => endpoints[at.get(id) ?? -1]);
-    const [first] = users;
-    if (first === undefined || users.some((user) => user?.pop.id !== first.pop.id)) return null;
+    // The endpoints whose load this request fetches.
+    const agentEndpoints = (core.loadTable.users.get(key) ?? []).map(
+      (id) => endpoints[at.get(id) ?? -1],
+    );
+    const [first] = agentEndpoints;
+    if (first === undefined || agentEndpoints.some((user) => user?.pop.id !== first.pop.id))
+      return null;
 
     // The address is hashed rather than the key, which changes with the request's settings and
     // would make one machine count as two agents.
     const { v4, v6 } = first.endpoint;
+    // The shift cuts the hash to 30 bits.
     return { pop: first.pop.id, agent: hashText(0, v4 ?? v6 ?? first.id) >> 2 };
   };
 }

@@ -31,6 +31,10 @@ const TRIALS = "trials";
 const PROGRESS = "progress";
 const PROGRESS_INTERVAL_MS = 15_000;
 
+/**
+ * For each source and map, the milliseconds by `region pop`. `trials` says which POPs still need to
+ * be tried.
+ */
 export type Matrices = Pick<MeasuredLatencies, Source> & {
   readonly trials?: WantedTrials | undefined;
 };
@@ -68,6 +72,8 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
   });
   const listStoredLatencies = () =>
     [...leases.entries()].flatMap(([key, { value }]) => {
+      // The key of a row of latencies is `source map pop`. The rows TRIALS and PROGRESS are
+      // skipped.
       const [source, map, pop] = key.split(" ") as [Source, string, string];
       if (!clientSources.includes(source) || isTrials(value)) return [];
       return Object.entries(value).map(([region, ms]) => ({ map, region, pop, source, ms }));
@@ -109,6 +115,7 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
     },
     hasOldLeader() {
       const trials = leases.get(TRIALS)?.value;
+      // A leader of 0.5.0 does not write `urgent`.
       return isTrials(trials) && trials.urgent === undefined;
     },
     removeSelected: (selection) => removeSelected(leases, selection),
@@ -119,6 +126,7 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
       await host.store
         .commit(() => {
           const writes = listWrites(leases, readOwn(), host.now());
+          // Reading the orders to forget makes the transaction conflict with a new one.
           const reads = [{ scope: ORDERS_SCOPE, prefix: "" }];
           return writes.length === 0 ? { declined: null } : { transaction: { reads, writes } };
         })
@@ -138,6 +146,7 @@ function listWrites(
   const rows = new Map<string, Row | WantedTrials>(matricesToRows(own));
   if (own.trials !== undefined) rows.set(TRIALS, own.trials);
 
+  // When the progress was last written: the end of its lease, less the length of the lease.
   const progressAt = (leases.get(PROGRESS)?.endsAt ?? Number.NEGATIVE_INFINITY) - LEASE_MS;
   const isProgressDue = own.trials !== undefined && now >= progressAt + PROGRESS_INTERVAL_MS;
   if (isProgressDue && own.progress !== undefined) rows.set(PROGRESS, own.progress);
@@ -152,6 +161,7 @@ function listWrites(
 function removeSelected(leases: Leases<Row | WantedTrials>, selection: Selection): Write[] {
   return [...leases.entries()].flatMap(([key, { value, forMs, endsAt }]) => {
     const [, map, pop] = key.split(" ");
+    // The keys TRIALS and PROGRESS have no map or POP.
     if (map === undefined || pop === undefined || !isRow(value)) return [];
 
     const all = Object.entries(value);
