@@ -42,9 +42,11 @@ const IMPOSSIBLE =
   "its times are below the travel time of light: check their unit, the location of the POP, and whether a proxy in front ends the connections";
 
 interface AgentState {
+  /** When its last report arrived, by this server's clock. */
   heardAt: number;
   /** The time of its last measurement, by its own clock. */
   measuredAt: number;
+  /** The present fault, with the number of measurements that had it; null if there is none. */
   fault: { reason: string; count: number; readonly since: number } | null;
   /** The time since which it has had clients, and has seen too few networks. */
   quietSince: number;
@@ -87,6 +89,7 @@ export class AgentWatch {
 
     const now = this.#now();
     const agent = getOrCompute(this.#agents, key, () => createAgent(now));
+    // An agent repeats its last measurement until it has a new one.
     const isNew = measuredAt !== agent.measuredAt;
     agent.heardAt = now;
     agent.measuredAt = measuredAt;
@@ -99,7 +102,7 @@ export class AgentWatch {
 
   /**
    * Runs periodically. Forgets silent agents, and restarts the wait of those whose endpoints get
-   * too few clients to judge.
+   * too few clients to judge. `rates` has the answers per second of each endpoint.
    */
   look({ rates }: Uses): void {
     const now = this.#now();
@@ -120,6 +123,11 @@ export class AgentWatch {
     }
   }
 
+  /**
+   * Judges a new list of networks. A list of at least EXPECTED.networks with mostly unusable times
+   * is a fault. Otherwise the usable networks are collected, and each time there are enough, the
+   * wait starts again. `suspicion` is prepared in case the wait runs out.
+   */
   #judgeNetworks(agent: AgentState, { latencies, latencyProblem }: LoadFigures, pop: string): void {
     const now = this.#now();
     const checked = latencies?.networks.slice(0, CHECKED_MAX) ?? [];
@@ -151,8 +159,10 @@ export class AgentWatch {
     if (typeof prefix === "string") return false;
 
     const { regions } = this.#locateUser(addressText(prefix.octets));
+    // Only a region of the operator's own networks (`net/`) may have a time below AGENT_MS_MIN.
     const isOwnNetwork = regions.some(({ region }) => region.startsWith("net/"));
     if (ms < AGENT_MS_MIN && !isOwnNetwork) return false;
+    // true: the report is from an agent.
     return !regions.some((place) => isFasterThanLight(this.#core, place, [{ pop, ms }], true));
   }
 
@@ -183,6 +193,7 @@ function createAgent(now: number): AgentState {
 /** Returns a fault that holds whether or not the machine has clients; null if there is none. */
 function findFault(figures: LoadFigures, pops: readonly string[]): string | null {
   const { latencies, latencyProblem } = figures;
+  // `mayBeIdle` is false if a lack of clients cannot explain the agent's problem.
   if (latencyProblem?.mayBeIdle === false) return cleanReason(latencyProblem.reason);
   if (latencies === undefined) return null;
 

@@ -48,6 +48,7 @@ export class ArrivalWatch {
     this.#byAgents.set(pop, this.#now());
   }
 
+  /** Records a usable report of a browser, which has measured these POPs. */
   hearBrowser(pops: readonly string[]): void {
     const now = this.#now();
     for (const pop of pops) this.#byBrowsers.set(pop, now);
@@ -79,6 +80,9 @@ export class ArrivalWatch {
   /** `hint` is a likely cause that was found in the requests of browsers. */
   *listSymptoms({ learners }: Uses, hint: string | null): Generator<Symptom> {
     const hints = hint === null ? [] : [hint];
+    // A learner is a policy with `learn`. After WAIT_MS it is checked, unless its map has a file of
+    // latencies or browsers still report. If one of its POPs has a measuring agent, only endpoints
+    // without one are reported. Otherwise the policy itself is.
     for (const learner of learners) {
       if (!this.#hasWaited(this.#policies.get(learner.id))) continue;
       if (this.#core.mapFacts.get(learner.map)?.latencies?.size) continue;
@@ -134,6 +138,7 @@ export class ArrivalWatch {
     return since !== undefined && this.#now() >= since + WAIT_MS;
   }
 
+  /** Whether an agent has measured this POP within the last WAIT_MS. */
   #hasAgent(pop: string): boolean {
     const heardAt = this.#byAgents.get(pop);
     return heardAt !== undefined && !this.#hasWaited(heardAt);
@@ -150,6 +155,7 @@ export class ArrivalWatch {
     return this.#reportCount >= STEADY_REPORTS && this.#hasWaited(this.#lastReportAt);
   }
 
+  /** Whether the endpoint is configured to get its load from an agent, polled or pushed. */
   #hasAgentSource(endpoint: string): boolean {
     const { endpoints, targets } = this.#core.loadTable.plan;
     const format = targets.get(endpoints.get(endpoint)?.key ?? "")?.load?.format;

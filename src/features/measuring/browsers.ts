@@ -58,12 +58,18 @@ export interface ReportFacts {
   readonly names: readonly string[];
   /** Those of `names` that do not exist. */
   readonly unknown: readonly string[];
+  /** Its times are below the travel time of light. */
   readonly isImpossible: boolean;
+  /** The report has no list of failed destinations, not even an empty one. */
   readonly lacksFailures: boolean;
 }
 
 export class BrowserWatch {
   readonly #now: () => number;
+  /**
+   * Flaws of requests, by what is requested: the script, the list of POPs to measure, or the
+   * delivery of a report.
+   */
   readonly #requests = {
     script: new RecentRequests(),
     targets: new RecentRequests(),
@@ -73,6 +79,7 @@ export class BrowserWatch {
   readonly #contents = new RecentRequests();
   /** Flaws that a page's Content Security Policy causes. */
   readonly #blocks = new RecentRequests();
+  /** The text of the latest flaw, for `describeLastSign`. */
   #lastFlaw: string | null = null;
   #hasServedScript = false;
 
@@ -91,7 +98,9 @@ export class BrowserWatch {
   noteReport(facts: ReportFacts): void {
     const flaws = listReportFlaws(facts);
     this.#contents.add(this.#now(), flaws);
+    // A report counts as a page that was not blocked.
     this.#blocks.add(this.#now(), []);
+    // Flaws with the threshold ALL are normal in a single report, so they give no hint.
     this.#lastFlaw = flaws.find(({ countMin }) => countMin < ALL.countMin)?.text ?? null;
   }
 
@@ -130,6 +139,7 @@ export class BrowserWatch {
   }
 }
 
+/** Flaws with the same key are counted together. */
 function createFlaw(threshold: Threshold, text: string, key = text): Flaw {
   return { ...threshold, key, text };
 }
@@ -180,6 +190,7 @@ const PROXY_FLAW = createFlaw(
   "`client` is the address of a proxy or CDN, because X-Forwarded-For names another one: set up real_ip in nginx",
 );
 
+/** Whether `client` seems to be a proxy: X-Forwarded-For lists addresses, but not that one. */
 function isClientProxy({ client, forwardedFor }: BrowserRequest): boolean {
   const named = parseLoggedAddress(client ?? "");
   if (named === null || forwardedFor === undefined) return false;

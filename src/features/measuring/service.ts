@@ -54,7 +54,9 @@ export interface MeasuringOptions {
   readonly loop: Pick<Host["loop"], "core" | "publisher">;
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
+  /** The rates of queries that this server answers. */
   readonly traffic: () => Traffic;
+  /** Passes a browser's report to the latency service. */
   readonly measured: (client: string, report: BrowserReport) => ReportOutcome;
   /** The POPs that a browser should measure; null if there is no such policy. */
   readonly targets: (client: string, policy: string) => readonly string[] | null;
@@ -80,6 +82,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
   const browsers = new BrowserWatch(now);
   const agents = new AgentWatch(core, locateUser, now);
   const arrivals = new ArrivalWatch(core, now);
+  // The policies and endpoints that use measured latencies, as of the last check.
   let uses = NO_USES;
   let nextCheckAt = 0;
 
@@ -96,6 +99,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
       // A page without measurements only identifies the browser's resolver.
       if (reached.length === 0) return { outcome, unknown };
 
+      // "taken" means that the latency service could use the report.
       if (outcome === "taken") arrivals.hearBrowser(reached.filter(isPop));
       browsers.noteReport({
         network: locateUser(client).network,
@@ -123,6 +127,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
       }
     },
     onCommand(command) {
+      // "load-news" brings the reports that other servers of the cluster have received.
       if (command.kind !== "load-news") return;
       for (const { isOfAgent, latencies } of command.reports ?? []) {
         const pops = latencies.map(({ pop }) => pop).filter(isPop);
@@ -138,6 +143,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
       nextCheckAt = now() + CHECK_MS;
 
       uses = findLatencyUses(core, traffic);
+      // `look` is the periodic check of each watch.
       agents.look(uses);
       arrivals.look(uses);
     },
