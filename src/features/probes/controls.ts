@@ -44,15 +44,18 @@ const TRIES = 2;
 
 interface Round {
   readonly begunAt: number;
+  /** Resolves with whether more than half of the targets answered. */
   readonly reached: Promise<boolean>;
 }
 
 /** The state of one address family. */
 interface FamilyState {
   readonly targets: readonly ProbeTarget[];
+  /** The round that was started last. */
   last: Round | null;
   /** The next round, if it is scheduled. */
   next: Promise<Round> | null;
+  /** The result of the latest finished round; true before the first. */
   reaches: boolean;
   /**
    * When the round that yielded `reaches` began. Rounds may overlap, and an older one must not
@@ -107,6 +110,8 @@ export function createControls(options: ControlsOptions): Controls {
     return round;
   };
 
+  // Starts a round as soon as GAP_MS has passed since the last. Callers until then share that
+  // round.
   const scheduleRound = (state: FamilyState): Promise<Round> => {
     state.next ??= new Promise((resolve) => {
       const sinceMs = now() - (state.last?.begunAt ?? Number.NEGATIVE_INFINITY);

@@ -169,9 +169,12 @@ function samplePerAddress(
   measure: (track: Track) => number | null,
   choose: (a: number, b: number) => number,
 ) {
+  // The keys of the endpoint's probe targets: those for its IPv4 address, for its IPv6 address, and
+  // for the endpoint as a whole.
   const { v4, v6, whole } = servingConfiguration(core).targets.endpoints.get(labels.endpoint)!;
   const chosen = new Map<string, number>();
   for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {
+    // `probed` has each target by its key, and `tracks` its results.
     const { address } = core.probed.get(key)!;
     const track = core.tracks.get(key);
     const value = track === undefined ? null : measure(track);

@@ -87,8 +87,8 @@ export interface Prober {
 }
 
 /**
- * The most sockets that are open at once. Below the usual limit of 1024 descriptors there would be
- * no room for failing targets.
+ * The most rounds that run at once, each with one socket. The limit must be high, because a failing
+ * target holds its socket until the timeout.
  */
 export const IN_FLIGHT_MAX = 1024;
 /** With plain HTTP probes, this rate takes less than half a core. */
@@ -113,6 +113,7 @@ interface State {
    * (src/steering/health/abstain.ts).
    */
   readonly ways: Ways;
+  /** Cancels each pending timer. */
   readonly cancels: Set<() => void>;
   /** Null without control targets. */
   controls: Controls | null;
@@ -121,10 +122,12 @@ interface State {
   stopped: boolean;
   outcomes: Outcome[];
   readings: LoadReading[];
+  /** Cancels the timer for the next due rounds. */
   cancelWake: (() => void) | null;
   /** The rounds that may start now under the rate limit (R1), and when that was computed. */
   budget: number;
   budgetAt: number;
+  /** Counts of attempts since the start: all, the failed ones, and those that could not be sent. */
   probes: number;
   failures: number;
   abstained: number;
@@ -160,6 +163,8 @@ export function createProber(options: ProberOptions): Prober {
     setTargets(targets) {
       if (state.stopped) return;
       setTargets(state.schedule, targets, options.now());
+      // Only these targets are evidence about this machine's network. Left out are probes that only
+      // observe (R7), and those whose verdict comes from outside: by push, file or command.
       const judgingTargets = targets.filter(
         ({ probe }) => !probe.observe && !isOutside(probe.kind),
       );
@@ -197,12 +202,20 @@ function refillBudget(state: State, now: number): void {
   state.budgetAt = now;
 }
 
+/**
+ * Tries a target until an attempt passes or the retries are used up, and queues the last result. A
+ * result that has not passed may have these flags. `abstained`: the probe could not be sent.
+ * `blocked`: it abstained, and will do so until the operator acts. `noWayOut`: the error says that
+ * the target is unreachable, which may be the fault of this machine's network. `reused`: the
+ * attempt used the connection of an earlier round.
+ */
 async function runRound(state: State, target: ProbeTarget): Promise<void> {
   const { options, schedule, ways } = state;
   // A file is read without any network.
   const controls = target.probe.kind === "file" ? null : state.controls;
   const begunAt = options.now();
   let result: ProbeResult;
+  // Identifies the last attempt in `ways`.
   let mark: AttemptMark;
   /**
    * Whether the control targets answer. They are probed alongside the retries, so that they do not
@@ -220,10 +233,12 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
       if (needsControlCheck) controlsReached ??= controls?.reachesSince(target.family, begunAt);
     }
 
-    // A reused connection hangs when the uplink of this machine fails, so its timeout proves
-    // nothing about the network.
-    const isProof = result.passed || !(result.reused || result.abstained);
-    if (isProof || result.noWayOut) endAttempt(ways, mark, result.noWayOut, options.now());
+    // An attempt is evidence about this machine's network if it passed, or was sent over a new
+    // connection, or found no way out. A reused connection hangs when the uplink of this machine
+    // fails, so its timeout proves nothing.
+    const isNetworkEvidence = result.passed || !(result.reused || result.abstained);
+    if (isNetworkEvidence || result.noWayOut)
+      endAttempt(ways, mark, result.noWayOut, options.now());
 
     // A failure on a reused connection gets another attempt, even after the last retry (R4).
     if (result.passed || (retry >= target.probe.retries && !result.reused)) break;
@@ -231,11 +246,12 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
     await new Promise<void>((resume) => setTimer(state, gapMs, resume));
   }
 
-  // This wait comes before `finishRound`, so that the schedule still sees the round as running and
-  // not as skipped.
+  // True if the control targets failed too. This wait comes before `finishRound`, so that the
+  // schedule still sees the round as running and not as skipped.
   const failedWithControls = !result.passed && (await controlsReached) === false;
   if (state.stopped) return;
   finishRound(schedule, target.key);
+  // The target was removed during the round (R2).
   if (!schedule.slots.has(target.key)) return;
 
   queueResult(state, mark, result, controls, failedWithControls);
@@ -284,6 +300,8 @@ function buildOutcome(
   const { passed, rttMs, certificate, noVerdict } = result;
   const { key } = target;
 
+  // An abstained outcome counts neither for nor against the target. With `holds`, the target keeps
+  // its last status until the prober can judge again, instead of letting it expire.
   if (result.blocked || isCutOff) {
     const cutOff =
       "result ignored, because this server cannot reach its control targets (node.controls)";
@@ -300,6 +318,8 @@ function buildOutcome(
     };
   }
 
+  // Decides whether an unreachable target is itself at fault, or this machine's network is. It is a
+  // function because `countsAgainst` uses up evidence, and may be called only once in a round.
   const countsAgainstTarget = () =>
     target.probe.observe
       ? !listCutFamilies(ways).includes(target.family)
@@ -311,6 +331,7 @@ function buildOutcome(
   const abstained = result.abstained || isOwnNetworkDown;
 
   const outcome = { key, passed, rttMs, at, reason, abstained, certificate };
+  // `noVerdict`: a probe whose verdict comes from outside has none.
   return noVerdict ? { ...outcome, noVerdict } : outcome;
 }
 

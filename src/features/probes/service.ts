@@ -40,6 +40,7 @@ export interface EndpointFilter {
   readonly pool?: string | undefined;
   readonly pop?: string | undefined;
   readonly status?: string | undefined;
+  /** "true" adds the history of each endpoint's status. */
   readonly history?: string | undefined;
 }
 
@@ -65,6 +66,7 @@ export const service = defineService("probes", (host): ProbeService => {
   return {
     onTransition(transition) {
       changes.note(transition);
+      // An endpoint that goes down is saved early.
       if (transition.kind !== "endpoint" || transition.to !== "down") return;
       host.hurrySave();
       health.hurry();
@@ -138,9 +140,11 @@ function listEndpoints(
   const rows: Ranked<EndpointStatus>[] = [];
   for (const [i, { id, pool, pop, endpoint }] of listVisibleEndpoints(endpoints).entries()) {
     const { status = "unknown", forced, downFor } = verdicts[i] ?? {};
+    // A filter that is absent matches every endpoint.
     if ((filter.pool ?? pool) !== pool || (filter.pop ?? pop.id) !== pop.id) continue;
     if ((filter.status ?? status) !== status) continue;
 
+    // `byProbes` is the status by the probes alone, without forced states.
     const isUnusual = status === "up" && (forced || downFor || byProbes[i]?.status !== "up");
     rows.push({
       id,
@@ -177,10 +181,13 @@ function createDocumentBuilder(
 ): (index: number) => EndpointStatus {
   const { core } = host.loop;
   const { endpoints, targets, verdicts, byProbes } = servingConfiguration(core);
+  // The sites (`pool@pop`) whose reported load is not believed.
   const doubted = listDoubtedSites(core);
   const forced = new Map(listForcedStatuses(core).map((status) => [status.subject, status]));
 
   return (i) => {
+    // `parent` is set for a member, which is one address of an endpoint with a host name. It is the
+    // index of that endpoint.
     const { id, pool, pop, endpoint, parent } = endpoints.endpoints[i]!;
     const forcedState = verdicts[i]?.forced ?? null;
     const probes = targets.endpoints.get(id);
@@ -251,6 +258,7 @@ function buildLoadStatus(
   const report = describeEndpointLoad(loadTable, id);
   if (report === null) return null;
 
+  // A capacity of 0 becomes null in the document.
   const { load = null, capacity = 0 } = report.fact ?? {};
   const reason = report.refusal?.reason ?? "";
   const resources = listEndpointResources(loadTable, id).map(({ name, fact, refusal }) => {

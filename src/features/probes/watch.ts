@@ -58,6 +58,9 @@ export function createProbeWatch(options: ProbeWatchOptions): ProbeWatch {
   const recordTransition = (subject: string, from: string, to: string, reason: string) =>
     transitions.record({ atMs: wallTime(), kind: "probe", subject, from, to, reason });
 
+  // A family is "cut" while this server cannot reach it, and so gives no verdicts on it. If that
+  // ends, the reason comes from the previous statistics, which show whether the control targets had
+  // failed.
   const recordFamilyChange = (stats: ProberStats, family: ProbeTarget["family"]): void => {
     const wasCut = last?.cutFamilies.includes(family) ?? false;
     const isCut = stats.cutFamilies.includes(family);
@@ -68,6 +71,7 @@ export function createProbeWatch(options: ProbeWatchOptions): ProbeWatch {
     recordTransition(`ipv${family}`, nameProberState(wasCut), nameProberState(isCut), reason);
   };
 
+  // An obstacle is a reason why probes cannot be sent, such as a missing file.
   const recordObstacleChanges = (stats: ProberStats): void => {
     const [before, obstacles] = [last?.obstacles ?? [], stats.obstacles ?? []];
     for (const why of obstacles) {
