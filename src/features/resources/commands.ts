@@ -214,6 +214,8 @@ function buildVerbs({ name, kind, one, many, id, examples }: Subject): readonly 
   const withKindArgument = (row: ArgumentRow): ArgumentRow[] =>
     kind === null ? [kindRow, row] : [row];
 
+  // Builds a verb with the options of a change. `line` has the arguments of its example. The list
+  // below overrides what differs for each verb.
   const buildVerb = (
     action: Action,
     summary: string,

@@ -60,6 +60,7 @@ export async function openGazetteer(): Promise<Gazetteer> {
   let database: Reader<Response> | undefined;
   return {
     named(text) {
+      // In `Portland,ME`, the parts after the name are areas: states or countries.
       const [name = "", ...areas] = text.split(",").map((part) => part.trim());
       const isInAreas = (row: Row): boolean => areas.every((area) => isInArea(row, area));
 
@@ -93,6 +94,10 @@ export const kmBetween = (a: Pick<Place, "latitude" | "longitude">, b: typeof a)
 
 interface Row extends Place {
   readonly state: string;
+  /**
+   * How likely the place is meant: its population, reduced if it was found by another name than its
+   * main one.
+   */
   readonly weight: number;
 }
 
@@ -104,6 +109,7 @@ function isInArea({ state, country }: Row, area: string): boolean {
   return isNamed || [state, country].includes(code);
 }
 
+/** Finds the places with this search key, by searching the file for `|key|`. */
 function findRows(lines: Buffer, key: string): Row[] {
   const [rows, wanted] = [[] as Row[], `|${key}|`];
   for (
@@ -121,6 +127,7 @@ function findRows(lines: Buffer, key: string): Row[] {
       country,
       latitude: Number(latitude),
       longitude: Number(longitude),
+      /** A match at the start of the line is the first key, and so the main name. */
       weight: (1 + Number(thousands)) * (offset === start ? 1 : OTHER_NAME_WEIGHT),
     });
   }
@@ -144,6 +151,7 @@ function placeOfRecord(value: unknown): Place | null {
   const { country, subdivision, subdivisionName, latitude, longitude } = extractGeoRecord(value);
   const countryEntry = countries.get(country);
   if (countryEntry === undefined) return null;
+  // A record without coordinates gets those of its country.
   if (latitude === null || longitude === null) {
     const { name: title, latitude, longitude } = countryEntry;
     return { id: country.toLowerCase(), title, country, latitude, longitude };

@@ -28,9 +28,12 @@ import { createEndpointNamer, keyForAddress, type Placement, placeAddresses } fr
 import { findPool, indexAddresses, listWrittenAddresses } from "./pools.ts";
 
 export interface PlanContext {
+  /** The resources as they are served (`view`), and as the files define them (`files`). */
   readonly served: Readable;
   readonly gazetteer: Gazetteer;
+  /** Whether the endpoint `pool/id` has a drain or another forced state. */
   readonly isForced: (endpoint: string) => boolean;
+  /** Lists the ids of all endpoints with this address, including discovered ones. */
   readonly findEndpointsAt: (address: string) => readonly string[];
 }
 
@@ -40,6 +43,7 @@ export interface MachinePlan {
   readonly warnings: readonly string[];
 }
 
+/** An endpoint of the old machine, as it is written. `parent` is its pool. */
 interface OldEndpoint extends ResourceKey {
   readonly value: Written;
 }
@@ -49,6 +53,7 @@ const FAMILY_WORDS = { v4: "IPv4", v6: "IPv6" } as const;
 
 export function planAddition(context: PlanContext, request: Addition): MachinePlan | Refused {
   const pool = findPool(context.served, request.pool.trim());
+  // Anything but the id of a pool is a refusal.
   if (typeof pool !== "string") return pool;
 
   const placed = assignPops(context, request.addresses);
@@ -80,6 +85,8 @@ export function planReplacement(
   const old = findOldEndpoints(context, address);
   if ("refusal" in old) return old;
 
+  // The first two distinct places that are given. Without any, the new machine stays at the old
+  // POP.
   const [newPlace, secondPlace] = new Set(
     request.addresses.flatMap(({ place }) => place?.trim() || []),
   );
@@ -163,6 +170,8 @@ function refuseFamilyMismatch(
   addresses: readonly PlacedAddress[],
 ): Refused | null {
   const keys = addresses.map(({ address }) => keyForAddress(address));
+  // Each new address must differ from the old one, be the only one of its family, and have a family
+  // that some old endpoint has.
   for (const [i, key] of keys.entries()) {
     const refuse = (detail: string) => refuseField(422, `addresses.${i}.address`, detail);
     const family = FAMILY_WORDS[key];
@@ -175,6 +184,7 @@ function refuseFamilyMismatch(
       );
   }
 
+  // Each family of an old endpoint must get a new address.
   for (const key of ["v4", "v6"] as const) {
     const lacking = keys.includes(key) ? undefined : old.find(({ value }) => key in value);
     if (lacking === undefined) continue;
@@ -221,6 +231,7 @@ function copyToNewMachine(
     if (!(key in old)) continue;
 
     value[key] = address;
+    // A `probeAddress` that was the endpoint's own address follows it.
     if (probed === normaliseAddress(String(old[key]))) value["probeAddress"] = address;
   }
   return pop === null ? value : { ...value, pop };
@@ -240,10 +251,12 @@ function createEndpointAdder({ served, isForced }: PlanContext, pool: string) {
   );
   return (value: Written): ResourceChange => {
     const id = nameEndpoint(String(value["pop"]));
+    // `ifNoneMatch: "*"` refuses the change if the id exists by then.
     return { kind: "endpoints", parent: pool, id, value, ifNoneMatch: "*" };
   };
 }
 
+/** A null value deletes. `ifMatch` refuses the change if the endpoint was edited meanwhile. */
 function deleteEndpoint({ value, ...key }: OldEndpoint): ResourceChange {
   return { ...key, value: null, ifMatch: computeResourceEtag(value) };
 }
@@ -254,6 +267,10 @@ function addPops({ pops }: Placement): ResourceChange[] {
   });
 }
 
+/**
+ * Warns of copied keys that may still refer to the old machine: `records`, and a `probeAddress`
+ * other than the endpoint's own address.
+ */
 function warnOfKeptKeys(added: ResourceChange): string[] {
   const value = added.value as Written;
   const isProbedItself = listWrittenAddresses(value).includes(String(value["probeAddress"]));

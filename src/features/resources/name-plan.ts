@@ -28,6 +28,7 @@ import { findPool, findSimplePolicy, listWrittenAddresses } from "./pools.ts";
 
 /** A validated request, with its addresses assigned to POPs. */
 export interface SteeredNameSpec extends Placement {
+  /** The probe as a normalised URL, and as a resource; null without a probe. */
   readonly probe: { readonly url: string; readonly value: Written } | null;
   /**
    * The id of an existing pool that the name uses. `addresses` then are the first ones of that
@@ -98,6 +99,7 @@ export function resolvePoolRequest(
   return { addresses, probe: null, pops: new Map(), sharedPool, copiedPolicy };
 }
 
+/** Captures scheme, host, port and path. The path may stand alone, and the host may be empty. */
 const PROBE_URL = /^(?:(https?|tcp):\/\/([\w.-]*)(?::(\d{1,5}))?)?(\/[!-~]*)?$/;
 
 /**
@@ -131,10 +133,12 @@ export function buildSteeredNameChanges(
   sections: Sections,
   isForced: (endpoint: string) => boolean,
 ) {
+  // Turns the name into an id: `*.example.org.` becomes `any.example.org`.
   const stem = key.id
     .replace(/^\*/, "any")
     .replace(/[^a-z\d._-]+/g, "-")
     .replace(/^[._-]+|\.$/g, "");
+  // The new policy, pool and probe share this id.
   const id = findFreeResourceId(stem || "root", [
     sections.policies,
     sections.pools,
@@ -144,6 +148,7 @@ export function buildSteeredNameChanges(
   const map = existingMap ?? findFreeResourceId(BUILTIN_MAP.id, [sections.maps]);
 
   const nameEndpoint = createEndpointNamer((endpointId) => isForced(`${id}/${endpointId}`));
+  // The addresses, with those of one POP next to each other.
   const byPop = [...Map.groupBy(spec.addresses, ({ pop }) => pop).values()].flat();
   const endpoints = byPop.map(({ address, pop }) => [
     nameEndpoint(pop),

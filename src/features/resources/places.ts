@@ -46,6 +46,8 @@ export function placeAddresses(
       continue;
     }
 
+    // The given place is the id of an existing POP (`place` is then null), or a city or an airport.
+    // If it is empty, a place is proposed from the address.
     const text = given.place?.trim() ?? "";
     const place = known.has(text) ? null : findPlace(gazetteer, address, text);
     if (typeof place === "string") {

@@ -53,6 +53,8 @@ export const joinParts = (parts: readonly string[]): string =>
 
 export function formatClientMoves(result: ResultDocument, colour: boolean): string {
   const { added, gone } = result;
+  // Converts the result to the form of a `what-if` report. The fields that it lacks get
+  // placeholders.
   const cases = result.cases.map(({ policy, policyBefore, pops, ...rest }) => ({
     ...rest,
     policies: [policyBefore, policy] as const,
@@ -64,6 +66,8 @@ export function formatClientMoves(result: ResultDocument, colour: boolean): stri
     { clients: "networks", skippedLines: 0, added, gone, cases },
     colour,
   );
+  // There are two views: the prediction from current traffic, and the table by networks, which
+  // assumes that all endpoints are up.
   const predicted = result.impact === undefined ? "" : formatImpact(result.impact, colour);
   const parts = [predicted || describeStandstill(result), moves]
     .filter((part) => part !== "")
@@ -91,6 +95,8 @@ export function formatShortClientMoves(result: ResultDocument, colour: boolean):
   const cases = result.cases.map((whole) => {
     if (!isLong(whole)) return whole;
 
+    // A POP stays listed if its share changes visibly, or it gets its first clients or loses its
+    // last.
     const pops = whole.pops.filter(
       ({ before, after }) =>
         Math.abs(after - before) >= SHARE_CHANGE_MIN || (before === 0) !== (after === 0),

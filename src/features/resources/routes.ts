@@ -60,6 +60,7 @@ const YAML_MAX = 16_384;
 
 const RESOURCE = { name: "Resource", shape: resourceShape };
 const MISSING = one("Problem", "There is no such resource.", 404);
+/** The order matters: other routes reuse the last two, 422 and 503, by `slice(-2)`. */
 const CHANGE_REPLIES = [
   one(
     { name: "ResourceResult", shape: resultShape },
@@ -80,6 +81,10 @@ const changeQuery = deferStrictObject(() => ({
     "Also delete the policies, pools, probes and POPs that nothing uses afterwards.",
   ),
 }));
+/**
+ * The query of the routes that make several changes in one step: those for steered names and for
+ * machines.
+ */
 const stepQuery = changeQuery.pick({ dryRun: true, force: true });
 const listQuery = pageQuery.extend({
   kind: kindField.optional(),
@@ -282,6 +287,7 @@ function listResourceRoutes({
   ): Promise<Reply> | Reply => {
     const { ifMatch, ifNoneMatch } = request;
     const whole = { ...readKindAndId(request), ...part, ifMatch, ifNoneMatch } as ChangeDocument;
+    // A single change needs no prefix for the field names in errors.
     return applyChanges(resources, [whole], query, request, () => "");
   };
   return [
@@ -332,6 +338,7 @@ interface KindAndId {
   readonly id: string;
 }
 
+/** The path of an endpoint has no `kind` and `id`, but `pool` and `endpoint`. */
 function readKindAndId({
   params: { kind = "endpoints", id, pool, endpoint },
 }: RouteRequest): KindAndId {
@@ -367,6 +374,7 @@ function parseResourceKey(
 
 function readReply(served: Readable, named: KindAndId): Reply {
   const key = parseResourceKey(served, named);
+  // A value with `status` is an error reply.
   if ("status" in key) return key;
 
   const resource = readResource(served, key);
@@ -393,6 +401,7 @@ function parseChange(
   }
 
   const change = { ...key, ifMatch, ifNoneMatch };
+  // For `delete` the value is null, which deletes the resource.
   if (set === undefined) return document.reset ? { ...change, reset: true } : { ...change, value };
   return isMapping(set) ? { ...change, set } : fieldReply(`${prefix}set`, "set must be a mapping.");
 }
@@ -428,10 +437,12 @@ function applyChanges(
     const baseResult = buildResourceResult(outcome);
     if ("status" in baseResult) return baseResult;
 
-    // Resources that were pruned follow the requested ones in the outcome.
+    // Resources that were pruned follow the requested ones in the outcome. If there is one, the
+    // reply also names the stored change that has deleted it.
     const pruned = baseResult.dryRun ? undefined : outcome.resources[allChanges.length];
     const result = { ...baseResult, ...(pruned && findChange(resources.store.reader, pruned)) };
     const [first] = outcome.resources;
+    // An ETag is sent only for a single real change whose resource still exists.
     const hasTag = !result.dryRun && changes.length === 1 && first!.value !== null;
     return hasTag ? { ...jsonReply(result), headers: { etag: first!.etag } } : jsonReply(result);
   });

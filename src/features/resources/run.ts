@@ -72,6 +72,8 @@ export async function runAction(
   }
   const patch = parseFieldPatch(pairs as string[]);
   if (typeof patch === "string") return { misuse: patch };
+  // `set` without a file patches the resource. Otherwise the whole resource is sent: the file, if
+  // any, with the fields merged in.
   if (action === "set" && file === undefined)
     return sendChanges(call, [{ ...target, set: patch }], "Changed");
 
@@ -81,6 +83,7 @@ export async function runAction(
       : await call.actions.readYaml(resolveArgumentPath(call, file));
   if ("error" in base) return refuse(call, base);
   const value = pairs.length === 0 ? base.value : mergePatch(base.value, patch);
+  // `ifNoneMatch: "*"` refuses the change if the resource exists.
   if (action === "add") return sendChanges(call, [{ ...target, value, ifNoneMatch: "*" }], "Added");
   return sendChanges(call, [{ ...target, value }]);
 }
@@ -129,6 +132,8 @@ export function parseFieldPatch(pairs: readonly string[]): Written | string {
 
     const keys = path.split(".");
     let parent = patch;
+    // `match.EU=spare` becomes `{ match: { EU: "spare" } }`. The objects have no prototype, so that
+    // any key is safe.
     for (const key of keys.slice(0, -1)) {
       parent[key] = Object.assign(Object.create(null), isMapping(parent[key]) && parent[key]);
       parent = parent[key] as typeof patch;
