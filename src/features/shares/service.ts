@@ -59,8 +59,12 @@ export function createAnswerCounter(
   { core, feed, publisher }: Pick<Loop, "core" | "feed" | "publisher">,
 ): AnswerCounter {
   const { tallies } = publisher;
+  // Readers are the threads that answer queries, and XDP. Each has its own counters, numbered from
+  // 0.
   const readerCount = Math.max(xdpReader ?? 0, ...readers.map(({ reader }) => reader)) + 1;
   let countedAt = Number.NEGATIVE_INFINITY;
+  // The recent counts of answers from which the actual shares are computed. They decay with each
+  // step.
   const watch: ShareWatch = new Map();
   const hasNewAnswers = watchTallies(tallies, readerCount);
   let lastStrengths = core.planned.strengths;
@@ -84,14 +88,18 @@ export function createAnswerCounter(
       if (now < countedAt + SHARE_STEP_MS) return;
       countedAt = now;
 
+      // Since when this server is overloaded, judged by the queries that were dropped as too late.
       const since = checkOverload(countDroppedLate(), now);
       if (since !== core.overloadedSince) feed({ kind: "overloaded", now, since });
 
+      // The comparison is renewed only if there are new answers, or the planned strengths have
+      // changed.
       if (hasNewAnswers() || lastStrengths !== core.planned.strengths) {
         watchShares(core, applyIdleSteps(), answersByCell(tallies, readerCount));
       } else idleSteps += 1;
       lastStrengths = core.planned.strengths;
 
+      // Demand is passed on only if there are load figures.
       if (core.loads.size === 0) return;
       feed({
         kind: "answers-counted",
