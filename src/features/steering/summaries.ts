@@ -42,6 +42,7 @@ const indexPolicyLinks = remembered((policies: readonly Policy[]) => {
   const pools = new Map(
     shown.map((policy) => [policy.id, [...collectPolicyReach(policy, byId).pools]]),
   );
+  // Inverts a relation: from the ids that each policy uses, it makes the policies that use each id.
   const groupUsers = (used: (policy: Policy) => readonly string[]) => {
     const pairs = shown.flatMap((policy) => used(policy).map((id) => [id, policy.id] as const));
     const groups = Map.groupBy(pairs, ([id]) => id);
@@ -61,6 +62,8 @@ const countNamesByPolicy = remembered((zones: DesiredState["zones"]) => {
   const add = (policy: string, count: number) =>
     counts.set(policy, (counts.get(policy) ?? 0) + count);
 
+  // A zone's steered names are either a plain list, or packed. Packed names are counted in groups
+  // that have the same steering.
   for (const { steered } of zones) {
     if (!isPacked(steered)) for (const { policy } of steered) add(policy, 1);
     else
@@ -70,6 +73,7 @@ const countNamesByPolicy = remembered((zones: DesiredState["zones"]) => {
   return counts;
 });
 
+/** The 0 lists no keys of a group, since only their number is needed. */
 const groupPackedNames = remembered((names: PackedMap<Steering>) => groupKeys(names, 0));
 
 const groupEndpointsByPool = remembered(({ endpoints }: CoreView["endpoints"]) =>
@@ -144,6 +148,7 @@ export function listPolicySummaries(
   const { shown, pools, ofPolicy } = indexPolicyLinks(desired.policies);
   const healthOf = createPoolHealth(core);
 
+  // A rule has steps in failover order. A step is one pool or policy, or several with weights.
   const describeRule = (row: GeoMatch): PolicySummary["rules"][number] => ({
     location: row.location,
     steps: listRuleSteps(row).map((step) => {
@@ -162,8 +167,12 @@ export function listPolicySummaries(
     const endpoints = sumCounts(pools.get(id)!.map((pool) => healthOf(pool).endpoints));
     const document = (isWhole = false): PolicySummary => {
       const { answers, allDown, client, ttlSecs, ttlDegradedSecs, slowStartSecs } = policy;
-      const isLast = ({ location }: GeoMatch): number => Number(location === "default");
-      const rows = isWhole ? match.toSorted((a, b) => isLast(a) - isLast(b)) : match.filter(isLast);
+      const isDefault = ({ location }: GeoMatch): number => Number(location === "default");
+      // The full document has all rules, with `default` last. An entry of a list has only
+      // `default`.
+      const rows = isWhole
+        ? match.toSorted((a, b) => isDefault(a) - isDefault(b))
+        : match.filter(isDefault);
       return {
         policy: id,
         map,
