@@ -54,6 +54,7 @@ export interface StrategiesOptions {
   readonly log: Log;
   readonly transitions: Pick<TransitionRing, "record">;
   readonly now: () => number;
+  /** How long a strategy may take to answer. */
   readonly answerMs?: number;
 }
 
@@ -130,9 +131,10 @@ export function createStrategies(options: StrategiesOptions): Strategies {
         .join();
     },
     lacks(name) {
-      const isPolled =
+      // If the folder has changed since the last poll, a new file may have the strategy.
+      const isUpToDate =
         state.folder === null || listStrategyFiles(state.folder).stamp === state.stamp;
-      return isPolled && isMissing(state, name);
+      return isUpToDate && isMissing(state, name);
     },
     metrics: () => buildStrategyMetrics(state),
     async close() {
@@ -163,6 +165,8 @@ function checkFolder(state: State, folder: string, host: StrategyHost): void {
  * may have any name.
  */
 function isMissing(state: State, wanted: string): boolean {
+  // A file's `name` is null until it has been loaded. Its running version (`current`) may have an
+  // older name.
   const names = [...state.files.values()].flatMap(({ name, current }) => [name, current?.name]);
   return !names.includes(null) && !names.includes(wanted);
 }
@@ -194,6 +198,7 @@ function createStrategyHost(state: State): StrategyHost {
         scores: mergeScores(loop.core, questions, answerScores),
       });
     },
+    /** Another file has this name, and runs it or tries a new version with it. */
     isTaken: (name, by) =>
       [...state.files.values()].some(
         (file) =>
@@ -232,6 +237,7 @@ function buildStrategyMetrics({ files, missing }: State): readonly Family[] {
   const failed = new Map(missing.map((name) => [name, 1]));
   for (const { path, name, refusal, error } of files.values()) {
     const strategy = name ?? parse(path).name;
+    // A name stays failed if it is also missing, or another file with that name has failed.
     failed.set(strategy, (refusal ?? error) === null ? (failed.get(strategy) ?? 0) : 1);
   }
   return [

@@ -27,10 +27,13 @@ const RETRY_MS_MAX = 60_000;
 
 /** What a strategy file needs from the service. */
 export interface StrategyHost {
+  /** The module with which a strategy's thread starts. */
   readonly entry: URL;
+  /** How long a thread may take to answer (G3). */
   readonly answerMs: number;
   readonly now: () => number;
   questions(strategy: string): readonly StrategyQuestion[];
+  /** Passes the scores of a round on to the plans. */
   scored(questions: readonly StrategyQuestion[], answers: readonly StrategyAnswer[]): void;
   /** Another file has a strategy of this name. */
   isTaken(name: string, by: StrategyFile): boolean;
@@ -74,6 +77,7 @@ export interface StrategyFile {
   refusal: Failure | null;
   /** What failed in the last round of the running version. */
   error: Failure | null;
+  /** The number of failed threads in a row, which sets the delay until `retryAt` (G3). */
   failures: number;
   retryAt: number;
 }
@@ -108,11 +112,15 @@ export function reloadFile(file: StrategyFile): void {
  */
 export function runStrategyRound(file: StrategyFile, wanted: ReadonlySet<string>): void {
   const { host, current } = file;
+  // The running version is ended if no policy wants it. Otherwise it gets the next questions, if it
+  // is idle (`asked` is null).
   if (current !== null && !wanted.has(current.name!)) {
     void endRunner(file, current);
     file.error = null;
   } else if (current?.asked === null) sendQuestions(file, current);
 
+  // A thread is started for a changed file, or for a wanted strategy that has none. If neither
+  // applies, an old refusal no longer matters.
   const lacksRunner = file.current === null && wanted.has(file.name ?? "");
   if (!file.isChanged && !lacksRunner) file.refusal = null;
   if (file.next === null && (file.isChanged || lacksRunner) && host.now() >= file.retryAt)
@@ -150,6 +158,10 @@ function sendQuestions(file: StrategyFile, runner: Runner): void {
   runner.worker.postMessage(runner.asked);
 }
 
+/**
+ * Handles a message of a thread: it has failed, it has computed scores, or it has loaded the file.
+ * After loading, its trial round begins. Messages of ended threads are ignored.
+ */
 function handleReport(file: StrategyFile, runner: Runner, report: StrategyReport): void {
   if (runner !== file.current && runner !== file.next) return;
   if (runner.timer !== null) clearTimeout(runner.timer);
@@ -182,11 +194,14 @@ function handleScores(
   const reason = failed[0]?.error ?? null;
 
   const isNew = runner === file.next;
+  // A new version with an error is refused if the running one has none (G1).
   if (isNew && reason !== null && file.current !== null && file.error === null) {
     failRunner(file, runner, reason);
     return;
   }
 
+  // A report is due if a changed or refused file now runs, or if an error begins or ends (G4). `!a
+  // !== !b` is true if exactly one of the two is set.
   const mustReport =
     (isNew && (file.isChanged || file.refusal !== null)) || !file.error !== !reason;
 
@@ -211,6 +226,7 @@ function failRunner(file: StrategyFile, runner: Runner, reason: string): void {
   if (runner !== file.current && runner !== file.next) return;
   void endRunner(file, runner);
   file.retryAt = file.host.now() + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** file.failures);
+  // Only the first failure in a row is reported (G4).
   const mustReport = file.refusal === null || file.failures === 0;
   file.failures += 1;
 
