@@ -37,6 +37,7 @@ const RESTART_MS = 5000;
 const LATE_MS = 10_000;
 
 interface Running {
+  /** Null until the launcher has reported the command's process. */
   pid: number | null;
   readonly end: (finding: Finding) => void;
 }
@@ -81,8 +82,10 @@ const GONE = abstain("the process that starts commands has ended");
 function createLauncher(entry: string) {
   const running = new Map<number, Running>();
   let child: ChildProcess | null = null;
+  // The earliest time at which the launcher may be started again.
   let startAt = 0;
   let lastId = 0;
+  // False while there are no command probes.
   let isWanted = true;
 
   const start = (): ChildProcess => {
@@ -93,6 +96,7 @@ function createLauncher(entry: string) {
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
 
+    // When the launcher ends, its running commands are killed, and count as abstained (C2).
     const onEnd = (): void => {
       if (child !== spawned) return;
       child = null;
@@ -108,6 +112,7 @@ function createLauncher(entry: string) {
       .on("message", (notice: Notice) => {
         const command = running.get(notice.id);
         if (command === undefined) return;
+        // The launcher sends the pid when a command starts, and the finding when it ends.
         if ("pid" in notice) command.pid = notice.pid;
         else command.end(notice);
       });

@@ -23,8 +23,11 @@ interface Options {
 
 interface SendResult {
   readonly changed: number;
+  /** Subjects that no endpoint with this probe has. */
   readonly unmatched: readonly string[];
+  /** Servers that get the change later, because they are unreachable or late. */
   readonly absent: readonly string[];
+  /** Those of `absent` that are connected, and only slow. */
   readonly late?: readonly string[];
 }
 

@@ -126,6 +126,7 @@ export const routes: readonly RouteRow[] = [
       }
 
       const verdicts = new Map<string, Verdict | null>();
+      // Fills `verdicts`, and collects the errors. A null verdict cancels the stored one.
       const errors = body.verdicts.flatMap(({ state, reason, subject: text }, i) => {
         const field = `verdicts.${i}.subject`;
         const parsedSubject = normaliseVerdictSubject(text);
@@ -145,6 +146,7 @@ export const routes: readonly RouteRow[] = [
       });
       if ("refusal" in result) return problemReply(503, `${result.refusal}.`);
       const reply = jsonReply({ ...result, unmatched: result.unmatched.slice(0, UNMATCHED_MAX) });
+      // Mere renewals are frequent, so they are marked as routine, and not logged.
       return result.changed === 0 ? { ...reply, isRoutine: true } : reply;
     },
   }),

@@ -73,6 +73,8 @@ export const service = defineService("verdicts", (host): VerdictService => {
     onChange: (keys) => reportChangedKeys(keys),
   });
 
+  // The stored verdicts, together with those that this server took while it was cut off, and could
+  // not share (unshared.ts).
   const verdictsInForce = createUnshared(leases, host.now);
   const reportChangedKeys = (keys: readonly string[]): void =>
     reportOutcomes(
@@ -82,11 +84,14 @@ export const service = defineService("verdicts", (host): VerdictService => {
     );
   const isCutOff = (): boolean => getCluster(host.services).role() === "alone";
 
+  // The writer is loaded at the first request. `writer` is set once `opened` has resolved.
   let opened: Promise<Writer> | undefined;
   let writer: Writer | undefined;
   const openWriter = async (): Promise<Writer> =>
     (writer = (await import("./writer.ts")).createWriter(createLeaseHost(host), leases));
 
+  // Rebuilds the index if the targets of the newest configuration, or of the one in service, have
+  // changed. New targets get their verdicts at once.
   const updateIndex = (): void => {
     const plans = [...new Set([core.targets, servingConfiguration(core).targets])];
     if (plans.length === index.plans.length && plans.every((plan, i) => plan === index.plans[i]))
@@ -145,6 +150,8 @@ export const service = defineService("verdicts", (host): VerdictService => {
         };
       }
 
+      // A server that is cut off applies the verdicts locally, since it cannot write them. The
+      // first argument is the prefix of this probe's row keys.
       if (isCutOff())
         reportChangedKeys(verdictsInForce.take(buildRowKey(probe, ""), new Map(rows)));
       opened ??= openWriter();
@@ -179,6 +186,7 @@ function isVerdict(value: unknown): value is StoredVerdict {
   );
 }
 
+/** `isUsed` is false if there is no `push` probe. The index is then empty. */
 function buildIndex(plans: readonly TargetPlan[], isUsed: boolean): Index {
   const allTargets = isUsed ? plans.flatMap((plan) => [...plan.targets, ...plan.observed]) : [];
   const pushed = allTargets.filter(({ key }) => isPushed(key));
@@ -208,6 +216,7 @@ function reportOutcomes(
       target,
       (subject) => leases.get(buildRowKey(probe, subject))?.value,
     );
+    // `otherwise` is the probe's state for a target without a verdict.
     const state = verdict?.state ?? target.probe.otherwise ?? "unknown";
     const reason = verdict === undefined ? `no verdict for ${probe}` : describeVerdict(verdict);
     const outcome = { key: target.key, passed: state === "up", rttMs: 0, reason, at };

@@ -29,6 +29,7 @@ const SIZE_MAX = 4 * 1024 * 1024;
 interface WatchedFile {
   /** Changes with each write. */
   stamp: string;
+  /** When the file was last seen to change, by the monotonic clock. */
   changedAt: number;
   /** Content that was read, but has not been stable for long enough. */
   waiting: { readonly octets: Uint8Array; readonly since: number } | null;
@@ -101,6 +102,10 @@ function pollFile(path: string, file: WatchedFile, now: number, isFirst = false)
   if (typeof verdicts !== "string") file.good = { octets, verdicts, writtenAt: file.changedAt };
 }
 
+/**
+ * Reads a file that was written at the time `at`. The last good content only renews its age. Any
+ * other content starts to wait (F1), unless the same one waits already.
+ */
 function readContent(path: string, file: WatchedFile, at: number): void {
   const octets = readRegular(path, SIZE_MAX);
   if (typeof octets === "string") throw new Error(octets);
@@ -126,6 +131,8 @@ function judgeTarget(target: ProbeTarget, file: WatchedFile | undefined, now: nu
     };
   }
 
+  // `otherwise` is the state for a file that is too old, and for a target that the file does not
+  // name.
   const { otherwise = "unknown", maxAgeSecs = Number.POSITIVE_INFINITY } = target.probe;
   if (now - good.writtenAt > 1000 * maxAgeSecs) {
     const reason = `${configuredPath} is older than maxAgeSecs${trouble && `: ${trouble}`}`;

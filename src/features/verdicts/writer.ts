@@ -42,7 +42,7 @@ export interface Writer {
   flush(): Promise<void>;
 }
 
-/** Milliseconds. */
+/** Least time between two transactions of renewals (W2). All times are in milliseconds. */
 export const RENEWALS_MS = 2000;
 /** A lease with less time left is renewed at once. */
 const URGENT_MS = 2 * RENEWALS_MS + 1000;
@@ -52,6 +52,7 @@ const GAP_MS = 50;
 interface State {
   readonly host: LeaseHost;
   readonly leases: Leases<StoredVerdict>;
+  /** The renewals that wait in memory, by key (W2). */
   readonly renewals: Map<string, Lease<StoredVerdict>>;
   /** The changes of the requests that wait for the next transaction, and its result. */
   next: {
@@ -77,6 +78,7 @@ export function createWriter(host: LeaseHost, leases: Leases<StoredVerdict>): Wr
     next: null,
     turn: Promise.resolve(),
     underWay: new Map(),
+    /** A follower cannot write. */
     isFailing: host.isFollower,
   };
   let renewAt = 0;
@@ -89,6 +91,7 @@ export function createWriter(host: LeaseHost, leases: Leases<StoredVerdict>): Wr
     },
     tick() {
       if (state.renewals.size === 0 || host.now() < renewAt) return;
+      // No other write of renewals starts until this one has ended.
       renewAt = Number.POSITIVE_INFINITY;
       const isDue = ({ endsAt, forMs }: Lease<StoredVerdict>): boolean =>
         endsAt - host.now() < Math.max(forMs / 2, URGENT_MS);
@@ -114,6 +117,8 @@ async function writeChanges(state: State, changes: Changes): Promise<Written> {
   let changed = 0;
   host.store.poll();
 
+  // A change waits in memory if it only renews a lease with enough time left, no other request is
+  // writing its key, and the last write has worked (W2). All others are urgent.
   for (const [key, lease] of changes) {
     const stored = leases.get(key);
     if (stored?.value.state !== lease?.value.state) changed += 1;
@@ -168,6 +173,7 @@ async function writeRenewals(state: State, isDue: (stored: Lease<StoredVerdict>)
     return dueRenewals;
   };
 
+  // The first collection only tests whether anything is due. The commit collects again.
   let written = collectDue();
   if (written.size === 0) return;
   const result = await commit(state, () => (written = collectDue()));
