@@ -163,6 +163,7 @@ async function runWhatIf(call: WhatIfCall, before: string): Promise<number> {
   if ("error" in report) return refuse(call, report);
 
   printDocument(call, report, formatWhatIfReport);
+  // `moved` is a fraction of the clients, and the limit is a percentage.
   const mostMoved = Math.max(0, ...report.cases.map(({ moved }) => moved));
   const limit = Number(options.maxMoved ?? Number.POSITIVE_INFINITY);
   if (mostMoved * 100 <= limit) return exitCodes.GOOD;
@@ -184,5 +185,6 @@ async function runTest(call: TestCall, config: string): Promise<number> {
   for (const line of report.warnings ?? [])
     call.terminal.err(`azimuth: warning: ${printable(line)}\n`);
   printDocument(call, report, formatTestReport);
+  // `why` is null for an expectation that holds.
   return report.results.some(({ why }) => why !== null) ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }

@@ -58,14 +58,18 @@ export interface TestReport {
   readonly results: readonly TestResult[];
 }
 
+/** A single word, or a list of words. */
 const words = z.union([z.string().transform((word) => [word]), z.array(z.string())]);
 
 const expectation = z.strictObject({
   name: nameField("Steered name."),
   type: recordTypeField.transform((text) => typeText(typeNumber(text))).optional(),
+  /** An address, a network, a region such as EU/DE, or `site` (see SITE_CLIENT). */
   client: z.string(),
+  /** POPs, pools or endpoints that are taken as down. */
   down: words.default([]),
   at: momentField("Time, for schedules.").optional(),
+  /** POPs, pools or endpoints from which the answer may come. */
   from: words,
 });
 
@@ -73,6 +77,7 @@ const fileShape = z
   .strictObject({
     load: z.number().positive().optional(),
     resources: z.record(resourceName, z.number().positive()).optional(),
+    /** Tests the loss of each POP, or of each endpoint. */
     survive: z.enum(["pop", "endpoint"]).optional(),
     expect: z.array(expectation).default([]),
   })
@@ -98,6 +103,7 @@ export async function testConfig(
 
   const tests = readTestFile(file);
   if ("error" in tests) return tests;
+  // The trial is the configuration as compiled without a server. It can answer for any client.
   const { trial, faults } = tryConfig(config, undefined, { distrust });
   if (trial === null) return { error: `${config} has errors`, faults };
 
@@ -148,6 +154,7 @@ async function checkExpectation(trial: Trial, expected: Expectation): Promise<Te
   if (site !== null && !usesServerLocation(trial, steered)) {
     return fail(`policy ${steered.policy} does not have the setting \`client: site\``);
   }
+  // The address null stands for a query without a client subnet.
   const addresses = site === null ? sampleClientAddresses(trial, steered, client) : [null];
   if (addresses.length === 0) {
     const suggestion = suggestRegion(client, trial.networks(steered.policy)?.regions ?? []);
@@ -155,9 +162,11 @@ async function checkExpectation(trial: Trial, expected: Expectation): Promise<Te
   }
 
   for (const subject of [...down, ...from]) {
+    // `refuse` changes nothing. It gives the reason why a name is not a valid subject, or null.
     const refusal = trial.refuse(subject);
     if (refusal !== null) return fail(refusal);
   }
+  // `setMoment` sets the trial's time and the server's place. `setScene` takes the subjects down.
   const momentFault = trial.setMoment(at === undefined ? Date.now() : parseMoment(at)!, site?.[1]);
   if (momentFault !== null) return fail(momentFault);
   const refused = await trial.setScene(down);
@@ -192,6 +201,7 @@ function findWrongAnswers(
     for (const id of endpoints) {
       const endpoint = index.endpoints[index.at.get(id)!]!;
       const { pool, pop } = endpoint;
+      // All the names by which `from` may refer to this endpoint.
       const names = [id, writtenId(endpoint), pool, pop.id, `pool:${pool}`, `pop:${pop.id}`];
       if (!names.some((word) => from.includes(word))) unexpected.add(id);
     }
@@ -232,6 +242,8 @@ function sampleClientAddresses(
 
   const prefix = parsePrefix(client);
   if (typeof prefix !== "string") {
+    // An IPv6 network, or one smaller than a /24, is tested by its first address. `keyHigh` gives
+    // an IPv4 address as a number.
     if (prefix.family === 6 || prefix.length > 24) return [prefix.octets];
     return spreadAddresses([[keyHigh(prefix.octets), 2 ** (32 - prefix.length)]]);
   }
@@ -247,6 +259,8 @@ function sampleClientAddresses(
   // In a map with `isRouted`, a country also includes its states.
   const { policies, maps } = trial.compiled.core.desired;
   const isRouted = findResource(maps, findResource(policies, policy)?.map ?? "")?.isRouted;
+  // A region is selected if it is the named one, the part of it that belongs to one provider, or in
+  // a routed map a region within it.
   const isSelected = networks.regions.map(
     (name, i) =>
       i === region ||
@@ -280,6 +294,8 @@ function spreadAddresses(networks: readonly (readonly [number, number])[]): read
   const total = networks.reduce((sum, [, size]) => sum + size, 0);
   const step = total / CLIENTS_MAX;
   const addresses: Uint8Array[] = [];
+  // The networks are laid end to end, and cut into CLIENTS_MAX equal parts. The middle of each part
+  // is picked. `passed` counts the addresses of the networks before this one.
   let passed = 0;
   for (const [start, size] of networks) {
     while ((addresses.length + 0.5) * step < passed + size) {
@@ -302,13 +318,16 @@ async function checkSurvival(
   mix: Mix,
 ): Promise<TestResult[]> {
   const index = trial.compiled.core.endpoints;
+  // Left out are the hidden endpoints of ALIAS records, those with weight 0, and the single
+  // addresses of a host name, which have a `parent`.
   const inUse = index.endpoints
     .filter(({ id }) => !isHidden(id))
     .filter(({ endpoint, parent }) => endpoint.weight > 0 && parent === undefined);
   const subjects =
     what === "pop" ? inUse.map(({ pop }) => `pop:${pop.id}`) : inUse.map(({ id }) => id);
 
-  // One name represents each policy.
+  // One name represents each policy. If the policy's answer depends on the name, `among` lists all
+  // its names with the same types.
   const policies = Map.groupBy(trial.names, ({ policy }) => policy);
   const names = [...policies.values()].map((namesOfPolicy): AskedName => {
     const name = namesOfPolicy[0]!;
@@ -338,6 +357,7 @@ async function checkSurvival(
     );
   /** For each name, the record types that are answered while everything is up. */
   const answeredTypes = samples.map(({ name, clients }) => {
+    // One client is enough here. `part` is a client's share of the load.
     const first = clients.filter(({ part }) => part > 0).slice(0, 1);
     const types = skipsBestPops(name) ? [] : name.types;
     return types.filter((type) => !isLost(trial, name, first, type));
@@ -356,6 +376,7 @@ async function checkSurvival(
     );
     if (lost.length > 0) return { what, why: `${lost.join(", ")}: no healthy endpoint is left` };
 
+    // Above 1.005 the fullness rounds to more than 100 %.
     const overloaded = [
       ...(load === null
         ? []
