@@ -457,7 +457,8 @@ function buildEndpointRows(endpoint: EndpointStatus, columns: ProbeColumns): Cel
   const { host, memberOf, unresolved } = endpoint;
   if (unresolved !== undefined) {
     // The host name has no address. Dashes fill the columns before the reason.
-    const dashes = Array.from({ length: columns.hasTls ? 5 : 4 }, () => cell("-"));
+    const length = 4 + Number(columns.hasTls) + Number(columns.showsProbeNames);
+    const dashes = Array.from({ length }, () => cell("-"));
     return [[...head, ...dashes, cell(unresolved, "warn")]];
   }
   // The addresses of a host name follow as separate endpoints, its members.

@@ -303,3 +303,15 @@ test("endpoints are printed with one line per address", () => {
     /SINCE +CERTIFICATE +REASON\n.* 2027-01-31 +200 OK\n.* - +200 OK\n/,
   );
 });
+
+test("a host without addresses has its reason under REASON, also beside several probes", () => {
+  const address = { address: "192.0.2.9:80", status: "up", since: null, rttMs: null, reason: "" };
+  const addresses = ["web", "ping"].map((probe) => ({ ...address, probe }));
+  const all = [
+    endpoint("cdn", "iad", { unresolved: "NXDOMAIN" }),
+    endpoint("a", "fra", { addresses }),
+  ];
+
+  const [heading, unresolved] = formatEndpointTable(all, false).split("\n");
+  assert.equal(unresolved.indexOf("NXDOMAIN"), heading.indexOf("REASON"));
+});
