@@ -34,9 +34,16 @@ export interface ZoneActions {
 }
 
 export interface ZoneActionsOptions {
+  /** Returns the zones and other resources that the server should serve now. */
   readonly desired: () => DesiredState;
+  /** The reconciler's loop. It loads zones when it is fed an event, and knows which are served. */
   readonly loop: Loop;
+  /** Sends an action to the transfer thread. Only a flush gets a reply, through `flushed`. */
   readonly transfer: Pick<ControlTransfer, "ask">;
+  /**
+   * `beginReport` returns a function that lists the warnings of a reload, once the files are
+   * served.
+   */
   readonly review: Pick<EditReview, "beginReport">;
   readonly now: () => number;
   readonly hasCluster: boolean;
@@ -60,6 +67,8 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
   /** The callbacks that wait for a flush, by apex. */
   const flushes = new Map<string, (reason: string | null) => void>();
 
+  // Resolves with null when the zone is flushed, or with the reason for a failure. Only the latest
+  // request of a zone waits; an earlier one fails.
   const awaitFlush = (apex: string): Promise<string | null> =>
     new Promise((resolve) => {
       const timer = setTimeout(() => finish("the transfer thread did not answer"), ORDER_WAIT_MS);
@@ -82,8 +91,8 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     if (serving.kind === "pending") return refuse(STILL_COMPILING);
     if (serving.kind === "failed") return { ok: false, reasons: serving.faults.map(faultLine) };
 
-    const keyless = explainMissingKeys(loop.signing.keys, apex);
-    if (keyless.length > 0) return { ok: false, reasons: keyless };
+    const missingKeyReasons = explainMissingKeys(loop.signing.keys, apex);
+    if (missingKeyReasons.length > 0) return { ok: false, reasons: missingKeyReasons };
     return loop.core.zones.has(apex)
       ? { ok: true, reasons: await finishReport() }
       : refuse("the zone was removed during the reload");
@@ -95,13 +104,16 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
       const zone = findZoneByApex(desired(), apex);
       if (zone === undefined) return null;
 
+      // A setback records that work on this zone crashed or ran out of memory. An action that loads
+      // the zone again forgets it.
       if (action !== "flush" && action !== "notify") forgetSetbacks(apex);
 
       if (action === "reload") {
-        const edited = await findUnappliedEdit(options, zone);
-        return edited === null ? reload(apex) : refuse(`${edited} ${NOT_APPLIED}`);
+        const editedPath = await findUnappliedEdit(options, zone);
+        return editedPath === null ? reload(apex) : refuse(`${editedPath} ${NOT_APPLIED}`);
       }
 
+      // In these two cases a flush has nothing to write, and succeeds with an explanation.
       if (action === "flush" && zone.isFromStore) return { ok: true, reasons: [NO_FILE] };
       if (action === "flush" && options.hasCluster && isPrimary(zone))
         return { ok: true, reasons: [NO_FLUSH_IN_CLUSTER] };
@@ -110,6 +122,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
         whyNotApplicable(zone, action) ?? (action === "flush" ? whyFileIsShared(loop, zone) : null);
       if (refusal !== null) return refuse(refusal);
 
+      // Only a flush is awaited. The other actions succeed as soon as they are sent.
       const done = action === "flush" ? awaitFlush(apex) : Promise.resolve(null);
       transfer.ask(apex, action);
       const reason = await done;
@@ -162,6 +175,7 @@ async function findUnappliedEdit(
   { file }: Zone,
 ): Promise<string | null> {
   const path = relative(join(stateFolder, SHARED_FOLDER), file);
+  // The zone's file is not one of these copies, as on a single server.
   if (!isSafeRelativePath(path)) return null;
 
   const original = join(dirname(configFile), path);

@@ -50,7 +50,7 @@ const file: ArgumentRow = {
 
 const strict: OptionRow = { flags: "--strict", doc: "Treat warnings as errors." };
 
-const steering: OptionRow = {
+const configOption: OptionRow = {
   flags: "-c, --config <file>",
   doc: "Also check for conflicts with the names that this configuration steers in the zone.",
 };
@@ -100,7 +100,10 @@ const makeActionVerb = (action: ZoneAction): Verb => ({
   run: (call) => withServer(call, (server) => runZoneAction(server, action, call.args[0]!)),
 });
 
-/** Like `zone status`, but a zone that is not in service does not change the exit code. */
+/**
+ * Like `zone status`, but a zone that is not in service does not change the exit code. In each
+ * command, `negative` is the help text for exit code 1, and `trouble` that for code 2.
+ */
 const zones: Verb = {
   name: "zones",
   summary: "show the zones of the running server",
@@ -121,7 +124,7 @@ const verbs: readonly Verb<ZoneActions>[] = [
     summary: "check a master file for errors",
     doc: "Reads and checks the file like a server, including its signatures. Needs no running server.",
     arguments: [apex, file],
-    options: [strict, steering, json, color],
+    options: [strict, configOption, json, color],
     negative: "there is an error, so a server would refuse the file",
     examples: [
       {
@@ -161,6 +164,7 @@ const verbs: readonly Verb<ZoneActions>[] = [
     arguments: [{ ...apex, required: false }],
     negative: "there is no such zone, or the content of its file is not in service",
     examples: [{ line: "azimuth zone status example.org", doc: "all details of one zone" }],
+    /** With `true`, a zone that is not in service makes the exit code 1. */
     run: (call) => withServer(call, (server) => runZones(server, call.args[0], true)),
   },
   {

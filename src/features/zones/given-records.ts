@@ -47,6 +47,10 @@ const RECORD_FAULTS = /^ZONE_(RDATA|NO_TTL|CLASS|DIRECTIVE|INCLUDE|GENERATE)/;
 
 export const INVALID = "The records of the zone are not valid";
 
+/**
+ * The records of a request: `sets`, or the `text` of a zone file. `converted` describes the upload
+ * that `text` was made from.
+ */
 export type Given = Pick<NewZone, "sets" | "text" | "converted" | "dropSignatures">;
 
 export interface GivenRecords {
@@ -55,6 +59,7 @@ export interface GivenRecords {
   readonly warnings: readonly string[];
   /** The details of all findings about the text. A later check finds most of them again, without their lines. */
   readonly reported: ReadonlySet<string>;
+  /** The records that were left out, each with the reason. */
   readonly notes: readonly RecordNote[];
 }
 
@@ -63,7 +68,9 @@ export function measureGivenRecords({ sets = [], text }: Given): Volume {
   if (text === undefined) return measureVolume(sets);
 
   const octets = Buffer.from(text);
+  // Estimate what $GENERATE adds. The callback gives each $INCLUDE the size 0.
   const generated = estimateDirectiveOutput(octets, () => 0);
+  // The lines that are neither blank nor comments.
   const lineCount = text.match(/^[ \t]*[^\s;]/gm)?.length ?? 0;
 
   // The scan ends at the limit of records.
@@ -75,8 +82,8 @@ export function measureGivenRecords({ sets = [], text }: Given): Volume {
 }
 
 /**
- * Returns the RRsets of the request, or a refusal. It yields between its passes over the records,
- * so that other work can run.
+ * Returns the RRsets of the request, or a refusal. With `strict`, warnings refuse the zone too. It
+ * yields between its passes over the records, so that other work can run.
  */
 export function* readGivenRecords(
   apex: Uint8Array,
@@ -90,6 +97,8 @@ export function* readGivenRecords(
 
   const dropsSignatures = request.dropSignatures === true;
   const scanned = text === undefined ? null : yield* scanAndCheckText(apex, text, dropsSignatures);
+  // An upload without any record may not be a zone file at all. One message for that is preferred
+  // to the faults of its lines.
   const formatRefusal =
     converted && scanned?.sets.length === 0 && refuseUnknownFormat(scanned.faults, request);
   const textRefusal = formatRefusal || refuseZoneFaults(scanned?.faults ?? [], request, strict);
@@ -182,7 +191,9 @@ function describeFaults(faults: readonly Fault[], request: Given): string[] {
  */
 function refuseUnknownFormat(faults: readonly Fault[], request: Given): ZoneFailure | null {
   const errors = faults.filter((fault) => severityOf(fault) === "error");
+  // If no faulty line even looks like a record, the format is unknown.
   const isUnknown = errors.length > 0 && !errors.some(({ key }) => RECORD_FAULTS.test(key));
+  // With `ownLines` 0, a converter has generated the whole text, so the format was recognized.
   if (!isUnknown || request.converted!.ownLines === 0) return null;
   return makeZoneRefusal(`The file ${UNKNOWN} (${describeFaults(errors.slice(0, 1), request)[0]})`);
 }
@@ -203,6 +214,8 @@ function* scanAndCheckText(apex: Uint8Array, text: string, dropsSignatures: bool
   yield;
 
   let lines: readonly string[] | undefined;
+  // The check needs to know how an ALIAS was written, by mnemonic or by number. The callback
+  // returns the source line of a record.
   const spelling = readSpelling((record) => {
     lines ??= new TextDecoder().decode(octets).split("\n");
     return lines[recordLine(value, record) - 1] ?? "";

@@ -55,6 +55,7 @@ export interface ImportPlan extends Pick<GivenRecords, "warnings" | "reported"> 
   readonly sets: readonly RRset[];
   /** Those of `sets` that the zone does not have yet. */
   readonly added: readonly RRset[];
+  /** The detected format and the notes on single records, for the reply. */
   readonly imported: Imported;
 }
 
@@ -79,6 +80,7 @@ export async function readImport(host: Host, zone: string, request: ImportReques
   const { dropSignatures } = request;
   const file = { text: converted.text, converted, dropSignatures };
   const order = orderChange(zone, estimateObjects(measureGivenRecords(file)));
+  // The `false` is `strict`: warnings do not refuse the file.
   const fileRecords = await withWork(order, () =>
     finishInSlices(readGivenRecords(nameFromText(zone)!, file, false)),
   );
@@ -98,6 +100,10 @@ interface Compared extends Pick<ImportPlan, "serial" | "sets" | "added"> {
   readonly notes: readonly RecordNote[];
 }
 
+/**
+ * Lists the RRsets that must change so that the served zone matches `fileSets`. It yields after
+ * each RRset, so that other work can run.
+ */
 function* compareWithZone(
   { memory, loop, store, configuration }: Host,
   zone: string,
@@ -155,6 +161,8 @@ function* compareWithZone(
       wanted.get(key) ?? { ...old, rdatas: [] },
     );
     wanted.delete(key);
+    // Two kinds of RRsets stay as they are: with `dropSignatures` the zone's own keys and
+    // signatures, and the addresses of a name server for which the file has none.
     if (dropSignatures && SIGNER_TYPES.has(old.type)) continue;
     if (givesAddress(old.type) && serversWithoutAddress.has(nameToText(old.owner)))
       notes.push(makeRecordNote(GLUE, old));

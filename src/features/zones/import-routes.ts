@@ -58,6 +58,9 @@ export const importRoutes: readonly RouteRow[] = [
     params: zoneParam,
     body: importBody,
     bodyMax: NEW_ZONE_BODY_MAX,
+    /**
+     * The first reply, that of success, is replaced. The errors are those of any change of records.
+     */
     replies: [one(importDocument, "The change is served."), ...changeRouteFields.replies.slice(1)],
     handle: (zones, query, request, body) =>
       withApex(request, (apex) => importIntoZone(zones, apex, { query, request, body })),
@@ -75,6 +78,7 @@ async function importIntoZone(
   apex: string,
   { query, request, body }: ImportCall,
 ): Promise<Reply> {
+  // Undefined if any serial will do. An object is the reply to an invalid header.
   const requiredSerial = parseIfMatchSerial(request.ifMatch);
   if (typeof requiredSerial === "object") return requiredSerial;
 
@@ -109,6 +113,8 @@ async function importIntoZone(
       dryRun,
       refusesHarm,
     };
+    // `serial` makes the change conflict if the zone has changed since the comparison. Null means
+    // that the zone is gone, which the next comparison reports.
     const result = await zones.changeRecords(apex, change);
     if (result === null || result.outcome === "conflict") continue;
 
@@ -118,6 +124,7 @@ async function importIntoZone(
       return makeChangeReply(zones, apex, { ...result, warnings, imported }, dryRun);
     }
 
+    // The warnings of a refused change are the harms that need `force`.
     const harms = result.warnings?.map((detail) => ({ field: "force", detail }));
     if (harms !== undefined) return errorsReply(`${result.reason}.`, harms, 422);
     return problemReply(OUTCOME_STATUSES[result.outcome], `${result.reason}.`);
@@ -140,6 +147,7 @@ async function refuseGenerated(
   body: ImportCall["body"],
 ): Promise<Reply | null> {
   if (request.rights === undefined) return null;
+  // Shorten each range to its first number: `$GENERATE 1-1000` becomes `$GENERATE 1-1`.
   const text = body.text.replace(/^(\$GENERATE[ \t]+)(\d+)-\d+/gim, "$1$2-$2");
   if (text === body.text) return null;
 

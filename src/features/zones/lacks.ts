@@ -22,6 +22,7 @@ import type { TsigKey, Zone } from "../../steering/resource/types.ts";
 /** The most servers that a warning lists by name. */
 const NAMED_MAX = 5;
 
+/** A group of servers: some of their names, and the number of all. */
 type Servers = Pick<SharedNote, "servers" | "count">;
 
 /** Returns this server's answer to the surveys of this file, or null for another topic. */
@@ -31,11 +32,13 @@ export function answerLacksSurvey(
 ): SurveyPart | null {
   if (question.topic === "secrets") {
     const state = configuration.desired();
+    // Spared keys are those whose files a follower lacks and does not need.
     const spared = findSparedKeys(configuration.state.loaded.node, state.keys, () => state);
     const keys = state.keys.filter((key) => hasFile(key) && !spared.has(key.id));
     return makeSurveyPart(keys.map((key) => `${key.id} ${fingerprintTsigSecret(key)}`));
   }
 
+  // Any answer shows that this server's version knows `allowQuery`.
   if (question.topic === "private-zones") return makeSurveyPart([]);
   if (question.topic !== "unsigned") return null;
 
@@ -53,7 +56,8 @@ function makeSurveyPart(keys: readonly string[]): SurveyPart {
 
 /**
  * Warns if a zone that should be signed is not, after the wait for its first keys. For a new zone
- * the other servers are not asked, because they serve it only when it is signed.
+ * the other servers are not asked, because they serve it only when it is signed. `absent` has the
+ * servers that the reply already names as unreachable.
  */
 export async function collectSigningWarnings(
   host: Host,
@@ -80,11 +84,14 @@ export async function listSecretWarnings(
 ): Promise<string[]> {
   const state = host.configuration.desired();
   const zoneKeyIds = new Set(listZoneKeys(transfer, state));
+  // Keys that carry their secret are the same on all servers. Each other key needs a file, or else
+  // is missing.
   const keys = state.keys.filter(({ id, secret }) => secret === "" && zoneKeyIds.has(id));
   const survey = keys.some(hasFile)
     ? await getCluster(host.services).survey({ topic: "secrets" })
     : null;
 
+  // Without a cluster there is no survey, and only this server's secret is judged.
   const thisServer = { servers: [host.data.node.name], count: 1 };
   const faults = keys.flatMap((key) => {
     const reasons = hasFile(key)
@@ -145,12 +152,17 @@ function describeSecretFaults(
   const readable = [...serversBySecret].filter(
     ([key]) => key.startsWith(unreadableKey) && key !== unreadableKey,
   );
-  const [, ...others] = readable.map(([, servers]) => servers).sort((a, b) => b.count - a.count);
+  // Drop the largest group, whose secret counts as right.
+  const [, ...differingGroups] = readable
+    .map(([, servers]) => servers)
+    .sort((a, b) => b.count - a.count);
   return [
     ...(serversBySecret.has(unreadableKey)
       ? [`its secret cannot be read on ${formatServers([serversBySecret.get(unreadableKey)!])}`]
       : []),
-    ...(others.length > 0 ? [`its secret differs on ${formatServers(others)}`] : []),
+    ...(differingGroups.length > 0
+      ? [`its secret differs on ${formatServers(differingGroups)}`]
+      : []),
   ];
 }
 

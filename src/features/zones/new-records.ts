@@ -75,13 +75,20 @@ export function* buildNewRecordsInSteps(
     return makeZoneRefusal(INVALID, [{ field: "records", detail }]);
   }
 
+  // For an uploaded file, `nameservers` replace its NS records. Otherwise they may only supply
+  // missing ones, in the next step. `isSet` means that they are already in the records.
   const { nameservers = [], converted } = request;
-  const renamed = withNameservers(apex, supplied.sets, converted ? nameservers : [], template);
-  if ("outcome" in renamed) return renamed;
-  const requestSets = renamed.sets;
+  const withNewServers = withNameservers(
+    apex,
+    supplied.sets,
+    converted ? nameservers : [],
+    template,
+  );
+  if ("outcome" in withNewServers) return withNewServers;
+  const requestSets = withNewServers.sets;
   const completeSets = withTemplateRecords(apex, requestSets, template, {
     ...request,
-    ...(renamed.isSet && { nameservers: [] }),
+    ...(withNewServers.isSet && { nameservers: [] }),
   });
   if ("outcome" in completeSets) return completeSets;
   yield;
@@ -90,7 +97,8 @@ export function* buildNewRecordsInSteps(
   yield;
   const index = indexZone(value);
   yield;
-  // The ALIAS records of a text have already been checked, together with their lines.
+  // With `AS_NAMED`, an ALIAS that cannot be followed may be an error; with `AS_STORED` it is a
+  // warning. The ALIAS records of a text have already been checked, together with their lines.
   const spelling = request.text !== undefined || request.wereServed ? AS_STORED : AS_NAMED;
   const steered = buildIndexOfSteeredNames(request.steered ?? []);
   const faults = checkRecords(value, index, { steered, spelling });
@@ -98,7 +106,7 @@ export function* buildNewRecordsInSteps(
 
   const unreported = faults.filter(({ detail }) => !supplied.reported.has(detail));
   const warnings = [...supplied.warnings, ...faultsToWarnings(unreported, request)];
-  const notes = [...supplied.notes, ...renamed.notes];
+  const notes = [...supplied.notes, ...withNewServers.notes];
 
   const serial = chooseFirstSerial(requestSets, request, lastSerial);
   const withSerial = (set: RRset): RRset =>
@@ -155,6 +163,7 @@ export function withNameservers(
   const [ns, soa] = [findAtApex(Type.NS), findAtApex(Type.SOA)];
   if (ns === undefined || names.length === 0) return { sets, notes: [], isSet: false };
 
+  // From no records, the template makes exactly an NS set and a SOA, in this order.
   const fromTemplate = withTemplateRecords(apex, [], template, { nameservers: names });
   if ("outcome" in fromTemplate) return fromTemplate;
   const [newNs, newSoa] = fromTemplate as [RRset, RRset];
@@ -221,12 +230,14 @@ function withTemplateRecords(
 function formatSoa(apex: Uint8Array, primary: Uint8Array, template: ZoneTemplate): string {
   const { contact, refreshSecs, retrySecs, expireSecs, negativeTtlSecs } = template;
   const mailbox = contact ?? `hostmaster@${nameToText(apex)}`;
-  // RFC 1035 §8: the local part is one label.
+  // The local part is one label, so its dots are escaped (RFC 1035 §8): `john.doe@example.org`
+  // becomes `john\.doe.example.org`.
   const name = mailbox.replace(
     /^([^@]*)@\.?/,
     (_, local: string) => `${local.replaceAll(".", "\\.")}.`,
   );
   const times = [refreshSecs, retrySecs, expireSecs, negativeTtlSecs];
+  // The serial 1 is a placeholder; see `chooseFirstSerial`.
   return `${nameToText(primary)} ${name} 1 ${times.join(" ")}`;
 }
 

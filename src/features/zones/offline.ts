@@ -83,6 +83,7 @@ export async function withSpooledInput<T>(
   { file, isInput = false }: { readonly file: string; readonly isInput?: boolean },
   run: (copyPath?: string) => T,
 ): Promise<T> {
+  // Null for standard input, and undefined for a missing file.
   const stats = isInput ? null : statSync(file, { throwIfNoEntry: false });
   // The zone reader reports a missing file.
   if (stats === undefined || stats?.isFile() || stats?.isDirectory()) return run();
@@ -109,6 +110,7 @@ export function checkZoneFile(request: CheckRequest, text?: string): ZoneReport 
   const nowSecs = Math.floor(Date.now() / 1000);
   const tableOctets = TABLE_OCTETS;
   const source = { apex, file, ...textOption(text) };
+  // `known` is null, because there is no earlier version of the zone to reuse.
   const job = { ...source, steered, known: null, strict, isCheck: true, nowSecs, tableOctets };
   const { built, faults, recordCount } = compileZone(job);
 
@@ -140,6 +142,7 @@ export function diffZoneFile(request: DiffRequest, text?: string): ZoneDiffRepor
     apex: zone.value.apex,
     file: "the served zone",
   });
+  // The served zone has no index of its owners yet, hence `undefined`.
   const diff = diffZones(before.value, zone.value, undefined, zone.index);
   return { faults, lines: diffLines(diff) };
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Creates, changes and deletes zones. Each request first makes a `Plan`, the rows that it would write.
- * `commitPlan` then reviews the plan, and stores it in one transaction.
+ * Creates, changes and deletes zones. Each request first makes a `Plan`, the rows that it would
+ * write. `commitPlan` then reviews the plan, and stores it in one transaction. The row of a zone
+ * holds its properties: the settings, and the attributes, which are free texts of clients. "The
+ * files" are the configuration files.
  *
  * Invariants
  *   fresh-zone       A new zone has none of the records and steered names of an earlier zone of its name.
@@ -101,6 +103,8 @@ export function createZone(
 }
 
 function commitNewZone(host: Host, apex: string, request: NewZone, options: ZoneOptions) {
+  // `present` is the existing zone of this name, if any. `commitPlan` calls this function again
+  // after a conflict.
   return commitPlan(host, apex, options, (present) => {
     // A catalog that this server produces is among the zones only when it has records.
     const { catalogs = [] } = host.configuration.desired();
@@ -161,7 +165,11 @@ export async function deleteZone(
   apex: string,
   options: Omit<ZoneOptions, "also"> = {},
 ): Promise<ZoneOutcome> {
+  // The titles of the resources that are deleted with the zone. Each attempt of the commit sets
+  // them anew.
   let pruned: readonly string[] = [];
+  // The rows that other services delete with the zone and, with `prunes`, the orphans: the steering
+  // that only this zone uses.
   const prepareOtherRows = async () => {
     const rows = await host.services.rowsOfDeletion(apex);
     if (!options.prunes) return rows;
@@ -185,6 +193,7 @@ export async function deleteZone(
     if (!zone.isFromApi && !oldRow?.exported) return refuseForeignZone(host, current, "remove it");
 
     const head = readZoneHead(host.store.reader, zoneScope(apex));
+    // The store has the latest serial, unless the zone has no rows (`head.file` is null).
     const serial = head.file === null ? current.serial : head.serial;
     if ((options.serial ?? serial) !== serial) {
       return {
@@ -193,6 +202,8 @@ export async function deleteZone(
       };
     }
 
+    // The row stays, without settings, and notes the deletion. An exported zone would otherwise
+    // come back from the files.
     const deletion = recordZoneDeletion(host.configuration.state.loaded.state, oldRow);
     const row = putStoredZone(apex, { settings: null, attributes: {}, ...deletion });
     const steering = removeSteeredNames(host, apex);
@@ -251,6 +262,7 @@ function planApiZoneChange(
 
   const willBeSecondary = hasPrimaries(checked.row.settings!);
   if (willBeSecondary === hasPrimaries(current.settings)) {
+    // The role stays, so only the row changes.
     const plan = planRow(host, { ...checked, row: { ...oldRow, ...checked.row } });
     const becomesStrict = checked.zone.strict && !zone.strict;
     return becomesStrict ? checkStrict(host, checked.zone, plan) : plan;
@@ -295,6 +307,8 @@ function planExportedZoneChange(
   if (!hasSameRole(zone, settings) || switchesCatalog)
     return refuseForeignZone(host, current, "change its role");
 
+  // `exported` notes which settings the API has changed since the export. They override those of
+  // the files.
   const exported = recordSettingsEdit(
     files,
     findZoneByApex(files, zone.apex)!,
@@ -312,6 +326,7 @@ function planExportedZoneChange(
   return becomesStrict ? checkStrict(host, next, plan) : plan;
 }
 
+/** Plans a primary zone with the records of `request`, which replace any earlier ones. */
 async function planPrimary(
   host: Host,
   checked: CheckedProperties,
@@ -340,7 +355,9 @@ async function planPrimary(
   };
 }
 
+/** Plans a secondary zone. Any records of the zone are deleted from the store. */
 function planSecondary(host: Host, { zone, row }: CheckedProperties): Plan {
+  // A random id, so that a copy transferred for an earlier zone of this name is not used.
   const copy = randomBytes(4).toString("hex");
   const { resource, writes } = planRow(host, { zone, row: { ...row, copy } });
   return {
@@ -353,6 +370,7 @@ function planSecondary(host: Host, { zone, row }: CheckedProperties): Plan {
 
 /** Plans to write the row of the zone, and none of its records. */
 function planRow(host: Host, { zone, row }: CheckedProperties): Plan {
+  // What the old row notes about an earlier deletion of the zone is carried over.
   const deletion = inheritZoneDeletion(host.storedZones.rowOf(zone.apex));
   return {
     zone,
@@ -388,6 +406,7 @@ function checkStrict(host: Host, { apex }: Zone, plan: Plan): Plan | ZoneFailure
   const sets = readServedRecords(host, apex);
   if ("outcome" in sets) return sets;
 
+  // The records are built only for their strict check, and are not stored.
   const records = buildNewRecords(
     apex,
     { sets, wereServed: true },
@@ -438,6 +457,7 @@ const serialRow = (apex: string): Range => ({ scope: zoneScope(apex), key: SERIA
  */
 function findLastSerial({ store: { reader }, loop }: Host, apex: string): number | null {
   const remembered = reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.value;
+  // A serial of 0 means that this source knows none.
   const serials = [
     remembered ? decodeCounter(remembered) : 0,
     readZoneHead(reader, zoneScope(apex)).serial,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews and stores a plan of resource-changes.ts, in one transaction.
+ * Reviews and stores a plan of resource-changes.ts, in one transaction. A zone of the files is one
+ * that the configuration files define. The row of a zone is its entry in the store.
  *
  * Invariant
  *   earlier-servers  Releases before 0.4.0 serve a zone of the files whatever its row says. While the cluster
@@ -50,6 +51,7 @@ const CANNOT_BE_UNDONE = "the zone is too large for the history, so this cannot 
 export interface Plan {
   /** The zone after the change; undefined if it is deleted. */
   readonly zone: Zone | undefined;
+  /** The zone as the reply shows it. */
   readonly resource: ZoneResource;
   readonly writes: readonly Write[];
   /** The rows that the plan depends on, in addition to the row of the zone. */
@@ -75,9 +77,14 @@ export async function commitPlan(
 ): Promise<ZoneOutcome> {
   const { configuration, store } = host;
   const { dryRun, also } = options;
+  // Whether the caller (`holder`) may read a zone. Warnings omit the other zones.
   const isShown = options.holder && createReadTest(options.holder);
+  // Called before the change, so that the returned function can list the warnings that are new
+  // afterwards.
   const listSigningWarnings = watchSigningWarnings(host, apex, { readsZone: true, isShown });
   const isNew = findZoneByApex(host.loop.core.desired, apex) === undefined;
+  // The names that a new zone would hide in the revision being rolled out: null for none, or a
+  // string that says why they are unknown.
   const staged = isNew ? await host.rollout.hiddenBy(apex) : null;
 
   // Each attempt sets these, so afterwards they describe the last attempt.
@@ -86,6 +93,8 @@ export async function commitPlan(
   let after: Zone | undefined;
   let aliasTargets: AliasTargets = [];
 
+  // Each attempt returns a `transaction` to store, `repeats` to wait for an earlier one, or
+  // `declined` to end without writing. A dry run is declined too, with its successful outcome.
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
@@ -95,14 +104,14 @@ export async function commitPlan(
     if ("outcome" in plan) return { declined: plan };
 
     const isInFiles = findZoneByApex(loaded.state, apex) !== undefined;
-    const ignored = isInFiles ? await checkEarlierServers(host, before, plan) : null;
-    if (ignored !== null) return { declined: ignored };
+    const earlierServerRefusal = isInFiles ? await checkEarlierServers(host, before, plan) : null;
+    if (earlierServerRefusal !== null) return { declined: earlierServerRefusal };
 
     after = plan.zone;
     const { resource, sets } = plan;
     const change = { before, after, resource, writes: plan.writes, records: sets, staged };
-    const harms = reviewZoneChange(host, change, options);
-    if ("outcome" in harms) return { declined: harms };
+    const review = reviewZoneChange(host, change, options);
+    if ("outcome" in review) return { declined: review };
 
     const shortage = findZoneShortage(host, before, plan);
     if (shortage !== null)
@@ -114,9 +123,10 @@ export async function commitPlan(
     aliasTargets = listAliasTargets(sets ?? []);
     const writes = [...plan.writes, ...otherRows.writes];
     const entry = makeHistoryEntry(host, change, options, writes);
-    const warnings = listPlanWarnings(host, apex, options, { plan, harms, entry });
+    const warnings = listPlanWarnings(host, apex, options, { plan, harms: review, entry });
     done = makeDone(plan, warnings, options);
     if (dryRun) return { declined: done };
+    // An undo is stored even without writes, for its entry in the history.
     if (writes.length === 0 && options.undoes === undefined)
       return awaitLastChange(host, apex, done);
 
@@ -128,6 +138,7 @@ export async function commitPlan(
   });
 
   const outcome = toOutcome(result, done);
+  // A deleted zone (`after` is undefined) has no further warnings.
   if (outcome.outcome !== "done" || after === undefined) return outcome;
 
   // The remaining warnings need the other servers, or the zone as it is served now.
@@ -156,6 +167,7 @@ function listPlanWarnings(
 ): string[] {
   const warnings = [...(plan.warnings ?? []), ...harms];
   if (!canKeep(entry)) warnings.push(CANNOT_BE_UNDONE);
+  // A deleted zone may leave its DS record in the parent.
   if (plan.zone === undefined && isParentShown(host, apex, holder))
     warnings.push(...describeDsOnRemoval(host.store.reader, apex));
   return warnings;
@@ -215,6 +227,7 @@ function toOutcome(result: Committed<ZoneOutcome>, done: Done | undefined): Zone
   if (result.kind === "declined") return result.value;
   if (result.kind === "unavailable") return unavailable(result.reason);
 
+  // `isAbsent` marks a server that cannot be reached.
   const failed = result.unserved.filter(({ isAbsent }) => !isAbsent);
   if (failed.length === 0) return { ...done!, ...listAbsent(result.unserved) };
 

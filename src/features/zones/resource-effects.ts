@@ -105,9 +105,13 @@ export function reviewZoneChange(
 /** One change of a zone in the form that the reviews of whole configurations take. */
 interface ZoneReview {
   readonly apex: string;
+  /** The zone before the change; empty if it is created. */
   readonly old: { readonly zones: readonly Zone[] };
+  /** `removed` has the apex of a deleted zone, and `put` a created or changed zone. */
   readonly changes: { readonly removed: readonly string[]; readonly put: readonly Zone[] };
+  /** Reads the names that are served now. */
   readonly served: ReturnType<typeof readServedNames>;
+  /** Whether the caller may read a zone, so that a warning may name it. */
   readonly isShown: ReturnType<typeof createReadTest>;
 }
 
@@ -118,6 +122,7 @@ function listHarms(
   { sets }: ZoneOptions,
   { apex, old, changes, served, isShown }: ZoneReview,
 ): string[] {
+  // A secondary becomes a primary.
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
 
   const harms = reviewZones(old, changes, served);
@@ -128,6 +133,7 @@ function listHarms(
   harms.push(
     ...warnOfRemovedCatalogs(old, changes, (name) => catalogs.statusOf(name)?.members ?? 0),
   );
+  // The new primary has no records: the request gives none, and none are served.
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(
       `${apex}: all names get NXDOMAIN, because no records were received from its primaries`,
@@ -144,6 +150,7 @@ function listWarnings(
 ): string[] {
   const { memory, loop, configuration } = host;
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
+  // A primary becomes a secondary.
   const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
 
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
@@ -157,6 +164,8 @@ function listWarnings(
     warnings.push(
       `${apex}: its records will be replaced by those of its primaries, or will expire if no transfer succeeds`,
     );
+  // A zone that stays may lose this change to a rollout. A deleted one may be the target of ALIAS
+  // and CNAME records.
   if (after) warnings.push(...host.storedZones.lostToRollout({ before, after, writes }));
   else {
     warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));
@@ -193,6 +202,8 @@ function checkRights(
     return { outcome: "unavailable", reason };
   }
 
+  // The records of the parent zone that a new zone would hide: now, and (`staged`) after the
+  // rollout.
   const hiddenNow = before === undefined ? served.hiddenBy(apex) : null;
   const hidesForeignRecords = [hiddenNow, staged].some(
     (hidden) => hidden && refuseWrite(holder, hidden.parent, hidden.sets) !== null,
@@ -203,6 +214,7 @@ function checkRights(
     return { outcome: "forbidden", reason };
   }
 
+  // The zone becomes a catalog, stops being one, or its catalog settings change.
   if (!sameValue(before?.transfer.catalog ?? null, after?.transfer.catalog ?? null)) {
     const reason = `The catalog ${apex} can list any zone, so this change needs a token that is not limited by \`rights\``;
     return { outcome: "forbidden", reason };
@@ -227,6 +239,7 @@ function reviewHiddenRecords(
     return (byOwner.get(nameToText(name)) ?? []).map(({ type }) => type);
   };
 
+  // The zone is new, so each name had no types before: hence `() => []`.
   for (const { owner } of sets) hidden.addRecords(lowerName(owner), () => [], typesAt);
   return hidden.harms();
 }
@@ -243,7 +256,10 @@ export function makeHistoryEntry(
 ): HistoryEntry {
   const old = before && describeZone(host, before);
   const properties = old ? { settings: old.settings, attributes: old.attributes } : null;
+  // `properties` are those before the change, and `tag` and `serial` those after it. Null means
+  // that the zone does not exist then.
   const zone = { properties, tag: after ? tag : null, serial };
+  // These identify the export that the configuration files come from.
   const { exportNumber = 0, exportPoint } = host.configuration.state.loaded.state;
   const by = holder ? nameAuthor(holder) : "";
   const entry = { by, undoes, exportNumber, exportPoint, apex, zone };

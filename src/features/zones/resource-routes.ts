@@ -92,6 +92,7 @@ const FAILURES = [
   one("Problem", "Zones cannot be changed at the moment. Try again.", 503),
 ];
 
+/** `tagOf: "own"` means that the handler deals with ETags itself. */
 const settingsRoute = {
   path: "/api/v1/zones/:zone/settings",
   params: zoneParam,
@@ -145,6 +146,7 @@ export const resourceRoutes: readonly RouteRow[] = [
     replies: [one(resourceDocument, "The zone as it was."), NO_ZONE, CHANGED, ...FAILURES],
     handle: (zones, query, request) =>
       withApex(request, async (apex) => {
+        // Undefined if any serial will do. An object is the reply to an invalid header.
         const serial = parseIfMatchSerial(request.ifMatch);
         if (typeof serial === "object") return serial;
         return makeOutcomeReply(
@@ -221,6 +223,7 @@ async function handleCreateZone(
   const file = rest.text === undefined ? null : { text: rest.text, encoding };
   const zone = zoneInBody ?? (file && (await (await loadConverter()).findExportZoneName(file)));
   if (zone === null) return fieldReply("zone", "The name of the zone is missing.");
+  // An object is the failure to find a name in the file.
   if (typeof zone === "object") return makeZoneFailureReply(zone);
 
   const forbidden = refuseManage(request, zone);
@@ -245,6 +248,8 @@ async function handleCreateZone(
   if (outcome.outcome === "exists" && request.ifNoneMatch !== undefined) {
     return problemReply(412, outcome.reason);
   }
+  // The client does not know which name the file has, so `reasons` returns it. The `replace` ends
+  // the sentence with exactly one dot.
   if (outcome.outcome === "exists" && zoneInBody === undefined)
     return problemReply(409, outcome.reason.replace(/\.?$/, "."), [apex]);
   if (outcome.outcome !== "done") return makeZoneFailureReply(outcome);
@@ -266,6 +271,7 @@ function handleChangeZone(
   edit: (current: ZoneProperties) => ZoneProperties,
 ): Reply | Promise<Reply> {
   const { ifMatch: header = "*" } = request;
+  // Undefined if any ETag will do, and null if the header is malformed.
   const ifMatch = header.trim() === "*" ? undefined : parseEntityTags(header);
   if (ifMatch === null)
     return fieldReply("If-Match", "If-Match must be the ETag of the settings, or *.");
@@ -325,6 +331,7 @@ function makeOutcomeReply(zones: ZoneService, result: ZoneOutcome, imported?: Im
 }
 
 export function makeZoneFailureReply(failure: ZoneFailure): Reply {
+  // End the sentence with exactly one dot. A reason may already end in that of a zone's name.
   const detail = failure.reason.replace(/\.?$/, ".");
   if (failure.outcome !== "refused") return problemReply(STATUSES[failure.outcome], detail);
   return failure.errors.length === 0

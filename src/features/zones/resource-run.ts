@@ -84,6 +84,7 @@ async function readRecordFields(call: Call<Options, ZoneActions>, file: string |
     );
     // A failed export leaves an empty file, and the zone would deny all its names.
     if (contents.text.trim() !== "") return { ...fields, ...contents };
+    // Only `zone add` has the option --file.
     problem = `is empty${call.options.file ? "; for an empty zone omit --file" : ""}`;
   } catch (error) {
     problem = `cannot be read: ${reasonOf(error)}`;
@@ -94,7 +95,8 @@ async function readRecordFields(call: Call<Options, ZoneActions>, file: string |
 }
 
 /**
- * Formats the format and the notes of an import. It is empty for a plain zone file without notes.
+ * Returns the lines that show the detected file format and the notes of an import. There are none
+ * for a plain zone file without notes.
  */
 function formatImportNotes(imported: Imported | undefined): string {
   if (!imported || (imported.format === ZONE_FILE && imported.notes.length === 0)) return "";
@@ -131,6 +133,10 @@ export function runZoneRemove(call: Call<Options>): Promise<Outcome> {
   });
 }
 
+/**
+ * The `read` of a `Question`: it returns a function that parses the reply, or gives null for an
+ * invalid one.
+ */
 const read = () => (value: unknown) => resourceDocument.shape.safeParse(value).data ?? null;
 
 /**
@@ -166,6 +172,7 @@ function splitList(list: string | undefined): readonly string[] | undefined {
 
 /** Builds the settings of a request. Single options override the JSON of `--settings`. */
 function optionsToSettings(options: Options): Readonly<Record<string, unknown>> {
+  // A word `key:NAME` becomes the rule `{ key: "NAME" }`.
   const parseAccessList = (list: string | undefined) =>
     splitList(list)?.map((word) => (word.startsWith("key:") ? { key: word.slice(4) } : word));
 

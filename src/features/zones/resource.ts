@@ -27,11 +27,14 @@ import type { ResourceDocument } from "./schemas.ts";
 export interface ZoneProperties {
   /** Empty unless the zone was made by API. */
   readonly settings: ZoneSettings;
+  /** Named texts that clients store with the zone. The server does not interpret them. */
   readonly attributes: StoredZone["attributes"];
 }
 
 export interface ZoneResource extends ZoneProperties {
+  /** The apex, as absolute text. */
   readonly zone: string;
+  /** Where the zone is defined: by API, in the configuration files, or as a member of a catalog. */
   readonly origin: "api" | "file" | "catalog";
   readonly role: "primary" | "secondary" | "forward";
   /** The zone is a catalog (RFC 9432), whose members this server serves. */
@@ -86,10 +89,12 @@ export type ZoneOutcome =
       readonly resource: ZoneResource;
       /** Servers and followers that are unreachable or late. */
       readonly absent: readonly string[];
+      /** Those of `absent` that are connected, and only slow. */
       readonly late?: readonly string[];
       /** The resources that a deletion with `prunes` also deletes, such as `policy www`. */
       readonly pruned?: readonly string[];
       readonly warnings: readonly string[];
+      /** In a dry run that creates a primary: a summary of its records. */
       readonly contents?: ResourceDocument["contents"];
       /** Notes on the given records that are left out or changed. */
       readonly notes?: readonly RecordNote[] | undefined;
@@ -145,6 +150,9 @@ export function describeZone(
   const { apex, transfer, forward } = zone;
   const { state } = host.configuration.state.loaded;
 
+  // A zone that the API has created and `azimuth export` has written to the files shows the
+  // settings of the files, with later changes by API. Other zones of the files or of a catalog show
+  // none.
   let settings: ZoneSettings = {};
   if (row?.exported) settings = buildShownSettings(state, zone, row.exported);
   else if (zone.isFromApi) settings = row?.settings ?? {};

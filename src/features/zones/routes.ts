@@ -54,6 +54,10 @@ const steeredQuery = pageQuery.extend({
   find: z.string().max(1024).default("").describe("Part of the name or of the id of the policy."),
 });
 
+/**
+ * In each route, `role` is the role that the caller needs, and `rights` the access to the zone in
+ * the path. With "own", the handler checks the rights itself.
+ */
 export const routes: readonly RouteRow[] = [
   route({
     id: "listZones",
@@ -195,6 +199,7 @@ function readRequestedZoneTag(zones: ZoneService, { params }: RouteRequest): str
 }
 
 function readSerialTag(zones: ZoneService, apex: string): string | null {
+  // One RRset is read only to learn the serial.
   const part = zones.records(apex, { name: null, cursor: "", limit: 1 });
   return part === null ? null : `"${part.serial}"`;
 }
@@ -206,6 +211,8 @@ function answerZoneList(
 ): Promise<Reply> {
   const isShown = ({ zone }: ZoneStatus): boolean => mayRead(request, zone);
   const statuses = Iterator.from(zones.zones(page.cursor, page.steeredMax));
+  // `longPageReply` leaves out the zones that fail `isShown`. `limitStatus` removes from the others
+  // what the caller may not see.
   const rows = {
     all: statuses.map((status) =>
       isShown(status) ? zones.limitStatus(status, request.rights) : status,
@@ -247,6 +254,7 @@ function answerSteeredNames(
   // that row is gone, it begins at the next owner.
   let isPastCursor = query.cursor === "";
   const cursorOwner = query.cursor.split(" ")[0]!;
+  // It must be called once for each row, in order, because it also advances `isPastCursor`.
   const isShown = (row: Omit<SteeredName, "isFromApi">): boolean => {
     const isLater = isPastCursor || row.owner > cursorOwner;
     isPastCursor = isLater || (row.owner === cursorOwner && rowToCursor(row) === query.cursor);

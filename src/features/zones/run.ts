@@ -162,6 +162,8 @@ export function runZoneAction(
     path: `${zonePath(zone)}/${action}`,
     read: ({ condition }) => condition,
     print({ ok, reasons }) {
+      // The `reasons` of a successful reload are warnings. Otherwise the first reason replaces the
+      // confirmation.
       if (!ok || action !== "reload") return `${reasons[0] ?? CONFIRMATIONS[action]}\n`;
       for (const line of reasons) context.terminal.err(`azimuth: warning: ${printable(line)}\n`);
       return `${CONFIRMATIONS.reload}\n`;
@@ -195,6 +197,8 @@ export function runZones(
       code: chooseExitCode,
     });
   }
+  // `read` gets the parsers of all documents. That of zones takes a list, so the one zone is
+  // wrapped in one.
   return ask(context, {
     path: zonePath(zone),
     read:

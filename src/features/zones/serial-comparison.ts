@@ -31,11 +31,16 @@ const PAUSE_MS_MAX = 60_000;
 
 /** The serials of this server's secondary zones. Zones without data are left out. */
 export class SerialDigests {
+  /**
+   * The digest of a bucket is the XOR of one hash for each zone, so a second XOR takes a serial out
+   * again.
+   */
   readonly #buckets = Array.from({ length: BUCKETS }, () => ({
     serials: new Map<string, number>(),
     digest: 0,
   }));
 
+  /** Records the serial of a zone. A null serial removes the zone. */
   set({ apex, serial }: Pick<SecondaryStatus, "apex" | "serial">): void {
     const bucket = this.#buckets[findBucket(apex)]!;
     const before = bucket.serials.get(apex);
@@ -74,9 +79,14 @@ export class SerialDigests {
 }
 
 interface ComparisonDependencies {
+  /** The serials of this server. */
   readonly own: SerialDigests;
   /** Returns the result of `digestAll` from the report of each server and follower. */
   listDigests(): Promise<readonly string[]>;
+  /**
+   * Asks all servers. `freshMs` is how long to wait before asking again; it grows with the cost of
+   * the survey.
+   */
   survey(question: SerialsQuestion): Promise<Pick<Survey, "notes" | "freshMs">>;
   /** Makes all servers query the primaries of these zones. */
   wakeAll(zones: NotifiedZones): void;
@@ -94,11 +104,14 @@ export class SerialComparison {
   #suspects: readonly string[] = [];
   /** The digests of all servers at the last check, sorted and joined. */
   #digests = "";
+  /** When the digests are read next. Infinity while a check runs. */
   #checkAt = 0;
+  /** When the pause after the last comparison ends. A changed digest ends it at once. */
   #compareAt = 0;
   #pauseMs = CHECK_MS;
   /** The earliest time of the next comparison that the cost of the last one allows. */
   #notBefore = 0;
+  /** The bucket whose turn is next; see `#chooseBuckets`. */
   #nextBucket = 0;
 
   constructor(dependencies: ComparisonDependencies) {
@@ -128,6 +141,7 @@ export class SerialComparison {
     this.lasting = [];
   }
 
+  /** Ends the pause between comparisons if any server's digest has changed. */
   #noteDigests(digests: string): void {
     if (digests === this.#digests) return;
     this.#digests = digests;
@@ -135,6 +149,7 @@ export class SerialComparison {
     this.#pauseMs = CHECK_MS;
   }
 
+  /** Runs the two surveys, and has the zones with lasting differences refreshed. */
   async #compare(): Promise<void> {
     const { survey, wakeAll, now } = this.#dependencies;
     const digests = await survey({ topic: "serials" });
@@ -152,6 +167,7 @@ export class SerialComparison {
     );
     const added = this.#differences.filter(({ zone }) => !oldestSerialsBefore.has(zone));
     this.#suspects = [...this.lasting, ...added].map(({ zone }) => zone);
+    // Each zone is sent with its newest serial.
     wakeAll(this.lasting.map((difference) => [difference.zone, difference.serials[0]!.serial]));
 
     this.#notBefore = now() + digests.freshMs + (serials?.freshMs ?? 0);
@@ -174,6 +190,7 @@ export class SerialComparison {
     return [...repeated, ...fresh];
   }
 
+  /** Takes buckets from the front until they hold COMPARED_MAX zones. */
   #limitBuckets(buckets: readonly number[]): number[] {
     const chosen: number[] = [];
     let zoneCount = 0;

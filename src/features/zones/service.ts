@@ -137,6 +137,7 @@ export const service = defineService("zones", (host): ZoneService => {
   });
   /** The last report of the transfer thread on each secondary zone, by apex. */
   const secondaries = new Map<string, SecondaryStatus>();
+  // By apex: the last client that was refused a transfer because the zone has steered names.
   const refusedSecondaries = new Map<string, string>();
   const clusterSecondaries = hasCluster ? createClusterSecondaries(host, secondaries) : null;
   const exchanges = createExchanges(host);
@@ -153,11 +154,17 @@ export const service = defineService("zones", (host): ZoneService => {
       loop.rows.changed(changes);
       settingsLags.note(changes);
     },
+    /**
+     * The stored changes that this server does not serve yet. The reply to a change waits until it
+     * is no longer listed.
+     */
     storeLags: () => [...loop.rows.lags(), ...settingsLags.list(), ...listUnpublishedZones(host)],
     tick() {
       startDueRebases();
-      // If the zones could not be read from the store, this tries again.
+      // If the zones could not be read from the store, this tries again. `take` with no changes
+      // only repeats that read, and returns true if a row has changed.
       if (host.storedZones.take([])) configuration.apply();
+      // Hands zones of the API over to the configuration files, once those name them.
       handOver();
       clusterSecondaries?.tick();
     },
@@ -174,6 +181,10 @@ export const service = defineService("zones", (host): ZoneService => {
         for (const status of report.list) secondaries.set(status.apex, status);
       }
     },
+    /**
+     * Lists what a new revision of the configuration would override or break in the zones of the
+     * API.
+     */
     previewRevision: ({ state }) => ({
       overridden: host.storedZones.preview(state).overridden,
       broken: host.storedZones.brokenBy(state),
@@ -239,11 +250,14 @@ async function changeRecords(
 
   const change = { records: [], author: { by: request.by }, ...request };
   const isShown = createReadTest(request);
+  // Only a change of records that matter to signing needs the check that reads the zone.
   const readsZone = [...change.sets, ...change.records].some(concernsSigning);
   const listSigningWarnings = watchSigningWarnings(host, zone, { readsZone, isShown });
   const { hasDanglingTarget, ...result } = await submitReviewedChange(host, zone, change);
 
   const isDone = result.outcome === "done";
+  // The sources, in order: ALIAS records that lose their target, new ALIAS records, signing, and
+  // the parts of the change that a running rollout would undo.
   const warnings = [
     ...(result.aliases ? reviewAliases(host, result.aliases, isShown) : []),
     // A dangling target has a warning already, which this one would repeat.
@@ -284,6 +298,7 @@ function createRecordReaders({ memory, loop, configuration, data }: Host) {
       const zone = loop.core.zones.get(apex)?.zone;
       const state = zone && readRecordState(memory, zone);
       if (!state) return null;
+      // A reason in `state` replaces "follower".
       return { ...(isFollower && { readOnly: "follower" }), ...state, defaultTtl: defaultTtl() };
     },
   } satisfies Partial<ZoneService>;
@@ -298,5 +313,6 @@ const UNPUBLISHED_MAX = 1000;
  */
 function listUnpublishedZones({ loop: { serving } }: Host): readonly Lag[] {
   const apexes = serving.listAddedOrLeaving(UNPUBLISHED_MAX);
+  // `since` is the first store version that is not served. With 1, every change of the zone waits.
   return apexes.map((apex) => ({ scope: zoneScope(apex), since: 1 }));
 }

@@ -35,6 +35,7 @@ interface NotifyDependencies {
   readonly name: string;
   /** The secondary zones of this server, by apex. */
   readonly secondaries: ReadonlyMap<string, unknown>;
+  /** Sends a question to all servers. `freshMs` is how long to wait before the next one. */
   survey(question: NotifiedQuestion): Promise<Pick<Survey, "freshMs">> | null;
   /** Makes this server query the primaries of these zones. */
   wake(zones: NotifiedZones): void;
@@ -46,13 +47,19 @@ type Serials = Map<string, number | null>;
 
 export class SharedNotifies {
   readonly #dependencies: NotifyDependencies;
+  /** The zones that wait to be sent to the other servers. */
   readonly #outgoing: Serials = new Map();
+  /** The zones that other servers have passed on, until the next tick refreshes them. */
   readonly #incoming: Serials = new Map();
+  /** The union of the bitmaps received since the last tick; null if there was none. */
   #incomingBitmap: Buffer | null = null;
   /** The serials that were recently passed on to all servers, by this server or another. */
   readonly #shared: Serials = new Map();
+  /** When `#shared` is cleared next. */
   #forgetAt: number;
+  /** The earliest time of the next survey. Infinity while one runs (paced). */
   #sendAt = 0;
+  /** Counts the questions, so that two with the same zones differ. */
   #round = 0;
 
   constructor(dependencies: NotifyDependencies) {
@@ -80,6 +87,7 @@ export class SharedNotifies {
       const serial = sent === null ? null : sent >>> 0;
       addSerial(this.#incoming, apex, serial);
       this.#shared.set(apex, serial);
+      // All servers have just got this serial, so this one need not send it too.
       if (serial !== null && this.#outgoing.get(apex) === serial) this.#outgoing.delete(apex);
     }
 
@@ -106,6 +114,7 @@ export class SharedNotifies {
     if (bitmap !== null) {
       for (const apex of this.#dependencies.secondaries.keys()) {
         const bit = findBit(apex);
+        // Test bit `bit % 8` of octet `bit / 8`. A bitmap has no serials, hence null.
         if (bitmap[bit >> 3]! & (1 << (bit & 7))) this.#incoming.set(apex, null);
       }
     }

@@ -29,6 +29,10 @@ export function formatZoneDetails(zone: ZoneStatus, now: number, colour: boolean
   return listText(rows, colour) + faultLines("faults of the last load", zone.faults, colour);
 }
 
+/**
+ * Formats one ALIAS as `<target> <type>: ...`, followed by its state unless that is ok, its policy
+ * or addresses, and its notes.
+ */
 function makeAliasCell(alias: NonNullable<ZoneStatus["aliases"]>[number]): Cell {
   const { target, type, state, policy, regions, notes } = alias;
   const answers = regions.map(({ region, addresses }) => {
@@ -88,6 +92,7 @@ export function formatSteeredNames({
   return more === 0 ? texts.join(", ") : `${texts.join(", ")}, and ${more} more`;
 }
 
+/** The seconds of each unit, and its symbol, the largest first. */
 const UNITS: readonly (readonly [number, string])[] = [
   [86_400, "d"],
   [3600, "h"],
@@ -150,6 +155,7 @@ const ZONE_FAULTS_SHOWN = 5;
 
 function limitFaults({ zone, faults }: ZoneStatus): readonly string[] {
   const more = faults.length - ZONE_FAULTS_SHOWN;
+  // A single further fault is shown, because the line that counts it would take as much room.
   if (more <= 1) return faults;
   return [...faults.slice(0, ZONE_FAULTS_SHOWN), `${more} more: azimuth zone status ${zone}`];
 }

@@ -28,6 +28,7 @@ const ZONES_PER_YIELD = 500;
 /** The order of the results. A cursor is the digit of a rank, followed by the name of a zone. */
 const RANKS = { named: 0, error: 1, warning: 2, other: 3 } as const;
 
+/** Returns one page of the matching zones. Zones that fail `isShown` are not even counted. */
 export function* searchZones(
   host: Host,
   secondaries: Secondaries,
@@ -44,6 +45,7 @@ export function* searchZones(
   // a page in each rank.
   const counts = { total: 0, matched: 0, troubled: 0 };
   const isAfterCursor = createCursorTest(query.cursor);
+  // One list for each of RANKS. `core.desired.zones` is sorted by name, so each list is too.
   const byRank: string[][] = [[], [], [], []];
   let zoneCount = 0;
   for (const zone of core.desired.zones) {
@@ -64,6 +66,7 @@ export function* searchZones(
   }
 
   const cursors = byRank.flat();
+  // The 0 leaves the steered names out of each status.
   const readStatus = createStatuses(host, secondaries, 0);
   const zones: FoundZones["zones"][number][] = [];
   for (const cursor of cursors.slice(0, query.limit)) {
@@ -96,8 +99,10 @@ function countWarnings({ faults }: ZoneRecord): number {
  */
 export function createZoneNameTest(find: string, exists: (apex: string) => boolean) {
   const searchText = find.trim().toLowerCase().normalize("NFC");
+  // A text that is not printable ASCII is converted to Punycode.
   const ascii = /^[ -~]*$/.test(searchText) ? searchText : domainToASCII(searchText);
   const labels = ascii.replace(/\.$/, "").split(".");
+  // Try the name and then its ancestors: `www.example.org.`, `example.org.`, `org.`.
   const named =
     ascii === "" ? undefined : labels.map((_, i) => `${labels.slice(i).join(".")}.`).find(exists);
   const matches = (apex: string): boolean =>
@@ -128,6 +133,7 @@ function isInState(
 ): boolean {
   if (state === undefined) return true;
   if (state === "trouble") return trouble !== null;
+  // `unsettled` has the zones that are not served in their latest version. All others are loaded.
   const record = loop.core.zones.unsettled.get(apex);
   return state === (record === undefined ? "loaded" : getShownPhase(loop.core, record));
 }
@@ -147,13 +153,15 @@ function findLoadTrouble({ loop, catalogs }: Host, secondaries: Secondaries, zon
   const transferError = isSecondary(zone) ? secondaries.get(zone.apex)?.lastError : null;
   const failure = transferError && `the transfer fails: ${transferError}`;
 
+  // A zone that loads well can still have failing transfers, or be a broken catalog.
   if (phase === "loaded" || phase === "loading") {
     const text = failure || (zone.transfer.catalog && catalogs.statusOf(zone.apex)?.broken);
     const isServed = record?.inForce ?? true;
     return text ? ({ severity: isServed ? "warning" : "error", text } as const) : null;
   }
 
-  // A secondary without data has only the fault that its file is missing, which explains nothing.
+  // The zone is stale (an older version is served) or not served. A secondary without data has only
+  // the fault that its file is missing, which has no line and explains nothing.
   const lacksTransfer =
     isSecondary(zone) && phase !== "stale" && record!.faults.every(({ place }) => place.line === 0);
   if (lacksTransfer)
@@ -161,6 +169,8 @@ function findLoadTrouble({ loop, catalogs }: Host, secondaries: Secondaries, zon
 
   const isError = (fault: (typeof loop.core.refusal)[number]) => severityOf(fault) === "error";
   const fault = record!.faults.find(isError) ?? record!.faults[0];
+  // The cause is the zone's own fault. Without one, a compiled version may be `waiting` because the
+  // table's last publication was refused; `core.refusal` says why.
   const cause = fault ?? (record!.waiting === null ? undefined : loop.core.refusal.find(isError));
   const text = cause === undefined ? failure || "" : faultLine(cause);
   return { severity: phase === "stale" ? "warning" : "error", text } as const;

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Evaluates one change of records, from an UPDATE or the API. The result is the difference that the change
- * makes to the zone, or the reason why it is refused. `evaluateChange` has the steps in order.
+ * Evaluates one change of records, from an UPDATE or the API. The result is the difference that the
+ * change makes to the zone, or the reason why it is refused. `evaluateChange` has the steps in
+ * order. A request has `sets`, which replace whole RRsets, and `records`, which are added or
+ * removed one by one. The class of such a record says which (RFC 2136 §2.5): IN adds it, NONE
+ * removes it, and ANY deletes its RRset. A steered name is one that a policy answers instead of
+ * records.
  */
 
 import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../../dns/protocol/iana.ts";
@@ -45,6 +49,7 @@ export interface ChangeRequest extends Omit<ZoneChange, "by"> {
   readonly mayDeleteDs?: (owner: Uint8Array) => boolean;
 }
 
+/** The result of a request, also of a refused one. */
 export interface Applied extends ReviewedResult {
   readonly rcode: number;
   /** The zone has changed, and so has its serial. False in a dry run. */
@@ -88,13 +93,16 @@ export function evaluateChange(
   const ignored = request.isStrict ? checkNothingIgnored(after, records) : null;
   if (ignored !== null) return ignored;
 
-  // Would the new records be served?
+  // Would the new records be served? A strict request, from the API, is refused for a set that a
+  // delegation or child zone hides, unless it has `allowsHidden`. An UPDATE only gets a warning,
+  // and only for names in the child zones of this server.
   const { children } = context;
   const setsToCheck = request.isStrict
     ? sets
     : diff.added.filter(({ owner }) => children.has(owner));
-  const hidden = checkZoneCuts(after, setsToCheck, children.isZone);
-  if (hidden !== null && request.isStrict && !request.allowsHidden) return hidden;
+  const hiddenSetRefusal = checkZoneCuts(after, setsToCheck, children.isZone);
+  if (hiddenSetRefusal !== null && request.isStrict && !request.allowsHidden)
+    return hiddenSetRefusal;
 
   const pending: PendingChange = {
     stored,
@@ -102,7 +110,7 @@ export function evaluateChange(
     after: { view: after, steering },
     diff,
   };
-  return reviewAndApply(context, request, pending, { serial, hidden });
+  return reviewAndApply(context, request, pending, { serial, hidden: hiddenSetRefusal });
 }
 
 /**
@@ -119,6 +127,9 @@ function reviewAndApply(
 
   // Does the change take answers away from clients?
   const { harms, ...effects } = request.author ? reviewHarms(context, pending) : NO_HARMS;
+  // `repointed` lists names whose CNAME or ALIAS chain changes. Only the control thread can judge
+  // them. So the change is refused at first, and that thread repeats it with `allowsRepointed` if
+  // they are harmless.
   const needsHealthCheck = effects.repointed !== undefined && !request.allowsRepointed;
   const mayHarm = harms.length > 0 || needsHealthCheck;
   if (mayHarm && request.refusesHarm && !request.dryRun)
@@ -142,6 +153,7 @@ function reviewAndApply(
   const error = findZoneError(context, pending);
   if (error !== null) return { ...refuseChange(Rcode.SERVFAIL, error), about: { field: "data" } };
 
+  // Check that the table has room. The second argument reserves it, which a dry run does not.
   const shortage = context.takeRoom(diff, !request.dryRun);
   if (shortage !== null) return refuseChange(Rcode.REFUSED, shortage);
 
@@ -159,6 +171,7 @@ function checkConditions(view: UpdateView, serial: number, request: ChangeReques
     );
   }
 
+  // The tag of an RRset is the digest of its TTL and records (`baseOf`).
   const changed = request.expected?.find(
     ({ owner, type, tag }) => baseOf(view.rrset(owner, type)) !== tag,
   );
@@ -190,6 +203,7 @@ export const refuseChange = (
   outcome: ChangeResult["outcome"] = "refused",
 ): Applied => ({ rcode, outcome, serial: 0, reason, isChange: false });
 
+/** The part of a request that a refusal is about: a field and, if known, the RRset. */
 type About = NonNullable<ChangeResult["about"]>;
 type SetKey = NonNullable<About["set"]>;
 
@@ -228,7 +242,9 @@ function whyReadOnly(
   if (zone.transfer.isProduced)
     return "the zone is a catalog, which is generated from the list of zones";
 
-  // DNSKEY records alone do not count as signed: an update may have added them, and the next may remove them.
+  // DNSKEY records alone do not count as signed: an update may have added them, and the next may
+  // remove them. A `pin` without records only writes the present serial to the store, so the
+  // signatures stay valid.
   const isOnlyPin = pin && sets.length + records.length === 0;
   if (isSigned && !isOnlyPin)
     return "the zone is signed elsewhere, and the change would invalidate its signatures";
@@ -243,9 +259,10 @@ function checkSteeredNames(
 ): Applied | null {
   if (after.names.length === 0) return null;
 
-  const steered = [...sets, ...records].find((change) => {
+  const blockedChange = [...sets, ...records].find((change) => {
     const owner = lowerName(change.owner);
     const [typesBefore, typesAfter] = [before.typesOf(owner), after.typesOf(owner)];
+    // Only a single record has a `class`. A whole RRset adds records unless it is empty.
     const isAdded = "class" in change ? change.class === Class.IN : change.rdatas.length > 0;
     if (isAdded) return isSteeredAway(typesAfter, change.type);
 
@@ -253,17 +270,21 @@ function checkSteeredNames(
     const isRemoved = (type: number): boolean => change.type === Type.ANY || change.type === type;
     return typesAfter.some((type) => typesBefore.includes(type) && isRemoved(type));
   });
-  if (steered === undefined) return null;
+  if (blockedChange === undefined) return null;
 
-  const name = nameToText(steered.owner);
-  const types = after.typesOf(lowerName(steered.owner)).map(typeText).join(", ");
+  const name = nameToText(blockedChange.owner);
+  const types = after.typesOf(lowerName(blockedChange.owner)).map(typeText).join(", ");
   return refuseSet(
-    steered,
+    blockedChange,
     "name",
     `${name} is answered by a policy (${types}), so these records cannot be changed: see \`azimuth steer\``,
   );
 }
 
+/**
+ * Whether the result depends on the zone's present serial: the request expects a serial, asks for a
+ * higher one, or contains a SOA.
+ */
 function dependsOnSerial({
   serial,
   serialAbove,
@@ -297,9 +318,12 @@ function withRequiredSoa(
   const soa = sets.find(isSoa) ?? present;
   const others = sets.filter((set) => set !== soa);
 
+  // The new serial must be above `floor`: the zone's serial, or `serialAbove` if the zone is not
+  // past that yet.
   const isTooLow = serialAbove !== undefined && !serialNewer(serial, serialAbove);
   const floor = isTooLow ? serialAbove : serial;
   if (serialNewer(soaSerial(soa.rdatas[0]!), floor)) return sets;
+  // `baseOf` ignores the serial, so this SOA would change nothing.
   if (!isTooLow && baseOf(soa) === baseOf(present)) return others;
   return [...others, { ...soa, rdatas: [soaWithSerial(soa.rdatas[0]!, nextCount(floor))] }];
 }
@@ -382,7 +406,10 @@ function checkZoneCuts(
     const isAddress = type === Type.A || type === Type.AAAA;
     const isDelegation = type === Type.NS || type === Type.DS;
 
+    // Walk from the owner up to the name just below the apex. Each of these names may be a zone
+    // cut. `isZone` is true for a child zone that this server also serves.
     for (let cut = owner; cut.length > after.apex.length; cut = parentName(cut)!) {
+      // NS and DS records belong to the parent side of their own cut.
       if (cut === owner && isDelegation) continue;
 
       const servers = after.rrset(cut, Type.NS)?.rdatas ?? [];

@@ -39,7 +39,11 @@ import { type Prepared, type PreparedChanges, prepareTransaction } from "./prepa
 export interface Commits {
   /** Resolves when the change is served, or refused. Never rejects. */
   commit(apex: string, request: ChangeRequest): Promise<Applied>;
-  /** Runs `work` while no change of the zone is being stored. `settle` stores a pending rebase. */
+  /**
+   * Runs `work` while no change of the zone is being stored. `work` may call `settle`, which
+   * commits an empty change and so stores a pending rebase. A rebase adapts the rows in the store
+   * to an edited zone file (P3 in prepare.ts).
+   */
   alone<T>(apex: string, work: (settle: () => Promise<Applied>) => Promise<T>): Promise<T>;
 }
 
@@ -56,7 +60,10 @@ type Queue = (WaitingRequest | Job)[];
 interface StoredBatch {
   /** One for each request. */
   readonly results: readonly Applied[];
-  /** The version of the store that must be served before the client gets the outcome "done". */
+  /**
+   * The version of the store that must be served before the client gets the outcome "done". Null if
+   * there is nothing to wait for: storing has failed, or the zone has no rows.
+   */
   readonly made: StoredChange | null;
 }
 
@@ -67,6 +74,10 @@ const RECORDS_MAX = 2000;
 /** After conflicts, a change is prepared again for this long. Milliseconds. */
 const CONFLICTS_MS_MAX = 10_000;
 
+/**
+ * The empty change of `settle`. `pin` writes the served serial to the store, if the zone has no
+ * rows yet.
+ */
 const NO_CHANGE: ChangeRequest = {
   serial: null,
   sets: [],
@@ -116,13 +127,18 @@ export function createCommits(context: TransferContext): Commits {
   };
 }
 
-/** Refuses a change before it is stored if the server could not serve it. A small deletion is always made. */
+/**
+ * Refuses a change before it is stored if the server lacks the memory to serve it. A small deletion
+ * is always made.
+ */
 function commitWithinBudget(apex: string, request: ChangeRequest, commit: () => Promise<Applied>) {
   const { sets, records } = request;
   const volume = measureVolume([
     ...sets,
     ...records.map((record) => ({ ...record, rdatas: [record.rdata] })),
   ]);
+  // `order.need` is the estimated memory of the change, which `withWork` requests before it calls
+  // `commit`.
   const order = orderChange(apex, estimateChange(volume));
 
   const addsRecords = sets.some(({ rdatas }) => rdatas.length > 0) || records.some(isAddition);
@@ -138,7 +154,10 @@ function commitWithinBudget(apex: string, request: ChangeRequest, commit: () => 
 
 const isAddition = (record: ResourceRecord): boolean => record.class === Class.IN;
 
-/** Takes the requests for one transaction from the front of the queue. */
+/**
+ * Takes the requests for one transaction from the front of the queue. It stops before a `Job`,
+ * which is a function, and at the limits of a transaction.
+ */
 function takeBatch(queue: Queue): WaitingRequest[] {
   const batch: WaitingRequest[] = [];
   let recordCount = 0;
@@ -148,7 +167,8 @@ function takeBatch(queue: Queue): WaitingRequest[] {
     if (batch.length > 0 && recordCount > RECORDS_MAX) break;
 
     batch.push(queue.shift() as WaitingRequest);
-    // A later request of the same transaction would not see the rows of `also`.
+    // `also` holds other rows of the store that are written with this request. A later request of
+    // the same transaction would not see them.
     if (also !== undefined) break;
   }
   return batch;
@@ -163,11 +183,13 @@ async function commitBatch(
   const requests = batch.map(({ request }) => request);
   const { results, made } = await storeOrRefuse(context, apex, requests);
 
+  // All requests of the batch share one wait.
   let served: Promise<readonly Unserved[]> | undefined;
   for (const [i, { request, resolve }] of batch.entries()) {
     const result = results[i]!;
     if (result.isChange) reportChange(context, apex, request, result);
 
+    // A pin only stores the serial that is already served, so it need not wait.
     const isOnlyPin = request.pin === true && !result.isChange;
     const mustBeServed = result.outcome === "done" && !request.dryRun && !isOnlyPin;
     if (made !== null && mustBeServed) {
@@ -187,6 +209,8 @@ function reportChange(
   context.count(COUNTER_UPDATE_APPENDED);
   context.log.info({ zone: apex, serial, ...request.by, warnings }, "zone updated");
 
+  // `aliases` has the names that no longer resolve, which ALIAS records may point to. `repointed`
+  // has the names whose CNAME or ALIAS has changed.
   if (aliases) context.report({ kind: "names-ended", apex, aliases });
   // If the steering changes with the records, the control thread would still review the old steering.
   if (repointed && request.steered === undefined)
@@ -235,8 +259,10 @@ function refuseNonPrimary(context: TransferContext, zone: WantedZone | undefined
 }
 
 /**
- * Prepares and submits the transaction until it is committed. A claim or a rebase is a transaction of its own,
- * after which the changes are prepared again. Rejects with a message for the client.
+ * Prepares and submits the transaction until it is committed. A claim or a rebase (see prepare.ts)
+ * is a transaction of its own, after which the changes are prepared again. The loop ends when the
+ * changes are committed, when they write nothing and the store is known to be up to date, or after
+ * the deadline. It then rejects with a message for the client.
  */
 async function storeWithRetries(
   context: TransferContext,
@@ -245,9 +271,13 @@ async function storeWithRetries(
 ): Promise<StoredBatch> {
   const { storeLog } = context;
   let deadline = performance.now() + CONFLICTS_MS_MAX;
+  // `storeLog.confirm` has run, so this server's store has every change that any server had
+  // acknowledged.
   let isConfirmed = false;
 
   for (let tries = 0; ; tries += 1) {
+    // The basis says which file and which version of the store the served zone was made from. A
+    // string is the reason why it is unknown.
     const basis = (await context.basisOf(apex)) ?? "the control thread was restarted: try again";
     const zone = context.zoneOf(apex);
     if (typeof basis === "string") throw new Error(basis);
@@ -255,6 +285,8 @@ async function storeWithRetries(
 
     const prepared = prepareTransaction(context, zone, basis, requests);
     if (prepared.kind === "behind") {
+      // `trouble` is the reason why the latest rows cannot be served, so another try would not
+      // help.
       if (basis.trouble !== undefined) throw new Error(basis.trouble);
     } else if (prepared.transaction.writes.length > 0) {
       const sentAt = performance.now();
@@ -272,11 +304,15 @@ async function storeWithRetries(
       if (isConfirmed) return finishBatch(apex, prepared, null);
       await storeLog.confirm();
       isConfirmed = true;
+      // If the confirmation has brought no newer version, the results stand. Otherwise prepare
+      // again.
       if (context.store.head().version === prepared.transaction.base)
         return finishBatch(apex, prepared, null);
       continue;
     }
 
+    // Reached after a conflict, a claim or a rebase, or if the served zone is behind the store. At
+    // least three tries are made.
     if (tries > 1 && performance.now() > deadline)
       throw new Error(explainTimeout(context, prepared));
     // A random pause keeps two writers from conflicting again and again.
@@ -313,9 +349,9 @@ function finishBatch(
   if (!incrementsSerial) return { results, made };
 
   // Other servers may have raised the serial meanwhile, so only the store knows the result of each increment.
-  let next = 0;
+  let counterIndex = 0;
   const withSerial = (result: Applied): Applied =>
-    result.isChange ? { ...result, serial: committed!.counters[next++]! } : result;
+    result.isChange ? { ...result, serial: committed!.counters[counterIndex++]! } : result;
   return { results: results.map(withSerial), made };
 }
 
@@ -330,6 +366,7 @@ async function awaitServed(
     .catch((error) => [{ name: "the other servers", reason: reasonOf(error), isAbsent: false }]);
 
   for (const { name: server, reason, isAbsent } of unserved) {
+    // `isAbsent` marks a server that cannot be reached, which is no error.
     if (!isAbsent) log.error({ zone, server, reason }, "an accepted update is not in service yet");
   }
   return unserved;

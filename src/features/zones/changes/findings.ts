@@ -40,7 +40,8 @@ export function limitWarnings(warnings: readonly string[]): readonly string[] {
 }
 
 /**
- * These findings are reported at the line of a record, but concern its target or its whole name.
+ * These findings are reported at the line of a record, but concern its target or its whole name. So
+ * they are kept even for the ignored RRset.
  */
 const NOT_OF_RRSET: ReadonlySet<FaultKey> = new Set(["ZONE_GLUE_MISSING", "ZONE_TYPES_CUT"]);
 /** The records of an excerpt have no lines. Those of the ignored RRset get this one, which marks their findings. */
@@ -48,7 +49,8 @@ const IGNORED_LINE = 1;
 
 /**
  * Lists the warnings that the zone has after the change but not before, except those about the
- * RRset `ignored`.
+ * RRset `ignored`. `changed` has the changed owner names. `steeredAt` returns the steered names
+ * that matter for the given owners.
  */
 export function listNewCheckWarnings(
   [before, after]: readonly [UpdateView, UpdateView],
@@ -105,6 +107,7 @@ function listExcerptOwners(view: UpdateView, changed: readonly Uint8Array[]): Ui
 
   for (const owner of changed) addWithAncestors(lowerName(owner));
 
+  // `TARGET_AT` has the types whose data names a target that the check looks up, such as MX.
   const setsWithTargets = [...owners.values()].flatMap((owner) =>
     view.types(owner).flatMap((type) => (TARGET_AT.has(type) ? view.rrset(owner, type)! : [])),
   );

@@ -46,6 +46,7 @@ export async function flushZone(
 
   try {
     return await commits.alone(apex, async (settle) => {
+      // The stamp is taken first, so that `rewriteZoneFile` notices any later edit of the file.
       const stamp = readFileStamp(zone.file);
       const head = await awaitServedHead(context, zone, settle);
       if (typeof head === "string") return head;
@@ -56,6 +57,7 @@ export async function flushZone(
 
       context.count(COUNTER_UPDATE_FLUSHED);
       context.log.info({ zone: apex, serial: head.serial }, "updates written to the file");
+      // The rebase deletes the rows that the file now contains.
       await settle();
       return null;
     });
@@ -70,6 +72,7 @@ export async function flushZone(
  * to write.
  */
 function isInFile({ store }: TransferContext, apex: string, { file, serial }: ZoneHead): boolean {
+  // The zone has no rows in the store, so it has no changes.
   if (file === null) return true;
 
   const firstRows = store.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 });
@@ -77,8 +80,9 @@ function isInFile({ store }: TransferContext, apex: string, { file, serial }: Zo
 }
 
 /**
- * Waits until the zone is served from its current file and all its rows, and returns its head in
- * the store. Returns the reason as a string if that fails.
+ * Waits until the zone is served from its current file and all its rows, and returns its head: the
+ * serial, and the digest of the file, as the store has them. Returns the reason as a string if that
+ * fails. `settle` stores a pending rebase.
  */
 async function awaitServedHead(
   { store, storeLog, basisOf }: TransferContext,
@@ -86,6 +90,7 @@ async function awaitServedHead(
   settle: () => Promise<unknown>,
 ): Promise<ZoneHead | string> {
   const scope = zoneScope(apex);
+  // The basis says which file and which rows the served zone was made from.
   const initialBasis = await basisOf(apex);
   if (typeof initialBasis === "string") return initialBasis;
   if (initialBasis?.rebase !== undefined) await settle();
@@ -99,7 +104,8 @@ async function awaitServedHead(
   const basis = await basisOf(apex);
   if (typeof basis === "string") return basis;
 
-  // An edit that has not been loaded must not be overwritten (F2).
+  // An edit that has not been loaded must not be overwritten (F2). `isStale` means that the file
+  // was edited and then refused.
   const isServed = basis?.file === head.file.digest && !basis.isStale && basis.rebase === undefined;
   return isServed
     ? head
@@ -143,6 +149,7 @@ async function rewriteZoneFile(
     writer.commit();
     return true;
   } finally {
+    // Removes the temporary file, unless it was committed.
     writer.discard();
   }
 }

@@ -25,10 +25,15 @@ export interface ChangeContext {
   readonly zone: WantedZone;
   /** The records have the signatures of another signer. */
   readonly isSigned: boolean;
+  /** The zones directly or further below this one that this server also serves. */
   readonly children: Children;
+  /** Reads the names of all served zones, to follow CNAME and ALIAS targets. */
   readonly served: Zones;
   readonly log: Log;
-  /** Returns why the table has no room for the difference, or null. */
+  /**
+   * Returns why the table has no room for the difference, or null. With `isKept`, the room is no
+   * longer free for later changes of the transaction.
+   */
   readonly takeRoom: (diff: ZoneDiff, isKept: boolean) => string | null;
 }
 
@@ -115,6 +120,7 @@ export function withDiff(view: UpdateView, { removed, added }: ZoneDiff): Update
 /** Leaves the SOA out of a difference if only its serial has changed, which the requester has not asked for. */
 export function withoutSerial({ removed, added }: ZoneDiff): ZoneDiff {
   const findSoa = (sets: readonly RRset[]) => sets.find(({ type }) => type === Type.SOA) ?? null;
+  // `baseOf` is a digest that ignores the serial of a SOA.
   if (baseOf(findSoa(removed)) !== baseOf(findSoa(added))) return { removed, added };
 
   const dropSoa = (sets: readonly RRset[]) => sets.filter(({ type }) => type !== Type.SOA);

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Turns the waiting changes of one zone into one transaction of the store.
+ * Turns the waiting changes of one zone into one transaction of the store. The store keeps each
+ * changed RRset as a row, which overrides the zone file. The table is the served form of file and
+ * rows together. Its `basis` says which file and which version of the store it was made from, and
+ * the `head` is what the store has now.
  *
  * Invariants
  *   P1  Each change sees the changes before it, and is made as a whole or not at all.
@@ -101,10 +104,16 @@ function prepareFromSnapshot(
   const { store, storeLog } = context;
   const { zone, basis } = snapshot;
   const scope = zoneScope(zone.apex);
+  // `head.version` is the last version of the store that changed this zone. `base` below is that of
+  // the whole store.
   const head = readZoneHead(store, scope);
   const { version: base, resets } = store.head();
   const { revision } = basis;
+  // The transaction is valid only against this version of the store and, in a cluster, this
+  // revision of the configuration.
   const conditions = revision === undefined ? { base } : { base, revision };
+  // The table is newer than this snapshot of the store, or (next line) was made before a reset of
+  // the store. Both also count as `TableBehind`, so that the caller tries again.
   if (basis.version > head.version) throw new TableBehind();
   if (basis.version > 0 && basis.resets !== resets) throw new TableBehind();
 
@@ -130,6 +139,7 @@ function prepareFromSnapshot(
   const accepted = requests.filter(({ dryRun }, i) => !dryRun && results[i]!.outcome === "done");
   const writes = stored.writes();
   const changeCount = results.filter(({ isChange }) => isChange).length;
+  // A `pin` asks to store the serial even if no record changes.
   const isPinned = !changeContext.isSigned && accepted.some(({ pin }) => pin);
   if (head.file === null && (changeCount > 0 || isPinned)) {
     // The first rows of a zone record the file that they belong to.
@@ -151,6 +161,8 @@ function openForChanges(
   head: ZoneHead,
 ) {
   const header = sourceZone(table, root, nameFromText(zone.apex)!);
+  // If the zone has no rows, the table must have been made without rows (`counter` is null).
+  // Otherwise it must come from the file that the rows belong to.
   const isOtherFile = head.file === null ? basis.counter !== null : head.file.digest !== basis.file;
   if (header === null || isOtherFile) throw new TableBehind();
 
@@ -227,15 +239,18 @@ function raiseSerial(
 }
 
 /**
- * Whether a row that `also` reads or writes has changed since it was prepared. If none has, its rows can join
- * a transaction that is based on the present version of the store.
+ * `also` has other rows of the store that a request brings along. Returns whether a row that it
+ * reads or writes has changed since it was prepared. If none has, its rows can join a transaction
+ * that is based on the present version of the store.
  */
 function isOutdated(store: StoreReader, also: Transaction, revision: number | undefined): boolean {
   const { base, reads, writes } = also;
+  // It was prepared under another revision of the configuration.
   if (revision !== undefined && (also.revision ?? revision) !== revision) return true;
 
   const { version } = store.head();
   if (base === version) return false;
+  // Its base is unknown here, or so old that the store has forgotten the deletions since.
   if (base > version || base < horizonOf(version)) return true;
 
   const isChanged = (range: Range): boolean => {
@@ -251,8 +266,9 @@ const CLAIM_KEY = "claim";
 const CLAIM_MS = 60_000;
 
 /**
- * Returns the transaction by which this server claims a large rebase, or null if it has the claim. Without
- * claims, each server of a cluster would put its own copy of the rebase into the log.
+ * Returns the transaction by which this server, `name`, claims a large rebase, or null if it has
+ * the claim. Throws `TableBehind` while another server has it. Without claims, each server of a
+ * cluster would put its own copy of the rebase into the log.
  */
 function claimRebase(
   store: StoreReader,
@@ -283,6 +299,7 @@ function prepareRebase(scope: string, basis: ZoneBasis): Omit<Transaction, "base
     dropped === "all"
       ? [{ kind: "clear", scope, prefix: RRSET_KEYS }]
       : dropped.map((key) => ({ kind: "put", scope, key, value: null }));
+  // The notes of a rollout and the claim are no longer needed.
   const cleanup = [STAGED_KEYS, CLAIM_KEY].map(
     (prefix): Write => ({ kind: "clear", scope, prefix }),
   );

@@ -50,6 +50,7 @@ export function reviewHarms(
 ): Harms {
   const changed = withoutSerial(diff);
   const changedSteering = diffSteeredNames(before.steering.names, after.steering.names);
+  // The owners whose steering changes.
   const resteered = Array.from(changedSteering, ([owner]) => owner);
   if (resteered.length === 0 && onlyReplacesValues(changed)) return NO_HARMS;
 
@@ -68,6 +69,8 @@ export function reviewHarms(
   };
 
   const { harms, aliases, repointed: allRepointed } = reviewRecords(changed, resteered, zone);
+  // `ends` has the end of a CNAME or ALIAS chain before and after the change. A new end that is
+  // unknown cannot be judged.
   const repointed = allRepointed.filter(({ ends }) => !("unknown" in ends[1]));
   return {
     harms,
@@ -77,7 +80,10 @@ export function reviewHarms(
   };
 }
 
-/** Whether a name that had an address becomes a CNAME or ALIAS whose target does not exist. */
+/**
+ * Whether a name that had an address becomes a pointer, that is a CNAME or ALIAS, whose target does
+ * not exist.
+ */
 function addsDanglingTarget({ added }: ZoneDiff, zone: ChangedZone): boolean {
   const recordsBefore = zone.versions[0](zone.apex)!;
   const review = new RecordReview(zone);
@@ -88,7 +94,10 @@ function addsDanglingTarget({ added }: ZoneDiff, zone: ChangedZone): boolean {
   return review.result().harms.length > 0;
 }
 
-/** Lists the warnings of `azimuth check` that the change causes, except those on the RRset of `hidden`. */
+/**
+ * Lists the warnings of `azimuth check` that the change causes. `hidden` is the tolerated refusal
+ * of an RRset below a zone cut; warnings on that RRset are left out.
+ */
 export function listNewFindings(
   { before, after, diff }: PendingChange,
   hidden: ChangeResult | null,
@@ -114,7 +123,10 @@ function onlyReplacesValues({ removed, added }: ZoneDiff): boolean {
   return removed.length === added.length && added.every(isReplaced);
 }
 
-/** Returns the function by which the review reads a name. The last two arguments describe a changed version. */
+/**
+ * Returns the function by which the review reads a name. The last two arguments are given for the
+ * version after the change: the difference, and whether the steering changes.
+ */
 function createNameReader(
   stored: StoredZone,
   { view, steering }: ZoneVersion,

@@ -68,11 +68,17 @@ export interface StoredZone extends UpdateView {
 
 export interface StoredZoneInput {
   readonly table: TableViews;
+  /** The zone in the table. `aliases` has one entry for each ALIAS target and address type. */
   readonly header: ZoneHeader & { readonly aliases?: readonly string[] | undefined };
   readonly store: StoreReader;
+  /** The part of the store that has the rows of this zone. */
   readonly scope: string;
+  /** The serial of the zone and the file that its rows belong to, as the store has them. */
   readonly head: ZoneHead;
-  /** The table has this version of the zone, or a later one. */
+  /**
+   * The table has this version of the zone, or a later one. `staged` is the digest of a new zone
+   * file that is being rolled out, if any.
+   */
   readonly basis: Pick<ZoneBasis, "version" | "staged">;
 }
 
@@ -88,6 +94,7 @@ interface OwnerState {
    * file that the row replaces.
    */
   readonly bases: ReadonlyMap<number, string>;
+  /** The types that the pending changes add, replace or remove. */
   readonly changed: Set<number>;
   /** Types that were looked up; Type.ANY if all were. */
   readonly read: Set<number>;
@@ -96,7 +103,9 @@ interface OwnerState {
 export function openStoredZone(input: StoredZoneInput): StoredZone {
   const { table, header, scope, head, basis } = input;
   const { apex } = header;
+  // The names that were looked up so far, by the key prefix of their rows.
   const owners = new Map<string, OwnerState>();
+  // Returns the state of a name, and records that `type` was read.
   const lookUpOwner = (name: Uint8Array, type: number): OwnerState => {
     const prefix = ownerKeys(name);
     const owner = owners.get(prefix) ?? readOwner(input, name, prefix);
@@ -107,6 +116,8 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
 
   let isSerialRead = false;
   let aliasesAdded = 0;
+  // A read of the whole zone takes its names from the table, so the table must have every row. The
+  // result then depends on any change of the zone, and every change writes the serial.
   const noteWholeZoneRead = (): void => {
     if (basis.version !== head.version) throw new TableBehind();
     isSerialRead = true;
@@ -124,6 +135,8 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
 
       const isBelow = (name: Uint8Array): boolean =>
         name.length > top.length && isSubdomain(name, top);
+      // The names that were looked up come first, because pending changes may have added them. A
+      // name may be yielded twice.
       yield* [...owners.values()].map(({ name }) => name).filter(isBelow);
       for (const ref of header.shardRefs) {
         for (const labels of readNames(table, ref)) {
@@ -165,6 +178,7 @@ function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): Ow
   const stored = new Map(wholeNode(table, header, name)?.rrsets);
   const bases = new Map<number, string>();
 
+  // Version 0 means that the zone has no rows.
   for (const { key, value, version } of head.version === 0 ? [] : store.range(scope, prefix)) {
     // A rebase has deleted this row, so the RRset of the zone file applies again, and only the
     // table has it (R3 in zone-rows.ts).
@@ -173,6 +187,7 @@ function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): Ow
       continue;
     }
 
+    // Any other row without a value counts as a deleted RRset.
     const { base, ...rrset } =
       value === null
         ? { ...nameOfKey(key), ttl: 0, rdatas: [], base: "" }
@@ -182,6 +197,7 @@ function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): Ow
     else stored.set(rrset.type, rrset);
   }
 
+  // The serial has a row of its own, which overrides that in the SOA.
   const soa = stored.get(Type.SOA);
   if (soa !== undefined && head.file !== null) {
     stored.set(Type.SOA, { ...soa, rdatas: [soaWithSerial(soa.rdatas[0]!, head.serial)] });
@@ -201,6 +217,8 @@ function listWrites(input: StoredZoneInput, owners: readonly OwnerState[]): Writ
   const puts = owners.flatMap((owner) => listOwnerWrites(input, owner));
   if (puts.length === 0) return [];
 
+  // The TTLs of the file's RRsets that get their first row. A base is only a digest, so a later
+  // merge with an edited file needs them.
   const baseTtls = owners.flatMap(({ changed, bases, stored }) =>
     [...changed].flatMap((type) => (bases.has(type) ? [] : (stored.get(type)?.ttl ?? []))),
   );
@@ -214,11 +232,13 @@ function listOwnerWrites(
   return [...changed].flatMap((type) => {
     const before = stored.get(type) ?? null;
     const after = now.get(type) ?? null;
-    // The serial has a row of its own.
+    // No row is needed for a SOA in which only the serial changes, because the serial has a row of
+    // its own. Nor for an RRset that was added and removed again.
     if ((type === Type.SOA || after === null) && baseOf(before) === baseOf(after)) return [];
 
     const base = bases.get(type) ?? baseOf(before);
     const put = putRRset(scope, { ...(after ?? { owner, type, ttl: 0, rdatas: [] }), base });
+    // During the rollout of a new zone file, also note which RRset the change has replaced.
     return staged === undefined ? put : [put, ...putStaged(store, put, staged, baseOf(before))];
   });
 }

@@ -80,7 +80,8 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
     }
 
     // A follower forwards the update to its cluster (RFC 2136 §6), whose reply is already signed
-    // for the client.
+    // for the client. Only a follower has `passUpdate`. The `true` of `send` marks the last message
+    // of the reply.
     const clusterReply = context.passUpdate && (await context.passUpdate(asked.job.request.octets));
     if (clusterReply) return void (await asked.job.send(clusterReply, true));
 
@@ -93,15 +94,21 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
 
     if (diff && [...diff.removed, ...diff.added].some(concernsSigning))
       context.report({ kind: "updated", apex, targets: listAliasTargets(diff.added) });
+    // `job.follower` names the follower that has forwarded the update. `isSaved` means stored, but
+    // not served yet. The null says that nothing was denied.
     if (asked.job.follower !== undefined && (isChange || isSaved))
       auditUpdate(context, asked, apex, null);
 
+    // `denial` is the reason why `guard` has refused the update, or null. Despite its name,
+    // `refuse` also sends NOERROR.
     const denial = reportDenial();
     await (denial === null ? refuse(rcode) : refuse(Rcode.REFUSED, PROHIBITED, denial));
   };
 }
 
 function buildChangeRequest(context: TransferContext, asked: Asked): ChangeRequest {
+  // In an UPDATE, the answer section has the prerequisites, and the authority section the changes
+  // (RFC 2136 §2).
   const { answers, authorities } = asked.message;
   const by = { key: identifyRequestSender(context, asked).key, from: formatSenderAddress(asked) };
   const author = { by: nameWithFollower(`key ${by.key}`, asked.job.follower) };

@@ -38,14 +38,19 @@ export interface OwnerPlace {
 
 export interface Matcher {
   /**
-   * A match must begin before the apex. Otherwise a part of the zone's name would match every name.
+   * Whether the owner name contains the text. A match must begin before the apex. Otherwise a part
+   * of the zone's name would match every name.
    */
   inName(owner: OwnerPlace): boolean;
-  /** `at` is the offset of an RRset's template, which holds its records in wire format. */
+  /**
+   * Whether the data of any record of an RRset contains the text. `at` is the offset of the RRset's
+   * template, which holds its records in wire format.
+   */
   inData(views: TableViews, at: number, owner: OwnerPlace): boolean;
   inText(text: string): boolean;
 }
 
+/** ASCII codes, and the first octet of a compression pointer (RFC 1035 §4.1.4). */
 const [SPACE, DOT, ZERO, BACKSLASH, POINTER] = [0x20, 0x2e, 0x30, 0x5c, 0xc0];
 
 /** The types whose RDATA ends in a name, and the count of 16-bit numbers before that name. */
@@ -59,21 +64,27 @@ const NUMBERS_BEFORE_NAME: ReadonlyMap<number, number> = new Map([
 ]);
 
 export function createMatcher(find: string, apex: Uint8Array): Matcher {
+  // Quotes around the whole text are dropped.
   const searchText = find.replace(/^"(.+)"$/s, "$1").toLowerCase();
   // A non-ASCII text is also searched in its Punycode form.
   const texts = [searchText, ...(isAscii(searchText) ? [] : [domainToASCII(searchText)])].filter(
     (text) => text !== "",
   );
+  // A needle is a search text as octets. Only ASCII is compared without case, so a non-ASCII text
+  // is also searched as it was typed.
   const needles = [...texts, ...(isAscii(find) ? [] : [find])].map(textToNeedle);
   const [mayBeV4, mayBeV6] = [/^[\d.]+$/.test(searchText), /^[\da-f:.]+$/.test(searchText)];
 
   const buffer = new Uint8Array(RDATA_SIZE_MAX + NAME_SIZE_MAX);
+  // Whether a needle occurs in `buffer[from, end)` and begins before the offset `before`.
   const inBuffer = (from: number, end: number, before = end): boolean => {
     for (const needle of needles) if (contains(buffer, from, end, before, needle)) return true;
     return false;
   };
   const inText = (text: string): boolean =>
     texts.some((needle) => text.toLowerCase().includes(needle));
+  // The apex matches only `@` or its whole name, with or without the final dot. The buffer gets
+  // ".example.org.", and `size` is the length without the first dot.
   const matchesApex = (): boolean => {
     buffer.set(apex);
     const size = replaceLengthsWithDots(buffer, 0) - 1;
@@ -89,11 +100,13 @@ export function createMatcher(find: string, apex: Uint8Array): Matcher {
       if (size === 0) return matchesApex();
       for (let i = 0; i < size; i += 1) buffer[i] = octets[at + i]!;
       for (let i = 0; i < apex.length; i += 1) buffer[size + i] = apex[i]!;
+      // The buffer now gets a text such as ".www.example.org.". Offset 1 skips its first dot.
       return inBuffer(1, replaceLengthsWithDots(buffer, 0), size);
     },
     inData(views, at, owner) {
       const { u8, u16 } = views;
       const firstRecord = at + layout.RRSET_SIZE;
+      // A record begins with a two-octet pointer to its owner, followed by its type.
       const type = get16(u8, firstRecord + 2);
       if ((type === Type.A && !mayBeV4) || (type === Type.AAAA && !mayBeV6)) return false;
 
@@ -105,12 +118,15 @@ export function createMatcher(find: string, apex: Uint8Array): Matcher {
         return rdatas.some((rdata) => inText(rdataToText(type, rdata)));
       }
 
+      // Write the data of each record into the buffer as text, and search it. The records follow
+      // each other, so each begins at the `end` of the previous one.
       for (
         let recordsLeft = u16[(at + layout.RRSET_COUNT) >> 1]!, end = firstRecord;
         recordsLeft > 0;
         recordsLeft -= 1
       ) {
         const rdataStart = end + RR_FIXED_SIZE;
+        // RDLENGTH is in the two octets before the data.
         end = rdataStart + get16(u8, rdataStart - 2);
         let size = 0;
         if (type === Type.AAAA && ipv6Text(u8, rdataStart).includes(searchText)) return true;
@@ -147,6 +163,7 @@ function textToNeedle(text: string): Uint8Array {
   const written = new TextEncoder().encode(text);
   const octets: number[] = [];
   for (let i = 0; i < written.length; i += 1) {
+    // -1 if no valid escape, such as `\.` or `\032`, begins here.
     const escaped = written[i] === BACKSLASH ? escapedOctet(written, i + 1, written.length) : -1;
     octets.push(escaped < 0 ? written[i]! : escaped);
     if (escaped >= 0) i += escapeSize(written[i + 1]!);
@@ -166,6 +183,7 @@ function contains(text: Uint8Array, from: number, end: number, before: number, n
     let matchedCount = 0;
     for (; matchedCount < needle.length; matchedCount += 1) {
       const octet = text[at + matchedCount]!;
+      // 0x41 to 0x5a are A to Z, and adding 0x20 gives the lower case.
       if ((octet >= 0x41 && octet <= 0x5a ? octet + 0x20 : octet) !== needle[matchedCount]) break;
     }
     if (matchedCount === needle.length) return true;
@@ -190,6 +208,7 @@ function replaceLengthsWithDots(buffer: Uint8Array, at: number): number {
 function putNumber(buffer: Uint8Array, to: number, value: number, separator: number): number {
   buffer[to] = separator;
   let end = to + 2;
+  // Count the digits, and then write them from the last to the first.
   for (let limit = 10; limit <= value; limit *= 10) end += 1;
   for (let at = end - 1, rest = value; at > to; at -= 1, rest = (rest / 10) | 0)
     buffer[at] = ZERO + (rest % 10);
@@ -220,6 +239,7 @@ function putName(
   owner: OwnerPlace,
   apex: Uint8Array,
 ): number {
+  // Copy the labels up to the root label or a compression pointer. A pointer is then expanded.
   let end = at;
   while (u8[end]! > 0 && u8[end]! < POINTER) end += 1 + u8[end]!;
   for (let i = 0; i <= end - at; i += 1) buffer[to + i] = u8[at + i]!;

@@ -111,10 +111,17 @@ const setParams = {
   type: "Mnemonic of an RR type, or TYPEnnn.",
 };
 
-/** The fields that all reading routes share. */
+/**
+ * The fields that all reading routes share. `role` is the role that the caller needs, and `rights`
+ * the access to the zone in the path. `tagOf: "own"` means that the handler deals with ETags
+ * itself.
+ */
 const readRouteFields = { method: "GET", role: "read", rights: "read", tagOf: "own" } as const;
 
-/** The fields that all routes for changes share. */
+/**
+ * The fields that all routes for changes share. `rights` is only "read", because the handler checks
+ * the right to write each RRset (`refuseWrite`).
+ */
 export const changeRouteFields = {
   role: "operate",
   rights: "read",
@@ -322,10 +329,13 @@ function applyChanges(
   updateClass?: number,
 ): Reply | Promise<Reply> {
   return withApex(request, async (apex) => {
+    // Undefined if any serial will do. An object is the reply to an invalid header.
     const serial = parseIfMatchSerial(request.ifMatch);
     if (typeof serial === "object") return serial;
 
     const replacesSets = updateClass === undefined;
+    // A lenient request gets warnings, not errors, for likely mistakes and for sets that a
+    // delegation hides.
     const isLenient = replacesSets && !PREFERS_STRICT.test(request.prefer ?? "");
     const parsed = await parseRecordSets(changes, nameFromText(apex)!, nameField, isLenient);
     if ("errors" in parsed) return errorsReply("A record is not valid.", parsed.errors);
@@ -349,7 +359,8 @@ function applyChanges(
     });
     if (result === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
 
-    // A client that uses tags needs the new ones for its next change, even if this one is not served yet.
+    // A client that uses tags needs the new ones for its next change, even if this one is saved but
+    // not served yet (`isSaved`).
     const needsTags = expected.length > 0 && (result.outcome === "done" || result.isSaved);
     const tags = needsTags ? await computeTags(changes, parsed.sets) : undefined;
     if (result.outcome !== "done")
@@ -383,6 +394,7 @@ function refusalReply(
   if (harms !== undefined) return errorsReply(`${result.reason}.`, harms, 422);
 
   const errors = locateRefusal(result, changes, nameField);
+  // The third argument is `reasons`, of which this problem has none.
   return problemReply(status, `${result.reason}.`, undefined, errors, tags);
 }
 
@@ -404,6 +416,7 @@ function locateRefusal(
   const key = about.set && rrsetKey(about.set);
   const isCandidate = (change: Change): boolean =>
     key === undefined ? change.data.length > 0 : rrsetKey(parseSetKey(change)) === key;
+  // The last one counts, because a request may delete an RRset and then give its new records.
   const index = changes.findLastIndex(isCandidate);
   if (index < 0) return undefined;
 
@@ -418,6 +431,7 @@ async function computeTags(changes: readonly Change[], sets: readonly RRset[]): 
   return changes.map((change) => tags.get(rrsetKey(parseSetKey(change)))!);
 }
 
+/** Splits RRsets into the records of an UPDATE, which `updateClass` adds (IN) or removes (NONE). */
 function toSingleRecords(
   sets: readonly RRset[],
   updateClass: number,

@@ -30,6 +30,7 @@ type RecordCall = Call<{
   readonly dryRun?: true;
   readonly force?: true;
 }>;
+/** The server's reply to a change of records. */
 type Version = z.infer<typeof zoneVersionShape>;
 
 export function runRecordList(call: RecordCall): Outcome | Promise<Outcome> {
@@ -40,6 +41,7 @@ export function runRecordList(call: RecordCall): Outcome | Promise<Outcome> {
   const { type, find } = call.options;
   const search = find ? { find, limit: "1000" } : null;
   const query = new URLSearchParams({ ...(name && { name }), ...(type && { type }), ...search });
+  // Only the search route can filter by text.
   const path = `${zonePath(zone)}/${find ? "search" : "records"}?${query}`;
   return withServer(call, (server) => printAllPages(server, path));
 }
@@ -53,6 +55,7 @@ async function printAllPages(server: ServerContext, firstPath: string): Promise<
     const sets = recordSetShape.array().safeParse(reply.document).data;
     if (sets === undefined) return printUnreadable(server);
 
+    // A set without data is a steered name, which the search also returns.
     if (server.json) allSets.push(...sets.filter(({ data }) => data.length > 0));
     else server.terminal.out(sets.flatMap(formatRecordLines).join(""));
     path = reply.next;
@@ -84,6 +87,7 @@ export const runRecordAdd = (call: RecordCall) =>
 
 export function runRecordRemove(call: RecordCall): Outcome | Promise<Outcome> {
   const body = buildRequestBody(call);
+  // Removing a record that does not exist makes the exit code 1.
   const code = ({ unchanged }: Version) => (unchanged ? exitCodes.NEGATIVE : exitCodes.GOOD);
   return withSetPath(call, (server, path) =>
     body.data.length === 0
@@ -93,6 +97,7 @@ export function runRecordRemove(call: RecordCall): Outcome | Promise<Outcome> {
 }
 
 function buildRequestBody({ args, options: { ttl } }: RecordCall) {
+  // The data follow the three arguments zone, name and type.
   return { data: args.slice(3), ...(ttl !== undefined && { ttl: Number(ttl) }) };
 }
 
@@ -124,12 +129,15 @@ export function makeNameAbsolute(written: string, zone: string): string | null {
   const parsedName = nameFromText(written);
   if (parsedName === null) return null;
 
+  // A zone of one label is the exception: in the zone `lan`, the name `lan` means `lan.lan.`.
   const endsInZone =
     isSubdomain(parsedName, origin) &&
     (parsedName.length > origin.length || labelCount(origin) > 1);
+  // A final dot that is not escaped also makes the name absolute.
   return endsInZone || /(?<!\\)\.$/.test(written) ? written : `${written}.${nameToText(origin)}`;
 }
 
+/** Sends a change of records, prints the reply, and resolves with the exit code. */
 function sendChange(
   { options }: RecordCall,
   server: ServerContext,
@@ -142,6 +150,7 @@ function sendChange(
       const { zone, serial, servedSerial = serial, unchanged } = version;
       server.terminal.err(warningsText(version.warnings));
 
+      // Only `record remove` chooses its own exit code.
       const isRemoval = question.code !== undefined;
       if (unchanged)
         return isRemoval ? "There is no such record.\n" : "The zone already has these records.\n";
@@ -159,6 +168,8 @@ export function formatRecordDifference(
   { removed = [], added = [] }: Version,
   colour: boolean,
 ): string {
+  // Returns the lines of `sets` that `others` lack, so that the unchanged records of a changed
+  // RRset are not shown.
   const onlyIn = (sets: readonly RecordSet[], others: readonly RecordSet[]): string[] => {
     const otherLines = new Set(others.flatMap(formatRecordLines));
     return sets

@@ -3,8 +3,9 @@
  * Searches the records of a zone for editors such as the console. It returns one page: sorted by
  * name, filtered by text, name or type, and including the steered names.
  *
- * The table is ordered by hash, so each page takes one pass over all names. An index would be
- * faster, but would cost memory and work even while no search runs.
+ * The table is ordered by hash, and keeps the names of a zone in shards, with one node for each
+ * name. So each page takes one pass over all names. An index would be faster, but would cost memory
+ * and work even while no search runs.
  *
  * Invariant
  *   S1  The search yields after each shard, and the table may change meanwhile. So no offset in the
@@ -34,7 +35,9 @@ import { rrsetToRecordSet } from "./records.ts";
 /** The parameters of a search. All names are in the zone, and in lower case. */
 export interface Search {
   readonly apex: Uint8Array;
+  /** The text to find in names, data and policies; "" for no filter. */
   readonly find: string;
+  /** Only this name, and only this type; null for any. */
   readonly name: Uint8Array | null;
   readonly type: number | null;
   /** Includes the records that signing generates. */
@@ -64,8 +67,11 @@ interface Scan {
   readonly source: ZoneHeader;
   /** The version to search: the signed one if DNSSEC records are requested, or else `source`. */
   readonly zone: ZoneHeader;
+  /** The ids of the zone's policies. A steered RRset holds an index into this list. */
   readonly policies: readonly string[];
+  /** Null if no text is searched. */
   readonly matcher: Matcher | null;
+  /** Whether the filters `type` and `dnssec` admit this type. */
   readonly isWanted: (type: number) => boolean;
   /** Whether signing generates the records of this type. */
   readonly isOfSigning: (type: number) => boolean;
@@ -88,10 +94,12 @@ export function* searchRecords(
   const start = currentScan();
   if (start === null) return null;
 
-  // Two extra names are needed: the name of the cursor may have no row left, and one more name
-  // shows that there is another page.
+  // `pageNames` keeps the first names in sort order, beginning at the cursor. Two extra names are
+  // needed: the name of the cursor may have no row left, and one more name shows that there is
+  // another page.
   const pageNames = createFirstNames(apex, after?.owner ?? apex, limit + 2);
   const { shardRefs } = start.zone;
+  // A part is a shard or a piece of the NSEC3 chain. A search for one name reads none of them.
   const partCount = name === null ? countParts(start) : 0;
   for (let i = 0; i < partCount; i += 1) {
     const scan = currentScan();
@@ -162,6 +170,7 @@ function createScanSource(
     return { views, source, zone, policies, matcher, isWanted, isOfSigning, owner };
   };
 
+  // The epoch changes with each publication of the table.
   let [epoch, scan] = [currentEpoch(control), readScan()];
   return () => {
     if (epoch !== currentEpoch(control)) [epoch, scan] = [currentEpoch(control), readScan()];
@@ -172,17 +181,21 @@ function createScanSource(
 /** Offers each matching name of one shard to `pageNames`. */
 function searchShard(scan: Scan, shard: number, pageNames: FirstNames): void {
   const { views, owner } = scan;
+  // A shard is a hash table. Each slot has the offset of a node within the shard, or 0 if it is
+  // empty.
   const count = views.u32[(shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
   const slots = shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
   for (let i = 0; i < count; i += 1) {
     const target = views.u32[(slots + i * layout.SLOT_SIZE + layout.SLOT_TARGET) >> 2]!;
     if (target === 0) continue;
     selectNode(scan, shard + target);
+    // `wants` is the cheaper test: whether the name could still be on the page.
     if (pageNames.wants(owner) && matchTypes(scan, shard, shard + target, null))
       pageNames.take(owner);
   }
 }
 
+/** Points `scan.owner` at the name of this node. */
 function selectNode({ views, owner }: Scan, node: number): void {
   owner.at = labelsAt(views, node);
   owner.size = views.u8[node + layout.NODE_OWNER_SIZE]!;
@@ -210,13 +223,18 @@ function matchTypes(scan: Scan, shard: number, node: number, types: Set<number> 
   for (let i = 0; i < views.u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const flags = views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]!;
+    // For a steered RRset, `data` is the index of its policy. Otherwise it is the offset of its
+    // records in the shard.
     const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
     const policy = (flags & RRSET_FLAG_STEERED) === 0 ? null : scan.policies[data]!;
+    // An ALIAS record is served by a hidden policy, and is shown as the record again.
     const isAlias = policy !== null && isHidden(policy);
     const type = isAlias ? Type.ALIAS : views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
 
     // Signatures match only by their owner name, because any short text occurs in some signature.
     const isSignature = nameMatches && (flags & RRSET_FLAG_SIGNED) !== 0 && isWanted(Type.RRSIG);
+    // If the name does not match, the text is searched in the records, in the target of an ALIAS,
+    // or in the id of the policy.
     const isMatch =
       isWanted(type) &&
       (nameMatches ||
@@ -247,12 +265,15 @@ function readRows(scan: Scan, owner: Uint8Array): (readonly [type: number, row: 
   const shard = zone.shardRefs[ownerShard(zone, owner)]!;
   const node = findNode(views, shard, zone.apex, owner);
   const types = new Set<number>();
+  // Node 0 means that the shard lacks the name, as for an owner in the NSEC3 chain.
   if (node !== 0) {
     selectNode(scan, node);
     matchTypes(scan, shard, node, types);
   }
 
   const chain = findNsec3ByOwner(views, zone, owner).filter(({ type }) => scan.isWanted(type));
+  // The operator's records are read from the source zone, and those that signing generates from the
+  // signed one.
   const [sourceNode, signedNode] = [source, zone].map((header) =>
     wholeNode(views, { ...header, aliases: policies }, owner),
   );

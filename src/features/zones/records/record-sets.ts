@@ -77,12 +77,14 @@ export async function parseRecordSets(
     reportTo(errors),
     reportTo(isLenient ? warnings : errors),
   );
+  // Stop parsing when there are more errors than a reply shows.
   await inSlices(steps, () => {
     if (errors.length > ERRORS_MAX) steps.return(undefined);
   });
   return errors.length > 0 ? { errors } : { sets: [...sets.values()], warnings };
 }
 
+/** Reports a problem in `field` of the RRset at `index` of the request. */
 type Report = (index: number, field: string, detail: string) => void;
 
 /** Fills `sets`, by name and type. It yields after each record, so that other work goes on. */
@@ -108,6 +110,7 @@ function* fillSets(
     }
     if (earlierRdatas.length > 0) {
       const detail = `is given twice with the type ${typeText(type)}: put all its data into one change`;
+      // Data after data are joined, which is a likely mistake. A deletion after data is an error.
       (data.length === 0 ? reportError : reportLikelyMistake)(index, "name", detail);
     }
 
@@ -116,6 +119,7 @@ function* fillSets(
       const parsed = readRecordData(type, text);
       if ("error" in parsed) reportError(index, `data.${i}`, parsed.error);
       else rdatas.push(parsed.rdata);
+      // A `doubt` describes a likely mistake in data that are valid.
       if ("doubt" in parsed) reportLikelyMistake(index, `data.${i}`, parsed.doubt!);
       yield;
     }
@@ -146,4 +150,5 @@ function checkWholeSet(
   if (size > MESSAGE_SIZE_MAX) reportError(index, "data", "does not fit into a DNS message");
 }
 
+/** The types of which a name can have only one record. */
 export const SINGLE_TYPES: ReadonlySet<number> = new Set([Type.CNAME, Type.DNAME, Type.SOA]);

@@ -61,6 +61,8 @@ export function readRecords(
     };
   }
 
+  // Example: the cursor "4 9 www.example.org./1" continues in shard 9 of 2^4, after the A records
+  // of that name. An empty last part means the start of the shard.
   const [bits, shard, after = ""] = cursor.split(" ", 3);
   const isCursorValid = Number(bits) === shardBits && cursor !== "";
   const sets: RecordSet[] = [];
@@ -72,6 +74,8 @@ export function readRecords(
 
     const nodes = [...readShard(table, shardRefs[i]!, apex).values()];
     namesRead += nodes.length;
+    // The table serves an ALIAS as a hidden policy; `restoreAliasNode` turns it back into the
+    // record. Only the first shard skips the keys up to the cursor.
     const keyed = nodes
       .flatMap((node) => [...restoreAliasNode(node, header.aliases).rrsets.values()])
       .filter(isWanted)
@@ -98,6 +102,7 @@ export function readRecordState(
   const served = servedZone(table, root, nameFromText(zone.apex)!);
   if (served === null) return null;
 
+  // The source is the zone before this server signs it, so its signatures come from another signer.
   const { serial, signed: isSignedElsewhere } = sourceOf(served);
   const policies = readPolicyIds(table, root, served.policies).join();
   const digest = createHash("sha256").update(served.shardDigests).update(policies).digest("hex");

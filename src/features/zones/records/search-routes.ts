@@ -104,6 +104,7 @@ async function answerSearch(
   if (page === null) return noZone(zone);
 
   const next = page.next && `${page.next.type} ${nameToText(page.next.owner)}`;
+  // The path of the next page. The root zone is written `@`, because a URL drops a segment ".".
   const path = `/api/v1/zones/${zone === "." ? "@" : encodeURIComponent(zone)}/search`;
   const rows = page.rows.map((row) => annotateRow(row, zone, request));
   const reply = partReply(rows, next, { path, ...query });
