@@ -64,6 +64,8 @@ export function createNotifier(context: TransferContext): Notifier {
   const lastKeys = new WeakMap<NotifyTask, string>();
   /** By the id of a remote: the index of its address that answered last. */
   const lastAnswering = new Map<string, number>();
+  // With `notifyNs`, it looks up the servers of a zone's NS records, and calls back with the id of
+  // each.
   const nameServers = createNameServers(context, (apex, serial, id) => {
     plan.announce(apex, serial, [id], performance.now());
     runSoon();
@@ -102,6 +104,8 @@ export function createNotifier(context: TransferContext): Notifier {
     const remote = findRemote(task.remote);
     if (remote === undefined) return;
 
+    // A retry finds its previous message still pending, and goes to the next address. A first
+    // attempt goes to the address that answered last.
     const previousKey = lastKeys.get(task) ?? "";
     const failedAddress = pending.get(previousKey)?.address;
     pending.delete(previousKey);
@@ -119,6 +123,7 @@ export function createNotifier(context: TransferContext): Notifier {
     lastKeys.set(task, key);
     count(COUNTER_NOTIFY_SENT);
 
+    // A TLS connection takes time, and the message may be obsolete by then.
     const isWanted = () => !isClosed && pending.get(key)?.task === task;
     if (isNotifiedOverTls(remote, target))
       sendOverTls({ remote, address: target, octets, isWanted });
@@ -183,6 +188,7 @@ export function createNotifier(context: TransferContext): Notifier {
 
 function describeTask(task: NotifyTask, remote: Remote | undefined): ZoneExchange["notified"] {
   const { state, serial, tries, rcode, sentAt } = task;
+  // `sentAt` is on the monotonic clock, and is converted to UNIX time.
   const sentAtMs = tries === 0 ? null : Date.now() - (performance.now() - sentAt);
   return remote === undefined ? [] : [{ remote, state, serial, tries, rcode, sentAtMs }];
 }
@@ -205,6 +211,7 @@ function createSockets(
     socket.on("message", (octets, from) => onAnswer(octets, from.address, from.port));
     socket.on("error", (error) => {
       log.warn({ err: error }, "the socket for NOTIFY failed");
+      // The socket may already have been closed or replaced.
       if (sockets.get(key) !== socket) return;
       sockets.delete(key);
       socket.close();

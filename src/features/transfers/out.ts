@@ -80,8 +80,8 @@ const RUNNING_PER_CLIENT = 32;
 const RUNNING_MAX = 128;
 const WAITING_PER_CLIENT = 512;
 /**
- * This is fewer requests than a reader thread may hand over. When this many wait in all, a client
- * may have only WAITING_FEW waiting.
+ * The most waiting transfers of all clients, which is fewer than a reader thread may hand over.
+ * When this many wait, a client may have only WAITING_FEW waiting.
  */
 const WAITING_MAX = 768;
 const WAITING_FEW = 16;
@@ -120,6 +120,7 @@ export function createOutgoing(
     extendedError: number | null,
   ): Promise<void> => {
     count(COUNTER_TRANSFER_REFUSED);
+    // Only a refusal with an extended error is recorded in the log of sent transfers.
     if (extendedError !== null)
       recordResult(sentLog, asked, classifyRefusal(rcode, extendedError), null);
     await asked.refuse(rcode, extendedError);
@@ -146,13 +147,16 @@ export function createOutgoing(
     if (!hasLeftPlace) return isConnected;
 
     stalledCount -= 1;
+    // With `true`, it goes before the client's other waiting transfers.
     await places.enter(formatSenderAddress(asked), true);
     return isConnected;
   };
 
   /**
-   * Packs the records and sends the messages. Over UDP, it sends nothing and returns false if they
-   * do not fit into one message.
+   * Packs the records and sends the messages. `messages` yields each message that is full, and the
+   * last one stays in the packer until `end`. Over UDP, it sends nothing and returns false if the
+   * records do not fit into one message. In all other cases it returns true, even if the client has
+   * disconnected.
    */
   const sendMessages = async (
     asked: Asked,
@@ -192,7 +196,8 @@ export function createOutgoing(
 
   /**
    * Returns the value of the EDNS option EXPIRE: the remaining time on a secondary, and the SOA's
-   * expire field on a primary (RFC 7314 §3).
+   * expire field on a primary (RFC 7314 §3). That field begins 8 octets before the end of the
+   * RDATA.
    */
   const chooseExpireSecs = (soa: TransferRecord): number =>
     expireLeft(nameToText(soa.owner)) ?? get32(soa.rdata, soa.rdata.length - 8);
@@ -240,6 +245,7 @@ export function createOutgoing(
     await sendMessages(asked, (packer) => packIntoMessages([soa], packer), soa, "current");
   };
 
+  // Answers a client that has the version `serial`, by the cases in the head of this file.
   const answerIxfr = async (asked: Asked, zone: WantedZone, serial: number): Promise<void> => {
     const soa = readSoaInForce(context, lowerName(asked.message.questions[0]!.name), servedZone);
     if (soa === null) return refuse(asked, Rcode.SERVFAIL, EDE_NOT_READY);
@@ -287,6 +293,7 @@ export function createOutgoing(
 
     const apex = nameToText(lowerName(question!.name));
     const zone = context.zoneOf(apex);
+    // Class 1 is IN.
     if (zone === undefined || question!.class !== 1) return refuse(asked, Rcode.NOTAUTH, null);
 
     // A transfer over TLS needs version 1.3 or later (RFC 9103 §7.2).
@@ -394,6 +401,7 @@ function withAliasAddresses(
   for (const owner of unresolvedOwners) {
     if (added.has(owner) || lookUp(flattened, owner)?.length) continue;
     const { rrsets } = zoneNode(copy.views, { ...copy.zone, aliases: ids }, nameFromText(owner)!)!;
+    // Its only RRset is the ALIAS.
     if (rrsets.size === 1) added.set(owner, [...rrsets.values()]);
   }
   return withEntries(flattened, added);
@@ -406,6 +414,7 @@ function withAliasAddresses(
 function readClientSerial({ questions, authorities }: Message): number | null {
   const [soa, ...more] = authorities as readonly ResourceRecord[];
   if (soa === undefined || more.length > 0 || soa.type !== Type.SOA) return null;
+  // The smallest SOA RDATA has 22 octets: two root names and five 32-bit numbers.
   if (!equalName(soa.owner, questions[0]!.name) || soa.rdata.length < 22) return null;
   return soaSerial(soa.rdata);
 }

@@ -42,8 +42,8 @@ export interface SavedZones {
   /** Reads the saved timers of a zone. Returns null if the timers or the text are missing. */
   read(file: string): SavedZone | null;
   /**
-   * Saves the timers. `text` is a new version that must be written too, null if a new version is
-   * already on disk, or undefined if the version is unchanged.
+   * Saves the timers, `kept`. `text` is a new version that must be written too, null if a new
+   * version is already on disk, or undefined if the version is unchanged.
    */
   save(zone: ZoneLocation, kept: SavedZone, text?: Uint8Array | null): void;
   /**
@@ -69,6 +69,7 @@ interface Unsaved {
   readonly file: string;
   /** The timers. */
   readonly kept: SavedZone;
+  /** The version that still has to be written; null if only the timers are missing. */
   text: Uint8Array | null;
 }
 
@@ -80,6 +81,7 @@ interface Appendable {
 
 /** `onTextSaved` is called when a version that was held in memory has been written to its file. */
 export function createSavedZones(log: Log, onTextSaved: (apex: string) => void): SavedZones {
+  // By apex.
   const unsaved = new Map<string, Unsaved>();
   // The files that could not be removed, and that `read` must ignore.
   const forgotten = new Set<string>();
@@ -117,12 +119,15 @@ export function createSavedZones(log: Log, onTextSaved: (apex: string) => void):
       return existsSync(file) && !forgotten.has(file) ? readTimers(appendable, file, log) : null;
     },
     save({ apex, file }, timers, newText) {
+      // A new version that is on disk may take differences, and one that is not written yet cannot.
+      // Without a new version, only the timers change.
       if (newText === null) noteRewrittenFile(appendable, file, timers);
       else if (newText !== undefined) appendable.delete(file);
       else if (appendable.has(file)) appendable.get(file)!.timers = timers;
 
       const text = newText === undefined ? (unsaved.get(apex)?.text ?? null) : newText;
       const entry = { file, kept: timers, text };
+      // An earlier write has failed, so this one is left to `retry` (K1).
       if (unsaved.has(apex)) return void unsaved.set(apex, entry);
 
       const reason = writeZone(apex, entry);
@@ -161,8 +166,8 @@ function readTimers(appendable: Map<string, Appendable>, path: string, log: Log)
 
   const { file, ...latest } = saved;
   // The file may be shorter than the timers record, as in a backup taken while a difference was
-  // appended. The serial from before the differences is then used, so that the zone is fetched
-  // again.
+  // appended. The serial from before the differences (`base`) is then used, so that the zone is
+  // fetched again.
   const isTruncated = file?.base && sizeOf(path) < file.size;
   const serial = isTruncated ? file.base.timers.serial : latest.serial;
 
@@ -195,6 +200,7 @@ function appendToFile(
   if (before === undefined) return false;
 
   const { file, timers } = before;
+  // The first difference records the timers and the size that the file had before it.
   const base = file.base ?? { timers, size: file.size };
   const after = appendDifference(path, { ...file, base }, difference);
   if (after !== null) appendable.set(path, { file: after, timers });

@@ -147,6 +147,7 @@ export interface Secondaries {
 interface ZoneEntry {
   zone: WantedZone;
   readonly primaries: readonly Primary[];
+  /** The state machine. Its times are those of `steadyNow`. */
   machine: Secondary;
   /**
    * The table is known to have had a version of this secondary zone, and not only data of a former
@@ -161,6 +162,7 @@ interface ZoneEntry {
   failing: readonly number[];
   /** One controller for each running request, so that it can be dropped (S4). */
   readonly requests: Set<AbortController>;
+  /** What one transfer leaves for the next; see transfer-in.ts. */
   readonly edited: EditedVersion;
   /**
    * The state of the copy from the cluster (S7). `due`: attempts are running. `tried`: they have
@@ -186,6 +188,7 @@ interface State {
   readonly agenda: Agenda<ZoneEntry>;
   /** The versions and timers in the state folder. */
   readonly kept: SavedZones;
+  /** The places (S3) for transfers, for SOA queries, and for copies from the cluster. */
   readonly transfers: Places;
   readonly queries: Places;
   readonly copies: Places;
@@ -197,6 +200,7 @@ interface State {
   readonly checking: Set<AbortSignal>;
 }
 
+/** An effect that asks a primary: a SOA query or a transfer. */
 type PrimaryRequest = Extract<SecondaryEffect, { readonly primary: number }>;
 
 export function createSecondaries(
@@ -262,6 +266,7 @@ export function createSecondaries(
     },
     readCopy(question) {
       const entry = zones.get(question.apex);
+      // `insists` means that this server's version is unusable.
       if (entry === undefined || entry.machine.insists) return null;
       const timers =
         kept.unsavedText(question.apex) === null ? machineToTimers(entry.machine) : null;
@@ -270,6 +275,7 @@ export function createSecondaries(
     close() {
       clearInterval(timer);
       for (const apex of zones.keys()) abandonZone(state, apex);
+      // A last attempt to save, without waiting for the pause.
       kept.retry(true);
     },
   };
@@ -284,6 +290,7 @@ function addOrUpdateZone(state: State, zone: WantedZone): void {
   const { apex } = zone;
   const primaries = listZonePrimaries(context, zone);
   const existing = zones.get(apex);
+  // An entry with another file belongs to an earlier zone of this name, and is not continued.
   const before = existing?.zone.file === zone.file ? existing : undefined;
 
   // A change of `dropsSignatures` needs an AXFR. So does a new entry with that option, because a
@@ -291,6 +298,7 @@ function addOrUpdateZone(state: State, zone: WantedZone): void {
   let needsWhole = zone.dropsSignatures !== before?.zone.dropsSignatures;
   let entry = before;
   if (entry === undefined || JSON.stringify(entry.primaries) !== JSON.stringify(primaries)) {
+    // If the old state machine held its version unusable (`insists`), the new one must too.
     needsWhole ||= entry?.machine.insists === true;
     const machine = createSecondary(
       primaries.length,
@@ -306,6 +314,7 @@ function addOrUpdateZone(state: State, zone: WantedZone): void {
   state.changed.add(apex);
   // The control thread may have been restarted, and then lacks a version that is only in memory.
   if (state.kept.unsavedText(apex) !== null) reportVersion(state, apex);
+  // The event "outdated" makes the state machine fetch the whole zone.
   stepZone(state, entry, { kind: needsWhole ? "outdated" : "tick" });
 }
 
@@ -414,6 +423,8 @@ function acceptVersion(
   const { context } = state;
   const { apex } = entry.zone;
   if (edit === undefined) entry.isServed = false;
+  // With an edit, only the timers are new (undefined). Otherwise `text` must be written, or the
+  // version is already on disk (null).
   saveZone(state, entry, edit === undefined ? (text ?? null) : undefined);
 
   context.log.info({ zone: apex, serial }, "zone received");
@@ -488,6 +499,8 @@ async function runRequest(state: State, entry: ZoneEntry, request: PrimaryReques
 
   const abort = new AbortController();
   entry.requests.add(abort);
+  // A small zone that is fetched gives up its place early, while it is checked and saved
+  // (CHECKS_MAX).
   const onFetched = (): void => {
     if (state.checking.size >= CHECKS_MAX) return;
     state.checking.add(abort.signal);
@@ -513,6 +526,7 @@ async function runRequest(state: State, entry: ZoneEntry, request: PrimaryReques
     if (isUnavailable(entry)) void copyFromCluster(state, entry);
   } finally {
     entry.requests.delete(abort);
+    // Give the place back, unless `onFetched` has done so.
     if (!state.checking.delete(abort.signal)) places.leave(peer);
   }
 }
@@ -592,6 +606,7 @@ async function installCopy(state: State, before: ZoneEntry): Promise<void> {
   abandonZone(state, apex);
   state.zones.set(apex, entry);
 
+  // The null says that the text is already on disk.
   saveZone(state, entry, null);
   state.context.log.info({ zone: apex, serial: timers.serial }, "zone copied from the cluster");
   reportVersion(state, apex);
@@ -617,6 +632,8 @@ async function sendRequest(
   if (request.kind === "ask-soa") {
     const answer = await askSoa(server, nameFromText(zone.apex)!);
     if (answer.kind === "failed") return makeFailureEvent(request, answer.reason);
+    // `left` is the seconds until the primary's own version expires, if it has sent them (RFC
+    // 7314).
     return { kind: "soa", primary, serial: answer.serial, left: answer.left };
   }
 
@@ -668,7 +685,8 @@ function resolvePrimary(
 
 /**
  * Updates the list of failing primaries, and logs a failure or an older serial. While other
- * primaries confirm the zone, a failing SOA query is logged only the first time.
+ * primaries confirm the zone, a failing SOA query is logged only the first time. An older serial is
+ * not logged if another primary has confirmed the zone, or if the zone has expired.
  */
 function trackFailure(
   { context }: State,
@@ -722,6 +740,7 @@ function buildStatus(entry: ZoneEntry): SecondaryStatus {
   const { zone, primaries, machine } = entry;
   const { serial, expired, lastError, confirmedAt, nextAt, expiresAt } = machine;
   const offsetMs = readClockOffsetMs();
+  // A time of 0 means "at once", and stays 0.
   const toUnixTime = (steadyMs: number): number => (steadyMs === 0 ? 0 : steadyMs + offsetMs);
 
   return {

@@ -102,8 +102,9 @@ export type TransferEnd = SecondaryReport & {
 };
 
 /**
- * Runs a transfer, and repeats it in another way where the invariants ask for that. It never
- * rejects.
+ * Runs a transfer, and repeats it in another way where the invariants ask for that. Each repetition
+ * removes its own cause: it asks for the whole zone, uses a new connection, or avoids the disk. It
+ * never rejects.
  */
 export async function transferIn(
   context: TransferContext,
@@ -114,6 +115,8 @@ export async function transferIn(
       "a ZONEMD cannot be verified with replaceSignatures, which drops records that it covers",
     );
 
+  // Whether the answer is incremental. It is kept outside the attempt, because it is needed after a
+  // failure (T6).
   const progress = { hasSteps: false };
   const attempt = async (work: RunningWork) => {
     const onProgress = createProgress(job.zone.apex, work, progress);
@@ -150,8 +153,11 @@ export async function transferIn(
 type OnProgress = (receiver: Readonly<Receiver>) => void;
 
 interface Attempt {
+  /** The new zone file, on disk or in memory. */
   readonly draft: ZoneDraft;
+  /** Takes the records of an AXFR, and writes them to the draft. */
   readonly whole: WholeZone;
+  /** The entry of this transfer in the memory budget. Its signal aborts when memory runs out. */
   readonly work: RunningWork;
   readonly onProgress: OnProgress;
 }
@@ -174,6 +180,7 @@ function createProgress(
         subject: apex,
         input,
       };
+      // The budget knows work by its name, and `check` throws if work of this name may not run now.
       work.check(name);
       work.rename(name);
       isNamed = true;
@@ -207,6 +214,7 @@ async function receiveAndCommit(
   const onRecord = (record: TransferRecord): void => {
     if (!isKept(record)) return;
     hasCoveredRecords ||= isCovered(record);
+    // The first record of a whole zone is its SOA.
     soa ??= record.rdata;
     whole.write(record);
   };
@@ -225,6 +233,7 @@ async function receiveAndCommit(
     if (addsCovered || mayLackRecords(context, job)) return { kind: "needs-whole" };
   }
 
+  // Null for a whole zone, and for steps that do not fit. In the second case `soa` stays null too.
   const applied =
     receipt.kind === "steps"
       ? applySteps(context, job, filterSteps(receipt.steps, isKept), draft)
@@ -236,6 +245,7 @@ async function receiveAndCommit(
   if (applied?.edit) return { ...received, edit: applied.edit };
 
   const value = whole.end();
+  // The path of the draft (a string) if it is on disk, or else its octets.
   const text = draft.finish();
   const isSmall = typeof text === "string" && applied === null && whole.count() <= SMALL_ZONE_MAX;
   if (isSmall) job.onFetched();
@@ -251,6 +261,8 @@ async function receiveAndCommit(
   server.signal?.throwIfAborted();
   if (rejection !== null) return makeFailure(rejection);
 
+  // Keep `harmlessSteering` true at every moment (T7): clear it before the new file is in place,
+  // and set it only afterwards.
   if (hasCoveredRecords) job.edited.harmlessSteering = undefined;
   await draft.commit(server.signal, job.hasBacklog());
   server.signal?.throwIfAborted();
@@ -369,6 +381,7 @@ function editAndAppend(
   const { shardDigests, denialDigests, serial } = header;
   const { last } = edited;
   const followsLastEdit = last !== null && sameOctets(last.digests, shardDigests);
+  // The counts of child names are valid only if the table still has the result of the last edit.
   const children = followsLastEdit ? last.children : { counts: null };
   const steered =
     zone.steeredNames === undefined ? [] : buildIndexOfSteeredNames(zone.steeredNames);

@@ -55,6 +55,10 @@ export interface UpdateForwarding {
    * `otherwise`.
    */
   handle(otherwise: Handler): Handler;
+  /**
+   * Forwards an UPDATE that is signed with a key unknown here. Returns false if it is not to be
+   * forwarded.
+   */
   readonly handleUnknownKey: UnknownKeyHandler;
 }
 
@@ -121,6 +125,7 @@ function truncateReply(reply: Uint8Array): Uint8Array {
   return short;
 }
 
+/** The RCODE is the low four bits of the fourth octet. */
 const readRcode = (reply: Uint8Array): number => reply[3]! & 0x0f;
 
 /**
@@ -164,6 +169,7 @@ async function askPrimaries(
   job: SlowJob,
 ): Promise<Uint8Array | null> {
   const { context, demoted } = state;
+  // Demoted primaries have rank 1, and go last.
   const rank = (primary: Primary): number => Number(demoted.has(JSON.stringify(primary)));
   const primaries = listZonePrimaries(context, zone).toSorted((a, b) => rank(a) - rank(b));
   const endsAt = performance.now() + WHOLE_MS;
@@ -216,6 +222,8 @@ async function askPrimary(
   };
   const deadlines = { connectMs: CONNECT_MS, idleMs: waitMs, wholeMs: waitMs };
   let reply: Uint8Array | string = "the reply is for another request";
+  // The callback gets the first reply, and ends the exchange by returning true. The first two
+  // octets of a message are its id.
   const failure = await exchange(server, request, deadlines, (octets) => {
     // A copy, since its buffer is handed to another thread.
     if (get16(octets, 0) === get16(request, 0)) reply = new Uint8Array(octets);

@@ -105,6 +105,8 @@ export function createZoneVersions(
     }
   };
 
+  // Reads the first version of each zone that has not been seen with data. The root 0 stands for no
+  // earlier table.
   const checkNew = (root: number, zones: readonly WantedZone[]): void => {
     for (const { apex } of zones)
       if (serials.get(apex) === null) compareVersions(state, apex, 0, root);
@@ -119,11 +121,14 @@ export function createZoneVersions(
 
       const hasFiles = existsSync(folder);
       for (const zone of put) trackZone(state, zone, hasFiles);
+      // `isWhole` means that `put` has all zones, so any other journal file is left over.
       if (isWhole) sweepJournals(folder, [...state.journals.keys()]);
       // New zones are read from the current table, as at the start.
       if (serials.size > 0) watch.read((root) => checkNew(root, put));
     },
     published() {
+      // `advance` passes the table of the last call and the present one. If no zone is tracked, the
+      // old table need not be held.
       if (serials.size === 0) watch.release();
       else watch.advance(checkChanged);
     },
@@ -172,6 +177,7 @@ function findJournal({ context, folder, journals }: State, apex: string): ZoneJo
 function compareVersions(state: State, apex: string, oldRoot: number, newRoot: number): void {
   const { table } = state.context.memory;
   const name = nameFromText(apex)!;
+  // The offsets of the zone's header in the two tables; 0 if a table lacks the zone.
   const ref = findZoneHeader(table, newRoot, name);
   const refBefore = findZoneHeader(table, oldRoot, name);
   const lastSerial = state.serials.get(apex) ?? null;
@@ -181,6 +187,8 @@ function compareVersions(state: State, apex: string, oldRoot: number, newRoot: n
   if (ref === 0 || (ref === refBefore && lastSerial !== null) || !hasData(table, ref)) return;
 
   const journal = state.journals.get(apex);
+  // With the previous version at hand, the journal gets the step. Without it, the journal stays
+  // only if it already ends with the new version.
   if (lastSerial !== null && refBefore !== 0 && hasData(table, refBefore)) {
     extendJournal(state, apex, readZoneHeader(table, refBefore), readZoneHeader(table, ref));
   } else if (
@@ -200,6 +208,7 @@ function compareVersions(state: State, apex: string, oldRoot: number, newRoot: n
  * exists (V1, V4).
  */
 function extendJournal(state: State, apex: string, old: ZoneHeader, current: ZoneHeader): void {
+  // Nothing is to do if the versions are equal, or the zone keeps no journal.
   const journal = sameOctets(computeMark(old), computeMark(current))
     ? null
     : findJournal(state, apex);
@@ -210,6 +219,8 @@ function extendJournal(state: State, apex: string, old: ZoneHeader, current: Zon
   // are signed. A journal cannot follow such a zone.
   const canContinue =
     isWholeInTable(old) && isWholeInTable(current) && journalEndsAt(state, apex, journal, old);
+  // A signed zone can get a new mark under the same serial although its transferred records stay.
+  // The journal then stays valid; see `sameAsEnd`.
   const mayBeSame =
     current.serial === old.serial && hasOwnSignatures(current) && journal.entries.length > 0;
   if (canContinue && mayBeSame && haveSameRecords(table, old, current)) {
@@ -218,6 +229,8 @@ function extendJournal(state: State, apex: string, old: ZoneHeader, current: Zon
   }
   state.sameAsEnd.delete(apex);
 
+  // Other records under the same serial make that serial ambiguous. The step from it to the next
+  // serial is left out too (V4).
   if (current.serial === old.serial && canContinue && !haveSameRecords(table, old, current))
     state.ambiguous.add(apex);
   const wasAmbiguous = current.serial !== old.serial && state.ambiguous.delete(apex);
