@@ -28,15 +28,20 @@ const HELD_BACK_TEXT =
 
 export const service = defineService("catalogs", (host): Service => {
   const { configuration, storedZones } = host;
+  // After a loss of the store, a catalog is held back until the operator confirms it (loss.ts).
   const loss = openLossGuard(host);
   const producer = createProducer(Date.now, loss.isLost);
   const writer = createWriter(host, producer);
   const served = createServedCatalogs(host);
 
+  // The zones of the files and of the API, without the members of received catalogs.
   const readOwnState = (): DesiredState => storedZones.extend(configuration.state.loaded.state);
   const listHeldBack = (): string[] =>
     (configuration.state.loaded.state.catalogs ?? []).map(({ apex }) => apex).filter(loss.isLost);
 
+  // The composer builds the desired state. It calls `read` with the changed rows of the store, or
+  // with null if any row may have changed; `doubt` then has all zones checked again. `read` returns
+  // whether the state must be built again.
   host.composer.use("produced catalogs", {
     extend: served.extend,
     read(changes) {
@@ -57,6 +62,7 @@ export const service = defineService("catalogs", (host): Service => {
       for (const catalog of listHeldBack())
         host.log.warn({ catalog }, `a catalog ${HELD_BACK_TEXT}`);
     },
+    /** Called when the operator reloads. */
     confirmed() {
       if (listHeldBack().length === 0) return;
       loss.confirm();
@@ -86,9 +92,14 @@ export const service = defineService("catalogs", (host): Service => {
 
 /** Adds the complete catalogs to the desired state, as zones that are served from the store. */
 function createServedCatalogs({ store }: Host) {
+  // The apexes of the catalogs whose records are complete in the store.
   let complete = new Set<string>();
+  // Whether the store has any catalog that is not removed yet.
   let hasRows = false;
-  /** A cache of the zones of the complete catalogs, for the list `of`. */
+  /**
+   * A cache of the zones of the complete catalogs. `of` is the list of configured catalogs that it
+   * was made from.
+   */
   let ready: { readonly of: readonly ProducedCatalog[]; readonly zones: readonly Zone[] } | null;
   // A cache of the last input and result of `extend`.
   let last: { readonly given: DesiredState; readonly state: DesiredState } | null = null;
@@ -144,8 +155,10 @@ function createWriter(host: Host, producer: Producer) {
   const { cluster } = host.data.node;
   let isRunning = false;
   let isStopped = Boolean(cluster && "follow" in cluster);
+  // The last failure and its time; null after a success.
   let trouble: { readonly reason: string; readonly at: number } | null = null;
 
+  // Gives the store the next change, or declines if there is none any more.
   const prepare = () => {
     const change = producer.next(store.reader);
     if (typeof change === "string") return { declined: null };
@@ -157,6 +170,7 @@ function createWriter(host: Host, producer: Producer) {
     // Until a cluster has a revision, each of its servers may have other zones.
     while (!isStopped && !(cluster && configuration.state.loaded.revision === undefined)) {
       store.poll();
+      // "more" means that this call found nothing to change, but other zones remain to be checked.
       const nextChange = producer.next(store.reader);
       if (nextChange === "done") return;
       const result = nextChange === "more" ? await nextTurn() : await store.commit(prepare);
