@@ -52,6 +52,7 @@ export async function readZoneContents(
   owner: Uint8Array | null = null,
 ): Promise<ZoneContents> {
   const name = owner === null ? null : nameToText(owner);
+  // Without `owner`, all dynamic records pass the filter.
   const dynamics = (await readSentDynamics(host, apex)).filter(
     (dynamic) => (name ?? dynamic.name) === dynamic.name,
   );
@@ -66,11 +67,14 @@ export async function readZoneContents(
   const served = owner === null ? copiedRRsets(table, header) : readServedRRsets(host, apex, owner);
 
   function* generateDocuments(): Generator<RRsetDocument | null> {
+    // Run the reading to its end, and pass each of its pauses on.
     const reading = readExtras(host.store.reader, apex, name);
     let step = reading.next();
     for (; !step.done; step = reading.next()) yield null;
     const extras = step.value;
 
+    // Returns the extras of an RRset and removes them, so that only those without served records
+    // remain.
     const takeExtra = (key: string) => {
       const extra = extras.get(key) ?? NO_EXTRA;
       extras.delete(key);

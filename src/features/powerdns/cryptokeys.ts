@@ -27,7 +27,7 @@ import { type Call, parseSecretBody, requireZone } from "./call.ts";
 import { editZone } from "./manage.ts";
 import { choosePolicyForAlgorithm, isSigned, readZoneKeyState } from "./signing.ts";
 
-/** SHA-1 must not be used for new DS records (RFC 8624 §3.3). */
+/** SHA-256 and SHA-384. SHA-1 must not be used for new DS records (RFC 8624 §3.3). */
 const DIGEST_TYPES = [2, 4] as const;
 
 /**
@@ -138,10 +138,13 @@ function readNewKey(document: Fields): number | null {
     throw new Refusal(`A new key must be active and published. ${MANAGED}`);
   }
 
+  // 0 means that no size is requested.
   const bits = countAt(document["bits"] ?? 0, "bits", 65_535);
   const algorithmName = `${document["algorithm"] || ""}`.toLowerCase();
   if (algorithmName === "" && bits === 0) return null;
 
+  // The algorithm may be left out, or given by name, other name or number. The size may be left
+  // out, or must be that of the algorithm.
   const match = NEW_KEYS.find(
     ([name, size, short]) =>
       ["", name, short, `${SIGNING_ALGORITHMS[name]}`].includes(algorithmName) &&

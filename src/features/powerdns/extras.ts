@@ -55,6 +55,7 @@ export function* readExtras(
 ): Generator<void, Map<string, Extra>> {
   const extras = new Map<string, Extra>();
   const prefix = name === null ? "" : `${name} `;
+  // The `yield` in the head of the loop runs after each full page.
   for (let after = ""; ; yield) {
     const rows = reader.list(notesScope(apex), prefix, { after, limit: PAGE_ROWS });
     for (const { key, value } of rows) extras.set(key, decode(value));
@@ -96,14 +97,19 @@ export function* planExtraWrites(
 /** Returns the extras of an RRset after `edit`, with the fields in their stored order. */
 function applyEdit(before: Extra, edit: Edit, hasRecords: (edit: Edit) => boolean) {
   const { type, records } = edit;
+  // Keep only the texts that Azimuth would print differently. An edit without records keeps the old
+  // texts.
   const texts =
     records?.rdatas.flatMap((rdata, i) =>
       rdataToText(type, rdata) === records.contents[i] ? [] : [records.contents[i]!],
     ) ?? before.texts;
 
+  // Comments whose records were deleted by other means are hidden (see `isAlone`), and must not
+  // come back with this edit.
   const areCommentsHidden =
     before.comments.length > 0 && !before.isAlone && !before.disabled && !hasRecords(edit);
   const comments = edit.comments ?? (areCommentsHidden ? [] : before.comments);
+  // The comments are alone if the RRset has no served records after the edit.
   const isAlone =
     comments.length > 0 && (records === null ? !hasRecords(edit) : records.contents.length === 0);
 
@@ -123,6 +129,7 @@ export function listDisabledRecords(
   const served = new Set(rdatas.map((rdata) => rdataKey(type, rdata)));
   return disabled.contents.filter((text) => {
     const rdata = readContent(type, text);
+    // A string is a parse error. Such a text cannot equal a served record.
     return typeof rdata === "string" || !served.has(rdataKey(type, rdata));
   });
 }

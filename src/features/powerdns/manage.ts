@@ -55,6 +55,7 @@ export async function createZone(call: Call): Promise<Reply> {
   Object.assign(call.audited, properties);
 
   const rrsets = listAt(document["rrsets"], "rrsets") ?? [];
+  // The `true` of `readEdits`, and of `planEdits` below, says that the zone is new.
   const edits = await finishInSlices(readEdits(rrsets, name, true));
   if (edits.length > 0) call.audited["rrsets"] = describeEditsForAudit(edits);
   const text = isMissing(document["zone"]) ? "" : textAt(document["zone"], "zone");
@@ -79,7 +80,8 @@ export async function createZone(call: Call): Promise<Reply> {
     steered: firstPlan.steered ?? [],
   };
 
-  // The first plan is still valid unless the store has changed since.
+  // `also` gives the rows of extras and steering for each attempt of the commit. The first plan is
+  // still valid unless the store has changed since.
   const also = catchRefusals(async () =>
     firstPlan.also.base === host.store.head().version ? firstPlan.also : (await makePlan()).also,
   );
@@ -125,6 +127,8 @@ export async function changeZone(call: Call): Promise<Reply> {
   ) {
     throw new Refusal("kind: a zone with steered names cannot become a secondary");
   }
+  // A secondary becomes a primary. Without records that is a harm, which is refused if
+  // `node.requireForce` is set.
   const isPromoted =
     zone.settings.primaries !== undefined && wanted.settings.primaries === undefined;
   if (

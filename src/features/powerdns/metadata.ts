@@ -27,6 +27,7 @@ import {
   withReplacedEntries,
 } from "./settings.ts";
 
+/** Reads and writes the values of one kind in the properties of a zone. */
 interface MetadataKind {
   read(zone: ZoneProperties, host: Host): readonly string[];
   /** Missing for a kind that can be changed only through the fields of the zone, as in PowerDNS. */
@@ -61,6 +62,10 @@ function makeAttributeKind(name: string, isList: boolean): Required<MetadataKind
 const keyIdsToNames = (host: Host, ids: readonly string[]) =>
   ids.map((id) => findTsigKeyName(host, id));
 
+/**
+ * A plain entry of an access list. `DEFAULTS` is the word that stands for the list in
+ * `zoneDefaults`.
+ */
 const isAddress = (row: AccessRow): row is string => typeof row === "string" && row !== DEFAULTS;
 
 /**
@@ -75,6 +80,8 @@ const addressToPrefix = (text: string): string =>
 /** Splits `allowUpdate` into the keys that the metadata has put there, and the other rules. */
 function splitUpdateRules(zone: ZoneProperties, host: Host) {
   const prefixes = updateSources.read(zone, host).map(addressToPrefix);
+  // A rule comes from the metadata if it has a key, no TLS, and either no network or one of
+  // `updateSources`.
   const findMetadataKey = (row: AccessRow): string | undefined => {
     if (typeof row === "string" || row.tls) return undefined;
     return row.prefix === undefined || prefixes.includes(row.prefix) ? row.key : undefined;
@@ -94,6 +101,7 @@ function withUpdateRules(
   host: Host,
 ): ZoneProperties {
   const sources = updateSources.read(zone, host).map((text) => ({ prefix: addressToPrefix(text) }));
+  // One rule for each pair of key and network. Without networks, one for each key.
   const rows = keys.flatMap((key) =>
     (undefinedIfEmpty(sources) ?? [{}]).map((source) => ({ ...source, key, tls: false })),
   );
@@ -115,6 +123,7 @@ const KINDS: Readonly<Record<string, MetadataKind>> = {
   "ALLOW-DNSUPDATE-FROM": {
     read: updateSources.read,
     write(zone, values, host) {
+      // `parsePrefix` returns a string for an error.
       const invalid = values.find((text) => typeof parsePrefix(addressToPrefix(text)) === "string");
       if (invalid !== undefined) throw new Refusal(`metadata: ${quoted(invalid)} is not a network`);
       const [rules, next] = [splitUpdateRules(zone, host), updateSources.write(zone, values, host)];
@@ -221,6 +230,7 @@ async function changeMetadata(
   call.audited["kind"] = name;
 
   if (write === undefined) throw new Refusal(`kind: ${name} is changed by a field of the zone`);
+  // `edit([])` gives the values that the request itself sets.
   if (name === "AXFR-SOURCE" && requireZone(call).role === "secondary" && edit([]).length > 0) {
     throw new Refusal(NO_SOURCE);
   }

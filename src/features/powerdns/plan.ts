@@ -2,7 +2,8 @@
 /**
  * Plans one transaction from the `rrsets` of a request to the PowerDNS API. Ordinary RRsets become
  * records of the zone, LUA records become steered names (steering.ts), and comments and disabled
- * records become extras (extras.ts).
+ * records become extras (extras.ts). A dynamic record is a LUA record of octoDNS, with pools and
+ * geographic rules.
  */
 
 import { Type, typeNumber, typeText } from "../../dns/protocol/iana.ts";
@@ -60,6 +61,8 @@ export async function planEdits(
   const ordinaryEdits = edits.filter(({ type }) => type !== LUA);
   requireRight(refuseWrite(request, apex, ordinaryEdits));
   const steering = await planSteering(host, apex, edits, request.rights !== undefined);
+  // Rights are checked on the names and types that begin or cease to be steered. Other LUA edits,
+  // such as comments or the deletion of nothing, are checked as they are.
   const nonDynamicLuaEdits = edits.filter(({ type, records }) => type === LUA && !records?.dynamic);
   const steeredOwners = new Set(steering.targets.map(({ owner }) => nameToText(owner)));
   const otherLuaEdits = nonDynamicLuaEdits.filter(
@@ -152,6 +155,8 @@ function* editsToRRsets(
     const name = nameToText(owner);
     const isSteeredIn = (names: typeof before): boolean =>
       findSteeredRows(names, name).at(-1)?.types.includes(typeText(type)) === true;
+    // A steered type cannot be edited. The exception is to delete the records in the request that
+    // begins to steer them.
     if (isSteeredIn(after) && (isSteeredIn(before) || records.rdatas.length > 0)) {
       const { policy } = findSteeredRows(after, name).at(-1)!;
       throw new Refusal(`${name} ${typeText(type)} is answered by the policy ${policy}`);
@@ -180,6 +185,7 @@ function checkDnames(
     ({ type, rdatas }) => type === Type.DNAME && rdatas.length > 0,
   )) {
     const name = nameToText(owner);
+    // The NS records of this request count before the served ones.
     const servers = cuts.get(name) ?? servedAt(owner).find(isNs);
     if (name !== apex && servers?.rdatas.length)
       throw new Refusal(`${name} cannot have both NS and DNAME records`);
@@ -205,6 +211,7 @@ function* checkDynamics(
   for (const { owner, records } of dynamics) {
     const name = nameToText(owner);
     const dynamicType = typeNumber(records!.dynamic!.type);
+    // The types that the name has after the request.
     const types = new Set(servedAt(owner).map(({ type }) => type));
     for (const set of byName.get(name)!) {
       if (set.rdatas.length > 0) types.add(set.type);

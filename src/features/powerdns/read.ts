@@ -64,6 +64,7 @@ export async function makePowerDnsZoneReply(
   const { serial, rrsets, release } = await readZoneContents(host, zone.zone, owner);
   const head = JSON.stringify(buildZoneDetails(host, { ...zone, serial: serial ?? 0 }));
   function* pieces(): Generator<string> {
+    // Drop the closing brace of `head`, and continue the object with the RRsets.
     yield `${head.slice(0, -1)},"rrsets":`;
     yield* listPieces(
       type === "ANY" ? rrsets : [...rrsets].filter((rrset) => rrset?.type === type),
@@ -89,6 +90,7 @@ export function exportZone(call: Call): Reply {
 
   function* pieces(): Generator<string> {
     yield '{"zone":"';
+    // Escape each piece as JSON, without the quotes around it.
     for (const piece of file) yield JSON.stringify(piece).slice(1, -1);
     yield '"}\n';
   }
@@ -123,6 +125,7 @@ export async function search(call: Call): Promise<Reply> {
   if (pattern === "" || pattern.length > PATTERN_MAX) {
     throw new Refusal(`q: must have 1 to ${PATTERN_MAX} characters`);
   }
+  // This form also refuses NaN.
   if (!(maxResults >= 1)) throw new Refusal("max: must be a number above 0");
   if (!OBJECT_TYPES.includes(wantedType)) {
     throw new Refusal(`object_type: must be one of ${OBJECT_TYPES.join(", ")}`);
@@ -205,5 +208,6 @@ export function matchesWildcardPattern(pattern: string, text: string): boolean {
       textIndex = ++resumeAt;
     }
   }
+  // The text is used up, so the rest of the pattern may have only stars.
   return !/[^*]/.test(pattern.slice(patternIndex));
 }

@@ -49,6 +49,7 @@ function findZoneKind({ loop }: Host, { zone, role, isCatalog, attributes }: Zon
 /** Formats the address of a server as PowerDNS does, without the port if that is 53. */
 export function formatPowerDnsServer(text: string): string {
   const server = parseServer(text, 53);
+  // A string is a parse error, as for the id of a remote.
   if (typeof server === "string") return text;
   return server.port === 53 ? server.host : printServer(server);
 }
@@ -100,6 +101,7 @@ export function buildZoneDetails(host: Host, zone: ZoneResource) {
 type AccessList = ZoneSettings["allowTransfer"];
 export type AccessRow = NonNullable<AccessList>[number];
 
+/** Whether a rule of an access list has a key and no other condition. */
 export const isKeyAlone = (row: AccessRow): row is AccessRow & { readonly key: string } =>
   typeof row !== "string" &&
   row.key !== undefined &&
@@ -121,6 +123,7 @@ export function withReplacedEntries<T extends AccessRow>(
   entries: readonly T[],
 ): (T | string)[] | undefined {
   const rows = [...list.filter((row) => row !== DEFAULTS && !isReplaced(row)), ...entries];
+  // Without entries of its own, the setting is removed, and the zone inherits the default list.
   if (rows.length === 0) return undefined;
   return list.includes(DEFAULTS) ? [...rows, DEFAULTS] : rows;
 }
@@ -187,6 +190,7 @@ function applyKindAndMasters(
 ): void {
   const oldKind = zone && findZoneKind(host, zone);
   const requestedKind = document["kind"] ?? oldKind;
+  // An unchanged kind is not parsed, because `parseKind` would refuse "Producer".
   const kind = oldKind !== null && requestedKind === oldKind ? oldKind : parseKind(requestedKind);
   if (kind !== oldKind) settings.catalog = kind === "Consumer" || undefined;
 
@@ -205,6 +209,7 @@ function applyKindAndMasters(
   const newMasters = isSecondary ? (masters ?? oldMasters) : [];
   if (isSecondary && newMasters.length === 0)
     throw new Refusal("masters: a secondary zone needs one");
+  // The zone becomes a secondary.
   if (isSecondary && oldMasters.length === 0 && "AXFR-SOURCE" in attributes) {
     throw new Refusal(NO_SOURCE);
   }

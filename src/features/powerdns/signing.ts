@@ -18,6 +18,7 @@ import { DEFAULT_SIGNING, readDnssec } from "../../steering/resource/signing.ts"
 import type { SigningPolicy } from "../../steering/resource/types.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 
+/** The only supported parameters: SHA-1, no flags, no extra iterations, and no salt (RFC 9276). */
 const NSEC3 = "1 0 0 -";
 
 /** Reads the keys of a zone from the store. Returns null if it has none. */
@@ -34,6 +35,7 @@ export function readZoneKeyState({ store }: Host, apex: string): KeyState | null
 export function isSigned(host: Host, apex: string): boolean {
   const setting = findZoneByApex(host.configuration.desired(), apex)?.dnssec;
   if (setting !== undefined) return setting !== "off";
+  // A zone has signing windows while this server signs it.
   return (host.loop.signing.factsOf(apex)?.windows.length ?? 0) > 0;
 }
 
@@ -42,6 +44,8 @@ export function formatNsec3Param(host: Host, apex: string): string {
   if (!isSigned(host, apex)) return "";
   const setting = findZoneByApex(host.configuration.desired(), apex)?.dnssec;
   const state = readZoneKeyState(host, apex);
+  // The setting is a policy (an object), "off", or missing. Without a policy, the stored keys say
+  // how the zone denies names.
   const denial =
     (typeof setting === "object" && setting.denial) ||
     (state && signingSpecFromState(state).denial);
@@ -52,6 +56,7 @@ export function formatNsec3Param(host: Host, apex: string): string {
 function findDefaultPolicy(host: Host): SigningPolicy | null {
   const { zoneDefaults, signing } = host.configuration.desired();
   const defaults = readDnssec(zoneDefaults?.["dnssec"] as ZoneSettings["dnssec"], signing);
+  // Only an object is a policy; other values are an error or "off".
   return typeof defaults === "object" && typeof defaults.dnssec === "object"
     ? defaults.dnssec
     : null;
@@ -88,6 +93,7 @@ function findZonePolicy(host: Host, apex: string): SigningPolicy | null {
  */
 function findNsec3Variant({ configuration }: Host, policy: SigningPolicy): string {
   const { signing = [] } = configuration.desired();
+  // `sameValue` compares all fields except `id`.
   const variant = signing.find((candidate) =>
     sameValue(candidate, { ...policy, denial: "nsec3" }, "id"),
   );
@@ -123,9 +129,12 @@ export function resolveDnssecOption(
 
   const defaultPolicy = findDefaultPolicy(host);
   const wasSigned = apex === null ? defaultPolicy !== null : isSigned(host, apex);
-  // Many clients send `false` for every new zone, so there it does not override `zoneDefaults`.
+  // `true` turns signing on, `false` turns it off, and otherwise it stays. But many clients send
+  // `false` for every new zone, so there it does not override `zoneDefaults`.
   const willBeSigned = requested === true || (wasSigned && (requested !== false || apex === null));
 
+  // Whether the zone has NSEC3 without this request: by its own policy if it is signed, or else by
+  // the default one.
   const hasNsec3 =
     wasSigned && apex !== null
       ? formatNsec3Param(host, apex) !== ""
@@ -144,5 +153,6 @@ export function resolveDnssecOption(
 
   if (willBeSigned === wasSigned) return current;
   if (!willBeSigned) return "off";
+  // Signing is turned on: by `zoneDefaults` if they sign zones, or else explicitly.
   return defaultPolicy === null ? "on" : undefined;
 }

@@ -46,6 +46,7 @@ export interface SentDynamic {
 export const listSteeredNamesOfZone = ({ loop }: Host, apex: string): SteeredNames =>
   loop.core.zones.get(apex)?.zone.steered ?? [];
 
+/** Reads the dynamic records of a zone from the notes on its steered names. */
 export async function readSentDynamics(host: Host, apex: string): Promise<readonly SentDynamic[]> {
   const resources = host.services.get(resourceService);
   const keys = listDynamicOwners(host, apex).map(
@@ -112,7 +113,9 @@ export async function planSteering(
   for (const edit of dynamics) {
     const name = nameToText(edit.owner);
     const policyId = buildDynamicPolicyId(apex, name);
+    // Undefined if the edit deletes the record.
     const { dynamic } = edit.records!;
+    // The present steering of the name, with the earlier edits of this request.
     const before = (draft.changedNames.get(name) ?? findSteeredRows(served, name)).at(-1);
 
     // A name that the operator steers is never changed (S1).
@@ -150,6 +153,7 @@ interface PlanDraft {
   readonly maps: SharedMaps;
   /** By kind and id, so that a later change of a resource replaces an earlier one. */
   readonly changes: Map<string, ResourceChange>;
+  /** The new steering of each changed name; empty if it is no longer steered. */
   readonly changedNames: Map<string, Steering>;
   readonly targets: SteeringPlan["targets"][number][];
 }
@@ -161,6 +165,7 @@ interface DynamicEdit {
   readonly policyId: string;
 }
 
+/** Adds the change of a resource without a parent. A null `value` deletes it, if it exists. */
 function putChange(
   { changes }: PlanDraft,
   kind: ResourceChange["kind"],
@@ -178,6 +183,7 @@ function removeDynamic(
 ): void {
   const { owner, records, isDeleted } = edit;
   const { dynamic } = records!;
+  // The type can change only if the same request deletes the old record first (`isDeleted`).
   if (dynamic !== undefined && !isDeleted && !before.types.includes(dynamic.type)) {
     throw new Refusal(`${name} has a dynamic ${before.types[0]} record, and can have no other`);
   }
@@ -198,10 +204,12 @@ function addDynamic(
 ): void {
   const { ttl, contents } = edit.records!;
   const rows = buildDynamicRows(policyId, dynamic, ttl, surroundings);
+  // A string is the reason why the record cannot be translated.
   if (typeof rows === "string") throw new Refusal(`${name}: ${rows}`);
 
   for (const pool of rows.pools) putChange(draft, "pools", ...pool);
   draft.maps.put(...rows.policy, rows.map);
+  // Withdraw the deletion that `removeDynamic` has planned. `finishChanges` adds the new policy.
   draft.changes.delete(`policies ${policyId}`);
 
   const value = { policy: policyId, types: [dynamic.type] };
@@ -253,6 +261,7 @@ export async function rowsOfDeletion(host: Host, apex: string): Promise<OtherRow
   return "refusal" in prepared ? nothing : prepared;
 }
 
+/** Lists the ids of the pools that a policy names, in any of its three fields. */
 function listPolicyPools(policy: Resource | null): readonly string[] {
   const { match = {}, pool = [], pools = [] } = (policy?.value ?? {}) as WrittenPolicy;
   return [...Object.values(match), pool, pools].flat();
@@ -301,6 +310,7 @@ async function planSharedChanges(
   const usedMaps = new Set(
     (await listValuesAfter("policies")).map((policy) => valueAt(policy, ["map"])),
   );
+  // A generated map has the id `octodns-` and twelve hexadecimal digits.
   const isUnused = ({ id, source }: Resource): boolean =>
     source === "api" && /^octodns-[0-9a-f]{12}$/.test(id) && !usedMaps.has(id);
   const changedKeys = new Set(changes.map(({ kind, id }) => `${kind} ${id}`));
@@ -311,6 +321,8 @@ async function planSharedChanges(
 
   const popKey = { kind: "pops", parent: "", id: OCTODNS } as const;
   const pop = await resources.read(popKey);
+  // If a pool is written, the POP must exist. Otherwise it is deleted if no endpoint uses it and
+  // the API has created it.
   if (changes.some(({ kind, value }) => kind === "pools" && value)) {
     return pop === null ? [...mapDeletions, { ...popKey, value: POP_ROW }] : mapDeletions;
   }

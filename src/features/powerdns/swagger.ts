@@ -62,6 +62,7 @@ const FOUND = objectOf("object_type name type content zone zone_id", {
 });
 const RESULT = objectOf("result");
 
+/** The parameters, the body and the reply of one operation. */
 interface Shape {
   readonly query?: Readonly<Record<string, object>>;
   readonly body?: readonly [name: string, schema: object];
@@ -120,6 +121,7 @@ function describeOperation([
 ]: (typeof ROUTES)[number]): object {
   const { query = {}, body, reply } = SHAPES[operation];
   const [tag, operationId] = powerDnsName.split(".");
+  // The names in braces, such as `zone_id`.
   const inPath = pathToTemplate(path).match(/\w+(?=\})/g) ?? [];
   const statusWithBody = method === "POST" ? 201 : 200;
   const status = reply === undefined ? 204 : statusWithBody;

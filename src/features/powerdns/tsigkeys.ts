@@ -46,6 +46,7 @@ type NamedKey = StoredKey & Pick<TsigKey, "name">;
 function requireKeyList({ host, request }: Call): readonly TsigKey[] {
   if (request.rights !== undefined)
     throw new Refusal("TSIG keys need a token that is not limited by `rights`", 403);
+  // A key of the API with an empty secret is only named in the files; the store does not have it.
   return host.configuration
     .desired()
     .keys.filter(({ isFromApi, secret }) => !isFromApi || secret !== "");
@@ -68,6 +69,7 @@ const makeKeyDocument = ({ name, algorithm, secret }: NamedKey, showsSecret: boo
   algorithm,
   id: nameToPowerDnsId(name),
   key: showsSecret ? secret : "",
+  /** PowerDNS shows the name without its final dot. */
   name: name.slice(0, -1),
   type: "TSIGKey",
 });
@@ -154,6 +156,7 @@ function readKeyFields(document: Fields, status: number): Partial<NamedKey> {
   }
 
   return {
+    /** The final dot of the name is optional. */
     ...(name !== "" && { name: nameToText(nameAt(name.replace(/\.?$/, "."), "name")) }),
     ...(algorithm !== null && { algorithm }),
     ...(secret !== "" && { secret }),
