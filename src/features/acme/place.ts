@@ -62,6 +62,7 @@ export function placeChallenge(
       const cnameNote = equalName(owner, lowerName(fqdn))
         ? ""
         : `${nameToText(fqdn)} leads by CNAME to ${name}, and `;
+      // The test tells the two cases apart without revealing which zones exist (P3).
       if (!listNamesUpward(owner).some((above) => mayRead(nameToText(above))))
         return refuse(`${cnameNote}you have no rights in a zone that has ${name}`, "denied");
       return refuse(`${cnameNote}no zone of this server has ${name}`, "unknown");
@@ -114,6 +115,7 @@ function placeInZone(
       return refuse(`${nameToText(name)} is delegated to other servers: set the challenge there`);
   }
 
+  // `beside` has the records that are added together with the TXT record.
   const place = { zone: nameToText(zone.apex), owner, beside: [] };
   if (missing.length === 0 || encloser === null) return place;
 
@@ -128,6 +130,9 @@ function placeInZone(
     );
   }
 
+  // Example: `*.example.org` answers `a.example.org`, and the challenge is at
+  // `_acme-challenge.a.example.org`. The records of the wildcard are copied to `a.example.org` and
+  // `*.a.example.org`.
   const names = missing.flatMap((name) => [name, wildcardBelow(name)]);
   const copies = [...wildcard.rrsets.values()];
   return {

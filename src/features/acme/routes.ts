@@ -78,6 +78,7 @@ function describeRequester(request: Holder): Pick<ChallengeRequest, "by" | "guar
   return {
     by: nameAuthor(request),
     mayRead: (zone) => mayRead(request, zone),
+    /** Returns why the caller may not write the TXT record at this name, or null. */
     guard({ zone, name }) {
       const refusal = refuseWrite(request, zone, [{ owner: nameFromText(name)!, type: Type.TXT }]);
       return refusal && (refusal.document as Problem).detail;
@@ -85,6 +86,10 @@ function describeRequester(request: Holder): Pick<ChallengeRequest, "by" | "guar
   };
 }
 
+/**
+ * `needsMember` means that a follower cannot serve the route itself, and `isPassedOn` that it
+ * forwards the request to its cluster. With `rights: "own"` the handler checks the rights.
+ */
 export const routes: readonly RouteRow[] = [
   route({
     id: "listChallenges",

@@ -73,6 +73,10 @@ interface AcmeState {
   readonly host: Host;
   /** The rows of the store by key, as of `host.store.head()`. */
   readonly rows: Map<string, Challenge>;
+  /**
+   * The challenges in the file of an earlier version. `waiting` lists those that `takeOver` has not
+   * moved into the store yet.
+   */
   readonly old: OldChallenges;
   /**
    * Runs the changes of one zone one after the other, so that those of this server do not conflict.
@@ -96,6 +100,7 @@ export const service = defineService("acme", (host): ChallengeService => {
   ];
 
   readRows(state, null);
+  // The earliest time of the next removal. Infinity while one runs.
   let nextTryAt = 0;
   return {
     list: () => listAll().map(challengeToStatus),
@@ -143,6 +148,7 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
   const { fqdn, value, forMs, by } = request;
   const initialPlace = findPlace(state, fqdn, request);
   if ("refusal" in initialPlace) return initialPlace;
+  // The check of rights needs no expiry, hence "".
   const denied = checkRights(request, createChallenge(initialPlace, value, ""));
   if (denied !== null) return denied;
 
@@ -166,6 +172,8 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
         : null;
     if (limitReason !== null) return { refusal: limitReason, outcome: "unavailable" };
 
+    // A renewed challenge keeps its earlier copies of wildcard records (`beside`), so that they are
+    // removed with it.
     const challenge = {
       ...newChallenge,
       beside: [...(existing?.beside ?? []), ...newChallenge.beside],
@@ -186,6 +194,7 @@ async function removeChallenge(
 ): Promise<ChallengeReply> {
   const { fqdn, value, by } = request;
   const now = new Date(readClusterTimeMs(state)).toISOString();
+  // The name as it was given, and its other form. Each gives a challenge to look for, or a refusal.
   const candidates = [fqdn, toggleChallengeLabel(fqdn)].map((name) => {
     const place = findPlace(state, name, request);
     return "refusal" in place ? place : createChallenge(place, value, now);
@@ -211,6 +220,8 @@ async function removeChallenge(
     keys.map((key) => state.rows.get(key)).find(Boolean) ??
     candidates.find(isAllowed) ??
     candidates[0]!;
+  // A client's removal does not depend on the expiry, so the test given to `endChallenge` always
+  // passes.
   return "refusal" in chosen
     ? chosen
     : (checkRights(request, chosen) ?? endChallenge(state, chosen, by, () => true));
@@ -227,7 +238,8 @@ function checkRights(
 /** Migrates old challenges, and removes the expired ones. Returns false if any work is left. */
 async function removeExpired(state: AcmeState, expired: readonly Challenge[]): Promise<boolean> {
   await state.old.takeOver();
-  // The expiry is checked again, because the challenge may have been renewed meanwhile.
+  // The expiry is checked again, because the challenge may have been renewed meanwhile. "its end"
+  // is the author in the log.
   const removals = expired.map((challenge) =>
     endChallenge(state, challenge, "its end", (current) => isExpired(state, current)).catch(
       errorToReply,
@@ -257,6 +269,8 @@ function endChallenge(
       by,
       ...planChallengeRemoval(challenge, others),
     });
+    // A conflict, a success and a temporary failure are returned. If the zone refuses the change,
+    // the row is deleted anyway.
     if (reply === null || "challenge" in reply || reply.outcome !== "refused") return reply;
 
     const fields = { ...challengeToStatus(challenge), reason: reply.refusal };
@@ -279,9 +293,13 @@ async function deleteRowOnly({ host }: AcmeState, challenge: Challenge): Promise
 }
 
 interface Change {
+  /** The version of the store on which the change was planned. */
   readonly base: number;
+  /** The author, for the log. */
   readonly by: string;
+  /** The records to add or remove, as in an UPDATE. */
   readonly records: readonly ResourceRecord[];
+  /** The changes of the challenges' rows. */
   readonly writes: readonly Write[];
 }
 
@@ -304,8 +322,11 @@ async function commitChange(
   host.store.poll();
 
   const { outcome, reason, isOutdated, unserved = [] } = result;
+  // `isOutdated` means that another change has modified the challenges of the zone since `base`.
   if (outcome !== "done") return isOutdated ? null : { refusal: reason, outcome };
 
+  // Warns if a running rollout would undo the change. The `true` says that the change is already
+  // stored.
   const warnings = await host.rollout.losses(zone, () => listChangedTypes(result), true);
   const extraFields = {
     ...(unserved.length > 0 && listAbsent(unserved)),
