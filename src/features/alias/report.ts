@@ -29,6 +29,7 @@ export interface Report
 const STATES: readonly State[] = ["ok", "waiting", "stale", "failed"];
 /** The most targets that a warning names. A dead resolver affects thousands of targets at once. */
 const NAMED_MAX = 5;
+/** The most transitions that one call of `noteChanges` records. */
 const TRANSITIONS_MAX = 20;
 
 export function createReport(
@@ -36,6 +37,7 @@ export function createReport(
   aliases: Pick<Aliases, "resolved" | "zones">,
 ): Report {
   let lastResolved = aliases.resolved();
+  // The worst result for each target name, as of the last `noteChanges`.
   let targets = findWorstByTarget(lastResolved);
 
   const noteChanges = (): void => {
@@ -47,6 +49,7 @@ export function createReport(
 
     const changes = targets.entries().flatMap(([target, { state: to, notes }]) => {
       const from = before.get(target)?.state ?? "waiting";
+      // The first successful lookup is not worth a transition.
       if (from === to || (from === "waiting" && to === "ok")) return [];
       return [
         { subject: `ALIAS ${target}`, from, to, reason: notes[0] ?? "the target is resolved" },
@@ -63,6 +66,7 @@ export function createReport(
     noteChanges,
     targets: () => listOutsideTargets(aliases.resolved()),
     zonePart(apex) {
+      // Each id stands for one ALIAS target and address type; `aliasOf` decodes it.
       const ids = aliases.zones.get(apex);
       return ids
         ? { aliases: ids.flatMap((id) => describeAlias(id, aliases.resolved().get(id))) }
@@ -93,6 +97,8 @@ export function createReport(
       noteChanges();
       for (const state of ["failed", "stale"] as const) {
         const affected = new Map(listInState(state));
+        // One symptom for each zone that has an affected target. The zones are not walked if there
+        // is none.
         for (const [subject, ids] of affected.size === 0 ? [] : aliases.zones) {
           const zoneTargets = new Set(
             ids.map((id) => aliasOf(id)!.target).filter((target) => affected.has(target)),
@@ -129,6 +135,7 @@ function listOutsideTargets(
     if (result.kind !== "remote" && result.kind !== "broken") continue;
 
     const { target, type } = aliasOf(key)!;
+    // A lower rank is worse: "failed" has 1, and "ok" has 4.
     const [id, rank] = [`${target} ${type}`, STATES.length - STATES.indexOf(result.state)];
     if (rank >= (rows.get(id)?.rank ?? Number.POSITIVE_INFINITY)) continue;
     rows.set(id, { id, rank, words: () => target, document: () => describeAlias(key, result)[0]! });

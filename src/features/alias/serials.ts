@@ -29,6 +29,9 @@ import { listOrders, NO_ORDERS, type Orders } from "../../steering/rules/orders.
 
 export interface Serials {
   tick(): void;
+  /**
+   * Returns the write that deletes the digest of a zone, for the transaction that deletes the zone.
+   */
   rowsOfDeletion(apex: string): OtherRows;
 }
 
@@ -45,6 +48,10 @@ const WALK_MS = 1000;
  */
 const EMPTY_DIGEST = "";
 
+/**
+ * `isWriter` says whether this server raises the serials now. A walk compares the digest of each
+ * zone with the stored one.
+ */
 export function createSerials(host: Host, aliases: Aliases, isWriter: () => boolean): Serials {
   const { core, signing, last } = host.loop;
   /** The digest that each zone's row is known to have, by apex. */
@@ -52,10 +59,13 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
   // The new digests that wait to be stored, by apex.
   const queue = new Map<string, string>();
   // `walkedPublication` is the number of publications at the last walk; −1 forces another walk.
+  // `walkAt` is the earliest time of the next walk, and `running` counts the running calls of
+  // `drainQueue`.
   let [walkedPublication, walkAt, running] = [-1, 0, 0];
   /** The configuration of the last walk. A drain in it changes transfers without a publication. */
   let walkedState: DesiredState | null = null;
 
+  // Several calls run at once, and each takes the next zone from the shared queue.
   const drainQueue = async (): Promise<void> => {
     running += 1;
     for (const [apex, digest] of queue) {
@@ -66,6 +76,7 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
     running -= 1;
   };
 
+  // Selects the zones whose steered names are transferred as fixed records.
   const flattened = createFilter(apexOf, isFlattened);
 
   const listApexes = (): Set<string> =>
@@ -82,6 +93,7 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
     orders = next;
     if (isSame) return;
 
+    // Give the transfer thread and the signer the new orders.
     host.transfer.configured();
     signing.changed(
       listApexes()
@@ -103,8 +115,10 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
       if (!record?.inForce || record.zone.transfer.allowTransfer.length === 0) continue;
       if (!isPrimary(record.zone)) continue;
 
+      // A zone with a version that waits for publication is left for a later walk.
       const digest = record.waiting === null ? computeDigest(record.zone) : null;
       if (digest === null || digest === storedDigests.get(apex)) continue;
+      // A zone with signing windows is signed, and the signer raises its serial.
       if (signing.factsOf(apex)?.windows.length) continue;
       queue.set(apex, digest);
     }
@@ -163,6 +177,7 @@ function listFlattenedPolicies(zone: Zone): readonly string[] {
 function createZoneDigester(state: DesiredState, orders: Orders, aliases: Aliases) {
   const records = listTransferredAliases(state, orders);
   const digestDiscovered = createDiscoveryDigester(state);
+  // Lists the endpoints of a policy that the orders keep out of transfers.
   const listWithheld = (id: string): readonly string[] =>
     createFlattenedChoice(
       { pools: state.pools, orders },
@@ -170,6 +185,7 @@ function createZoneDigester(state: DesiredState, orders: Orders, aliases: Aliase
       id,
     ).listWithheld();
 
+  // Zones with the same ALIAS records and policies share their digest.
   const cache = new Map<string, string | null>();
   return (zone: Zone): string | null => {
     const [ids, policies] = [aliases.zones.get(zone.apex) ?? [], listFlattenedPolicies(zone)];
@@ -230,6 +246,8 @@ async function raiseSerial({ store, loop, transfer }: Host, apex: string, digest
   const serialAbove = loop.signing.sourceSerial(apex);
   if (serialAbove === null) return true;
 
+  // The change has no records. `serialAbove` raises the serial, and `also` writes the digest.
+  // `isSaved` means stored, but not served yet.
   const also = { base, reads: [key], writes: [{ kind: "put", ...key, value } as const] };
   const change = { serial: null, sets: [], records: [], by: "lookups", serialAbove, also };
   const { outcome, isSaved = false } = await transfer.change(apex, change);
