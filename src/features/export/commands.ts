@@ -77,8 +77,9 @@ async function runExport(call: ExportCall): Promise<Outcome> {
   const chosen = chooseServerConfig(terminal, options.config);
 
   if (chooseRemote(terminal, options) !== null) {
-    // A script on a server may set AZIMUTH_SERVER for other commands, and still expect the local
-    // export that release 0.4.0 made.
+    // A remote server is chosen, perhaps only by AZIMUTH_SERVER. A script on a server may set that
+    // for other commands, and still expect the local export that release 0.4.0 made. So the export
+    // stays local unless an option asks for a remote one.
     const asksRemote =
       checkout || (options.server ?? options.tokenFile ?? options.ca) !== undefined;
     const isOnServer = !asksRemote && "path" in chosen && (await canExportHere(call, chosen.path));
@@ -92,11 +93,13 @@ async function runExport(call: ExportCall): Promise<Outcome> {
   return printReport(call, await actions.exportFiles(chosen.path, folder, force, checkout));
 }
 
+/** Whether `config` belongs to a server on this machine whose state folder this user may enter. */
 async function canExportHere({ actions, terminal }: ExportCall, config: string): Promise<boolean> {
   const socket = await actions.controlSocket(config);
   if (socket === null) return false;
 
   const stateFolder = dirname(socket);
+  // The path with `/.` exists only for a user who may enter the folder.
   const mayEnter = terminal.exists(`${stateFolder}/.`);
   return mayEnter && isUsedStateFolder(stateFolder);
 }

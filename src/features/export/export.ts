@@ -126,7 +126,10 @@ export async function retryUntilMerged<T extends Pick<ExportReport, "warnings">>
   config: string,
   attempt: (needsMerged: boolean) => T | Refusal,
 ): Promise<T | Refusal> {
+  // The reason why this server may be behind its cluster; "" if it is not.
   const behind = await whyBehind(config);
+  // The loop ends at the deadline at the latest: `needsMerged` is false from then on, so `attempt`
+  // cannot return `MERGING`.
   for (const deadline = performance.now() + MERGE_WAIT_MS; ; await pause(MERGE_POLL_MS)) {
     const result = attempt(performance.now() < deadline);
     if (result === MERGING) continue;
@@ -220,6 +223,7 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
     };
 
   const { stateFolder, cluster } = loaded.node;
+  // A checkout gets no section `node`, and a single server its own.
   let nodeFile: string | null = null;
   if (form !== "checkout") nodeFile = cluster ? form.nodeFrom : file;
 
@@ -271,6 +275,8 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
 
   // Put the changes of the store into a draft of the configuration.
   const stored = readStoredConfiguration(file, loaded, reader);
+  // `state` is the configuration with the changes of the store. `merged` has the steering, and is
+  // null if the API has changed none.
   const { state, merged } = stored;
   const draft = createDraft(raw);
   const hasApiZones = addZones(
@@ -297,7 +303,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
 
   const resources = countChangedResources(stored);
   // The export gets a new mark, which records the state of the store, only if it contains changes
-  // of zones or steering.
+  // of zones or steering. Otherwise it keeps the mark that `state` has from its files.
   const mark = hasApiZones || resources > 0 ? makeExportMark(stored, point) : state;
   const editedText = editYaml(originalText, raw, draft.result());
 
@@ -338,12 +344,14 @@ function readOriginalText(
   const revisionText =
     revisionFolder === null ? null : textOf(readConfig(join(revisionFolder, SHARED_CONFIG_NAME)));
   const nodeSection = nodeFile === null ? "" : extractNodeText(textOf(readConfig(nodeFile)));
+  // A whole export of a single server starts from its file as it is.
   if (revisionText === null && nodeFile === file) return localText;
   return nodeSection + (revisionText ?? withoutNode(localText));
 }
 
 function countChangedResources({ merged }: StoredConfiguration): number {
   if (merged === null) return 0;
+  // `held` has the copies of resources that are served instead of those in the files.
   return [...merged.rows.values().filter(isChange)].length + merged.held.size;
 }
 
@@ -351,6 +359,7 @@ function makeExportMark({ lastExport, merged }: StoredConfiguration, point: Stor
   return {
     exportNumber: lastExport + 1,
     exportPoint: point,
+    /** The changes by API that are suspended, and so are not in the export. */
     exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) =>
       resourceText(resourceKeyFromText(key)),
     ),
@@ -409,6 +418,7 @@ function readFeeds({ state, node }: Loaded, folder: string): [string, Uint8Array
     .flatMap(({ feedFiles = [] }) => feedFiles)
     .flatMap((file) => {
       const path = relative(folder, file);
+      // A string stands for a file that is skipped or cannot be read.
       const octets = isSafeRelativePath(path) && !downloaded.has(file) ? readRegular(file) : "";
       return typeof octets === "string" ? [] : [[path, octets]];
     });

@@ -70,6 +70,7 @@ export function writeCheckout(
     };
   }
 
+  // The folder has an earlier whole export, which now becomes a checkout.
   const hasNode = stateFolder !== null;
   const links = hasNode ? findEarlierLinks(config) : [];
   for (const path of [basename(config), ...content.files.keys(), ...content.removed]) {
@@ -99,6 +100,7 @@ function findObstacle(folder: string, path: string, obsolete: readonly string[])
   if (!isWorkingPath(path))
     return `the exported file ${JSON.stringify(path)} would be outside the folder or in .git: give it another path in the configuration`;
 
+  // Check each folder on the way, and then the file, for a link that leads out.
   let currentPath = folder;
   for (const part of path.split("/")) {
     currentPath = join(currentPath, part);
@@ -169,6 +171,8 @@ function writeIfChanged(path: string, octets: Uint8Array, mode: number): void {
 
   // A checkout may have a link of that name, which must not be followed.
   rmSync(temporary, { force: true });
+  // The flag "wx" fails if the file exists. An existing target passes on its permission bits and,
+  // if root runs the export, its owner.
   writeFileSync(temporary, octets, {
     mode: oldStats === null ? mode : oldStats.mode & 0o777,
     flag: "wx",

@@ -28,13 +28,15 @@ export interface Draft {
    * removes its field.
    */
   setZone(apex: string, fields: Written): void;
+  /** The present entry of a zone; empty if it has none. */
   zoneRow(apex: string): Written;
   removeZone(apex: string): void;
   /**
-   * Returns the id of a remote with this address and key, and adds the remote if there is none. An
-   * id is returned unchanged.
+   * `text` is an address or the id of a remote. For an address, returns the id of a remote with
+   * this address and key, and adds the remote if there is none. An id is returned unchanged.
    */
   remoteFor(text: string, key: string | undefined): string;
+  /** Replaces a section. An undefined value removes it. */
   set(section: string, value: unknown): void;
   result(): Written;
 }
@@ -60,6 +62,7 @@ export function createDraft(raw: Written): Draft {
       zones.set(writtenNames.get(apex)!, Object.fromEntries(entries));
     },
     remoteFor(text, key) {
+      // Null if `text` is not an address, but the id of a remote.
       const addressKey = remotes.has(text) ? null : addressToRemoteId(text, key);
       if (addressKey === null || addedRemotes.has(addressKey))
         return addedRemotes.get(addressKey ?? "") ?? text;
@@ -94,6 +97,8 @@ export function addZones(draft: Draft, stored: StoredConfiguration, hasUpdates: 
   for (const apex of stored.deleted) draft.removeZone(apex);
 
   for (const { apex, isFromApi } of stored.state.zones) {
+    // A zone of the API gets a whole entry. One that was exported earlier gets only the fields that
+    // the API has changed since.
     const exported = stored.exportedOf(apex);
     if (isFromApi) draft.setZone(apex, settingsToRow(draft, stored.settingsOf(apex)!, hasUpdates));
     const fields = changedFields(exported);
@@ -130,6 +135,7 @@ export function addSteering(draft: Draft, merged: Merged): void {
     addSteeredNames(draft, apex, zoneNames);
 }
 
+/** Writes each section as `view` has it: the files with the changes by API. */
 function addSteeringSections(draft: Draft, { files, view, parts }: Merged): void {
   for (const section of writtenSections) {
     if (view.sections[section].size + files.sections[section].size === 0) continue;
@@ -139,6 +145,7 @@ function addSteeringSections(draft: Draft, { files, view, parts }: Merged): void
       if (section === "policies" && view.sections.maps.size > 1) {
         return [id, { map: findResource(parts.policies, id)!.map, ...row }];
       }
+      // A pool loses its field `load` if that names a resource that does not exist.
       const { load: _load, ...rest } = row;
       return [id, section === "pools" && lacksLoad(view, row) ? rest : row];
     });
@@ -146,7 +153,10 @@ function addSteeringSections(draft: Draft, { files, view, parts }: Merged): void
   }
 }
 
-/** Writes changed names into the field `steer` of their zone. A null value removes its name. */
+/**
+ * Writes changed names into the field `steer` of their zone. A null value removes its name. A name
+ * without `types` is written in the short form, as only the id of its policy.
+ */
 function addSteeredNames(
   draft: Draft,
   apex: string,

@@ -43,6 +43,7 @@ export interface ZoneSources {
   /** The folder against which relative paths of zone files are resolved. */
   readonly folder: string;
   readonly stateFolder: string;
+  /** Limits the files that a zone may read. */
   readonly bounds?: FileBounds | undefined;
   readonly reader: StoreReader;
   /**
@@ -114,9 +115,15 @@ type ReadZone = ReturnType<typeof readChangedZone>;
 
 /** The facts about all zones that decide how each one is exported. */
 interface Survey {
+  /**
+   * Finds the journal in which an earlier version has kept the updates of a zone; null if there is
+   * none.
+   */
   readonly findUpdateJournal: ReturnType<typeof createUpdatesFinder>;
+  /** Returns an RRset without the records of ACME challenges. */
   readonly dropChallenges: (apex: string, rrset: RRset) => RRset;
   readonly zonesByFile: ReadonlyMap<string, readonly Zone[]>;
+  /** Whether the zone comes from one of the exported `zoneFolders`, by the name of its file. */
   readonly isInZoneFolder: (zone: Zone) => boolean;
   /** The zones whose records differ from their files. */
   readonly changed: ReadonlySet<Zone>;
@@ -138,6 +145,8 @@ function surveyZones(zones: readonly Zone[], sources: ZoneSources, draft: Draft)
     folderFiles.has(file) && canonicalName(zoneOfFile(file)) === apex;
 
   const dropChallenges = createChallengeFilter(reader);
+  // A row's `base` is the digest of the file's RRset, so a row that still has that digest changes
+  // nothing.
   const hasChangedRows = ({ apex }: Zone): boolean => {
     for (const row of readRRsetRows(reader, zoneScope(apex)))
       if (baseOf(dropChallenges(apex, row)) !== row.base) return true;
@@ -167,6 +176,8 @@ function placeZone(zone: Zone, folder: string, survey: Survey, draft: Draft) {
   const exportPath = keepsPath ? path : buildSavedZonePath(EXPORTED_FOLDER, apex);
 
   const configuredPath = draft.zoneRow(apex)["file"];
+  // The entry needs no `file` if the path stays, and the zone either is in a zone folder or has a
+  // relative path.
   const isPathUsable =
     configuredPath === undefined ? isInZoneFolder(zone) : !isAbsolute(String(configuredPath));
   if (exportPath !== path || !isPathUsable) draft.setZone(apex, { file: exportPath });
@@ -213,6 +224,8 @@ function buildExportLine(
   digest: string | undefined,
   dropChallenges: (apex: string, rrset: RRset) => RRset,
 ): string {
+  // A string stands for no file, or one that cannot be read. `earlier` is the line of the export
+  // that the present file comes from.
   const text = isFromStore ? "" : readRegular(file);
   const earlier = typeof text === "string" ? undefined : readZoneExportLine(text);
   const scope = zoneScope(apex);
@@ -222,6 +235,8 @@ function buildExportLine(
     (row) =>
       isChallengeName(row.owner) || dropChallenges(apex, row).rdatas.length === row.rdatas.length,
   );
+  // A point is a version of the store with a hash that identifies the store. If such records are
+  // left out, only the version is written.
   return formatZoneExportLine(reader, scope, isWhole ? point : String(versionAt(point)), {
     digest,
     earlier,
@@ -245,6 +260,7 @@ const isError = (fault: Fault): boolean => severityOf(fault) === "error";
  */
 function keepLocalZoneFolders({ raw, folder }: ZoneSources, draft: Draft): ReadonlySet<string> {
   const rows = [raw["zoneFolders"] ?? []].flat();
+  // An entry is a path, or a mapping whose first value is the path.
   const kept = rows.filter((row) => {
     const path = String(typeof row === "string" ? row : Object.values(row)[0]);
     return !isAbsolute(path) && !relative(folder, join(folder, path)).startsWith("..");
@@ -265,9 +281,11 @@ function readWithIncludes(
   // The set grows during the loop by the included files.
   const paths = new Set([firstPath]);
   for (const path of paths) {
+    // A string stands for a path outside the folder, or a file that cannot be read.
     const octets = isSafeRelativePath(path) ? readRegular(join(folder, path)) : "";
     if (typeof octets === "string") return null;
     texts.set(path, octets);
+    // The estimate is not used. Its callback is a way to get the path of each $INCLUDE.
     estimateDirectiveOutput(octets, (included) => {
       paths.add(isAbsolute(included) ? included : join(dirname(path), included));
       return 0;
