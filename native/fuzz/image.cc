@@ -17,6 +17,9 @@ namespace {
 
 using namespace azimuth;
 
+// A change is 8 octets. Octet 0: the low two bits choose a width of 1, 2 or 4, 0x40 makes the value
+// a delta, and 0x80 changes the plan rows. Octet 1 chooses the segment. Octets 2 and 3 are the
+// offset, in units of the width. Octets 4 to 7 are the value.
 constexpr size_t change_size = 8;
 constexpr uint32_t changes_max = 8;
 
@@ -71,16 +74,20 @@ Change apply_change(Subject& subject, const uint8_t* data) {
 
 // Sends queries for a sample of the image's names, and then the fuzzer's own request.
 void ask_all(Subject& subject, const Asker& asker, std::span<const uint8_t> request) {
+  // A, AAAA, NS, CNAME, MX, SRV, DNAME, DS, ANY, HTTPS and RRSIG.
   constexpr uint32_t types[] = {1, 28, 2, 5, 15, 33, 39, 43, 255, 65, 46};
   const size_t step = 1 + subject.names.size() / 16;
   for (size_t i = asker.random % step; i < subject.names.size(); i += step) {
     const auto& name = subject.names[i];
+    // Asks for A and three other types, with and without DO, in the large and the small slot in
+    // turn.
     for (size_t n = 0; n < 4; n += 1) {
       const uint32_t type = n == 0 ? 1 : types[(asker.random + i + n) % std::size(types)];
       ask(subject, slot_of(n % 2 == 0), asker, compose(name, type));
       ask(subject, slot_of(n % 2 == 0), asker, compose_secure(name, type));
     }
 
+    // The child `x` of the name, which reaches wildcards, referrals and denials.
     std::vector<uint8_t> below = {1, 'x'};
     below.insert(below.end(), name.begin(), name.end());
     if (below.size() > name_size_max) continue;
@@ -96,6 +103,7 @@ void open_raw(std::span<const uint8_t> octets) {
   const std::vector<uint8_t> table(octets.begin(), octets.end());
   std::vector<uint64_t> seen(seen_words(table.size(), 0));
   const ImageMemory memory = {table, {}, seen};
+  // Tries two offsets for the root directory, without plan rows.
   for (const Ref root : {16u, 32u}) open_image(memory, root, 0);
   ImageHeader header;
   read_image_header(table, header);
@@ -120,6 +128,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
 
   opened_count += 1;
+  // `sound` means that the verifier found no fault.
   if (sound(open_image(subject.opening(), subject.image.root, subject.plan_rows()))) {
     accepted_count += 1;
     Asker asker;
@@ -129,6 +138,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     ask_all(subject, asker, {data + at, std::min(size - at, size_t{udp_plain_size_max})});
   }
 
+  // Undoes the changes, newest first, because the next input uses the same image.
   for (; count > 0; count -= 1) {
     const Change& applied = changes[count - 1];
     std::memcpy(applied.at, &applied.before, applied.width);

@@ -19,7 +19,9 @@ namespace azimuth {
 
 namespace {
 
+// The head of an input is the octet of choices and three piece sizes. The stream follows it.
 constexpr size_t head_size = 4;
+// Indexed by the low two bits of the first octet.
 constexpr Role roles[] = {Role::Tcp, Role::Proxy, Role::Https, Role::Https};
 
 // An HTTP/2 session without encryption.
@@ -49,7 +51,9 @@ struct PlainHttp2 final : Session {
   size_t held() const noexcept override { return http2.held(); }
 };
 
-// An echo server on Unix sockets, which deliver at once and need no ports.
+// An echo server on Unix sockets, which deliver at once and need no ports. After a handover, its
+// base class (test/stream_thread.hh) has the descriptor in `handed`, which is otherwise -1, and the
+// unsent and unanswered octets in `rest`.
 struct Server final : EchoThread {
   struct Name {
     sockaddr_un address = {AF_UNIX, {}};
@@ -58,7 +62,8 @@ struct Server final : EchoThread {
   std::array<Name, std::size(roles)> names;
   bool has_http2 = dlopen("libnghttp2.so.14", RTLD_NOW | RTLD_GLOBAL) != nullptr;
 
-  // Each client may have one connection, so a leaked count makes the pump refuse the next one.
+  // Each client may have one connection (the 1), so a leaked count makes the pump refuse the next
+  // one. An echo needs no zones, so the kernel of any golden image will do.
   Server() : EchoThread(subject_of(0).kernel, 1) {
     for (size_t i = 0; i < names.size(); i += 1) {
       const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
@@ -100,15 +105,20 @@ Octets converse(Server& server, const uint8_t* head, Bytes stream) {
 
   Octets received;
   for (size_t piece = 1; !stream.empty(); piece += 1) {
+    // head[1] to head[3] are the sizes of the first three pieces. A size of 0, like each later
+    // piece, means as much as the pump reads at once.
     const size_t piece_size_max = piece < head_size && head[piece] != 0 ? head[piece] : chunk_max;
     const size_t size = std::min(piece_size_max, stream.size());
     if (send(fd, stream.data(), size, MSG_NOSIGNAL) < 0) break;
     stream = stream.subspan(size);
+    // One turn of the pump, with no other connections and no waiting.
     server.pump->run(0, 0);
+    // Bit 0x04 makes the client read while it sends.
     if ((head[0] & 4) != 0) read_into(received, fd, MSG_DONTWAIT);
   }
 
   shutdown(fd, SHUT_WR);
+  // Runs until the pump has closed the connection or handed it over.
   do {
     server.pump->run(0, 0);
   } while (server.pump->size() != 0);
@@ -141,6 +151,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   require(subject_of(0).image.counters[offsetof(Counters, tcp_refused) / sizeof(double)] == 0);
   if (role == Role::Https) return 0;
 
+  // The PROXY header is not echoed. The pump accepts it only if the first piece holds all of it.
   if (role == Role::Proxy) {
     // A separate copy, so that a sanitizer sees a read out of bounds.
     const size_t first_size =

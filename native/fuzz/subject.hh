@@ -25,8 +25,11 @@ struct Subject {
   Kernel kernel;
   std::vector<uint32_t> overload = std::vector<uint32_t>(overload_size / 4);
   Triage triage{{overload, image.settings}, image.counters, 0};
+  // The verifier's scratch space. It has a bit set for each place where a segment begins.
   std::vector<uint64_t> seen;
+  // All segments of the table.
   std::vector<std::span<uint8_t>> segments;
+  // The names of all nodes, in wire form.
   std::vector<std::vector<uint8_t>> names;
 
   explicit Subject(const char* file)
@@ -36,6 +39,7 @@ struct Subject {
         names(names_of(image)) {
     require(sound(open_image(opening(), image.root, plan_rows())));
     overload[offsetof(OverloadHead, has_priority) / 4] = 1;
+    // Switches on the options that a response can carry, so that the kernel's code for them runs.
     image.tell_all(static_cast<uint32_t>(SettingsFlag::ExtendedErrors));
 
     for (uint32_t place = 0; place < image.table.size() / segment_align; place += 1) {
@@ -45,6 +49,7 @@ struct Subject {
       segments.push_back(std::span(image.table).subspan(ref, table.at<Segment>(ref).length));
     }
   }
+  // The memory argument of `open_image`.
   ImageMemory opening() { return {image.table, image.plans, seen}; }
   uint32_t plan_rows() const { return static_cast<uint32_t>(image.cursors.size()); }
 };
@@ -79,6 +84,8 @@ inline size_t name_end(std::span<const uint8_t> message, size_t at) {
 inline bool is_well_formed(std::span<const uint8_t> message) {
   if (message.size() < header_size) return false;
   size_t at = header_size;
+  // Offset 4 of the header counts the questions. Offsets 6, 8 and 10 count the records of the three
+  // sections.
   if (read_u16(&message[4]) == 1) {
     at = name_end(message, at);
     if (at == 0 || at + 4 > message.size()) return false;
@@ -87,6 +94,8 @@ inline bool is_well_formed(std::span<const uint8_t> message) {
 
   uint32_t records = read_u16(&message[6]) + read_u16(&message[8]) + read_u16(&message[10]);
   for (; records > 0; records -= 1) {
+    // The owner is followed by 10 fixed octets: type, class, TTL and, at offset 8, the RDATA's
+    // length.
     const size_t fixed = name_end(message, at);
     if (fixed == 0 || fixed + 10 > message.size()) return false;
     at = fixed + 10 + read_u16(&message[fixed + 8]);
@@ -99,6 +108,7 @@ inline bool is_well_formed(std::span<const uint8_t> message) {
 struct Asker {
   uint8_t client[16] = {};
   uint8_t family = 4;
+  // 0 is UDP.
   uint8_t transport = 0;
   uint32_t random = 0;
 };
@@ -117,12 +127,14 @@ inline void ask(Subject& subject, OneSlot& buffer, const Asker& asker,
   subject.triage.begin_round();
   require(!subject.triage.admit(slot));
 
+  // Answers the only slot of the slab.
   answer_batch(subject.kernel, subject.image.root, buffer.slab(), 0, buffer.slab().size(), 1);
   require(slot.size_out <= slot.room);
   if (slot.size_out == 0) return;
 
   const std::span<const uint8_t> message(buffer.message(), slot.size_out);
   require(is_well_formed(message));
+  // The response has the request's ID, and the QR bit.
   require(message[0] == request[0] && message[1] == request[1] && (message[2] & 0x80) != 0);
   if (asker.transport == 0) {
     require(message.size() <= std::max<size_t>(subject.kernel.answer_size_max, 512));
@@ -149,8 +161,10 @@ inline std::vector<uint8_t> compose(std::span<const uint8_t> name, uint32_t type
 // Builds a query with EDNS and the DO bit.
 inline std::vector<uint8_t> compose_secure(std::span<const uint8_t> name, uint32_t type) {
   std::vector<uint8_t> packet = compose(name, type);
+  // Root owner, type OPT, a payload size of 4096, the DO bit, and no options.
   const uint8_t opt[] = {0, 0, 41, 16, 0, 0, 0, 0x80, 0, 0, 0};
   packet.insert(packet.end(), opt, opt + sizeof opt);
+  // ARCOUNT.
   packet[11] = 1;
   return packet;
 }
