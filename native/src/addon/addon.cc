@@ -35,6 +35,7 @@ namespace azimuth {
 
 namespace {
 
+// layoutFingerprint(): the hash of the memory layout that this addon was built for.
 Napi::Value LayoutFingerprint(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), layout_fingerprint);
 }
@@ -64,7 +65,8 @@ Napi::Value TrimMemory(const Napi::CallbackInfo& info) {
 #endif
 }
 
-// packShard(table, message, place): one of packStops.
+// packShard(table, message, place): packs records of a zone transfer into `message`, and advances
+// `place` (src/kernel/transfer.hh). Returns why it stopped, as a PackStop.
 Napi::Value PackShard(const Napi::CallbackInfo& info) {
   const Table table = {.octets = info[0].As<Napi::Uint8Array>().Data()};
   auto& place = *reinterpret_cast<PackPlace*>(info[2].As<Napi::Uint32Array>().Data());
@@ -81,6 +83,7 @@ std::vector<std::string> array_to_strings(Napi::Value list) {
   return texts;
 }
 
+// Returns pointers into `texts`, followed by a null pointer, as exec takes them.
 std::vector<char*> to_c_string_array(std::vector<std::string>& texts) {
   std::vector<char*> pointers;
   for (std::string& text : texts) pointers.push_back(text.data());
@@ -148,6 +151,7 @@ static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   export_function<wait_for_runs_call>(exports, "waitForRuns");
   export_function<detach_link_call>(exports, "detachLink");
 
+  // The size of a UDP pump's buffer, and the offset and number of its slots for slow requests.
   exports.Set("slabSize", Napi::Number::New(env, slab_size));
   exports.Set("slowAt", Napi::Number::New(env, slow_at));
   exports.Set("slowMax", Napi::Number::New(env, slow_max));

@@ -34,6 +34,7 @@ constexpr uint32_t program_type_xdp = 6;
 constexpr uint32_t attach_type_xdp = 37;
 constexpr uint32_t mode_generic = 1u << 1;
 constexpr uint32_t mode_native = 1u << 2;
+// Commands of membarrier(2). The query returns a mask of the supported commands.
 constexpr int barrier_query = 0;
 constexpr int barrier_global = 1;
 
@@ -124,6 +125,7 @@ int call_bpf(Command command, Arguments& arguments) noexcept {
   return returned < 0 ? -errno : static_cast<int>(returned);
 }
 
+// Loads the program's type information (BTF). Returns a descriptor, or a negative errno.
 int load_types(std::span<const uint8_t> types) noexcept {
   TypesLoad arguments = {};
   arguments.types = pointer(types.data());
@@ -133,6 +135,7 @@ int load_types(std::span<const uint8_t> types) noexcept {
 
 // Loads a program without maps that passes every frame on to the system.
 int load_idle_program() noexcept {
+  // Two BPF instructions: `r0 = 2` (XDP_PASS), and `exit`.
   constexpr uint64_t set_result_to_pass = uint64_t{2} << 32 | 0xb7;
   constexpr uint64_t end = 0x95;
   const uint64_t instructions[] = {set_result_to_pass, end};
@@ -145,6 +148,7 @@ int load_idle_program() noexcept {
   return call_bpf(Command::program_load, arguments);
 }
 
+// Updates or deletes an entry of a map. Returns 0 or an errno.
 int change_entry(Command command, int map, const void* key, const void* value) noexcept {
   MapEntry arguments = {};
   arguments.map = static_cast<uint32_t>(map);
@@ -211,6 +215,8 @@ int load_program(const ProgramParts& parts, uint32_t log_level, std::string& log
   arguments.function_count = static_cast<uint32_t>(parts.functions.size());
   arguments.maps = pointer(parts.maps.data());
 
+  // Linux writes a zero-terminated log into the string's whole capacity. The string is cut to that
+  // text afterwards.
   arguments.log_level = log_level;
   arguments.log_size = static_cast<uint32_t>(log.capacity());
   log.resize(log.capacity());
@@ -235,6 +241,8 @@ int run_program(int program, std::span<const uint8_t> frame, std::span<uint8_t> 
   return error;
 }
 
+// `native` is XDP's native mode, in the driver. Otherwise the program runs in the slower generic
+// mode.
 int link_program(int program, uint32_t interface, bool native) noexcept {
   LinkCreate arguments = {};
   arguments.program = static_cast<uint32_t>(program);

@@ -27,8 +27,10 @@ struct Parameter {
   size_t size = 0;
   size_t returned_size = SIZE_MAX;
 };
+// OSSL_PARAM_UNSIGNED_INTEGER and OSSL_PARAM_UTF8_STRING.
 constexpr unsigned type_unsigned = 2;
 constexpr unsigned type_text = 4;
+// The value of "nonce-type" for RFC 6979.
 constexpr unsigned nonce_deterministic = 1;
 constexpr size_t digest_size_max = 64;
 
@@ -59,8 +61,10 @@ using Owned = std::unique_ptr<T, void (*)(T*)>;
 struct Batch {
   std::span<const uint8_t> pkcs8;
   const char* hash;
+  // All messages, back to back. Message i runs from ends[i] to ends[i + 1].
   std::span<const uint8_t> octets;
   std::span<const uint32_t> ends;
+  // Divided into equal parts, one for each signature.
   std::span<uint8_t> out;
 };
 
@@ -121,7 +125,8 @@ Napi::Value sign_ecdsa(const Napi::CallbackInfo& info) {
       .ends = span_of<const uint32_t>(info[3]),
       .out = span_of<uint8_t>(info[4]),
   };
-  // With an empty output buffer, OpenSSL would only report the size of a signature, and succeed.
+  // `is_whole` means that every OpenSSL function was found. With an empty output buffer, OpenSSL
+  // would only report the size of a signature, and succeed.
   if (!crypto.is_whole || crypto.version_major() != 3 || batch.ends.empty() || batch.out.empty()) {
     return Napi::Boolean::New(info.Env(), false);
   }

@@ -89,6 +89,7 @@ class IcmpSocket : public Napi::ObjectWrap<IcmpSocket> {
 
   // A raw socket would get all ICMP messages of the machine.
   void pass_only_replies() const {
+    // A set bit of the IPv4 filter blocks that type of message.
     if (!is_v6_) return set_option(SOL_RAW, icmp_filter_option, ~(uint32_t{1} << ICMP_ECHOREPLY));
     icmp6_filter filter;
     ICMP6_FILTER_SETBLOCKALL(&filter);

@@ -32,6 +32,8 @@ struct ScriptCall {
   napi_value function;
 };
 
+// Answers `count` slots from slot `first` on, from the table at `root`, by calling JavaScript.
+// Returns false if the call throws.
 bool answer_in_script(void* context, uint32_t root, uint32_t first, uint32_t count) noexcept {
   const auto& call = *static_cast<ScriptCall*>(context);
   // One scope per batch, or handles would pile up until the pump returns.
@@ -43,6 +45,7 @@ bool answer_in_script(void* context, uint32_t root, uint32_t first, uint32_t cou
   return napi_call_function(call.env, call.self, call.function, 3, arguments, &result) == napi_ok;
 }
 
+// The context of `answer_in_kernel`.
 struct KernelCall {
   Kernel& kernel;
   Pump& pump;
@@ -102,6 +105,7 @@ PumpHandle::PumpHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<PumpHa
   auto overload = info[3].As<Napi::Uint32Array>();
   auto node_settings = info[4].As<Napi::Int32Array>();
   const auto options = info[5].As<Napi::Object>();
+  // Keeps the five arrays alive, because the pump points into them.
   for (uint32_t i = 0; i < 5; i += 1) memories_[i] = Napi::Persistent(info[i].As<Napi::Object>());
   slab_ = std::span(slab.Data(), slab.ElementLength());
 
@@ -116,6 +120,7 @@ PumpHandle::PumpHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<PumpHa
   settings.socket.busy_poll_us = read_setting<int>(options, "busyPollMicros");
   settings.triage = {{overload.Data(), overload.ElementLength()},
                      {node_settings.Data(), node_settings.ElementLength()}};
+  // After each batch, the pump passes the time to the pacer (pacer.hh).
   settings.observer = {
       [](void* pacer, uint64_t now) noexcept { static_cast<Pacer*>(pacer)->note(now); }, &pacer_};
 
@@ -123,7 +128,8 @@ PumpHandle::PumpHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<PumpHa
   auto* words = reinterpret_cast<uint32_t*>(control.Data());
   pump_.emplace(slab_, ControlWords(words, control.ElementLength()),
                 std::span(counters.Data(), counters.ElementLength()), settings);
-  // This constructor runs on the pump's thread. If the system refuses, some answers are only later.
+  // Asks for short time slices for the pump's thread, on which this constructor runs. If the system
+  // refuses, some answers are merely delayed.
   shorten_slice();
 }
 
@@ -146,6 +152,9 @@ Napi::Value PumpHandle::Descriptor(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), pump_->descriptor(socket));
 }
 
+// run(answer, waitMs, requests): runs one turn, and returns the number of received requests.
+// `answer` is a Kernel or a JavaScript function. `requests` is the number of slow requests whose
+// replies are still due.
 Napi::Value PumpHandle::Run(const Napi::CallbackInfo& info) {
   const uint32_t wait_ms = info[1].As<Napi::Number>().Uint32Value();
   pump_->expect(info[2].As<Napi::Number>().Uint32Value());
@@ -158,6 +167,7 @@ Napi::Value PumpHandle::Run(const Napi::CallbackInfo& info) {
 
   ScriptCall call = {info.Env(), info.This(), info[0]};
   const Turn turn = pump_->run({answer_in_script, &call}, wait_ms);
+  // The function has thrown. Its exception propagates when this call returns.
   if (turn.breach) return info.Env().Undefined();
   return Napi::Number::New(info.Env(), turn.received);
 }

@@ -34,8 +34,10 @@ Session* SessionsHandle::create(bool is_https) {
   return server_ == nullptr ? nullptr : new TlsSession(server_, is_https);
 }
 
+// Takes ownership of a session, and returns the number by which JavaScript refers to it.
 uint32_t SessionsHandle::adopt(Session* session) {
   if (session == nullptr) return 0;
+  // The counter may wrap, so this skips 0, which means no session, and numbers in use.
   do {
     last_number_ += 1;
   } while (last_number_ == 0 || sessions_.contains(last_number_));
@@ -47,6 +49,8 @@ TlsSession& SessionsHandle::session_of(const Napi::CallbackInfo& info) {
   return *sessions_.find(uint32_of(info[0]))->second;
 }
 
+// Arguments: certificate chain, key, cipher suites for TLS 1.3 and for 1.2, HTTPS path, ticket
+// keys, client CA. If they are refused, the old certificate stays.
 Napi::Value SessionsHandle::Load(const Napi::CallbackInfo& info) {
   const auto next =
       load_tls({octets_of(info[0]), octets_of(info[1]), text_of(info[2]), text_of(info[3]),
@@ -59,6 +63,7 @@ Napi::Value SessionsHandle::HasHttp2(const Napi::CallbackInfo& info) {
   return Napi::Boolean::New(info.Env(), Http2::is_available());
 }
 
+// open(session, wire): decrypts octets from the socket.
 Napi::Value SessionsHandle::Open(const Napi::CallbackInfo& info) {
   const Bytes wire = octets_of(info[1]);
   std::vector<uint8_t> plain(wire.size() + tls_record_max);
@@ -66,6 +71,7 @@ Napi::Value SessionsHandle::Open(const Napi::CallbackInfo& info) {
   return {info.Env(), copy_of(info.Env(), {plain.data(), size})};
 }
 
+// seal(session, plain): encrypts octets, and returns all output that is ready for the socket.
 Napi::Value SessionsHandle::Seal(const Napi::CallbackInfo& info) {
   return {info.Env(), copy_of(info.Env(), session_of(info).seal(octets_of(info[1])))};
 }
@@ -109,6 +115,7 @@ Napi::Value SessionsHandle::TakeRequest(const Napi::CallbackInfo& info) {
   set_text("method", request->method);
   set_text("target", request->target);
   set_text("contentType", request->content_type);
+  // A request whose body is still arriving has no `body`. It is queued again when the body ends.
   if (request->is_whole) napi_set_named_property(env, result, "body", copy_of(env, request->body));
   return {env, result};
 }
@@ -128,6 +135,7 @@ void SessionsHandle::Respond(const Napi::CallbackInfo& info) {
   session_of(info).http2()->respond(id, fields, octets_of(info[2]));
 }
 
+// held(session): the octets of HTTP/2 responses that wait to be sent.
 Napi::Value SessionsHandle::Held(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), static_cast<double>(session_of(info).held()));
 }

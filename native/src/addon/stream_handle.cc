@@ -32,8 +32,11 @@ namespace azimuth {
 
 namespace {
 
+// UV_IDLE and UV_PREPARE of uv_handle_type.
 constexpr int uv_idle_type = 6;
 constexpr int uv_prepare_type = 9;
+// The position of `hooks`, the object with the JavaScript callbacks, among the constructor's
+// arguments.
 constexpr uint32_t hooks_argument_index = 1;
 // The longest wait, which applies if the event loop has no timer.
 constexpr uint32_t wait_ms_max = 60'000;
@@ -51,10 +54,11 @@ Address client_of(const Napi::CallbackInfo& info) {
 // The libuv handles that tie the pump to the event loop. A Watch outlives its StreamHandle, because
 // libuv closes handles in a later iteration, and a terminating thread waits for that.
 struct StreamHandle::Watch {
+  // Null after `stop`.
   StreamHandle* owner;
   // Calls the pump where the event loop would wait.
   void* prepare = std::malloc(uv_handle_size(uv_prepare_type));
-  // Keeps the event loop from blocking, because the pump waits for it.
+  // While an idle handle is active, the event loop does not block. The pump blocks in its place.
   void* idle = std::malloc(uv_handle_size(uv_idle_type));
   uint32_t open_handles = 2;
   napi_async_cleanup_hook_handle cleanup = nullptr;
@@ -64,6 +68,7 @@ struct StreamHandle::Watch {
     std::free(idle);
   }
 
+  // The user pointer of a libuv handle, which points to its Watch.
   static Watch*& of(void* handle) noexcept { return *static_cast<Watch**>(handle); }
 };
 
@@ -88,6 +93,9 @@ Napi::Function StreamHandle::define(Napi::Env env) {
                      });
 }
 
+// Arguments: 0 kernel, 1 hooks, 2 slab, 3 memory for connections, 4 control words, 5 node settings,
+// 6 networks of balancers, 7 sessions, 8 overload memory, 9 connection counts by client, 10
+// options.
 StreamHandle::StreamHandle(const Napi::CallbackInfo& info)
     : Napi::ObjectWrap<StreamHandle>(info),
       kernel_(&KernelHandle::Unwrap(info[0].As<Napi::Object>())->kernel()),
@@ -134,12 +142,15 @@ Napi::Value StreamHandle::MemoryFor(const Napi::CallbackInfo& info) {
                            static_cast<double>(StreamPump::memory_for(uint32_of(info[0]))));
 }
 
+// unacknowledged(fd): the octets in a socket's send queue that the client has not acknowledged.
 Napi::Value StreamHandle::Unacknowledged(const Napi::CallbackInfo& info) {
   int octets = 0;
   ioctl(info[0].As<Napi::Number>().Int32Value(), SIOCOUTQ, &octets);
   return Napi::Number::New(info.Env(), octets);
 }
 
+// start(): ties the pump to the event loop; false on failure. In each iteration the loop then calls
+// `take_turn`, which calls the JavaScript hook `turn`, which calls `Run`.
 Napi::Value StreamHandle::Start(const Napi::CallbackInfo& info) {
   watch_ = new Watch{this};
   if (watch_->prepare == nullptr || watch_->idle == nullptr ||
@@ -152,6 +163,7 @@ Napi::Value StreamHandle::Start(const Napi::CallbackInfo& info) {
   uv_idle_init(loop_, watch_->idle);
   Watch::of(watch_->prepare) = Watch::of(watch_->idle) = watch_;
 
+  // Stops the pump when the thread ends.
   const auto on_end = [](napi_async_cleanup_hook_handle, void* watch) {
     if (StreamHandle* owner = static_cast<Watch*>(watch)->owner; owner != nullptr) owner->stop();
   };
@@ -162,6 +174,7 @@ Napi::Value StreamHandle::Start(const Napi::CallbackInfo& info) {
   return Napi::Boolean::New(info.Env(), true);
 }
 
+// Closes the pump and both libuv handles. The handle that closes last deletes the Watch.
 void StreamHandle::stop() noexcept {
   if (Watch* watch = std::exchange(watch_, nullptr)) {
     watch->owner = nullptr;
@@ -212,12 +225,14 @@ Napi::Value StreamHandle::call(const char* hook,
   return {};
 }
 
+// Has JavaScript refresh the kernel's settings.
 void StreamHandle::follow() noexcept {
   const Napi::HandleScope scope(Env());
   call("follow", {});
 }
 
 void StreamHandle::answer(uint32_t root) noexcept {
+  // The slab has a single slot, so offset and stride are 0.
   if (!answers_in_script_) return answer_batch(*kernel_, root, slab_, 0, 0, 1);
   const Napi::HandleScope scope(Env());
   call("answer", {Napi::Number::New(Env(), root)});
@@ -225,6 +240,8 @@ void StreamHandle::answer(uint32_t root) noexcept {
   pump_->end_turn();
 }
 
+// Whether a client over its limits may have another connection. `of_network` is the number of
+// connections from its network.
 bool StreamHandle::is_secondary(const Address& client, uint32_t of_network) noexcept {
   const Napi::HandleScope scope(Env());
   const Napi::Value result =
@@ -256,8 +273,9 @@ void StreamHandle::hand_over(const Handover& handover) noexcept {
 
   const uint32_t session = sessions_->adopt(handover.session);
   pump_->end_turn();
-  // A separate call, which closes nothing, so that the owner of the descriptor is known if it
-  // fails.
+  // `socketOf` wraps the descriptor in a Node.js socket. It is a call of its own, which closes
+  // nothing. So if it fails, the descriptor is still open, and must be closed here unless the event
+  // loop has taken it.
   const Napi::Value socket = call("socketOf", {to_number(handover.fd)});
   if (socket.IsEmpty()) {
     if (!is_in_loop(handover.fd)) ::close(handover.fd);
@@ -292,11 +310,15 @@ void StreamHandle::Unlisten(const Napi::CallbackInfo& info) {
   pump_->unlisten(info[0].As<Napi::Number>().Int32Value());
 }
 
+// run(others): serves connections for as long as the event loop would have waited. `others` is the
+// number of the thread's connections outside the pump.
 void StreamHandle::Run(const Napi::CallbackInfo& info) {
   if (watch_ == nullptr) return;
+  // With the idle handle active, the timeout below would always be 0.
   uv_idle_stop(watch_->idle);
   uv_update_time(loop_);
-  // 0 while the loop has work, or descriptors that it has yet to register; -1 without a timer.
+  // The timeout is 0 while the loop has work, or descriptors that it has yet to register. Without a
+  // timer it is -1, which becomes the largest number here, so that wait_ms_max applies.
   const auto wait_ms = static_cast<uint32_t>(uv_backend_timeout(loop_));
   uv_idle_start(watch_->idle, [](void*) {});
   pump_->run(uint32_of(info[0]), std::min(wait_ms, wait_ms_max));
@@ -306,10 +328,12 @@ Napi::Value StreamHandle::Size(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), pump_->size());
 }
 
+// elsewhere(): the number of connections of the other threads.
 Napi::Value StreamHandle::Elsewhere(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), pump_->elsewhere());
 }
 
+// enter(octets, family): counts a connection of this client, if its limits allow another.
 Napi::Value StreamHandle::Enter(const Napi::CallbackInfo& info) {
   return Napi::Boolean::New(info.Env(), pump_->enter(client_of(info)));
 }
@@ -326,6 +350,7 @@ Napi::Value StreamHandle::ExpireIdlest(const Napi::CallbackInfo& info) {
   return Napi::Boolean::New(info.Env(), pump_->expire_idlest());
 }
 
+// sweep(ageMs): closes the connections older than that, and returns their number.
 Napi::Value StreamHandle::Sweep(const Napi::CallbackInfo& info) {
   const double age_ms = info[0].As<Napi::Number>().DoubleValue();
   return Napi::Number::New(info.Env(), pump_->sweep(static_cast<uint64_t>(age_ms * 1e6)));

@@ -39,6 +39,7 @@ int64_t read_clock_offset_ns() noexcept {
   if (file == nullptr) return 0;
   long long secs = 0;
   long long nanos = 0;
+  // The first line is "monotonic", then seconds and nanoseconds.
   const int fields_read = std::fscanf(file, "%*s %lld %lld", &secs, &nanos);
   std::fclose(file);
   return fields_read == 2 ? secs * second_ns + nanos : 0;
@@ -60,6 +61,7 @@ void unmap(std::span<T> memory) noexcept {
 // Returns the program with its table mask patched. It is compiled to mask offsets for the largest
 // table; each such `and` gets the mask of the actual table (V1 of xdp/bpf.hh).
 std::vector<uint64_t> fit_program_to_table(uint32_t table_octets) {
+  // A BPF instruction has its opcode in the low 8 bits, and its constant in the upper 32.
   constexpr uint64_t and_with_constant = 0x57;
   std::vector<uint64_t> program(std::begin(xdp::program_instructions),
                                 std::end(xdp::program_instructions));
@@ -93,6 +95,7 @@ int lay_memory(std::span<uint8_t> memory, const char* name, uint32_t octets) noe
 }
 
 XdpProgram::~XdpProgram() {
+  // Ends the lease, so that the program stops answering, unless `leave` was called.
   if (!is_left_ && !constants_.empty()) std::atomic_ref(constants_[0].lease_end_ns).store(0);
   unmap(lanes_);
   unmap(tallies_);
@@ -100,6 +103,8 @@ XdpProgram::~XdpProgram() {
   unmap(constants_);
 }
 
+// Creates the maps that this object owns, and maps the arrays among them into the process. Returns
+// an error message, or "" on success.
 std::string XdpProgram::make_maps(uint32_t answer_size_max) {
   const auto processors = static_cast<uint32_t>(std::max(1L, sysconf(_SC_NPROCESSORS_CONF)));
   const auto shared_array = [](const char* name, uint32_t size, uint32_t entries) {
@@ -137,6 +142,7 @@ std::string XdpProgram::make_maps(uint32_t answer_size_max) {
 
   std::copy(std::begin(log2_steps), std::end(log2_steps), constants_[0].log2_steps);
   constants_[0].answer_size_max = answer_size_max;
+  // The real clock, and a lease without end until the first `renew_lease`.
   constants_[0].clock_mask = ~uint64_t{0};
   constants_[0].lease_end_ns = ~uint64_t{0};
   taken_.resize(lanes_.size());
@@ -206,6 +212,8 @@ void XdpProgram::set_time(uint32_t unix_secs) noexcept {
   std::atomic_ref(constants_[0].unix_secs).store(unix_secs, std::memory_order_relaxed);
 }
 
+// The lanes (one per processor) hold running totals. Each of the first four loops sums one array
+// over all lanes, and adds what the sum has gained since the last call.
 void XdpProgram::add_counters(std::span<double> counters, std::span<double> outcomes) noexcept {
   for (size_t i = 0; i < xdp::counter_words; i += 1) {
     uint64_t sum = 0;
@@ -216,6 +224,7 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
     before_[i] = sum;
   }
 
+  // Outcomes are kept by interface. `counters` gets their total over all interfaces.
   for (size_t i = 0; i < outcomes_.size(); i += 1) {
     uint64_t sum = 0;
     for (xdp::Lane& lane : lanes_) {
@@ -228,6 +237,7 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
     outcomes[i] += added;
   }
 
+  // Queries by RR type. `type_words` gives the counter of each type.
   for (size_t i = 0; i < types_.size(); i += 1) {
     uint64_t sum = 0;
     for (xdp::Lane& lane : lanes_) {
@@ -246,6 +256,8 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
     zones_[i] = sum;
   }
 
+  // The tallies by policy and POP are shared by all processors, and are reset as they are read.
+  // Only those below the greatest `tally_end` were ever used.
   size_t count = 0;
   for (xdp::Lane& lane : lanes_) {
     count =
@@ -259,6 +271,7 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
   }
 }
 
+// Returns the most queries that one processor has taken since the last call.
 uint32_t XdpProgram::take_busiest() noexcept {
   uint32_t busiest = 0;
   for (size_t i = 0; i < lanes_.size(); i += 1) {
@@ -271,6 +284,8 @@ uint32_t XdpProgram::take_busiest() noexcept {
 
 int XdpProgram::run(std::span<const uint8_t> frame, std::span<uint8_t> out, uint32_t repeat,
                     uint32_t chance, uint32_t clock_ms, TestRun& result) noexcept {
+  // The program masks the real clock and adds `clock_ns`. So a `clock_ms` other than 0 stops the
+  // clock at that time.
   constants_[0].clock_mask = clock_ms == 0 ? ~uint64_t{0} : 0;
   constants_[0].clock_ns = uint64_t{clock_ms} * 1'000'000;
   for (xdp::Lane& lane : lanes_) lane.chance = chance;

@@ -37,8 +37,9 @@ class ShortText {
   size_t size_ = 0;
 };
 
-// False for values that Node.js, with its signed numbers, may format differently. JavaScript stamps
-// such files itself.
+// Whether a stamp (the string that changes when the file does) can be made here. False for values
+// that Node.js, with its signed numbers, may format differently. JavaScript stamps such files
+// itself.
 bool has_stamp(const struct stat& status) noexcept {
   return status.st_mtim.tv_sec >= 0 && status.st_ctim.tv_sec >= 0 && status.st_ino <= INT64_MAX;
 }
@@ -108,6 +109,8 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
   }
 
  private:
+  // compileText(apex, text, octets, place): writes the compiled zone to `octets` at place[0], and
+  // advances place[0]. A declined zone changes nothing.
   void compile_text(const Napi::CallbackInfo& info) {
     size_t size = 0;
     char* const to = reinterpret_cast<char*>(memory_->text.data());
@@ -115,6 +118,8 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     compile(info, Octets(memory_->text).first(size));
   }
 
+  // compileFile(apex, file, octets, place): the same for a file. Returns its stamp, or undefined if
+  // it is declined. place[1] becomes 1 if the file ends with a newline, else 0.
   Napi::Value compile_file(const Napi::CallbackInfo& info) {
     struct stat status;
     const Octets text = read_file(ShortText(info[1]).chars(), status, memory_->text);
@@ -125,7 +130,8 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     return format_stamp(info.Env(), status);
   }
 
-  // Returns the words of the argument `place`, or null if the zone is declined.
+  // Compiles `text` for either method. Returns the words of the argument `place`, or null if the
+  // zone is declined, which leaves it to the TypeScript compiler.
   uint32_t* compile(const Napi::CallbackInfo& info, Octets text) {
     uint32_t* const place = info[3].As<Napi::Uint32Array>().Data();
     const Octets zone =
@@ -157,6 +163,7 @@ std::span<T> span_of(Napi::Value array, size_t words = 1) noexcept {
 
 }  // namespace
 
+// readRecords(message, apex, text, octets, records, place): see src/zones/record_run.hh.
 Napi::Value read_records_call(const Napi::CallbackInfo& info) {
   const run::Zone zone = {
       .apex = span_of<const uint8_t>(info[1]),
@@ -169,6 +176,7 @@ Napi::Value read_records_call(const Napi::CallbackInfo& info) {
   return info.Env().Undefined();
 }
 
+// stampFiles(files): the stamp of each file, or "" if it is unknown.
 Napi::Value stamp_files(const Napi::CallbackInfo& info) {
   const Napi::Env env = info.Env();
   const auto files = info[0].As<Napi::Array>();
