@@ -16,6 +16,8 @@ namespace azimuth {
 namespace {
 
 constexpr uint32_t index_slots_at = segment_size + sizeof(IndexShard);
+// A check returns an `Opened`: a fault with its segment and offset, or none, in which case it is
+// `sound`. A Part is one segment, and image_part.hh has the functions that read it.
 constexpr Opened no_fault = {};
 
 // The state of the walk over the tree of segments.
@@ -23,7 +25,9 @@ struct Walk {
   std::span<const uint8_t> table;
   // One bit per segment_align octets, set where a visited segment begins.
   std::span<uint64_t> seen;
+  // The number of rows in plan memory.
   uint32_t plan_rows;
+  // The directory's number of policies. It is set before the steering and the zones are checked.
   uint32_t policy_count;
 };
 
@@ -132,6 +136,9 @@ bool rows_fit(const Walk& walk, const Part& directory, const Part& steering) noe
   for (uint32_t i = 0; i < walk.policy_count; i += 1) {
     const uint64_t row = list_element(directory, offsetof(Directory, plan_rows), i);
     const size_t at = policies + size_t{i} * sizeof(Policy) + offsetof(Policy, region_count);
+    // A policy has one entry per region, from `row` on. Below plan_index_base these are plan rows.
+    // From there on they are words of plan memory that hold row numbers, so the limit is counted in
+    // words.
     const uint64_t end = row < plan_index_base
                              ? walk.plan_rows
                              : plan_index_base + uint64_t{walk.plan_rows} * Plans::row_words;
@@ -171,6 +178,7 @@ Opened walk_denials(Walk& walk, const Part& zone) noexcept {
   return no_fault;
 }
 
+// Checks the policy numbers, shards, nodes and denial records of a zone whose header is verified.
 Opened walk_zone(Walk& walk, const Part& zone, uint32_t apex_hash) noexcept {
   ZoneContext context = {
       .apex_hash = apex_hash,
@@ -212,6 +220,7 @@ Opened walk_source(Walk& walk, const Part& zone, uint32_t apex_hash) noexcept {
 
   const auto is_same = [&](size_t at) { return field(source, at) == field(zone, at); };
   const bool fits = is_same(offsetof(Zone, owner_count)) && is_same(offsetof(Zone, policy_count));
+  // The source must match the signed zone, and must have no source of its own.
   if (!fits || has_source(source) || is_expired(source) || apex_hash_of(source) != apex_hash) {
     return fault_at(TableFault::zone, source, 0);
   }
@@ -240,8 +249,8 @@ bool is_duplicate_apex(const Walk& walk, const Part& index, uint32_t slot, const
   return false;
 }
 
-// Checks the zone in one slot of index shard `number`, and sets the bit for the label count of its
-// apex in `depths`.
+// Checks the zone in one slot of index shard `number`, of which there are 2^`bits`. Sets the bit
+// for the label count of its apex in `depths`.
 Opened walk_index_slot(Walk& walk, const Part& index, uint32_t slot, uint32_t number, uint32_t bits,
                        uint32_t depths[4]) noexcept {
   const size_t at = index_slots_at + size_t{slot} * sizeof(Slot);
@@ -264,6 +273,8 @@ Opened walk_index_slot(Walk& walk, const Part& index, uint32_t slot, uint32_t nu
   return has_source(zone) ? walk_source(walk, zone, hash) : no_fault;
 }
 
+// Checks index shard `number`, a hash table of zones, and each zone in it. Adds their number to
+// `zones`.
 Opened walk_index(Walk& walk, Ref ref, uint32_t number, uint32_t bits, uint32_t depths[4],
                   uint64_t& zones) noexcept {
   Part part;
@@ -292,6 +303,8 @@ Opened walk_directory(Walk& walk, Ref root) noexcept {
   if (const Opened o = walk_steering(walk, part); !sound(o)) return o;
 
   const uint32_t bits = field(part, offsetof(Directory, index_bits));
+  // Bit n is set if some apex has n labels. The directory's copy must be equal, as must its zone
+  // count.
   uint32_t depths[4] = {};
   uint64_t zones = 0;
   for (uint32_t i = 0; i < uint32_t{1} << bits; i += 1) {
@@ -312,6 +325,7 @@ Opened walk_directory(Walk& walk, Ref root) noexcept {
 Opened check_overlaps(const Walk& walk) noexcept {
   uint64_t end = 0;
   for (size_t i = 0; i < walk.seen.size(); i += 1) {
+    // Visits the set bits, lowest first.
     for (uint64_t bits = walk.seen[i]; bits != 0; bits &= bits - 1) {
       const size_t place = i * 64 + static_cast<size_t>(std::countr_zero(bits));
       const Part part = trusted_part(walk.table, static_cast<Ref>(place * segment_align));

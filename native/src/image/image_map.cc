@@ -11,12 +11,16 @@ namespace azimuth {
 
 namespace {
 
+// A check returns an `Opened`: a fault, or none. `holds` tests that a list is inside the segment.
+// `half` and `word` read 16 and 32 bits, and `field` reads a field of the Map.
 constexpr Opened no_fault = {};
 constexpr uint32_t map_buckets = 0x10000;
 constexpr uint32_t degrees_unknown = 0x7fffffff;
+// 2^32: all IPv4 addresses, or all values of one half of an End.
 constexpr uint64_t whole_space = uint64_t{1} << 32;
 
-// Bucket offsets begin at 0, never decrease, and end at `count` (build-map.ts M1).
+// Entry b of the list at `at` is the number of networks that start below bucket b. These entries
+// must begin at 0, never decrease, and end at `count` (build-map.ts M1).
 bool check_buckets(const Part& part, uint32_t at, uint32_t count) noexcept {
   if (!holds(part, at, map_buckets + 1, 4) || word(part, at) != 0) return false;
   uint32_t previous = 0;
@@ -45,6 +49,8 @@ Opened check_v4(const Part& part, uint32_t region_count) noexcept {
   if (!holds(part, keys, count, 2) || !holds(part, leaves, count, 4)) return bad;
   if (!check_buckets(part, buckets, count)) return bad;
 
+  // Each network must start where the previous one ended, and be aligned to its size. Its bucket
+  // gives the upper 16 bits of its start, and its key the lower 16.
   uint64_t end = 0;
   for (uint32_t bucket = 0; bucket < map_buckets; bucket += 1) {
     const uint32_t to = word(part, buckets + bucket * 4 + 4);
@@ -83,8 +89,11 @@ bool advance(End& end, uint32_t length) noexcept {
   return true;
 }
 
-// The slice index (map_slices.hh) must be absent or complete. The buckets are already verified.
+// The slice index (map_slices.hh) divides each IPv6 bucket into equal address ranges. It must be
+// absent or complete. The buckets are already verified.
 bool check_slice_index(const Part& part) noexcept {
+  // The index lies between the Map's fields and the IPv4 buckets. If there is no room there, it is
+  // absent.
   if (field(part, offsetof(Map, v4_buckets)) <= slice_index_at) return true;
   const uint32_t words = count_slice_words(field(part, offsetof(Map, v6_count)));
   if (!holds(part, slice_index_at, words, 4)) return false;
@@ -97,6 +106,9 @@ bool check_slice_index(const Part& part) noexcept {
     const uint32_t slices = count_slices(end - first);
     if (slices == 0) continue;
 
+    // The index has one word for every four networks, so this bucket's words begin at
+    // `count_slice_words(first)`. Each must be the number of the first network at or after its
+    // slice. One more word follows the last slice.
     uint32_t i = first;
     for (uint32_t slice = 0; slice <= slices; slice += 1) {
       while (i < end && find_slice(word(part, highs + size_t{i} * 4), slices) < slice) i += 1;
@@ -119,6 +131,8 @@ Opened check_v6(const Part& part, uint32_t region_count) noexcept {
   }
   if (!check_buckets(part, buckets, count)) return bad;
 
+  // Each network must lie in its bucket, have a valid leaf, and start where the previous one ended.
+  // The last must end at 2^64.
   End end;
   for (uint32_t i = 0; i < count; i += 1) {
     const uint32_t leaf = word(part, leaves + size_t{i} * 4);

@@ -17,6 +17,7 @@ constexpr uint32_t type_nsec3 = 50;
 
 struct Part {
   std::span<const uint8_t> octets;
+  // The segment's offset in the table. All offsets named `at` count from the segment's start.
   Ref ref = 0;
 };
 
@@ -50,11 +51,14 @@ inline uint32_t field(const Part& part, size_t offset) noexcept {
   return word(part, segment_size + offset);
 }
 
+// True if a Text, which is a 32-bit length and that many octets, fits at `at`.
 inline bool holds_text(const Part& part, uint32_t at) noexcept {
   return holds(part, at, 1, sizeof(Text)) &&
          holds(part, at, 1, sizeof(Text) + uint64_t{word(part, at)});
 }
 
+// Returns a fault at offset `at` of the part. `Opened` is the result of every check, with or
+// without a fault.
 inline Opened fault_at(TableFault fault, const Part& part, size_t at) noexcept {
   return {fault, part.ref, static_cast<uint32_t>(at)};
 }
@@ -81,9 +85,11 @@ bool holds_name(const Part& part, uint32_t at, uint32_t size) noexcept;
 
 // The facts about a zone that are needed to check one of its shards.
 struct ZoneContext {
+  // The hash of the apex, from which the hash of each owner continues.
   uint32_t apex_hash = 0;
   uint32_t apex_size = 0;
   uint32_t policy_count = 0;
+  // The number of the shard being checked. The zone has 2^shard_bits of them.
   uint32_t shard = 0;
   uint32_t shard_bits = 0;
 };
@@ -106,6 +112,8 @@ uint32_t hash_owner(const Part& part, size_t at, size_t size, uint32_t parent) n
 // image_chain.cc: checks the parents of all nodes. The shards must have passed check_shard.
 Opened check_chains(std::span<const uint8_t> table, const Part& zone, uint32_t apex_hash) noexcept;
 
+// image_zone.cc: `followed` if a kernel reads the names in the RDATA. `owner_size` is the size of
+// the longest owner that the RRset has in an answer.
 Opened check_rrset(const Part& part, uint32_t at, uint32_t type, bool followed, uint32_t apex_size,
                    uint32_t owner_size) noexcept;
 // Checks the RRSIGs that follow the verified RRset at `at` (layout/table.ts T5).

@@ -39,11 +39,13 @@ bool is_valid_policy(std::span<const uint8_t> table, const Part& directory, cons
                                    static_cast<uint32_t>(PolicyFlag::TargetHash);
   // The kernel may read the word before the name, so that word must be in the segment too.
   if (word(part, at + offsetof(Policy, name)) < segment_size) return false;
+  // Apart from the unchecked flags, only Site may be set.
   const uint32_t flags = half(part, at + offsetof(Policy, flags)) & ~unchecked_flags;
   if (flags > site) return false;
   if (octet(part, at + offsetof(Policy, sticky_v4_bits)) > ecs_v4_bits_max) return false;
   if (octet(part, at + offsetof(Policy, sticky_v6_bits)) > ecs_v6_bits_max) return false;
 
+  // A policy has a plan row for each region of its map, and one more with the flag Site.
   uint32_t regions = 0;
   return regions_of(table, directory, half(part, at + offsetof(Policy, map)), regions) &&
          regions + (flags == site ? 1 : 0) == word(part, at + offsetof(Policy, region_count));
@@ -64,6 +66,8 @@ bool holds_records(const Part& part, size_t node) noexcept {
     const uint32_t data = word(part, ref + offsetof(RRsetRef, data));
     constexpr auto additional = static_cast<uint32_t>(RRsetFlag::Additional);
     if (type <= previous_type || (flags & ~additional) != 0) return false;
+    // The sizes of apex and owner (1, 1) do not matter, because the next line forbids compression
+    // pointers.
     if (!sound(check_rrset(part, data, type, flags != 0, 1, 1))) return false;
     if (half(part, data + offsetof(RRset, fixup_count)) != 0) return false;
     if (half(part, data + offsetof(RRset, count)) > endpoint_records_max) return false;
@@ -82,6 +86,8 @@ bool is_valid_endpoint(const Part& part, size_t at, uint32_t pop_count) noexcept
   const uint32_t target = word(part, at + offsetof(Endpoint, target));
   const uint32_t size = half(part, at + offsetof(Endpoint, target_size));
   const bool has_records = has(flags, EndpointFlag::Records);
+  // The flag Other means that the endpoint answers types other than A and AAAA, with a CNAME target
+  // or with records.
   if (!has(flags, EndpointFlag::Other)) return target == 0 && size == 0 && !has_records;
 #ifdef AZIMUTH_PLANTED_FAULT
   // Only for test/fuzz: a deliberate fault. The name goes unchecked, so that the kernel trips over
@@ -90,6 +96,7 @@ bool is_valid_endpoint(const Part& part, size_t at, uint32_t pop_count) noexcept
 #else
   // An endpoint with records needs no target name.
   if ((size != 0 || !has_records) && !holds_name(part, target, size)) return false;
+  // The records follow the target, at the next multiple of 4.
   return !has_records || holds_records(part, target + ((size_t{size} + 3) & ~size_t{3}));
 #endif
 }
@@ -102,6 +109,7 @@ bool is_valid_pop(const Part& part, size_t at) noexcept {
 
 // The data that plan rows and groups are checked against.
 struct PlanContext {
+  // Plan memory.
   std::span<const int32_t> words;
   const Part& steering;
   uint32_t endpoints;  // Offset of the endpoints in `steering`.
@@ -117,7 +125,9 @@ struct PlanContext {
   }
 };
 
-// Checks the group (a weighted set of endpoints) at word `base` of plan memory.
+// Checks the group (a weighted set of endpoints) at word `base` of plan memory. It consists of a
+// head, the members, and 2^slot_bits slots of 16 bits, from which members are drawn. A group with
+// slot_bits 0 has no slots and is scanned, so it must be small.
 bool is_valid_group(const PlanContext& context, uint64_t base) noexcept {
   if (base >= context.words.size()) return false;
   const uint32_t members = context.word(base) & 0xffff;
@@ -135,10 +145,13 @@ bool is_valid_group(const PlanContext& context, uint64_t base) noexcept {
     if (endpoint >= context.endpoint_count) return false;
     const size_t at = context.endpoints + endpoint * sizeof(Endpoint) + offsetof(Endpoint, flags);
     const uint32_t share = context.word(member + offsetof(GroupMember, share) / 4);
+    // `share` has the families in which the member answers in bits 21 to 23, and those that it has
+    // from bit 24 on. The endpoint's flags must include both.
     if ((((share >> 21 & 7) | share >> 24) & ~uint32_t{half(context.steering, at)}) != 0)
       return false;
   }
 
+  // A word holds two slots. Each is the number of a member, counted from 1, or 0.
   for (uint64_t pair = slots; pair < end; pair += 1) {
     if ((context.word(pair) & 0xffff) > members || context.word(pair) >> 16 > members) return false;
   }
@@ -149,11 +162,15 @@ bool is_valid_group(const PlanContext& context, uint64_t base) noexcept {
 bool is_valid_row(const PlanContext& context, uint64_t base, uint64_t regions) noexcept {
   if (base + Plans::row_words > context.words.size()) return false;
 
+  // The octets of `settings`, lowest first: the picker, the number of answers, the rule for all
+  // endpoints down (in the low 4 bits), and the number of entries in use.
   const uint32_t settings = context.word(base + offsetof(Plan, settings) / 4);
   if ((settings & 0xff) > static_cast<uint32_t>(Picker::SharesRandom)) return false;
   if ((settings >> 16 & 0xf) > static_cast<uint32_t>(AllDown::Servfail)) return false;
   if (settings >> 24 > plan_entries_max) return false;
 
+  // The low octet of `state` is a PlanState. The upper 16 bits name a policy that answers a share
+  // of the clients instead.
   const uint32_t state = context.word(base + offsetof(Plan, state) / 4);
   if ((state & 0xff) > static_cast<uint32_t>(PlanState::Recovering)) return false;
   if (state >> 16 >= context.policy_count) return false;
@@ -161,6 +178,8 @@ bool is_valid_row(const PlanContext& context, uint64_t base, uint64_t regions) n
   for (uint32_t i = 0; i < plan_entries_max; i += 1) {
     const uint32_t entry = context.word(base + sizeof(Plan) / 4 + i);
     if (entry == 0) continue;
+    // With the two pickers of shares, an entry names another policy (a branch), which must have as
+    // many regions. With any other picker, it names the first row of a group.
     if ((settings & 0xff) >= static_cast<uint32_t>(Picker::Shares)) {
       const uint32_t branch = entry >> 16;
       if (branch >= context.policy_count || context.regions_of(branch) != regions) return false;
@@ -169,6 +188,7 @@ bool is_valid_row(const PlanContext& context, uint64_t base, uint64_t regions) n
 
     const uint32_t group = entry & ((1u << plan_row_bits) - 1);
     if (uint64_t{group} * Plans::row_words >= context.words.size()) return false;
+    // Many rows share a group, which is checked only once.
     const uint64_t bit = uint64_t{1} << group % 64;
     if ((context.groups[group / 64] & bit) != 0) continue;
     if (!is_valid_group(context, uint64_t{group} * Plans::row_words)) return false;
@@ -202,6 +222,7 @@ Opened check_steering(std::span<const uint8_t> table, const Part& directory,
     return bad;
   }
 
+  // The policies must be sorted by name.
   uint32_t previous_name = 0;
   for (uint32_t i = 0; i < policy_count; i += 1) {
     const size_t policy = policies + i * sizeof(Policy);
@@ -242,7 +263,8 @@ Opened open_plans(const ImageMemory& memory, Ref root) noexcept {
     const uint64_t first = word(directory, plan_rows + size_t{policy} * 4);
     const uint64_t count = context.regions_of(policy);
     for (uint64_t at = first; at < first + count; at += 1) {
-      // From plan_index_base on, `at` names a word of plan memory that holds the row number.
+      // From plan_index_base on, `at` names a word of plan memory that holds the row number. Below
+      // that, the subtraction wraps to a large number, and `at` is the row itself.
       const bool is_index = at - plan_index_base < memory.plans.size();
       const uint64_t row =
           is_index ? static_cast<uint32_t>(memory.plans[at - plan_index_base]) : at;

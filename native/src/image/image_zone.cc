@@ -14,6 +14,8 @@ namespace azimuth {
 
 namespace {
 
+// A check returns an `Opened`: a fault with its segment and offset, or none, in which case it is
+// `sound`. A Part is one segment, and image_part.hh has the functions that read it.
 constexpr Opened no_fault = {};
 constexpr uint32_t zone_slots_at = segment_size + sizeof(ZoneShard);
 constexpr uint32_t zone_flags_all = 0x7f;
@@ -51,15 +53,18 @@ struct Template {
   size_t list = 0;  // Offset of the list of fix-ups.
   uint32_t count = 0;
   uint32_t fixup_count = 0;
+  // Offset in each RDATA of the name that the kernel follows.
   uint32_t target_at = 0;
   uint32_t type = 0;
   uint32_t apex_size = 0;
   uint32_t owner_size = 0;
+  // A kernel reads that name, so it must be valid.
   bool followed = false;
 };
 
 // True if the pointer at `stop` is among the fix-ups, so that it will be valid in a response.
 bool is_fixup(const Part& part, const Template& rrset, size_t stop) noexcept {
+  // A binary search. The fix-ups are ascending 16-bit offsets from the first RR.
   uint32_t low = 0;
   uint32_t high = rrset.fixup_count;
   while (low < high) {
@@ -78,6 +83,8 @@ bool is_fixup(const Part& part, const Template& rrset, size_t stop) noexcept {
 size_t size_after_pointer(const Part& part, const Template& rrset, size_t pointer) noexcept {
   size_t size = 0;
   for (size_t at = pointer; size < name_size_max;) {
+    // A stored pointer holds a "place": the apex, the owner, or an offset from the first RR. Each
+    // round adds the labels at that offset, up to the root or the next pointer.
     const uint32_t place = wire_u16(part, at) & 0x3fff;
     if (place == place_apex) return size + rrset.apex_size;
     if (place == place_owner) return size + rrset.owner_size;
@@ -107,8 +114,9 @@ bool is_valid_target(const Part& part, const Template& rrset, size_t at, size_t 
   return rest != nowhere && stop - at + rest <= name_size_max && is_fixup(part, rrset, stop);
 }
 
-// Checks the fix-ups in the RDATA from `rdata` to `rr`. `fixup` is the next unchecked one, and is
-// advanced.
+// Checks the fix-ups in one RDATA, which begins at `rdata` and ends at `rr`, the next RR. Each must
+// be a valid pointer that does not overlap the previous one. `fixup` is the next unchecked one, and
+// is advanced.
 bool check_fixups(const Part& part, const Template& rrset, size_t rdata, size_t rr,
                   uint32_t& fixup) noexcept {
   for (; fixup < rrset.fixup_count; fixup += 1) {
@@ -131,6 +139,8 @@ Opened check_records(const Part& part, size_t at, const Template& rrset) noexcep
   for (uint32_t i = 0; i < rrset.count; i += 1) {
     const size_t rdata = rr + rr_head_size;
     if (rdata > rrset.end) return bad;
+    // An RR has its owner at offset 0, always the pointer 0xc00c to the question. The type is at 2,
+    // the class (1, IN) at 4, the TTL at 6, and the RDATA's length at 10.
     if (wire_u16(part, rr) != 0xc00c || wire_u16(part, rr + 2) != rrset.type) return bad;
 
     const uint32_t record_ttl = wire_u16(part, rr + 6) << 16 | wire_u16(part, rr + 8);
@@ -155,6 +165,7 @@ Opened check_hints(const Part& part, uint32_t at, uint32_t type) noexcept {
   constexpr uint32_t priority_size = 2;
   constexpr uint32_t param_head_size = 4;
   const Opened bad = fault_at(TableFault::rrset, part, at);
+  // SVCB is type 64, and HTTPS 65.
   if ((type & ~1u) != type_svcb) return bad;
   if (half(part, at + offsetof(RRset, fixup_count)) != 0) return bad;
   if (half(part, at + offsetof(RRset, target_at)) != priority_size) return bad;
@@ -164,6 +175,7 @@ Opened check_hints(const Part& part, uint32_t at, uint32_t type) noexcept {
   for (uint32_t i = 0; i < count; i += 1) {
     const size_t rdata = rr + rr_head_size;
     const size_t end = rdata + wire_u16(part, rr + 10);
+    // The parameters follow the priority and the target. Each is a key, a length and a value.
     size_t param = walk_labels(part, rdata + priority_size, end, true) + 1;
     while (param < end) {
       if (param + param_head_size > end) return bad;
@@ -179,6 +191,7 @@ Opened check_hints(const Part& part, uint32_t at, uint32_t type) noexcept {
 Opened check_ref(const Part& part, size_t ref, uint32_t type, const ZoneContext& zone,
                  uint32_t labels_size) noexcept {
   constexpr auto variants = static_cast<uint32_t>(RRsetFlag::Variants);
+  // The caller checks the variants.
   const uint32_t flags = half(part, ref + offsetof(RRsetRef, flags)) & ~variants;
   const uint32_t data = word(part, ref + offsetof(RRsetRef, data));
   constexpr auto steered = static_cast<uint32_t>(RRsetFlag::Steered);
@@ -190,6 +203,8 @@ Opened check_ref(const Part& part, size_t ref, uint32_t type, const ZoneContext&
     return fault_at(TableFault::node, part, ref);
   }
 
+  // Without Steered, `data` is the offset of an RRset. One with Hints must have Additional, and
+  // none of the other flags.
   if ((flags & steered) == 0) {
     const Opened o = check_rrset(part, data, type, (flags & additional) != 0, zone.apex_size,
                                  zone.apex_size + labels_size);
@@ -201,6 +216,7 @@ Opened check_ref(const Part& part, size_t ref, uint32_t type, const ZoneContext&
     return (flags & with_signatures) == 0 ? o : check_signatures(part, data, zone.apex_size);
   }
 
+  // With Steered, `data` is the zone's number of a policy.
   if (flags != steered || data >= zone.policy_count) return fault_at(TableFault::ref, part, ref);
   // These types cannot be steered, because the kernels copy them without checking the flags.
   const bool is_structure =
@@ -223,6 +239,8 @@ Opened check_types(const Part& part, uint32_t at, uint32_t stored_flags,
   for (uint32_t i = 0; i < count; i += 1) {
     const size_t ref = at + sizeof(Node) + i * sizeof(RRsetRef);
     const uint32_t type = half(part, ref + offsetof(RRsetRef, type));
+    // The types must ascend. RRSIGs are stored after the RRset that they sign, not as a type of the
+    // node.
     if (type <= previous_type || type == type_rrsig) return bad;
     previous_type = type;
     if (type == type_cname) type_flags |= flag(NodeFlag::Alias);
@@ -243,6 +261,8 @@ Opened check_node(const Part& part, uint32_t at, uint32_t hash, const ZoneContex
 
   const uint32_t flags = half(part, at + offsetof(Node, flags));
   const uint32_t count = octet(part, at + offsetof(Node, rrset_count));
+  // A node stores only the labels in front of the apex, so the size is 0 at the apex. They follow
+  // the RRsetRefs.
   const uint32_t owner_size = octet(part, at + offsetof(Node, owner_size));
   const size_t refs = at + sizeof(Node);
   const size_t owner = refs + count * sizeof(RRsetRef);
@@ -298,6 +318,7 @@ Opened check_rrset(const Part& part, uint32_t at, uint32_t type, bool followed, 
   rrset.fixup_count = half(part, at + offsetof(RRset, fixup_count));
   rrset.first = at + sizeof(RRset);
   rrset.end = rrset.first + length;
+  // The fix-ups follow the RRs, padded to 2 octets.
   rrset.list = rrset.end + (length & 1);
   if (length > rrset_size_max || rrset.count == 0) return bad;
 #ifdef AZIMUTH_PLANTED_FAULT
@@ -325,6 +346,7 @@ Opened check_signatures(const Part& part, uint32_t at, uint32_t apex_size) noexc
   const uint32_t length = half(part, at + offsetof(RRset, length));
   const uint32_t fixups = half(part, at + offsetof(RRset, fixup_count));
   const uint32_t size = length + (length & 1) + fixups * 2;
+  // The signatures follow the RRs and their fix-ups, at the next multiple of 4.
   const uint32_t signatures = (at + static_cast<uint32_t>(sizeof(RRset)) + size + 3) & ~uint32_t{3};
   return check_rrset(part, signatures, type_rrsig, false, apex_size, apex_size);
 }
@@ -358,10 +380,13 @@ Opened check_slots(const Part& part, size_t slots, uint32_t slot_count, uint32_t
 
   const uint32_t mask = slot_count - 1;
   int64_t longest = 0;
+  // The slot before the first is the last one.
   int64_t previous_distance = distance_at(part, slots, mask, mask);
   for (uint32_t slot = 0; slot < slot_count; slot += 1) {
     const int64_t distance = distance_at(part, slots, mask, slot);
+    // An empty slot must have the hash 0.
     if (distance < 0 && word(part, slots + size_t{slot} * sizeof(Slot)) != 0) return bad;
+    // In Robin Hood order, the distance grows by at most 1 from slot to slot.
     if (distance > previous_distance + 1) return bad;
     longest = std::max(longest, distance + 1);
     previous_distance = distance;
@@ -399,6 +424,7 @@ uint32_t hash_owner(const Part& part, size_t at, size_t size, uint32_t parent) n
     count += 1;
   }
 
+  // The labels are hashed from right to left.
   uint32_t hash = parent;
   for (; count > 0; count -= 1) {
     const size_t label = labels[count - 1];
@@ -411,7 +437,8 @@ bool has_source(const Part& part) noexcept {
   return has(half(part, segment_size + offsetof(Zone, flags)), ZoneFlag::Source);
 }
 
-// Whether the Signing struct and the facts after it are in bounds.
+// Whether the Signing struct and the facts after it (JSON that describes the signing) are in
+// bounds.
 static bool facts_are_whole(const Part& part) noexcept {
   if (!holds(part, signing_at, 1, sizeof(Signing))) return false;
   const uint32_t size = word(part, signing_at + offsetof(Signing, facts_size));
@@ -454,6 +481,7 @@ Opened check_zone(const Part& part) noexcept {
   if (has_source(part) && !facts_are_whole(part)) return bad;
   if (has(flags, ZoneFlag::Private) && !access_is_whole(part, apex + apex_size)) return bad;
 
+  // An expired zone has no data, and no other flag but Private.
   if (is_expired(part)) {
     const uint32_t other_flags = flags & ~static_cast<uint32_t>(ZoneFlag::Private);
     const bool plain = other_flags == static_cast<uint32_t>(ZoneFlag::Expired);
