@@ -39,6 +39,8 @@ bool is_same(Admission::Entry& entry, const Admission::Entry& key) noexcept {
 
 }  // namespace
 
+// A connection needs at most two entries, for its address and its network, and the table stays half
+// empty. The extra entry holds the thread's total.
 uint32_t Admission::entries_for(uint32_t connections) noexcept {
   return 1 + std::bit_ceil(4 * (connections + spare_connections));
 }
@@ -66,6 +68,7 @@ bool Admission::enter(const Address& client) noexcept {
 
   uint32_t& connections = connections_of(limits_.thread);
   store(connections, connections + 1);
+  // A connection is counted twice: for the client's address, and for its network.
   for (const bool is_network : {false, true}) {
     const Entry key = key_of(client, is_network);
     Entry& entry = entries_[find(entries_, key)];
@@ -89,6 +92,8 @@ void Admission::leave(const Address& client) noexcept {
   store(connections, connections - 1);
 }
 
+// The hash table of a thread. It follows one entry whose count is the thread's total
+// (`connections_of`).
 std::span<Admission::Entry> Admission::entries_of(uint32_t thread) const noexcept {
   const size_t size = tables_.size() / limits_.threads;
   return tables_.subspan(thread * size + 1, size - 1);
@@ -118,6 +123,7 @@ Admission::Entry Admission::key_of(const Address& client, bool is_network) const
   uint8_t octets[16] = {};
   std::memcpy(octets, client.octets, bits / 8);
   if (bits % 8 != 0) {
+    // Keeps the top `bits % 8` bits of the last octet.
     octets[bits / 8] = static_cast<uint8_t>(client.octets[bits / 8] & (0xff00u >> (bits % 8)));
   }
 
@@ -126,6 +132,7 @@ Admission::Entry Admission::key_of(const Address& client, bool is_network) const
   return key;
 }
 
+// The index at which the search for a key starts.
 uint32_t Admission::home_of(const Entry& key) const noexcept {
   uint32_t h = limits_.seed ^ key.kind;
   for (const uint32_t word : key.words) h = mix_hash(h ^ word);
@@ -144,6 +151,8 @@ uint32_t Admission::find(std::span<Entry> entries, const Entry& key) const noexc
 void Admission::remove(uint32_t place) noexcept {
   used_ -= 1;
   for (uint32_t at = (place + 1) & mask(); entries_[at].count != 0; at = (at + 1) & mask()) {
+    // An entry stays if its home lies after the gap, because a search for it never passes the gap.
+    // Both sides are distances back from `at`, around the end of the table.
     if (((at - home_of(entries_[at])) & mask()) < ((at - place) & mask())) continue;
     store(entries_[place], entries_[at]);
     store(entries_[at].count, 0);

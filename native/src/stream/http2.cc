@@ -79,14 +79,18 @@ struct Nghttp2 : HostLibrary {
 constexpr uint8_t frame_data = 0;
 constexpr uint8_t frame_headers = 1;
 constexpr uint8_t flag_end_stream = 1;
+// NGHTTP2_DATA_FLAG_EOF: the body is complete.
 constexpr uint32_t provided_all = 1;
+// NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE, which resets only this stream.
 constexpr int skip_stream = -521;
+// The error code for a client that causes too much load (RFC 9113 §7).
 constexpr uint32_t enhance_your_calm = 11;
 // No server push, at most 100 concurrent requests, and 128 KiB of header fields (RFC 9113 §6.5.2).
 constexpr Setting own_settings[] = {{2, 0}, {3, 100}, {6, 131'072}};
 
 // Limit on the unanswered requests of one connection. The longest single request fits.
 constexpr size_t request_octets_max = 128 * 1024;
+// The most header fields that a caller can give a response. Length and date are added to them.
 constexpr size_t fields_max = 8;
 constexpr std::string_view message_type = "application/dns-message";
 
@@ -125,6 +129,7 @@ std::vector<uint8_t> from_base64url(std::string_view text) {
 // Returns the offset after the name at `at`. It is beyond the message if the name is cut off.
 size_t name_end_in(Bytes message, size_t at) noexcept {
   while (at < message.size() && message[at] != 0 && message[at] < 0xc0) at += 1u + message[at];
+  // The name ends with a pointer of two octets, or with the root's one.
   return at + (at < message.size() && message[at] != 0 ? 2 : 1);
 }
 
@@ -136,8 +141,11 @@ uint32_t compute_max_age(Bytes message) noexcept {
   constexpr uint32_t soa = 6;
 
   if (message.size() < header_size) return 0;
+  // The low four bits of octet 3 are the RCODE. Other errors than NXDOMAIN are not cached.
   if ((message[3] & 15u) != 0 && (message[3] & 15u) != nxdomain) return 0;
 
+  // Skips the questions. Offsets 4, 6 and 8 of the header count questions, answers and authority
+  // records.
   size_t at = header_size;
   for (uint32_t i = read_u16(&message[4]); i > 0; i -= 1) at = name_end_in(message, at) + 4;
 
@@ -146,13 +154,17 @@ uint32_t compute_max_age(Bytes message) noexcept {
   uint32_t lowest_ttl = count == 0 ? 0 : ttl_max;
   for (uint32_t i = 0; i < count; i += 1) {
     at = name_end_in(message, at);
+    // The owner is followed by type, class, TTL and the RDATA's length: 10 octets.
     if (at + 10 > message.size()) return 0;
     const bool is_denial = i >= answers && read_u16(&message[at]) == soa;
     const uint32_t ttl = read_u32(&message[at + 4]);
+    // Every answer record counts. An authority record counts if there are no answers, or if it is
+    // the SOA of a denial. A TTL with the top bit set means 0 (RFC 2181 §8).
     if (i < answers || answers == 0 || is_denial)
       lowest_ttl = std::min(lowest_ttl, ttl > ttl_max ? 0 : ttl);
     at += 10 + read_u16(&message[at + 8]);
     if (at > message.size()) return 0;
+    // The SOA's last field, MINIMUM, also limits a denial (RFC 2308 §5).
     if (is_denial) lowest_ttl = std::min(lowest_ttl, read_u32(&message[at - 4]));
   }
   return lowest_ttl;
@@ -208,6 +220,8 @@ struct Http2Callbacks {
     return 0;
   }
 
+  // Collects a request body. Once it is one octet longer than any DNS message, the request counts
+  // as whole and is queued, so that it can be refused.
   static int data(Peer*, uint8_t, int32_t id, const uint8_t* octets, size_t size, void* user_data) {
     Http2::Stream* stream = http2_of(user_data).find(id);
     if (stream == nullptr || stream->is_whole || stream->is_answered) return 0;
@@ -220,6 +234,8 @@ struct Http2Callbacks {
     return 0;
   }
 
+  // Called after each complete frame. A request is whole at the end of its stream, or after its
+  // headers if it is no POST.
   static int frame(Peer*, const Frame* frame, void* user_data) {
     if (frame->type != frame_headers && frame->type != frame_data) return 0;
     Http2::Stream* stream = http2_of(user_data).find(frame->stream);
@@ -289,6 +305,8 @@ void Http2::receive(Bytes octets) noexcept {
 
 bool Http2::send(std::vector<uint8_t>& octets) noexcept {
   const uint8_t* part = nullptr;
+  // Runs until nghttp2 has nothing more (false), or a response body is complete (true).
+  // `reply_octets_` falls at that moment.
   for (const size_t before = reply_octets_; !has_failed_;) {
     const ssize_t size = nghttp2().send(session_, &part);
     has_failed_ = size < 0;
@@ -300,6 +318,7 @@ bool Http2::send(std::vector<uint8_t>& octets) noexcept {
 }
 
 void Http2::go_away() noexcept {
+  // The 0 is the error code NO_ERROR.
   if (!has_failed_) nghttp2().terminate(session_, 0);
 }
 
@@ -338,6 +357,7 @@ bool Http2::hold_request(Stream& stream, size_t octets) noexcept {
 
 void Http2::drop_request(Stream& stream) noexcept {
   request_octets_ -= std::exchange(stream.request_octets, 0);
+  // Unlike `clear`, the swap frees the memory.
   for (std::string* text : {&stream.method, &stream.target, &stream.content_type}) {
     std::string().swap(*text);
   }
@@ -348,6 +368,8 @@ void Http2::drop_reply(Stream& stream) noexcept {
   reply_octets_ -= std::exchange(stream.reply, {}).size();
 }
 
+// Returns the oldest waiting request, or null. It drops queue entries whose stream was closed or
+// answered meanwhile.
 const HttpRequest* Http2::first() noexcept {
   for (; queue_at_ < queue_.size() && !has_failed_; queue_at_ += 1) {
     const Stream* stream = find(queue_[queue_at_]);
@@ -368,6 +390,8 @@ bool Http2::is_usual_post(const HttpRequest& request) const noexcept {
          request.content_type == message_type;
 }
 
+// Takes the oldest request and returns its DNS message, if it is a usual POST or a GET of
+// `path?dns=…`. Any other request stays queued for JavaScript, and the result is empty.
 Bytes Http2::take_query() noexcept {
   const HttpRequest* request = first();
   if (request == nullptr || !request->is_whole) return {};

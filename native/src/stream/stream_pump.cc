@@ -29,6 +29,7 @@ constexpr uint32_t accepts_max = 16;
 // The upper half of an epoll event's data holds one of these marks and, for a listener, its role.
 // The lower half holds the descriptor of a listener, or the number of a connection.
 constexpr uint64_t listener_mark = uint64_t{1} << 32;
+// Marks the descriptor of the thread's event loop. Its event ends the turn.
 constexpr uint64_t yield_mark = uint64_t{2} << 32;
 constexpr uint32_t role_shift = 40;
 // One entry for the head of the rings, and one for a new connection that has not yet displaced
@@ -40,6 +41,7 @@ constexpr uint64_t in_use_ns = 1'000'000'000;
 
 Address address_of(const Peer& peer) noexcept {
   Address address;
+  // The port has the same offset in both families.
   address.port = ntohs(peer.v4.sin_port);
   address.family = peer.any.sa_family == AF_INET ? 4 : 6;
   if (address.family == 4) {
@@ -160,7 +162,8 @@ void StreamPump::run(uint32_t others, uint32_t wait_ms) noexcept {
 }
 
 // Refreshes the kernel's settings if the node's settings or the idle timeout may have changed. The
-// timeout depends on the number of connections only while more than half are in use.
+// timeout depends on the number of connections only above half of connections_max, so `load` is
+// constant below that.
 void StreamPump::follow() noexcept {
   const int32_t sequence = std::atomic_ref(*settings_.settings_sequence).load();
   const uint32_t load = std::max(2 * (size_ + others_ + elsewhere()), settings_.connections_max);
@@ -177,6 +180,7 @@ void StreamPump::accept_waiting(const Listener& listener) noexcept {
   tcp_info info = {};
   socklen_t size = sizeof info;
   getsockopt(listener.fd, IPPROTO_TCP, TCP_INFO, &info, &size);
+  // For a listening socket, tcpi_unacked is the number of connections that wait for accept.
   uint32_t left = std::clamp(info.tcpi_unacked, 1u, accepts_max);
   while (left != 0 && accept(listener)) left -= 1;
 }
@@ -203,6 +207,8 @@ bool StreamPump::accept(const Listener& listener) noexcept {
   }
 
   const uint32_t number = add(fd, client, listener.role, since);
+  // The sum is that of the whole server: this pump, this thread's JavaScript, and the other
+  // threads. Making room may close the new connection itself.
   if (size_ + others_ + elsewhere() > settings_.connections_max) hooks_.make_room();
   // The first query has usually arrived already, so it is answered before the next wait.
   if (connections_[number].is_open) serve(number);
@@ -223,6 +229,7 @@ bool StreamPump::admit(const Address& client, Role role, uint64_t now) noexcept 
     return is_balancer;
   }
 
+  // A client has a limit of processing time, to which this work is charged too.
   if (!has_time_left(client, now)) return false;
   const bool is_counted = count_client(client);
   charge(client, now, monotonic_ns());
@@ -235,6 +242,8 @@ bool StreamPump::count_client(const Address& client) noexcept {
   return has_entered;
 }
 
+// Counts a connection if the client is within its limits, or is a secondary server that may exceed
+// them.
 bool StreamPump::enter(const Address& client) noexcept {
   return (admission_.has_room(client) ||
           hooks_.is_secondary(client, admission_.of_network(client))) &&
@@ -242,6 +251,7 @@ bool StreamPump::enter(const Address& client) noexcept {
 }
 
 uint32_t StreamPump::add(int fd, const Address& client, Role role, uint64_t now) noexcept {
+  // Reuses a free number if there is one. The free list is linked through `born.behind`.
   const uint32_t number = free_ != 0 ? free_ : ++highest_;
   Connection& connection = connections_[number];
   if (number == free_) free_ = connection.born.behind;
@@ -280,7 +290,9 @@ bool StreamPump::end_or_hand_over(uint32_t number, bool is_in_use) noexcept {
   int unsent = 0;
   ioctl(connection.fd, SIOCOUTQNSD, &unsent);
 
+  // A connection that still awaits its PROXY header or its first TLS octets has no answers to lose.
   const bool is_served = session != nullptr || connection.role == Role::Tcp;
+  // Answers may wait in the socket (`unsent`), or in the HTTP/2 session (`held`).
   if (is_served && (is_in_use || unsent > 0 || (session != nullptr && session->held() != 0))) {
     hand_over(number, {.unread = {connection.partial, connection.partial_size}});
     return false;
@@ -299,6 +311,8 @@ uint32_t StreamPump::sweep(uint64_t age_ns_max) noexcept {
     const uint64_t born_ns = connections_[oldest].born.since_ns;
     const uint64_t used_ns = connections_[oldest].used.since_ns;
     if (now - born_ns < age_ns_max) break;
+    // The two times are equal if the connection has never had an answer. Either outcome removes it
+    // from the pump, so the loop advances.
     closed += end_or_hand_over(oldest, used_ns != born_ns && now - used_ns < in_use_ns);
   }
   return closed;
@@ -311,6 +325,8 @@ void StreamPump::close() noexcept {
   poll_fd_ = -1;
 }
 
+// A ring is a circular list of connections whose head is connection 0. `before` is the previous
+// connection, and `behind` the next.
 void StreamPump::unlink(Ring ring, uint32_t number) noexcept {
   const Link& link = connections_[number].*ring;
   (connections_[link.before].*ring).behind = link.behind;
@@ -324,6 +340,8 @@ void StreamPump::link_last(Ring ring, uint32_t number, uint64_t now) noexcept {
   head.before = number;
 }
 
+// Removes a connection from the pump, and frees its number. Its descriptor and session are left to
+// the caller.
 void StreamPump::release(uint32_t number) noexcept {
   unlink(&Connection::used, number);
   unlink(&Connection::born, number);
@@ -333,6 +351,7 @@ void StreamPump::release(uint32_t number) noexcept {
   size_ -= 1;
 }
 
+// Closes a connection. If `is_client_there`, it first sends the session's closing octets.
 void StreamPump::end(uint32_t number, bool is_client_there) noexcept {
   const Connection& connection = connections_[number];
   Session* session = connection.session;
@@ -351,6 +370,7 @@ void StreamPump::end(uint32_t number, bool is_client_there) noexcept {
   release(number);
 }
 
+// Makes the next close send a RST.
 void StreamPump::reset_at_close(int fd) noexcept {
   const linger at_once = {1, 0};
   setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);

@@ -50,10 +50,13 @@ constexpr Role after_header(Role role) noexcept {
 }
 
 struct StreamSettings {
+  // This thread's index in the control block.
   uint32_t reader = 0;
   uint32_t connections_max = 0;  // For all threads together.
+  // The most octets of answers that may wait for one client.
   uint32_t queued_octets_max = 0;
   AdmissionLimits admission = {};
+  // The connection counts by client and network, shared by all threads.
   std::span<Admission::Entry> admitted = {};
   // The networks that may send PROXY headers.
   std::span<const AllowRow> balancers = {};
@@ -85,6 +88,7 @@ class StreamHooks {
   // Answers the request in the pump's slot.
   virtual void answer(uint32_t root) noexcept = 0;
   // Whether a client over its limits is a secondary server that may have another connection.
+  // `of_network` is the number of connections from its network.
   virtual bool is_secondary(const Address& client, uint32_t of_network) noexcept = 0;
   // Closes a connection, because the server has one too many.
   virtual void make_room() noexcept = 0;
@@ -124,6 +128,7 @@ class StreamPump {
   // Lets a hook end the turn, because the thread has other work.
   void end_turn() noexcept { is_turn_over_ = true; }
 
+  // Connections in this pump.
   uint32_t size() const noexcept { return size_; }
   // Connections of the other threads.
   uint32_t elsewhere() const noexcept { return admission_.elsewhere(); }
@@ -158,10 +163,13 @@ class StreamPump {
     int fd;
     Address client;
     uint16_t partial_size;
+    // The role changes after a PROXY header.
     Role role;
     bool is_open;
+    // The beginning of an incomplete frame, `partial_size` octets of plain text.
     uint8_t partial[partial_max];
   };
+  // Selects one of the two rings: `&Connection::used` or `&Connection::born`.
   using Ring = Link Connection::*;
   struct Listener {
     int fd;
@@ -169,10 +177,14 @@ class StreamPump {
   };
   // The progress and outcome of serving one chunk.
   struct Served {
+    // Input that is not answered yet.
     Bytes unread = {};
+    // Output that the socket did not take.
     Bytes unsent = {};
     uint32_t answers = 0;
+    // The last request must go to JavaScript.
     bool is_slow = false;
+    // A write has failed, so the connection must end.
     bool is_broken = false;
   };
 
@@ -195,6 +207,7 @@ class StreamPump {
   void conclude(uint32_t number, const Served& served) noexcept;
   void hand_over(uint32_t number, const Served& served) noexcept;
   bool end_or_hand_over(uint32_t number, bool is_in_use) noexcept;
+  // These two check and charge the client's limit of processing time.
   bool has_time_left(const Address& client, uint64_t now) noexcept;
   void charge(const Address& client, uint64_t since, uint64_t now) noexcept;
 
@@ -220,6 +233,7 @@ class StreamPump {
   // For each role, the current listen addresses and the former ones.
   std::array<Listener, 16 * sockets_max> listeners_ = {};
   uint32_t listener_count_ = 0;
+  // Accepting is paused for lack of descriptors or memory, until the next sweep.
   bool is_paused_ = false;
   bool is_turn_over_ = false;
   uint32_t size_ = 0;

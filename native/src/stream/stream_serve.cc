@@ -23,12 +23,17 @@ Transport transport_of(Role role) noexcept {
 
 }  // namespace
 
+// Serves one chunk of connection `number`. In `served`, `unread` is the input that remains to be
+// answered, and `unsent` the output that the socket did not take.
 void StreamPump::serve(uint32_t number) noexcept {
   Connection& connection = connections_[number];
   const bool is_secure = after_header(connection.role) != Role::Tcp;
+  // Plain text always begins at in_[partial_max], which leaves room in front for an incomplete
+  // frame. Encrypted octets go to `wire_` first.
   uint8_t* const chunk = is_secure ? wire_.data() : &in_[partial_max];
   const ssize_t received = recv(connection.fd, chunk, chunk_max, 0);
   if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
+  // The client is gone, so no closing octets are sent.
   if (received <= 0) return end(number, false);
 
   const uint64_t since = monotonic_ns();
@@ -64,6 +69,7 @@ void StreamPump::serve(uint32_t number) noexcept {
   if (served.is_broken) return end(number, false);
   if (served.answers != 0) {
     add_durations(kernel_.counters, offsetof(Counters, answer_time), now - since, served.answers);
+    // Moves the connection to the end of the ring `used`, as the least idle.
     unlink(&Connection::used, number);
     link_last(&Connection::used, number, now);
   }
@@ -76,12 +82,15 @@ void StreamPump::serve(uint32_t number) noexcept {
 bool StreamPump::read_header(uint32_t number, Served& served, uint64_t now) noexcept {
   Connection& connection = connections_[number];
   const uint32_t size = read_proxy_header(served.unread, connection.client);
+  // The header is incomplete or invalid. JavaScript deals with both.
   if (size == 0) {
     hand_over(number, served);
     return false;
   }
 
   kernel_.count(offsetof(Counters, proxy_accepted));
+  // The real client is now known. Over its connection limits it is reset, and over its time limit
+  // it is closed. Otherwise the connection goes on in the role that follows the header.
   if (count_client(connection.client)) {
     const bool has_time = has_time_left(connection.client, now);
     // Role::Tcp keeps `end` from counting a refused handshake as a failed one.
@@ -113,6 +122,7 @@ void StreamPump::answer_frames(const Connection& connection, Served& served,
                                uint64_t now) noexcept {
   uint32_t gathered = 0;
   bool is_full = false;
+  // The table at `root` stays valid until `go_offline`.
   const uint32_t root = observe_root(control_, settings_.reader);
   while (served.unread.size() >= 2 && !served.is_slow && !is_full) {
     const uint32_t length = read_u16(served.unread.data());
@@ -141,12 +151,14 @@ void StreamPump::answer_requests(const Connection& connection, Served& served,
   Session& session = *connection.session;
   const uint32_t root = observe_root(control_, settings_.reader);
   const auto is_full = [&] { return session.held() >= settings_.queued_octets_max; };
+  // False once the socket has not taken all output.
   bool is_flowing = true;
   for (Bytes query; is_flowing && !is_full() && !(query = session.take_query()).empty();) {
     const Bytes reply = answer(connection, query, root, now, served);
     if (served.is_slow) break;
     if (reply.empty()) kernel_.count(offsetof(Counters, https_refused));
     session.respond(reply);
+    // The size is 0, because the responses are in the session and not in `out_`.
     if (session.held() >= gathered_max) is_flowing = flush(connection, 0, served);
   }
 
@@ -171,6 +183,7 @@ Bytes StreamPump::answer(const Connection& connection, Bytes message, uint32_t r
   std::memcpy(&slab_[sizeof(PacketSlot)], message.data(), message.size());
 
   hooks_.answer(root);
+  // Offers the request to the sampler, as a batch of one.
   sampler_.note(now, 1, slot.random, [&](uint32_t) -> const PacketSlot& { return slot; });
 
   served.is_slow = slot.verdict == static_cast<uint8_t>(Verdict::Slow);
@@ -198,6 +211,7 @@ void StreamPump::conclude(uint32_t number, const Served& served) noexcept {
   const Bytes left = served.unread;
   const bool is_malformed = left.size() >= 2 && read_u16(left.data()) < header_size;
   const bool needs_buffer = !served.unsent.empty() || left.size() > partial_max;
+  // The client speaks HTTP/1.1, or has an HTTP/2 request that the pump has left unanswered.
   const bool is_other_http =
       session != nullptr && (session->protocol() == Protocol::Http1 || session->has_request());
 

@@ -82,9 +82,12 @@ struct OpenSsl : HostLibrary {
   void (*ssl_free)(Ssl*) = find("SSL_free");
 };
 
+// BIO_TYPE_SOURCE_SINK. A BIO is OpenSSL's interface to input and output.
 constexpr int bio_source_and_sink = 0x0400;
+// BIO_FLAGS_READ and BIO_FLAGS_SHOULD_RETRY.
 constexpr int bio_retry_read = 0x01 | 0x08;
 constexpr int bio_control_flush = 11;
+// Commands of SSL_CTX_ctrl.
 constexpr int control_mode = 33;
 constexpr int control_session_cache = 44;
 constexpr int control_ticket_keys = 59;
@@ -94,6 +97,7 @@ constexpr long mode_release_buffers = 0x10;
 constexpr uint64_t option_client_renegotiation = uint64_t{1} << 8;
 constexpr uint64_t option_server_preference = uint64_t{1} << 22;
 constexpr int info_handshake_start = 0x10;
+// SSL_ERROR_ZERO_RETURN: the client has sent its closing alert.
 constexpr int error_closed = 6;
 constexpr int alpn_negotiated = 1;
 constexpr int extension_ok = 0;
@@ -116,6 +120,7 @@ const OpenSsl& openssl() noexcept {
 // Without this callback, OpenSSL would prompt for a password on the terminal.
 int no_password(char*, int, int, void*) { return 0; }
 
+// Uses the first certificate of `pem` as the server's own, and the others as its intermediates.
 bool use_chain(Context* context, Bytes pem) noexcept {
   const OpenSsl& o = openssl();
   Bio* source = o.bio_of_memory(pem.data(), static_cast<int>(pem.size()));
@@ -126,6 +131,7 @@ bool use_chain(Context* context, Bytes pem) noexcept {
   o.certificate_free(certificate);
   while (is_used &&
          (certificate = o.read_further(source, nullptr, no_password, nullptr)) != nullptr) {
+    // With 1, OpenSSL takes its own reference to the certificate.
     is_used = o.control(context, control_add_chain, 1, certificate) == 1;
     o.certificate_free(certificate);
   }
@@ -146,6 +152,7 @@ bool use_key(Context* context, Bytes pem) noexcept {
   return is_used;
 }
 
+// Trusts each certificate of `pem` as an issuer of client certificates, and names it to clients.
 bool trust_clients(Context* context, Bytes pem) noexcept {
   const OpenSsl& o = openssl();
   Bio* source = o.bio_of_memory(pem.data(), static_cast<int>(pem.size()));
@@ -192,6 +199,8 @@ struct TlsServer {
 struct TlsCallbacks {
   static TlsSession& of(Bio* bio) { return *static_cast<TlsSession*>(openssl().bio_data(bio)); }
 
+  // Gives OpenSSL the received octets. If none are left, the session is "starved", and OpenSSL is
+  // to try again later.
   static int read(Bio* bio, char* octets, int room) {
     TlsSession& session = of(bio);
     const size_t size = std::min(session.input_.size(), static_cast<size_t>(room));
@@ -212,11 +221,13 @@ struct TlsCallbacks {
     return size;
   }
 
+  // A flush succeeds, and no other command is supported.
   static long control(Bio*, int command, long, void*) { return command == bio_control_flush; }
 
   // Selects the protocol by ALPN. A client that offers only others is refused (RFC 7301 §3.2).
   static int select(Ssl* ssl, const uint8_t** chosen, uint8_t* size, const uint8_t* offered,
                     unsigned offered_size, void*) {
+    // Each name follows its length, which is written in octal.
     const std::string_view supported =
         of(openssl().bio_of(ssl)).is_https_ ? "\2h2\10http/1.1" : "\3dot";
     const int result =
@@ -286,6 +297,8 @@ TlsSession::TlsSession(std::shared_ptr<TlsServer> server, bool is_https)
 
 TlsSession::~TlsSession() { openssl().ssl_free(ssl_); }
 
+// Decrypts `wire` into `plain` and returns the size, completing the handshake first. With HTTP/2
+// the plain text goes to `http2_`, and the result is 0.
 uint32_t TlsSession::open(Bytes wire, std::span<uint8_t> plain) noexcept {
   const OpenSsl& o = openssl();
   input_ = wire;
@@ -312,6 +325,8 @@ uint32_t TlsSession::open(Bytes wire, std::span<uint8_t> plain) noexcept {
   return 0;
 }
 
+// After the handshake, sets the protocol: HTTP/2 if ALPN chose it, else HTTP/1.1 for HTTPS, else
+// DNS frames.
 void TlsSession::begin_protocol() noexcept {
   const char* name = nullptr;
   unsigned size = 0;
@@ -326,10 +341,12 @@ void TlsSession::begin_protocol() noexcept {
 // Handles a failed OpenSSL call. It ends the session, unless OpenSSL merely needs more input.
 void TlsSession::end_unless_starved(int result) noexcept {
   if (is_starved_) return;
+  // Sets one of two flags: `is_closed_` after the client's closing alert, else `has_failed_`.
   (openssl().error_of(ssl_, result) == error_closed ? is_closed_ : has_failed_) = true;
   openssl().clear_errors();
 }
 
+// Encrypts `plain`, and returns all output that is ready for the socket.
 Bytes TlsSession::seal(Bytes plain) noexcept {
   unsealed_.insert(unsealed_.end(), plain.begin(), plain.end());
   encrypt();
@@ -338,6 +355,7 @@ Bytes TlsSession::seal(Bytes plain) noexcept {
 
 void TlsSession::encrypt() noexcept {
   const OpenSsl& o = openssl();
+  // During a handshake the plain text waits in `unsealed_`, up to a limit.
   if (!has_failed_ && o.is_established(ssl_) == 0) {
     has_failed_ = unsealed_.size() > unsealed_max;
     return;
@@ -346,6 +364,7 @@ void TlsSession::encrypt() noexcept {
   // Each response ends a record: dnsperf 2.10 takes only one answer from a record.
   while (http2_ && http2_->send(unsealed_)) write_unsealed();
   write_unsealed();
+  // Frees the buffer, so that an idle session keeps none.
   unsealed_ = std::vector<uint8_t>();
 }
 
@@ -392,6 +411,7 @@ std::vector<uint8_t> TlsSession::client_certificate() const {
   const Certificate* certificate = ssl_ == nullptr ? nullptr : o.peer_certificate(ssl_);
   if (certificate == nullptr || o.verify_result(ssl_) != verified) return {};
 
+  // The first call of `encode` only returns the size.
   std::vector<uint8_t> der(static_cast<size_t>(std::max(0, o.encode(certificate, nullptr))));
   uint8_t* end = der.data();
   if (!der.empty()) o.encode(certificate, &end);
