@@ -17,6 +17,7 @@ static_assert(slot_stride >= sizeof(PacketSlot) + udp_size_max);
 static_assert(batch_max <= 1024);
 static_assert(sizeof(Counters) % sizeof(double) == 0);
 
+// fe80::/10.
 bool is_link_local(const in6_addr& address) noexcept {
   return address.s6_addr[0] == 0xfe && (address.s6_addr[1] & 0xc0) == 0x80;
 }
@@ -40,6 +41,7 @@ bool set_response_source(msghdr& header) noexcept {
   if (info->cmsg_level != IPPROTO_IPV6 || info->cmsg_type != IPV6_PKTINFO) return false;
   in6_pktinfo v6;
   std::memcpy(&v6, CMSG_DATA(info), sizeof v6);
+  // A multicast address (ff00::/8) cannot be a source.
   if (v6.ipi6_addr.s6_addr[0] == 0xff) return false;
   if (!is_link_local(v6.ipi6_addr)) v6.ipi6_ifindex = 0;
   std::memcpy(CMSG_DATA(info), &v6, sizeof v6);
@@ -54,6 +56,7 @@ void Batch::bind(std::span<uint8_t> slots) noexcept {
   fd_ = -1;
   count_ = 0;
   received_ns_ = 0;
+  // Makes the first `rearm` set the sizes of all headers.
   used_ = batch_max;
   for (uint32_t i = 0; i < batch_max; i += 1) {
     octets_[i] = {slots_.data() + size_t{i} * slot_stride + sizeof(PacketSlot), udp_size_max};
@@ -102,6 +105,7 @@ void Batch::admit(uint32_t received, Chance& chance, CounterWords counters) noex
     if (peer.v4.sin_port == 0) {
       add_count(counters, offsetof(Counters, dropped_port), 1);
       count_ -= 1;
+      // The last request fills the gap, and is looked at next.
       if (i != count_) copy_slot(*this, count_, i);
       continue;
     }
@@ -156,6 +160,7 @@ void Batch::copy_slot(const Batch& other, uint32_t from, uint32_t to) noexcept {
 uint64_t Batch::send(CounterWords counters) noexcept {
   uint32_t first = 0;
   uint32_t sent = 0;
+  // A run ends at a slot without a response, or at `count_`, one step past the last slot.
   for (uint32_t i = 0; i <= count_; i += 1) {
     if (i < count_ && prepare(i)) continue;
     if (first < i) sent += send_run(first, i, counters);

@@ -33,6 +33,7 @@ namespace azimuth {
 constexpr uint32_t slot_stride = (sizeof(PacketSlot) + udp_size_max + 63) / 64 * 64;
 constexpr size_t batch_size = size_t{batch_max} * slot_stride;
 
+// The words of a Counters struct, each a double.
 using CounterWords = std::span<double>;
 
 // Adds to the counter at `offset` in Counters.
@@ -46,6 +47,8 @@ inline void add_durations(CounterWords counters, size_t offset, uint64_t ns,
                           uint32_t count) noexcept {
   double* words = &counters[offset / sizeof(double)];
   uint32_t bucket = 0;
+  // Finds the first bucket whose bound is not exceeded. One more bucket takes the rest, and the
+  // word after that sums the microseconds.
   while (bucket < std::size(duration_bounds_us) && ns > uint64_t{duration_bounds_us[bucket]} * 1000)
     bucket += 1;
   words[bucket] += count;
@@ -142,6 +145,8 @@ class Batch {
   // The number of message headers that the last receive changed.
   uint32_t used_;
   uint64_t received_ns_;
+  // The arguments of recvmmsg and sendmmsg. For each slot: the message header, its buffer, the
+  // client's address, and the address that was queried.
   std::array<mmsghdr, batch_max> messages_;
   std::array<iovec, batch_max> octets_;
   std::array<Peer, batch_max> peers_;

@@ -54,6 +54,8 @@ void Pump::close() noexcept {
   is_late_ = false;
 }
 
+// Runs one turn. The pump is "warm" while there is traffic, and then waits without watching the
+// event loop. It is "late" while it has a backlog. pump.hh describes both states.
 Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
   Turn turn;
   if (socket_count_ == 0) return turn;
@@ -68,6 +70,7 @@ Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
     if (batch == nullptr) break;
 
     const uint32_t root = observe_root(control_, settings_.reader);
+    // The number of the batch's first slot in the slab.
     const auto first = static_cast<uint32_t>(batch - batches_.data()) * batch_max;
     turn.received += batch->count();
     if (!answerer.answer(answerer.context, root, first, batch->count())) {
@@ -84,6 +87,7 @@ Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
 
     // Otherwise the slow requests of the next batch might find no room.
     if (slow_count_ + batch_max > slow_max) break;
+    // The remaining reasons to end the turn are checked only once per look_ns.
     if (now < next_check_ns) continue;
     if (now >= start + turn_ns_max) break;
     // A turn without waiting may be the last one, so it takes everything that has arrived.
@@ -100,6 +104,8 @@ bool Pump::is_wanted() noexcept {
   return slow_count_ != 0 || poll(&polled_[socket_count_], 1, 0) > 0;
 }
 
+// Copies the slow requests of a batch to the slots at slow_at, as far as there is room. The
+// originals are marked as dropped, so that nothing is sent for them now.
 void Pump::keep_slow(uint32_t first, uint32_t count) noexcept {
   for (uint32_t i = first; i < first + count && slow_count_ < slow_max; i += 1) {
     uint8_t* from = slab_.data() + size_t{i} * slot_stride;
@@ -135,7 +141,8 @@ uint8_t Pump::socket_of(const Batch& batch) const noexcept {
   return 0;
 }
 
-// Returns the next batch from any socket; null if nothing arrived in time.
+// Returns the next batch from any socket; null if nothing arrived in time. It tries the backlog,
+// then the sockets known to have data, then busy polling if configured, and then waits.
 Batch* Pump::next(uint32_t wait_ms) noexcept {
   if (is_late_) {
     if (Batch* batch = next_late(); batch != nullptr) return batch;
@@ -143,10 +150,12 @@ Batch* Pump::next(uint32_t wait_ms) noexcept {
   if (is_finishing_) return nullptr;
   if (Batch* batch = receive_ready(); batch != nullptr) return batch;
 
+  // Releases the table, so that a waiting thread does not hold an old version.
   go_offline(control_, settings_.reader);
   if (settings_.spin_us != 0 && wait_ms != 0) {
     if (Batch* batch = spin(); batch != nullptr) return batch;
   }
+  // `due_` counts the replies to slow requests that are expected through the event loop.
   if (warm_ && due_ == 0 && socket_count_ == 1 && wait_ms != 0) return receive_one();
   return sleep(wait_ms);
 }
@@ -206,6 +215,7 @@ Batch* Pump::sleep(uint32_t wait_ms) noexcept {
     // Go cold, unless a datagram arrives.
     warm_ = false;
   } else {
+    // Includes the event loop's descriptor, which follows those of the sockets.
     count += 1;
   }
 
@@ -239,6 +249,7 @@ void Pump::begin_round() noexcept {
   triage_.begin_round();
 }
 
+// Makes socket `index` the one being drained. Its requests are put aside in a new batch.
 void Pump::begin_draining(uint32_t index) noexcept {
   draining_ = index;
   drains_left_ = drain_max;
@@ -249,6 +260,8 @@ void Pump::begin_draining(uint32_t index) noexcept {
 // Returns the next batch in late mode: requests with priority, or else the newest batch of the
 // others. Returns null and leaves late mode when nothing is left.
 Batch* Pump::next_late() noexcept {
+  // A round drains each socket in turn. A call returns as soon as it has a batch, and the next call
+  // continues from `draining_` and `drains_left_`.
   while (draining_ < socket_count_ && !is_finishing_) {
     while (drains_left_ != 0) {
       if (Batch* batch = drain(); batch != nullptr) return batch;
@@ -267,6 +280,9 @@ Batch* Pump::next_late() noexcept {
     return nullptr;
   }
 
+  // The round is over, but older batches wait. If it put nothing aside, there is time for one of
+  // them. Otherwise the next round begins at once. That call returns a batch or finds the round
+  // idle, so the recursion ends.
   const bool is_round_idle = !has_taken_newest_;
   begin_round();
   return is_round_idle ? take_newest() : next_late();
@@ -294,6 +310,7 @@ Batch* Pump::drain() noexcept {
 
   full_count_[index] = 0;
   ready_[index] = received == static_cast<int>(batch_max);
+  // A batch that is not full has emptied the socket, which ends its draining.
   drains_left_ = ready_[index] ? drains_left_ - 1 : 0;
   return batch.count() == 0 ? nullptr : &batch;
 }

@@ -173,6 +173,7 @@ class Pump {
   Batch* take_newest() noexcept;
   void put_aside(const Batch& batch, uint32_t index) noexcept;
   uint8_t socket_of(const Batch& batch) const noexcept;
+  // The batch at `place` of the ring, where 0 is the oldest.
   Batch& late(uint32_t place) noexcept { return batches_[1 + (late_first_ + place) % late_max]; }
 
   std::span<uint8_t> slab_;
@@ -187,6 +188,7 @@ class Pump {
   std::array<pollfd, sockets_max + 1> polled_;
   // Whether the last batch of a socket came full, so that there may be more.
   std::array<bool, sockets_max> ready_ = {};
+  // Full batches in a row, for each socket.
   std::array<uint32_t, sockets_max> full_count_ = {};
   uint32_t socket_count_ = 0;
   // The socket that was served last.
@@ -198,6 +200,7 @@ class Pump {
   // The first batch is for normal operation. The others form a ring, oldest first, of the requests
   // put aside while late.
   std::array<Batch, 1 + late_max> batches_;
+  // The position of the oldest batch in the ring, and the number of batches in it.
   uint32_t late_first_ = 0;
   uint32_t late_count_ = 0;
   // The socket being drained, how many more batches may be read from it, and whether any of its
@@ -209,6 +212,7 @@ class Pump {
   bool has_taken_newest_ = false;
   // Free slots in the newest late batch. It takes only requests of the same socket and round.
   uint32_t late_room_ = 0;
+  // The socket of each slow request that this turn has kept.
   std::array<uint8_t, slow_max> slow_sockets_ = {};
   uint32_t slow_count_ = 0;
   uint64_t sent_ns_ = 0;

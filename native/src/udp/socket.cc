@@ -80,6 +80,8 @@ OpenFailure Socket::adopt(int fd, const SocketOptions& options) noexcept {
   return finish(failure, options);
 }
 
+// The last step of `open` and `adopt`. If asked, it has the system spread packets over the threads'
+// sockets by processor (cpus.hh). It closes the socket after any failure.
 OpenFailure Socket::finish(OpenFailure failure, const SocketOptions& options) noexcept {
   if (failure.error == 0 && options.spread_workers > 0) {
     failure = {attach_spread(fd_, options.spread_workers), "SO_ATTACH_REUSEPORT_CBPF"};
@@ -88,6 +90,8 @@ OpenFailure Socket::finish(OpenFailure failure, const SocketOptions& options) no
   return failure;
 }
 
+// Whether there is a backlog: the queued datagrams (RMEM_ALLOC) take more than an eighth of the
+// receive buffer, and more than a minimum.
 bool Socket::is_behind() const noexcept {
   uint32_t memory[SK_MEMINFO_VARS] = {};
   socklen_t size = sizeof memory;
@@ -115,6 +119,7 @@ OpenFailure Socket::prepare(bool wildcard) noexcept {
 
   // Ignore the path MTU, so that a forged "fragmentation needed" cannot make us fragment (RFC 9715
   // §3.1). OMIT fragments only at the interface's MTU, which responses of 1232 octets never reach.
+  // If the system refuses OMIT, DONT is tried. It is a failure only if both are refused.
   if (v4 ? !set_option(fd_, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_OMIT) &&
                !set_option(fd_, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_DONT)
          : !set_option(fd_, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_OMIT) &&
@@ -154,6 +159,7 @@ OpenFailure Socket::bind(const Address& address) noexcept {
   return read_name();
 }
 
+// Reads the family and the port that the socket is bound to.
 OpenFailure Socket::read_name() noexcept {
   SocketAddress name{Address{}};
   socklen_t size = sizeof name.v6;
