@@ -39,6 +39,7 @@ constexpr std::array<TypeRow, 8> type_rows = {{
     {type_aaaa, " IN AAAA ", 0, LastField::ipv6},
     {type_ns, " IN NS ", 0, LastField::name},
     {type_cname, " IN CNAME ", 0, LastField::name},
+    // PTR is type 12, MX 15 and SRV 33.
     {12, " IN PTR ", 0, LastField::name},
     {15, " IN MX ", 1, LastField::name},
     {type_txt, " IN TXT ", 0, LastField::strings},
@@ -89,6 +90,8 @@ struct Name {
 // Decompresses the name at `at`, and moves `at` past it. False if it is malformed, or if its text
 // form would need an escape.
 bool read_name(Octets message, size_t& at, Name& name) noexcept {
+  // `from` is the read position, which follows pointers. `at` stops after the first pointer, or
+  // after the root label if there is none.
   size_t from = at;
   size_t lowest = at;
   bool has_jumped = false;
@@ -151,6 +154,8 @@ void put_ipv4(Output& text, Octets address) noexcept {
 // Writes the text form of RFC 5952, like ipv6Text of src/base/common/address.ts.
 void put_ipv6(Output& text, Octets address) noexcept {
   constexpr size_t groups = 8;
+  // The gap is the first longest run of zero groups, which is written as "::". It needs at least
+  // two groups. Without one, `gap_at` stays past the last group.
   size_t gap_at = groups;
   size_t gap_size = 1;
   for (size_t i = 0, zeros = 0; i < groups; i += 1) {
@@ -160,6 +165,7 @@ void put_ipv6(Output& text, Octets address) noexcept {
     gap_size = zeros;
   }
 
+  // An IPv4-mapped address.
   if (gap_at == 0 && gap_size == 5 && read_u16(&address[10]) == 0xffff) {
     text.put_all(std::string_view("::ffff:"));
     return put_ipv4(text, address.subspan(12));
@@ -182,11 +188,14 @@ void put_quoted(Output& text, Octets string) noexcept {
       text.put(octet);
       continue;
     }
+    // Three decimal digits, as in \009.
     for (const int unit : {100, 10, 1}) text.put(static_cast<uint8_t>('0' + octet / unit % 10));
   }
   text.put('"');
 }
 
+// Writes length-prefixed strings, quoted and separated by spaces. False if there is none, or if one
+// is cut off.
 bool put_strings(Output& text, Octets strings) noexcept {
   while (!strings.empty() && strings[0] < strings.size()) {
     put_quoted(text, strings.subspan(1, strings[0]));
@@ -246,6 +255,8 @@ bool read_record(Octets message, const Zone& zone, Place& place) noexcept {
   Name owner;
   if (!read_name(message, at, owner) || at + record_head_size > message.size()) return false;
 
+  // The owner is followed by the type, the class at offset 2, the TTL at 4, and the RDATA's length
+  // at 8.
   const auto row = std::ranges::find(type_rows, read_u16(&message[at]), &TypeRow::type);
   if (row == type_rows.end() || read_u16(&message[at + 2]) != class_in) return false;
   const uint32_t ttl = read_u32(&message[at + 4]);

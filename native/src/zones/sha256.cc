@@ -69,7 +69,9 @@ __m128i load(const void* at) noexcept { return _mm_loadu_si128(static_cast<const
 
 // The instructions take the words as a, b, e, f and c, d, g, h, each from the top downwards.
 __attribute__((target("sha,ssse3"))) void compress_native(State& state, Block block) noexcept {
+  // Reverses the octets of each word, because the block is big-endian.
   const __m128i order = _mm_set_epi64x(0x0c0d0e0f08090a0b, 0x0405060700010203);
+  // The message schedule, four words in each element.
   __m128i w[16];
   for (size_t i = 0; i < 4; i += 1) w[i] = _mm_shuffle_epi8(load(&block[i * 16]), order);
   for (size_t i = 4; i < 16; i += 1) {
@@ -80,12 +82,15 @@ __attribute__((target("sha,ssse3"))) void compress_native(State& state, Block bl
 
   const __m128i abcd = load(&state[0]);
   const __m128i efgh = load(&state[4]);
+  // The shuffle 0xb1 swaps the words of each pair: e, f, a, b becomes f, e, b, a, lowest first.
   __m128i abef = _mm_shuffle_epi32(_mm_unpacklo_epi64(efgh, abcd), 0xb1);
   __m128i cdgh = _mm_shuffle_epi32(_mm_unpackhi_epi64(efgh, abcd), 0xb1);
   for (size_t i = 0; i < 16; i += 1) {
     const __m128i added = _mm_add_epi32(w[i], load(&constants[i * 4]));
     // After two rounds c, d, g, h are what a, b, e, f were.
     cdgh = _mm_sha256rnds2_epu32(cdgh, abef, added);
+    // The instruction takes two words from the low half. The shuffle 0x0e moves the upper two
+    // there.
     abef = _mm_sha256rnds2_epu32(abef, cdgh, _mm_shuffle_epi32(added, 0x0e));
   }
 
@@ -121,6 +126,8 @@ Sha256 hash(std::span<const uint8_t> octets, Compress compress_block) noexcept {
     compress_block(state, octets.first<block_size>());
   }
 
+  // The padding is the octet 0x80, zeros, and the length in bits as the last 8 octets. If those 9
+  // octets do not fit, it takes one more block.
   std::array<uint8_t, block_size> block = {};
   std::ranges::copy(octets, block.begin());
   block[octets.size()] = 0x80;

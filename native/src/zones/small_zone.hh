@@ -48,11 +48,16 @@ enum class Field : uint8_t {
   u8,
   u16,
   u32,
+  // A time in seconds, which may be written with units, as in 1h30m.
   period,
+  // One or more character-strings, as in TXT.
   strings,
+  // The tag of CAA: one string of letters and digits.
   tag,
+  // The remaining octets, without a length.
   rest,
   hex,
+  // The parameters of SVCB and HTTPS.
   params
 };
 
@@ -79,6 +84,7 @@ struct Record {
   // 0 marks a placeholder, which only makes its owner exist. Each ancestor of an owner below the
   // apex gets one.
   uint32_t type;
+  // Null in a placeholder.
   const TypeRow* row;
   Octets owner;  // Lower case.
   Octets rdata;
@@ -101,6 +107,7 @@ struct Draft {
   uint32_t apex_labels;
   // An upper bound for the size of the zone so far (Z3).
   size_t size_bound;
+  // The octets of `pool` that are in use.
   size_t pool_size;
   size_t record_count;
   std::span<DraftNode> nodes;  // By mixed hash, as in the table.
@@ -108,7 +115,9 @@ struct Draft {
   // for one record, which is less than twice the largest text.
   std::array<uint8_t, zone_size_max + 2 * text_size_max> pool;
   std::array<Record, records_max> records;
+  // The storage of `nodes`.
   std::array<DraftNode, records_max> node_room;
+  // The compiled segments.
   alignas(segment_align) std::array<uint8_t, zone_size_max> out;
 };
 
@@ -142,6 +151,7 @@ constexpr uint8_t lowered(uint8_t octet) noexcept {
   return octet >= 'A' && octet <= 'Z' ? static_cast<uint8_t>(octet + 0x20) : octet;
 }
 
+// Whether two names are equal, ignoring case.
 inline bool equal_folded(Octets a, Octets b) noexcept {
   if (a.size() != b.size()) return false;
   return std::ranges::equal(a, b) || std::ranges::equal(a, b, {}, lowered, lowered);

@@ -57,6 +57,7 @@ struct Template {
     size_t tail;
     uint32_t place;
   };
+  // The offset of the first RR in the output.
   uint32_t first;
   size_t end_count;
   size_t fixup_count;
@@ -73,6 +74,8 @@ uint32_t find_apex_or_owner_place(const Draft& draft, const Record& record, Octe
   return equal_folded(name, record.owner) && !is_wildcard(name) ? place_owner : no_place;
 }
 
+// Returns the place of an earlier suffix that equals `name`, else no_place. The labels in front of
+// the tail must match in case too.
 uint32_t find_earlier_place(const Template& state, Octets name, size_t tail) noexcept {
   for (const Template::End& end : std::span(state.ends).first(state.end_count)) {
     if (end.size != name.size() || end.tail != tail) continue;
@@ -84,6 +87,8 @@ uint32_t find_earlier_place(const Template& state, Octets name, size_t tail) noe
 // Writes a name, compressed against the apex, the owner and the earlier names of the RRset.
 void put_name(Out& out, Template& state, const Draft& draft, const Record& record,
               Octets name) noexcept {
+  // First finds the longest suffix that is the owner or the apex. Without one, `suffix` ends as the
+  // root.
   uint32_t place = no_place;
   Octets suffix = name;
   for (; suffix[0] != 0; suffix = parent_of(suffix)) {
@@ -92,6 +97,8 @@ void put_name(Out& out, Template& state, const Draft& draft, const Record& recor
   }
 
   const size_t tail = place == no_place ? 0 : suffix.size();
+  // Then writes the labels in front of that suffix, until the rest of the name is one that was
+  // written before. Each written label is remembered as a target for later names.
   for (; name.size() > suffix.size(); name = parent_of(name)) {
     if (const uint32_t earlier = find_earlier_place(state, name, tail); earlier != no_place) {
       place = earlier;
@@ -103,6 +110,7 @@ void put_name(Out& out, Template& state, const Draft& draft, const Record& recor
     state.end_count += 1;
   }
 
+  // The name ends with the root's zero octet, or with a pointer to `place`.
   if (place == no_place) {
     out.skip(1);
     return;
@@ -129,6 +137,8 @@ void put_record(Out& out, Template& state, const Draft& draft, const Record& rec
   }
   out.append(rest);
 
+  // The RR's head, in 16-bit numbers: the owner as a pointer to the question, type, class, TTL in
+  // two halves, and the RDATA's length.
   for (const uint32_t value :
        {0xc00cu, record.type, class_in, ttl >> 16, ttl & 0xffff, out.at - start}) {
     write_u16(head, value);
@@ -136,6 +146,7 @@ void put_record(Out& out, Template& state, const Draft& draft, const Record& rec
   }
 }
 
+// Writes the head of an RRset, its RRs and its fix-ups. Returns its offset.
 uint32_t put_rrset(Out& out, const Draft& draft, std::span<const Record> rrset,
                    uint32_t ttl) noexcept {
   const uint32_t rrset_at = out.skip(sizeof(RRset));
@@ -156,6 +167,8 @@ uint32_t put_rrset(Out& out, const Draft& draft, std::span<const Record> rrset,
   return rrset_at;
 }
 
+// Writes a Node, its RRsetRefs, the owner's labels in front of the apex, and its RRsets. `shard` is
+// the offset of the segment, from which the refs count.
 void put_node(Out& out, const Draft& draft, const DraftNode& node, uint32_t shard) noexcept {
   uint8_t count = 0;
   for (auto rest = node.records; !rest.empty(); rest = rest.subspan(first_rrset(rest).size()))
@@ -187,6 +200,8 @@ uint32_t put_slot(Out& out, size_t slots, uint32_t mask, Slot entry) noexcept {
        slot = (slot + 1) & mask, distance += 1) {
     const Slot occupant = out.get<Slot>(slots + slot * sizeof(Slot));
     const uint32_t occupant_distance = (slot - mix_hash(occupant.hash)) & mask;
+    // An entry takes the slot if it is empty, or if its occupant is nearer to its own first slot.
+    // The search then goes on for that occupant, until an empty slot is reached.
     if (occupant.target != 0 && occupant_distance >= distance) continue;
     out.set(slots + slot * sizeof(Slot), entry);
     longest = std::max(longest, distance + 1);
@@ -211,6 +226,7 @@ void seal(Out& out, uint32_t start, uint32_t from) noexcept {
 bool put_shard(Out& out, const Draft& draft, std::span<const DraftNode> nodes) noexcept {
   ZoneShard head = {
       .slot_count = 1, .probe_max = 0, .node_count = static_cast<uint32_t>(nodes.size())};
+  // At most four fifths of the slots are used.
   while (head.slot_count * 4 < head.node_count * 5) head.slot_count *= 2;
 
   const uint32_t start = out.skip(segment_size + sizeof head);
@@ -231,6 +247,7 @@ bool put_shard(Out& out, const Draft& draft, std::span<const DraftNode> nodes) n
 Zone put_header(Out& out, const Draft& draft) noexcept {
   const std::span<const Record> at_apex = find_node(draft, draft.apex)->records;
   const Record& soa = *std::ranges::find(at_apex, type_soa, &Record::type);
+  // The last five fields of the SOA, with SERIAL at offset 0 and MINIMUM at 16.
   const Octets numbers = soa.rdata.last(20);
 
   Zone head = {};
@@ -261,6 +278,7 @@ size_t build(Draft& draft, Ref base) noexcept {
   std::array<uint32_t, 2 * records_max / shard_owners_max> starts;
   std::span<const DraftNode> rest = draft.nodes;
   for (uint32_t shard = 0; shard < shard_count; shard += 1) {
+    // The nodes are sorted by mixed hash, so those of one shard are consecutive.
     size_t count = 0;
     while (count < rest.size() && shard_of(rest[count].mixed, head.shard_bits) == shard) count += 1;
     out.align(segment_align);

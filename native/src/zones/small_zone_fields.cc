@@ -37,11 +37,13 @@ Octets written_since(const Draft& draft, size_t start) noexcept {
   return Octets(draft.pool).subspan(start, draft.pool_size - start);
 }
 
+// No octet has this value.
 constexpr uint32_t no_stop = 0x100;
 
 // Consumes `text` and writes it with its escapes resolved. Stops before the octet `stop`, or after
 // `size_max` octets. False for a malformed escape.
 bool put_decoded(Draft& draft, Octets& text, size_t size_max, uint32_t stop = no_stop) noexcept {
+  // Each round copies plain text up to the next backslash, and then resolves that escape.
   for (const size_t end = draft.pool_size + size_max;;) {
     const size_t limit = std::min(text.size(), end - draft.pool_size);
     size_t plain_size = 0;
@@ -51,6 +53,7 @@ bool put_decoded(Draft& draft, Octets& text, size_t size_max, uint32_t stop = no
     text = text.subspan(plain_size);
     if (plain_size == limit || text[0] == stop) return true;
 
+    // An escape is \DDD with three decimal digits, or \X for the character X.
     const size_t size = text.size() > 1 && is_digit(text[1]) ? 4 : 2;
     if (size > text.size()) return false;
     if (!put_number(draft, size == 4 ? number_of(text.subspan(1, 3), 0xff) : text[1], 1))
@@ -63,6 +66,7 @@ std::optional<uint32_t> hex_number(Octets digits) noexcept {
   if (digits.empty() || digits.size() > 4) return {};
   uint32_t value = 0;
   for (const uint8_t octet : digits) {
+    // 0 to 5 for a to f. Any octet below `a` wraps to a large number.
     const uint32_t letter = lowered(octet) - uint32_t{'a'};
     if (!is_digit(octet) && letter > 5) return {};
     value = value << 4 | (is_digit(octet) ? octet - uint32_t{'0'} : letter + 10);
@@ -102,6 +106,7 @@ bool read_hex(Draft& draft, Tokens& tokens) noexcept {
   return true;
 }
 
+// Reads one field from its text, and appends its wire form. `is_valid` checks the result later.
 bool read_field(Draft& draft, Field field, Tokens& tokens, Octets origin) noexcept {
   if (field == params) return read_params(draft, tokens);
   if (!tokens.has_token()) return false;
@@ -155,6 +160,8 @@ size_t name_size(Octets octets) noexcept {
   return all_bits < 0x80 ? at + 1 : malformed;
 }
 
+// Returns the size of a CAA tag with its length octet, or `malformed`. A tag has only letters and
+// digits.
 size_t tag_size(Octets octets) noexcept {
   if (octets.empty() || octets[0] == 0 || octets[0] >= octets.size()) return malformed;
   const bool is_plain = std::ranges::all_of(octets.subspan(1, octets[0]), [](uint8_t c) {
@@ -189,6 +196,7 @@ size_t field_size(Field field, Octets octets) noexcept {
       while (at < octets.size()) at += 1u + octets[at];
       return at;
     }
+    // ipv4, u32 and period.
     default:
       return 4;
   }
@@ -260,6 +268,7 @@ std::optional<uint32_t> period_of(Octets token) noexcept {
 
 const TypeRow* type_of(Octets token) noexcept {
   const bool is_numbered = token.size() > 4 && token.size() <= 9 && is_word(token.first(4), "type");
+  // 0 matches no row.
   const uint32_t number = is_numbered ? number_of(token.subspan(4), 0xffff).value_or(0) : 0;
   for (const TypeRow& row : type_rows) {
     if (row.type == number || is_word(token, row.mnemonic)) return &row;
@@ -270,6 +279,7 @@ const TypeRow* type_of(Octets token) noexcept {
 bool read_ipv4(Draft& draft, Octets text) noexcept {
   for (uint32_t i = 0; i < 4; i += 1) {
     if (i > 0 && text.empty()) return false;
+    // Skips the dot, which `take_part` has left in the text.
     if (i > 0) text = text.subspan(1);
     const Octets part = take_part(text, '.');
     if (part.size() > 1 && part[0] == '0') return false;
@@ -297,10 +307,12 @@ bool read_ipv6(Draft& draft, Octets text) noexcept {
 
 Octets read_name(Draft& draft, Octets token, Octets origin) noexcept {
   const size_t start = draft.pool_size;
+  // An octet takes at most four characters, as \DDD.
   if (token.empty() || token.size() > 4 * name_size_max) return {};
 
   bool is_absolute = is_word(token, ".");
   if (is_absolute || is_word(token, "@")) token = {};
+  // Each round writes one label, and fills in its length octet afterwards.
   while (!token.empty()) {
     const size_t head = draft.pool_size;
     put(draft, 0);
@@ -308,6 +320,7 @@ Octets read_name(Draft& draft, Octets token, Octets origin) noexcept {
     const size_t size = draft.pool_size - head - 1;
     if (size == 0 || size > label_size_max) return {};
     draft.pool[head] = static_cast<uint8_t>(size);
+    // What is left begins with a dot. The name is absolute if its last label is followed by one.
     is_absolute = !token.empty();
     if (is_absolute) token = token.subspan(1);
   }
@@ -324,6 +337,7 @@ Octets read_name(Draft& draft, Octets token, Octets origin) noexcept {
 
 Octets read_rdata(Draft& draft, const TypeRow& row, Tokens& tokens, Octets origin) noexcept {
   const size_t start = draft.pool_size;
+  // The generic form is `\#`, the size, and hex digits.
   if (take_generic_mark(tokens)) {
     const std::optional<uint32_t> size = number_of(tokens.take_word(), 0xffff);
     if (!read_hex(draft, tokens) || size != draft.pool_size - start) return {};

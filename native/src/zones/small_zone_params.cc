@@ -16,7 +16,8 @@ constexpr std::array<std::string_view, 9> key_names = {"mandatory", "alpn",     
 
 // Key and length.
 constexpr size_t param_head_size = 4;
-// Three characters, "::,", may become sixteen octets. With each key once, this keeps a record within the
+// The longest text of one value. A value grows less than sixfold in wire form: at worst three
+// characters, "::,", become sixteen octets. Each key occurs once, so a record stays within the
 // spare room of the pool (Z3).
 constexpr size_t value_text_max = 1024;
 static_assert(key_names.size() * 6 * value_text_max < text_size_max);
@@ -37,6 +38,7 @@ bool read_items(Octets text, Read read) noexcept {
   }
 }
 
+// Writes the keys that `mandatory` lists, in ascending order. False for an unknown or repeated one.
 bool read_mandatory(Draft& draft, Octets text) noexcept {
   ParamKeys keys;
   const bool is_read = read_items(text, [&](Octets item) {
@@ -102,6 +104,7 @@ bool read_value(Draft& draft, uint32_t key, Octets text) noexcept {
 void insert_sorted(Draft& draft, size_t first, size_t last) noexcept {
   uint8_t* const pool = draft.pool.data();
   size_t at = first;
+  // Stops at `last` at the latest, where the keys are equal.
   while (read_u16(pool + at) < read_u16(pool + last))
     at += param_head_size + read_u16(pool + at + 2);
   std::rotate(pool + at, pool + last, pool + draft.pool_size);
@@ -153,7 +156,8 @@ bool read_params(Draft& draft, Tokens& tokens) noexcept {
     const std::optional<uint32_t> key = key_of(take_part(text, '='));
     if (!key || !keys.add(*key)) return false;
 
-    // key="value" is two tokens with nothing between them.
+    // `text` is now empty, or begins with "=". A lone "=" directly before a quote is key="value",
+    // which is two tokens.
     if (text.size() == 1 && !tokens.is_at_end() && tokens.peek() == '"') {
       text = tokens.take().text;
     } else if (!text.empty()) {
@@ -161,6 +165,7 @@ bool read_params(Draft& draft, Tokens& tokens) noexcept {
     }
 
     const size_t head = draft.pool_size;
+    // The key, and a length of 0 that is filled in below.
     put_number(draft, *key << 16, param_head_size);
     if (!read_value(draft, *key, text)) return false;
     write_u16(&draft.pool[head + 2],

@@ -16,6 +16,7 @@ constexpr uint32_t ttl_max = 0x7fffffff;
 
 using OctetSet = std::array<bool, 256>;
 
+// With `has_upper_half`, the set also has all octets from 0x80 on, which are not ASCII.
 constexpr OctetSet set_of(std::string_view members, bool has_upper_half) noexcept {
   OctetSet set = {};
   for (const char member : members) set[static_cast<uint8_t>(member)] = true;
@@ -30,6 +31,8 @@ constexpr OctetSet special_in_quotes = set_of("\n\"\\", true);
 
 }  // namespace
 
+// Skips blanks, comments and parentheses, and returns whether the entry has another token. `depth_`
+// counts the open parentheses, within which a newline does not end the entry.
 bool Tokens::has_token() noexcept {
   for (; !is_at_end(); at_ += 1) {
     const uint8_t octet = peek();
@@ -54,6 +57,8 @@ Token Tokens::take() noexcept {
   const OctetSet& special = is_quoted ? special_in_quotes : special_in_word;
 
   size_t at = from;
+  // Finds the end of the token. An escaped character never ends it. A newline inside it, an escaped
+  // CR, or an octet that is not ASCII makes the tokenizer give up.
   for (; at < text_.size(); at += 1) {
     uint8_t octet = text_[at];
     if (!special[octet]) continue;
@@ -86,6 +91,7 @@ bool Tokens::end_entry() noexcept {
   return true;
 }
 
+// Marks the text as broken and skips the rest of it, so that the zone is declined.
 Token Tokens::give_up() noexcept {
   is_broken_ = true;
   at_ = text_.size();
@@ -141,6 +147,7 @@ bool read_owner(Scanner& scanner, Octets token) noexcept {
   if (owner.size() == draft.apex.size()) return true;
   for (Octets ancestor = parent_of(owner); ancestor.size() > draft.apex.size();
        ancestor = parent_of(ancestor)) {
+    // A placeholder has type 0 and no RDATA. It makes an empty non-terminal exist.
     if (!add_record(draft, {hash_of(ancestor), 0, 0, 0, nullptr, ancestor, {}})) return false;
   }
   return true;
@@ -167,6 +174,7 @@ bool read_record(Scanner& scanner) noexcept {
   if (row == nullptr || !ttl || *ttl > ttl_max || scanner.owner.empty()) return false;
 
   const Octets rdata = read_rdata(scanner.draft, *row, scanner.tokens, scanner.origin);
+  // The 0 is the mixed hash, which `add_record` fills in.
   return !rdata.empty() && add_record(scanner.draft, {scanner.owner_hash, 0, *ttl, row->type, row,
                                                       scanner.owner, rdata});
 }
@@ -184,6 +192,7 @@ bool read_directive(Scanner& scanner, Octets directive) noexcept {
 }
 
 bool read_entry(Scanner& scanner) noexcept {
+  // A line that begins with a blank keeps the previous owner.
   const bool has_owner = scanner.tokens.peek() != ' ' && scanner.tokens.peek() != '\t';
   if (!scanner.tokens.has_token()) return true;
   if (!has_owner) return read_record(scanner);
