@@ -87,9 +87,11 @@ struct RouteKey {
 
 // Where the response to a client is sent.
 enum class RouteKind : uint8_t {
+  // The query is left to the server.
   pass,
   gateway,       // To the sender of the frame if that is a next hop, else to the first one.
   known_sender,  // To the sender if that is a next hop, else the query is passed.
+  // To the sender of the frame, whichever station that is.
   any_sender,
 };
 
@@ -126,7 +128,9 @@ constexpr uint32_t cookie_size = 24;
 constexpr uint32_t question_size_max = udp_plain_size_max;
 // The largest response. It fits the minimum MTU of IPv6, and so every frame.
 constexpr uint32_t answer_size_max = 1232;
+// The most labels of a name that the program handles.
 constexpr uint32_t labels_known = 16;
+// The most candidate endpoints that a lane keeps for one answer.
 constexpr uint32_t choices_max = 64;
 // The most NSEC records in one response; a power of two.
 constexpr uint32_t proofs_max = 16;
@@ -181,6 +185,7 @@ struct Lane {
   uint32_t ports;
   uint32_t chance;  // Random state, advanced for each packet.
   uint32_t random;  // The packet's random number, mixed from `chance`.
+  // The root directory of the table, and the epoch of the control block, for this packet.
   uint32_t root;
   uint32_t epoch;
 
@@ -208,6 +213,7 @@ struct Lane {
   uint32_t type;
   uint32_t name_size;
   uint32_t label_count;
+  // 1 if the query has an OPT record, else 0.
   uint32_t edns;
   uint32_t payload_size;
   uint32_t wants_nsid;
@@ -225,6 +231,7 @@ struct Lane {
   uint32_t is_proved;       // 1 if the cookie proves the sender's address.
   uint32_t cookie_counter;  // Offset of the counter for this kind of cookie.
   uint64_t cookie[3];
+  // The input and the result of the SipHash for a server cookie.
   uint64_t hashed[5];
   uint64_t sip;
 
@@ -274,9 +281,11 @@ struct Lane {
   uint32_t client_high;
   uint32_t client_low;
   uint32_t scope_base;
+  // 1 if a policy has steered the answer.
   uint32_t steered;
   uint32_t all_down;
   uint32_t has_cap;  // 1 if the policy caps the TTL of a negative answer.
+  // The scope prefix length of the response's client subnet.
   uint32_t scope;
   uint32_t policy;  // Absolute ref.
   uint32_t region;
@@ -290,19 +299,23 @@ struct Lane {
   uint32_t step;         // The last of those steps.
   uint32_t group_count;
   uint32_t groups[plan_entries_max];  // Entries that serve the family asked for.
+  // What is picked: 0 for A, 1 for AAAA, 2 for any other type.
   uint32_t kind;
   uint32_t endpoints;  // Absolute ref of the list.
   uint32_t tally;      // Index into the tallies, plus 1; 0 for none.
   uint32_t tally_end;  // The greatest `tally` so far. The loader reads no further.
+  // The number of candidate endpoints.
   uint32_t choices;
   uint32_t is_keyed;  // 1 where the other kernels have choices_many.
   uint32_t withheld;  // Families whose denial depends on the client.
   uint32_t picked_count;
+  // The picked endpoints, as absolute refs, and their group members.
   uint32_t picked[16];
   uint32_t picked_members[16];
   uint32_t last_member;             // The member picked last, as a word index into plan memory.
   uint32_t homes[2 * answers_max];  // Members at the places of a name, then their substitutes.
-  // With room for a group beyond the limit, which is checked after each group.
+  // The candidates, and their weights. There is room for a group beyond the limit, which is checked
+  // after each group.
   uint32_t member[2 * choices_max];
   uint32_t weight[2 * choices_max];
   uint64_t cost[choices_max];
@@ -324,7 +337,7 @@ struct Lane {
   uint32_t about_apex;
 
   // The answer.
-  uint32_t at;
+  uint32_t at;       // Offset in the message at which writing continues.
   uint32_t room;     // Octets that the interface can carry.
   uint32_t limit;    // Octets that the response may have, including OPT.
   uint32_t is_cut;   // 1 if the client accepts more than we can send.
@@ -337,11 +350,13 @@ struct Lane {
   uint32_t authorities;
   uint32_t additionals;
 
+  // For each label of the current name, the hash of the name from that label on.
   uint32_t hash[32];
   uint16_t label_pos[32];  // Offset of each label in the message.
   uint8_t label_at[32];    // Offset of each label in `name`.
   alignas(8) uint8_t name[256 + 8];
   alignas(8) uint8_t key[256 + 8];
+  // The DNS message begins at octet 4.
   alignas(8) uint8_t message[4 + 2048 + 28];
 };
 static_assert(sizeof(Lane) % 8 == 0);
