@@ -65,7 +65,10 @@ const revisionCheck = must(
   (text) => /^[1-9]\d{0,8}$/.test(text),
   "It must be the number of a revision.",
 );
-/** The name of a server has the syntax of an id without a scope. */
+/**
+ * The name of a server has the syntax of an id without a scope such as `pop:`. It must not look
+ * like the id of a resource in a staged revision.
+ */
 const memberCheck = must(
   (text) => parseSubject(text)?.scope === null && !isStagedId(text),
   "It is not the name of a server.",
@@ -211,6 +214,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
     options: [reason, ...ofServer],
     negative: "there is no rollout, or no majority of the servers can be reached",
     examples: [{ line: "azimuth rollout abort --reason weights", doc: "end the rollout" }],
+    /** A move to 0 percent withdraws the revision. */
     run: (call: ClusterCall) =>
       withServer(call, (server) => runRolloutMove(server, { percent: 0 }, call.options.reason)),
   },
@@ -293,6 +297,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
     options: ofServer,
     negative: "the server is in the cluster already, or no majority of the servers can be reached",
     examples: [{ line: "azimuth fleet add ns4 192.0.2.54:5301", doc: "add a fourth server" }],
+    /** The address "" keeps the server's previous one. */
     run: (call) =>
       withServer(call, (server) => runMembership(server, call.args[0]!, call.args[1] ?? "")),
   },
@@ -304,6 +309,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
     options: ofServer,
     negative: "there is no such server, or the others would not be a majority without it",
     examples: [{ line: "azimuth fleet remove ns2", doc: "continue without ns2" }],
+    /** The address null removes the server. */
     run: (call) => withServer(call, (server) => runMembership(server, call.args[0]!, null)),
   },
 ];
@@ -316,6 +322,7 @@ export const commands: Commands = { heading: "Cluster", verbs: withActions(ownAc
  */
 async function runApplyCommand(call: ClusterCall): Promise<Outcome> {
   const { terminal, args, options } = call;
+  // The argument wins over --config. Without both, the default configuration is used.
   const chosen = chooseConfig(terminal, args[0] ?? options.config, undefined);
   if ("error" in chosen) return { misuse: chosen.error };
 
@@ -355,7 +362,7 @@ function parseStagesRequest({
   return force ? { ...request, force } : request;
 }
 
-/** Parses a list such as `5,30,100`. Percent signs are allowed. */
+/** Parses a list such as `5,30,100`. Percent signs are allowed. An empty item gives NaN, not 0. */
 function parseStages(text: string): readonly number[] {
   return text.split(",").map((stage) => Number(stage.trim().replace(/%$/, "") || Number.NaN));
 }
@@ -363,6 +370,7 @@ function parseStages(text: string): readonly number[] {
 function runPromoteCommand(call: ClusterCall): Promise<Outcome> {
   const { to, after, reason, force } = call.options;
   const expectedStage = after === undefined ? {} : { after: Number(after) };
+  // A `percent` of null means the next stage.
   const move = {
     percent: to === undefined ? null : Number(to),
     ...expectedStage,

@@ -136,6 +136,7 @@ export const historyRoutes: readonly RouteRow[] = [
 
 function replyMissingRevision(view: ControlView, revision: number | string): Reply {
   const voters = view.follows().join(" or ");
+  // The hint is "" unless this server is a follower.
   const hint = voters && ` A follower has only the latest one: ask ${voters}.`;
   return problemReply(404, `There is no revision ${revision}, or it is not kept any more.${hint}`);
 }
@@ -172,6 +173,8 @@ function replyWithChanges(
 ): Promise<Reply> {
   return withRevision(view, request, async ({ number: to, tree: after }, history) => {
     const from = query.from ?? revisionBefore(history, to);
+    // A revision's `tree` is the digest of its list of files. "" stands for no files, and undefined
+    // for a revision that is not kept.
     const before = from === 0 ? "" : history.find(({ number }) => number === from)?.tree;
     if (before === undefined) return replyMissingRevision(view, from);
 
@@ -190,6 +193,8 @@ async function planRollback(
   const cluster = view.get(service);
   const inForce = currentRevision(history)!;
   const latest = history.at(-1)!;
+  // The latest revision is not in force while it is rolled out (1 to 99 percent), or after its
+  // withdrawal (0).
   const percent = latest.rollout?.percent ?? 0;
   const isRollingOut = percent > 0 && percent < 100;
 

@@ -32,6 +32,10 @@ import type { PresentHealth } from "../../steering/planning/lost-addresses.ts";
 import { findEnclosingZone } from "../../steering/resource/changes.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 
+/**
+ * The lists of files of the revision in force and of the new one, and a way to read any of these
+ * files.
+ */
 export interface Revisions {
   readonly before: RevisionFiles["files"];
   readonly after: RevisionFiles["files"];
@@ -45,6 +49,7 @@ export interface Reported {
   readonly lookups: readonly LookupDocument[];
 }
 
+/** The result of one lookup of discovery: the endpoints that a host name or another source gave. */
 interface LookupDocument {
   readonly key: string;
   readonly isAnswered: boolean;
@@ -67,6 +72,7 @@ export async function computeLossesLocally(
     if (oldConfig === null) return "the revision in force has errors";
     if (newConfig === null) return "the new revision has errors";
 
+    // `owners` are the names that begin or cease to be steered.
     const [owners, find] = [
       listOwnersToLookUp(oldConfig.state, newConfig.state),
       createLookupFinder(reported.lookups),
@@ -78,7 +84,8 @@ export async function computeLossesLocally(
       Date.now(),
     );
   } catch (error) {
-    // A full disk must not keep an operator from changing the cluster.
+    // An error of the system, such as a full disk, must not keep an operator from changing the
+    // cluster. Any other error is thrown on.
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     return reasonOf(error);
   } finally {
@@ -100,6 +107,7 @@ async function loadAnswering(
   for (const [zone, zoneOwners] of Map.groupBy(owners, (owner) =>
     findEnclosingZone(state, owner),
   )) {
+    // The records of a zone without a file, such as a secondary, stay unknown.
     if (zone !== undefined && !hasOwnFile(zone)) continue;
     const file = zone && (await fetchZone(source, pathOf(zone)));
     // Undefined if there is no zone or no file, so that the names have no records. Null if the file
@@ -121,7 +129,8 @@ function createLookupFinder(lookups: readonly LookupDocument[]): FindLookup {
       const byName = Object.fromEntries(labels.map(({ name, value }) => [name, value]));
       return [target.id, { ...target, labels: byName }] as const;
     });
-    // With a TTL, a name without addresses does not count as pending.
+    // Any TTL, even 0, marks the lookup as answered. So a name without addresses does not count as
+    // pending.
     results.set(key, { targets: new Map(rows), ttlSecs: 0 });
   }
   return (lookup) => results.get(lookupKey(lookup)) ?? null;
@@ -133,8 +142,12 @@ function reportToHealth({ endpoints, forced }: Reported): PresentHealth {
   for (const { probed, addresses } of endpoints) {
     const isDownHere = addresses.some(({ status }) => status === "down");
     for (const { address, status } of addresses) {
-      // `probed` is what the cluster has agreed on, and `status` what this server sees.
+      // `probed` is the cluster's verdict on the whole endpoint, and `status` is what this server
+      // sees at one address. If this server sees failed addresses, only those are down, unless the
+      // cluster finds the endpoint up. If it sees none, the cluster's verdict applies to all
+      // addresses.
       const isDown = isDownHere ? status === "down" && probed !== "up" : probed === "down";
+      // Endpoints may share an address. Down wins.
       if (statuses.get(address) !== "down") statuses.set(address, isDown ? "down" : "up");
     }
   }
@@ -152,6 +165,7 @@ function statusToForcedState({
   author,
   reason,
 }: ForcedStatus): ForcedState {
+  // A subject is `pop:ID`, `pool:ID`, or the plain id of an endpoint.
   const [, scope = "endpoint", id = subject] = /^(pop|pool):(.*)$/.exec(subject) ?? [];
   const knownScope = scope as ForcedState["scope"];
   return { scope: knownScope, id, state, source, author, reason, since: null, until: null };

@@ -30,10 +30,11 @@ type Ask = (
   headers?: Readonly<Record<string, string>>,
 ) => Promise<ServerReply>;
 
-/** How long to wait before a retry after status 429. Milliseconds. */
+/** How long to wait before a retry after status 429 (too many requests). Milliseconds. */
 const RETRY_MS = 1000;
 const TRIES = 10;
 
+/** `readers` check the documents in the replies, and return null for one that cannot be read. */
 export async function askClusterRemote(
   server: RemoteServer,
   question: ClusterQuestion,
@@ -80,6 +81,8 @@ async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): 
     case "rollout":
       return parseReply(await ask("GET", "/api/v1/rollout"), readers.rollout);
     case "move": {
+      // A move changes the stage of a rollout. `percent` 0 withdraws the revision, and null means
+      // the next stage.
       const { percent, after, revision, force, author, reason } = question;
       const request = { author, reason, ...(percent && { percent }), ...(after && { after }) };
       const reply =
@@ -103,10 +106,12 @@ async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): 
       const reply = removed
         ? await ask("DELETE", `${path}?${new URLSearchParams({ author })}`)
         : await ask("PUT", path, { address, author });
+      // The reply is parsed only to throw if it is a refusal.
       parseReply(reply, readers.condition);
       return { kind: "done" };
     }
     case "keep":
+      // "keep" sends a file for a coming revision or review. Here `data` is always the whole file.
       await sendFile(ask, question.data);
       return { kind: "done" };
     case "piece":
@@ -132,6 +137,7 @@ function parseReply<T>(reply: ServerReply, reader: (value: unknown) => T | null)
   });
 }
 
+/** The API does not show `request` and `tree`, so they stay empty. */
 function documentToRevision({ number, at, author, reason }: RevisionDocument): Revision {
   return { number, atMs: Date.parse(at ?? ""), author, reason, request: "", tree: "" };
 }
@@ -145,6 +151,7 @@ function documentToFiles(document: RevisionDocument): RevisionFiles {
   return { revision: document.number === 0 ? null : documentToRevision(document), files };
 }
 
+/** Fetches a file in parts. The first reply gives its size. */
 async function fetchFile(ask: Ask, digest: FileDigest, readers: Readers): Promise<Uint8Array> {
   let octets = new Uint8Array(0);
   for (let offset = 0; offset === 0 || offset < octets.length; offset += PART_MAX) {
@@ -156,6 +163,7 @@ async function fetchFile(ask: Ask, digest: FileDigest, readers: Readers): Promis
   return octets;
 }
 
+/** Sends a file in parts. An empty file is one empty part. */
 async function sendFile(ask: Ask, octets: Uint8Array): Promise<void> {
   const path = `/api/v1/revisions/files/${hash("sha256", octets)}`;
   const size = octets.length;
@@ -180,6 +188,7 @@ async function postRevision(
   const rows = files.map(([path, digest]) => ({ path, digest }));
   const body = { author, reason, files: rows, ...(staged && { staged }), ...(force && { force }) };
   const reply = await ask("POST", "/api/v1/revisions", body, { "if-match": `"${base}"` });
+  // 412: `base` is no longer the latest revision.
   if (reply.kind === "problem" && reply.status === 412) {
     const latest = parseReply(await ask("GET", "/api/v1/revisions/latest"), readers.revision);
     return { kind: "conflict", current: latest.number };

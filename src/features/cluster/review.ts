@@ -2,8 +2,10 @@
 /**
  * Shows the server's review of the files before `apply` and `rollback`.
  *
- * Removing a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses stops the command
- * only with `--keep-addresses` or `--staged`. Anything in the list `broken` stops it unless `--force` is given.
+ * Removing a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses
+ * stops the command only with `--keep-addresses` or `--staged`. Anything in the review's list
+ * `broken`, such as a resource of the API that the files would break, stops it unless `--force` is
+ * given.
  */
 
 import type { Fault } from "../../base/common/faults.ts";
@@ -47,9 +49,12 @@ export async function confirmReview(
   printed: readonly Fault[],
 ): Promise<Verdict> {
   const { terminal } = context;
+  // The review that the operator has confirmed; undefined before the first answer.
   let confirmed: Preview | undefined;
   let verdict: Verdict = null;
 
+  // The loop ends when a confirmed review is still the same, when the change is refused or
+  // declined, or at once without a question.
   for (;;) {
     const preview = await requestPreview(context, revisions);
     if (sameValue(preview, confirmed)) return verdict;
@@ -81,6 +86,7 @@ async function showReview(
       `the effects of the new files could not be checked: ${preview ?? "the server has an earlier version"}`,
     );
 
+  // The reviews of servers up to version 0.3.0 have no `losses`.
   const lossesOrFailure = review?.losses ?? (await findLossesLocally(context, revisions));
   printFindings(context, review, lossesOrFailure, printed);
   return decideVerdict(context, preview, lossesOrFailure, options);
@@ -103,12 +109,14 @@ function printFindings(
   for (const line of dropPrintedFindings(review?.findings ?? [], printed)) warn(context, line);
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
+    // With --json, the standard output is kept for the document.
     const print = json ? terminal.err : terminal.out;
     print(`The files override changes made at run time:\n${lines}`);
   }
   if (areLossesUnknown)
     warn(context, `cannot tell whether names lose addresses: ${lossesOrFailure}`);
   for (const line of losses) warn(context, `warning: after this change, ${line}`);
+  // A loss may be in these lists too, and is printed only once.
   for (const line of [...harms, ...broken])
     if (!losses.includes(line)) warn(context, `warning: ${line}`);
 }
@@ -135,6 +143,7 @@ function decideVerdict(
   // `force` is sent only if the server needs it. Otherwise it would also cover harm that arises after this review.
   if (force) return broken.length > 0 || hasFailed ? { force } : {};
 
+  // `unusable` lists the errors for which the server would refuse the files.
   if (isCheckPartial && review?.unusable?.length) {
     return refuse(
       ", because the server lacks a secret, database or option that the files need. Add it there, or use --force",
@@ -173,6 +182,8 @@ function dropPrintedFindings(
 async function findLossesLocally(context: ClusterContext, revisions: Revisions) {
   const oldConfig = new Map(revisions.before).get(SHARED_CONFIG_NAME);
   const newConfig = new Map(revisions.after).get(SHARED_CONFIG_NAME);
+  // Steered names are in the configuration. Nothing is lost if it is unchanged, or if this is the
+  // first revision.
   if (oldConfig === undefined || oldConfig === newConfig) return [];
 
   const readers = await context.actions.readers();
@@ -212,6 +223,7 @@ async function requestPreview(
       return lacksRoute ? null : reply.detail;
     }
 
+    // `missing` has the digests of the files that the server needs first. "keep" sends one.
     const preview = readers.preview(reply.document);
     if (preview === null || preview.missing.length === 0) return preview;
 

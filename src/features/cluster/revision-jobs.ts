@@ -48,9 +48,13 @@ const WIDTH_MAX = 1000;
 
 /** The jobs by kind. Each takes the state folder as its first argument. */
 export const revisionJobs = {
+  /** The files that differ between two revisions. */
   changes: listTreeChanges,
+  /** One page of the differences, for the API. */
   diff: diffRevisions,
+  /** Saves the server's own files as revision 0. */
   keepOwn: saveOwnFiles,
+  /** Computes the rows for the repair of exports. */
   exportedRows,
 };
 export type RevisionJobs = typeof revisionJobs;
@@ -79,6 +83,7 @@ function diffRevisions(folder: string, job: DiffJob): Omit<ChangesDocument, "fro
 
   const readConfig = (tree: Tree) =>
     textOf(readKeptFile(folder, tree.get(SHARED_CONFIG_NAME) ?? ""));
+  // A mask hides the secrets in a line. Null if no lines are wanted, and then no file is compared.
   const findMask = job.hasLines ? createDiffMasks([old, next].map(readConfig)) : null;
 
   const files: ChangedFile[] = [];
@@ -93,6 +98,7 @@ function diffRevisions(folder: string, job: DiffJob): Omit<ChangesDocument, "fro
     if (lines >= LINES_MAX || octets >= SIZE_MAX) break;
   }
 
+  // `next` is the cursor of the next page; "" after the last.
   const end = job.offset + files.length;
   return { count: paths.length, files, next: end < paths.length ? String(end) : "" };
 }
@@ -103,6 +109,10 @@ function classifyChange(before: FileDigest, after: FileDigest): ChangedFile["cha
   return after === "" ? "removed" : "changed";
 }
 
+/**
+ * Compares two versions of a file. `digests` has the old and the new one, with "" for none. `shown`
+ * says how much of the diff is in the result, or why none is.
+ */
 function diffFile(
   folder: string,
   digests: readonly FileDigest[],
@@ -115,6 +125,7 @@ function diffFile(
   if (Math.max(sizeBefore, sizeAfter) > SIZE_MAX) return { ...sizes, shown: "large" };
 
   const contents = digests.map((digest) => readKeptFile(folder, digest));
+  // A zero byte marks a binary file.
   if (contents.some((octets) => octets.includes(0))) return { ...sizes, shown: "binary" };
 
   const lines = [];
@@ -123,7 +134,9 @@ function diffFile(
     if (line.sign === "+") added += 1;
     if (line.sign === "-") removed += 1;
     count += 1;
+    // Lines beyond the limit are only counted.
     if (count > LINES_MAX) continue;
+    // The sign "@" marks the heading of a hunk, which has no text of the file.
     const text = line.sign === "@" ? line.text : mask(line.text);
     lines.push({ ...line, text: text.length > WIDTH_MAX ? `${text.slice(0, WIDTH_MAX)} …` : text });
   }

@@ -5,7 +5,8 @@
  *
  * A revision names its files by digest. Files that the servers do not have yet are sent first, in
  * parts, since a request is small and a zone may be large. The number of the latest revision is its
- * ETag: with `If-Match` a new one is created only if there is no later one (RFC 9110 §13.1.1).
+ * ETag: with `If-Match` a new one is created only if there is no later one (RFC 9110 §13.1.1). The
+ * optional last argument of `replyFromCluster` is the HTTP status for a refusal, by default 503.
  */
 
 import * as z from "zod";
@@ -45,6 +46,10 @@ import {
 import { listReviewWarnings } from "./review-lines.ts";
 import { type ClusterAccess, service } from "./service.ts";
 
+/**
+ * The first argument of each handler is the cluster service. The others are the query, the request
+ * and the body.
+ */
 const route = routeOf(service);
 
 const digest = z.string().regex(/^[0-9a-f]{64}$/, "is not a SHA-256 digest in hexadecimal");
@@ -197,6 +202,9 @@ const stagedRoutes: readonly RouteRow[] = [
     doc: "What the revision would do if all clients got it now. Changes nothing.",
     query: noQuery,
     replies: [one("PromotionPreview", "The review; empty without a rollout."), noCluster],
+    /**
+     * The answer is not used. Asking first gives the usual problem if there is no working cluster.
+     */
     handle: (cluster) =>
       replyFromCluster(cluster, { kind: "rollout" }, async () =>
         jsonReply(await cluster.reviewPromotion()),
@@ -323,6 +331,7 @@ export const routes: readonly RouteRow[] = [
     body: previewBody,
     replies: [one("RevisionPreview", "The effects."), noCluster, refused],
     async handle(cluster, _, __, { files, removed }) {
+      // The digest null removes the file.
       const changes = new Map<string, string | null>(removed.map((path) => [path, null]));
       for (const { path, digest } of files) changes.set(path, digest);
       const reply = await cluster.preview(changes);
@@ -352,6 +361,8 @@ export const routes: readonly RouteRow[] = [
         return fieldReply("revision", `${JSON.stringify(text)} is not a revision number.`);
       }
       const revision = text === "latest" ? null : Number(text);
+      // The latest revision (null) is refused for lack of a majority, and a numbered one because it
+      // is not kept.
       return replyFromCluster(
         cluster,
         { kind: "files", revision },
@@ -445,6 +456,7 @@ async function createRevision(
   body: z.infer<typeof revisionBody>,
 ): Promise<Reply> {
   const requestedBase = parseBaseRevision(ifMatch);
+  // Neither null nor a number: the header is invalid, and this is the error reply.
   if (requestedBase !== null && typeof requestedBase !== "number") return requestedBase;
 
   const files = body.files.map((file) => [file.path, file.digest] as const);
@@ -455,6 +467,7 @@ async function createRevision(
     preview.kind === "answer"
       ? (preview.value as PreviewDocument)
       : { harms: createFailedReview(preview.detail).warnings };
+  // `broken` lists the findings that need `force`.
   if (review.broken?.length && !body.force && !body.staged?.force)
     return replyWithBreakages(review.broken);
 
@@ -469,6 +482,7 @@ async function createRevision(
 
   if (requestedBase !== null) return proposeOnBase(requestedBase);
   const latest = await cluster.ask({ kind: "files", revision: null });
+  // Ask once more, so that `replyFromCluster` turns the failure into its problem reply.
   if (latest.kind !== "answer")
     return replyFromCluster(cluster, { kind: "files", revision: null }, replyWithFiles);
   return proposeOnBase((latest.value as RevisionFiles).revision?.number ?? 0);

@@ -92,6 +92,8 @@ export function runApply(
 ): Promise<number> {
   return catchCommandEnd(async () => {
     const distrust = chooseDistrust(context, options);
+    // `true`: the servers may be on other machines. `leftToServers` lists what only they can check,
+    // such as their secrets.
     const { faults, leftToServers = [] } = await context.actions.check(config, true, distrust);
     printFaults(context, faults);
     if (hasError(faults)) return exitCodes.NEGATIVE;
@@ -116,6 +118,7 @@ export async function runMarkdownPreview(
     preview.addNotes(text);
     terminal.err(text);
   };
+  // A copy of the call whose output goes into the Markdown, and to the standard error.
   const collecting: typeof call = {
     ...call,
     color: "never",
@@ -137,14 +140,19 @@ export async function runMarkdownPreview(
 }
 
 /**
- * Files that go to another machine or into a pull request are checked as an untrusted checkout,
- * even if the line that marks them as one was removed.
+ * Returns the restrictions for reading the configuration, or undefined for none. Files that go to
+ * another machine (`remote`) or into a pull request (`onDiff`) are checked as an untrusted
+ * checkout, even if the line that marks them as one was removed.
  */
 function chooseDistrust(context: ClusterContext, options: RemoteOptions): Distrust | undefined {
   if (!context.remote && !context.onDiff) return undefined;
   return { isCheckout: true, tokenFile: findTokenFile(context.terminal, options) };
 }
 
+/**
+ * Reads the files for a revision, and puts the real secrets in place of the placeholders of an
+ * export.
+ */
 async function readSharedFiles(context: ClusterContext, config: string, distrust?: Distrust) {
   const shared = await context.actions.sharedFiles(config, distrust);
   return "error" in shared ? shared : restoreKeptSecrets(context, shared);
@@ -210,6 +218,7 @@ export function runRevision(
       return exitCodes.GOOD;
     };
 
+    // The revision null asks for the one in force.
     const inForce =
       (await askClusterOrExit(context, { kind: "files", revision: null })).revision?.number ?? 0;
     if (config === null) return print(inForce);
@@ -271,7 +280,8 @@ export function runMembership(
     const removed = address === null;
     const author = terminal.user();
 
-    // Another server that is a member already gets a new address.
+    // `before` is set only if another server that is a member already gets a new address. The
+    // address "" keeps the previous one.
     const cluster = address ? await askClusterOrExit(context, { kind: "fleet" }) : null;
     const before = cluster?.members.find((known) => known.name === name && name !== cluster.name);
     await askClusterOrExit(context, {
@@ -302,7 +312,11 @@ export function runMembership(
   });
 }
 
-/** Polls until the server has joined or is gone, or the time is over. `before`: its state at its former address. */
+/**
+ * Polls until the server has joined or is gone, or the time is over. `before`: its state at its
+ * former address. In the result, `role` is null for a server that is not listed, and
+ * `lacksRevision` means that it has joined but does not serve the cluster's revision.
+ */
 async function waitForMember(
   context: ClusterContext,
   name: string,
@@ -317,12 +331,13 @@ async function waitForMember(
     const member = members.find((known) => known.name === name);
 
     // The connection to its former address stays open for a moment, and proves nothing about the
-    // new address.
+    // new address. An unchanged `since` shows that it is still that connection.
     const hadAddress = before !== undefined && before.address !== "";
     const isFormerConnection = hadAddress && member?.since === before.since;
     const role = isFormerConnection ? "unreachable" : (member?.role ?? null);
 
     const progress = member && assessRevisionProgress(member, revision);
+    // Here "follower" is a role in Raft, and "member" is the role of all servers with etcd.
     const isMember = role === "leader" || role === "follower" || role === "member";
     const isDone = removed ? role === null : isMember && progress !== "pending";
 
@@ -388,14 +403,17 @@ interface Proposal {
 async function propose(
   context: ClusterContext,
   next: Proposal,
-  { yes, dryRun, reason = "", base: expected, ...reviewOptions }: ChangeOptions,
+  { yes, dryRun, reason = "", base: requiredBase, ...reviewOptions }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
+  // `before` is the revision in force. The change is made only if its number, `base`, is still the
+  // latest.
   const before = await askClusterOrExit(context, { kind: "files", revision: null });
   const base = before.revision?.number ?? 0;
   const { files, contents, staged, ends } = next;
-  if (isOutdated(context, before, files, expected)) return exitCodes.NEGATIVE;
+  if (refuseIfOutdated(context, before, files, requiredBase)) return exitCodes.NEGATIVE;
 
+  // With `true`, long diffs of geofeeds are shortened.
   const isChange = await showChanges(context, before.files, files, contents, true);
   if (ends !== null && !context.json) {
     const { revision, percent } = ends;
@@ -423,7 +441,9 @@ async function propose(
   if (dryRun) return exitCodes.GOOD;
 
   const author = terminal.user();
+  // A move to 0 percent withdraws the running rollout.
   if (ends !== null) await askClusterOrExit(context, { kind: "move", percent: 0, author, reason });
+  // The command was a rollback to the files in force, so the withdrawal was all that it had to do.
   if (!isChange) {
     printUnchanged(context, before, `Revision ${base} is in force for all clients.`);
     return waitUntilRevisionServed(context, base);
@@ -474,10 +494,11 @@ function describeRefusedChange(
 }
 
 /**
- * Checks `--base`, and prints the error if another revision is in force. If that revision has the same files,
- * the check passes, so that a script can repeat a command that has succeeded.
+ * Checks `--base`. If another revision is in force, it prints the error and returns true. If that
+ * revision has the same files, the check passes, so that a script can repeat a command that has
+ * succeeded.
  */
-function isOutdated(
+function refuseIfOutdated(
   { terminal }: ClusterContext,
   inForce: RevisionFiles,
   files: Files,
@@ -510,6 +531,9 @@ export async function waitUntilRevisionServed(
     new Set([...members, ...followers].map((server) => assessRevisionProgress(server, revision)));
   const isFollowerSwitching = createSwitchCheck(revision);
   let refusedSince: number | null = null;
+  // While a follower refuses the cluster as outdated, the wait ends only when that has lasted too
+  // long. Otherwise it ends when no server is pending, and no follower is switching to another
+  // server.
   const isOver = (document: ClusterDocument): boolean => {
     refusedSince = isRefusedByFollower(document) ? (refusedSince ?? Date.now()) : null;
     if (refusedSince !== null) return Date.now() - refusedSince >= REFUSED_AS_OLDER_MS;
@@ -528,7 +552,8 @@ export async function waitUntilRevisionServed(
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
 
-  // The review before the first revision knows the records of one server only.
+  // The review before the first revision knows the records of one server only. So what the others
+  // have lost is printed now.
   for (const member of revision === 1 ? cluster.members : []) {
     if (member.name !== cluster.name) printEnded(context, member);
   }
@@ -552,8 +577,9 @@ function isRefusedByFollower(cluster: ClusterDocument): boolean {
 }
 
 /**
- * A follower that waits long for signed zones switches to another server, and is absent for a moment. Without
- * this check it would count as unreachable, and the command would succeed too early.
+ * Returns a test for a follower that was pending a moment ago, and is absent now. A follower that
+ * waits long for signed zones switches to another server, and is absent meanwhile. Without this
+ * test it would count as unreachable, and the command would succeed too early.
  */
 function createSwitchCheck(revision: number): (cluster: ClusterDocument) => boolean {
   const pendingAt = new Map<string, number>();
@@ -607,6 +633,8 @@ async function watchFirstStage(context: ClusterContext, revision: number): Promi
     terminal.out(
       `${percent} % of the clients get it now. \`azimuth rollout\` shows the progress.\n`,
     );
+    // Only changes of policies go to a share of the clients. Without any, nothing changes before
+    // the last stage.
     if (policies?.length === 0) terminal.out(`${NOT_STAGED}\n`);
   }
   return exitCodes.GOOD;
@@ -671,12 +699,15 @@ async function showChanges(
     const earlier = await readText(old.get(path));
     return [earlier, old.get(path) === next.get(path) ? earlier : await readText(next.get(path))];
   };
+  // Both configurations are read even if they are the same, because they show which lines are
+  // secret and must be masked.
   const configs = await readBoth(SHARED_CONFIG_NAME);
   const findMask = (await import("./diff-mask.ts")).createDiffMasks(configs);
 
   for (const path of paths) {
     const texts = path === SHARED_CONFIG_NAME ? configs : await readBoth(path);
     const mask = findMask(path);
+    // The sign "@" marks the heading of a hunk, which needs no mask.
     const lines = Array.from((isPreview ? briefDiff : diffTexts)(...texts), (line) =>
       line.sign === "@" ? line : { ...line, text: mask(line.text) },
     );

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Formats the lines that `azimuth fleet` and `azimuth apply` print about the servers of a cluster:
- * where a revision is in force, which servers differ or are absent, and their warnings.
+ * where a revision is in force, which servers differ or are absent, and their warnings. In a
+ * `ClusterDocument`, `name` is the server that was asked, and `subscribers` are the followers.
+ * `following` is set only if that server is a follower itself, and has its own report.
  */
 import { refusesAsOlder } from "../../cluster/fixed-texts.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
@@ -95,6 +97,8 @@ export function listClusterWideWarnings({
 
   const ownReport = members.find((member) => member.name === name)?.report;
   const version = ownReport?.digest?.version;
+  // A server that has a revision runs another version if it sends no report at all, or if its
+  // digest names another one. A report without a digest proves nothing.
   const otherVersions = servers.filter(
     ({ revision, report }) =>
       revision > 0 && (report === undefined || (report.digest?.version ?? version) !== version),
@@ -103,6 +107,8 @@ export function listClusterWideWarnings({
   const mixed = `These servers run another version than ${name}, so their data is not compared: ${joinNames(otherVersions)}`;
 
   const reached = members.map((member) => (member.role === "unreachable" ? undefined : member));
+  // Only the servers of an etcd cluster have the role "member". The check for too few copies of the
+  // store is for Raft alone.
   const hasEtcd = members.some(({ role }) => role === "member");
   return [
     ...(!hasEtcd && hasFewCopies(reached) ? [FEW_COPIES] : []),
@@ -122,6 +128,7 @@ export function listClusterWideWarnings({
 function warnOfUnsignedServers(
   servers: readonly (ServerSyncStatus & { name: string; revision: number })[],
 ): string[] {
+  // Only a cluster with signed zones has `signedUntil` in a report.
   if (!servers.some(({ report }) => report?.signedUntil !== undefined)) return [];
   const earlier = servers.filter(({ revision, report }) => revision > 0 && !report?.signing);
   if (earlier.length === 0) return [];
@@ -139,6 +146,8 @@ export function describeWhereInForce(
   revision: number,
 ): readonly string[] {
   const serving = members.filter((member) => assessRevisionProgress(member, revision) === "serves");
+  // A follower that refuses this cluster as older than its own state serves another cluster's
+  // revision, whatever its number.
   const count = followers.filter(
     (follower) =>
       assessRevisionProgress(follower, revision) === "serves" &&
@@ -184,6 +193,8 @@ function describeAbsentServers({
     (name) =>
       `${name}: is shut out, because the cluster was recovered without it. It answers with old data: stop it, or let it join again`,
   );
+  // `follows` is the server that the follower was last connected to. The times are cut after the
+  // seconds.
   const absent = absentSubscribers.map(({ name, follows, revision, seenAt, reasons }) => {
     if (reasons !== undefined)
       return `${name}: ${reasons.join("; ")} (last seen at ${seenAt.slice(0, 19)}Z)`;

@@ -41,7 +41,10 @@ export interface ClusterAccess extends Service, Cluster {
   previewFiles(files: Tree): Promise<ClusterReply>;
   /** Reviews the staged revision as if all clients got it now. */
   reviewPromotion(): Promise<PromotionDocument>;
-  /** Runs a job on the files of two revisions. All jobs share one thread, which ends when it is idle. */
+  /**
+   * Runs a job of revision-jobs.ts, most of which compare the files of two revisions. All jobs
+   * share one thread, which ends when it is idle.
+   */
   compare<K extends keyof RevisionJobs>(
     kind: K,
     job: Parameters<RevisionJobs[K]>[1],
@@ -52,6 +55,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   const { data, configuration, log, post, services, stateFolder } = host;
 
   const staged = openStagedRevision(host);
+  // The composer builds the desired state. This step adds the staged revision to it.
   host.composer.use("rollout", { extend: staged.extend });
 
   const drains = services.get(drainService);
@@ -61,15 +65,19 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     forced: drains.local,
     onStaged: staged.order,
   });
+  // Commands for drains now go to the cluster first. `drains.local` changes this server alone.
   drains.delegate(cluster.force);
 
   const certificates = watchCertificates("cluster", () => data.node, configuration.state, log);
   const strategies = services.get(strategyService);
-  // A lag without a reason is a change that is still on its way into the table.
+  // The version of the store that the table has; null while a change is on its way into it. A lag
+  // without a reason is such a change. One with a reason is stuck, and is not waited for.
   const storeVersion = (): number | null =>
     services.storeLags().every(({ reason }) => reason !== undefined)
       ? host.store.head().version
       : null;
+  // Exchanges signed zones with servers that have no keys. `revisions` is created below, before the
+  // callback runs.
   const signedZones = data.node.cluster
     ? openSignedZones(host, () => revisions.settled())
     : undefined;
@@ -78,6 +86,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     { ...host, cluster, certificates, strategies, storeVersion, reportPart, signedZones },
     host.reloadFiles,
   );
+  // Whether this server still waits for its first copy of the store.
   const awaitsFirstRows = createFirstStoreWait(host, cluster, isFollower(host));
   const load = openLoadExchange(host);
 
@@ -87,11 +96,13 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     const task: RevisionTask = { kind, stateFolder, job };
     return runInPool(pool, "revisions", task, "a comparison of revisions");
   };
+  // Asks which servers run an earlier release.
   const earlier = () => cluster.ask({ kind: "earlier-servers" }).then(readEarlierServers);
   const repair = createExportRepair({ ...host, ask: cluster.ask, compare, earlier });
   const reviews = createReviews(() => ({ ...host, ask: cluster.ask, repair }), compare);
 
   const findFleetSymptoms = watchFleetSymptoms(host, cluster.ask);
+  // A survey is one question to all servers, whose answers are added up.
   const surveys = data.node.cluster ? openSurveys(host) : null;
 
   return {
@@ -116,6 +127,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
           void revisions.load(command.revision);
           break;
         case "load-news":
+          // What other servers have measured of the load of endpoints.
           load.take(command);
           break;
         case "revision-proposed":
@@ -176,6 +188,10 @@ function openStagedRevision(host: Host) {
     apply: configuration.apply,
     report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
     expand: host.composer.preview,
+    /**
+     * `next` is null when nothing is staged. The parts that merge the store with the files learn of
+     * the staged files here too.
+     */
     withOverrides(next) {
       const files = next?.state ?? null;
       const merged = services.get(resourceService).stage(next);
@@ -188,7 +204,10 @@ function openStagedRevision(host: Host) {
   });
 }
 
-/** Null on a follower, which does not know the versions. It passes its changes on to a voter, which does. */
+/**
+ * Reads which servers run an earlier release. Null on a follower, which does not know the versions.
+ * It passes its changes on to a voter, which does.
+ */
 function readEarlierServers(reply: ClusterReply): Earlier | null {
   return reply.kind === "answer" ? (reply.value as Earlier) : null;
 }
@@ -215,6 +234,8 @@ function createReviews(
  */
 function createOwnFilesKeeper(host: Host, compare: ClusterAccess["compare"]) {
   const { data, log } = host;
+  // Whether the previous configuration had zones, and came from the server's own files instead of a
+  // revision.
   let servesOwnZones = false;
 
   return ({ revision, state }: LastGood): void => {
@@ -249,7 +270,11 @@ function reportOwnZones({ configuration, review }: Host): Partial<ServerReport> 
   return { ownZones: state.zones.slice(0, OWN_ZONES_MAX).map(({ apex }) => apex) };
 }
 
-/** The exchange is imported only when the server has a cluster and an endpoint with a source of load. */
+/**
+ * Returns a stand-in for the exchange of loads between servers, which does nothing until the real
+ * one is imported. That happens only when the server has a cluster and an endpoint with a source of
+ * load.
+ */
 function openLoadExchange(host: Host): LoadExchange {
   const { name, cluster } = host.data.node;
   let exchange: LoadExchange | null = null;

@@ -51,13 +51,18 @@ const MEASURE_MS = 5000;
 
 export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> {
   ask(question: ClusterQuestion | VaultQuestion | EarlierQuestion): Promise<ClusterReply>;
+  /** Sets or ends a forced state: a drain, or `force up` or `force down`. See shared-forced.ts. */
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** Handles a command of the cluster thread. Returns false for any other command. */
   take(command: ControlCommand): boolean;
-  /** Passes results of probes to the guards of a rollout. */
+  /**
+   * Passes results of probes to the guards of a rollout, the checks that withdraw a harmful
+   * revision.
+   */
   probed(outcomes: readonly Outcome[]): void;
   /** Measures a rollout. */
   tick(): void;
+  /** The metrics of the cluster. */
   families(): readonly Family[];
   /** The latest revision that this server knows of. */
   latestRevision(): number;
@@ -69,12 +74,16 @@ export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> 
 
 export interface ClusterServiceOptions {
   readonly node: Pick<NodeConfig, "name" | "cluster" | "stateFolder">;
+  /** The threads that answer queries. `reader` is the number of a thread's block of counters. */
   readonly readers: readonly Pick<ReaderInfo, "reader">[];
+  /** The number of the block of counters of XDP; null without XDP. */
   readonly xdpReader: number | null;
   readonly loop: Pick<Loop, "core" | "feed" | "publisher">;
   readonly transitions: Pick<TransitionRing, "record">;
+  /** The service that keeps the forced states of this server alone. */
   readonly forced: ForcedService;
   readonly now: () => number;
+  /** Sends a report to the cluster thread. */
   readonly post: (message: ClusterReport) => void;
   /** Called with the revision that a share of the clients must get, and with null when its rollout ends. */
   readonly onStaged: (staged: StagedRevision | null) => void;
@@ -83,7 +92,9 @@ export interface ClusterServiceOptions {
 export function createClusterService(options: ClusterServiceOptions): ClusterService {
   const { node, loop, forced } = options;
   const { name, cluster = null, stateFolder } = node;
+  // A follower takes over the health verdicts of the cluster, and has two more metrics for that.
   const followsHealth = healthRole(node) === "follows";
+  // Null until the cluster thread has sent its shared memory.
   let figures: SharedArrayBuffer | null = null;
 
   const ask: ClusterService["ask"] = async (question) => {
@@ -99,7 +110,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     figures === null ? 0 : readClusterFigure(figures, key);
 
   const stage = createStageMeter(options);
-  const shared = createSharedForced({
+  const sharedForced = createSharedForced({
     core: loop.core,
     forced,
     name,
@@ -113,18 +124,18 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     role: () => readRole(cluster, figures),
     latestRevision: () => figure("revision"),
     figure,
-    force: shared.order,
-    clockOffsetMs: shared.clockOffsetMs,
+    force: sharedForced.order,
+    clockOffsetMs: sharedForced.clockOffsetMs,
     take(command) {
       switch (command.kind) {
         case "cluster-figures":
           figures = command.figures;
           return true;
         case "shared-forced":
-          shared.agreed(command);
+          sharedForced.agreed(command);
           return true;
         case "cluster-clock":
-          shared.setClock(command.offsetMs);
+          sharedForced.setClock(command.offsetMs);
           return true;
         case "staged":
           stage.revision = command.staged?.revision ?? null;
@@ -149,8 +160,9 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
 }
 
 /**
- * As `readRole`, but a server whose store is stuck counts as "alone". The store is stuck if it lacks changes,
- * and has the same version as at the previous call.
+ * Returns a function like `readRole`, for which a server whose store is stuck counts as "alone".
+ * The store holds the changes made at run time. It is stuck if it lacks changes, and has the same
+ * version as at the previous call.
  */
 function createRoleCheck(
   cluster: NodeConfig["cluster"],
@@ -168,6 +180,11 @@ function createRoleCheck(
   };
 }
 
+/**
+ * A server without a cluster counts as "leader". "alone" means that it gets no changes now: there
+ * is no leader, or its store is not known to be that of the cluster. In a working cluster, "leader"
+ * is the one server that does the work that only one may do.
+ */
 function readRole(cluster: NodeConfig["cluster"], shared: SharedArrayBuffer | null): ClusterRole {
   if (!cluster) return "leader";
   // The cluster thread has not started yet.

@@ -2,8 +2,9 @@
 /**
  * Reviews a proposed revision: what it would do to answers, and to the changes made at run time. Nothing is changed.
  *
- * The review compares two states of the server, before and after the revision. Neither is the files alone, because
- * the API adds zones, settings and steered names. Only the zone files that change are read, in a separate thread.
+ * The review compares two states of the server, before and after the revision. Neither is the files
+ * alone, because the API adds zones, settings and steered names. Those are rows of the store. Only
+ * the zone files that change are read, in a separate thread.
  *
  * The result sorts its findings into lists:
  *   overridden  changes made at run time that the files replace
@@ -101,15 +102,23 @@ import { reviewServerFiles } from "./server-files.ts";
 
 export interface Previewer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
+  /** The repair of exports of version 0.3.0. Null unless this server is a voter. */
   readonly repair: ExportRepair | null;
 }
 
-/** The state of the files, with the zones that the API has added or deleted. */
+/**
+ * The `state` of the files, with the zones that the API has added or deleted. `ended` lists the
+ * zones of the API that end, because they were taken out of an export.
+ */
 type WithApi = ReturnType<Host["storedZones"]["preview"]>;
 type States = readonly [before: DesiredState, after: DesiredState];
 type ZoneFilesJob = Omit<RevisionZonesJob, "stateFolder" | "served" | "bounds">;
 type Comparison = ReturnType<typeof compareStates>;
 
+/**
+ * A result without findings. `missing` is for the digests of files that the caller must send before
+ * a review is possible.
+ */
 const NO_FINDINGS: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
 /** Lines in each list of the result. The rest is only counted. */
 const LINES_MAX = 1000;
@@ -141,7 +150,7 @@ export async function previewRevisionChanges(
   }
 }
 
-/** Like `preview`, for a revision that is given as a complete list of files. */
+/** Like `previewRevisionChanges`, for a revision that is given as a complete list of files. */
 export function previewFiles(host: Previewer, files: Tree): Promise<ClusterReply> {
   return previewRevisionChanges(host, diffTrees(readLoadedTree(host.stateFolder), files));
 }
@@ -162,7 +171,8 @@ async function reviewRevision(
   if (configRead?.missing.length) return { ...NO_FINDINGS, missing: configRead.missing };
   if (configRead?.next === null) throw new Error("the new configuration has errors");
 
-  // The merge with the changes by API has special rules for a rollback and for a promotion, and needs their numbers.
+  // The merge with the changes by API has special rules for a rollback, and for a promotion (a
+  // staged revision that goes to all clients). So it needs the numbers of those revisions.
   const nextFiles = applyTreeChanges(presentFiles, changes);
   const rollback = await reviewRollback(host, nextFiles);
   const isRollback = rollback.restores !== undefined;
@@ -182,7 +192,8 @@ async function reviewRevision(
   const zones = await reviewZoneFiles(host, buildZoneFilesJob(host, changes, comparison));
   if (zones.missing.length > 0) return { ...NO_FINDINGS, missing: zones.missing };
 
-  // Collect the harms.
+  // Collect the harms. `compose` adds what other services contribute, such as discovered endpoints.
+  // `next`, `stored` and `steering` are all null if the configuration was not read.
   const { preview: compose } = host.composer;
   const composed: States | null = steering && [compose(steering[0]), compose(steering[1])];
   const stale = composed ? findStaleSecondaries(host, composed, zones.edited) : [];
@@ -193,6 +204,8 @@ async function reviewRevision(
   const typesAfter = createTypeLookup(host, comparison.withApi ?? comparison.before, zones);
   const { losses, followed } = findAddressLosses(host, composed, typesAfter, zones);
   const ignored = isRollback ? null : findIgnoredZones(host, loaded.state, comparison);
+  // `unusable` has the errors for which this server would refuse the revision or a part of it, such
+  // as a missing secret.
   const { unusable = [], warnings: lackingFiles = [] } = next
     ? reviewServerFiles(host, next, nextFiles)
     : {};
@@ -230,8 +243,9 @@ async function reviewRevision(
 }
 
 /**
- * Compares the server before and after the revision. `mergedSteering` has both states with the steering of the API,
- * if a service has merged them.
+ * Compares the server before and after the revision. `mergedSteering` has both states with the
+ * steering of the API, if a service has merged them. In the result, `next`, `stored`, `withApi` and
+ * `steering` are null if the configuration was not read.
  */
 function compareStates(
   host: Host,
@@ -240,9 +254,13 @@ function compareStates(
   next: NextConfig | null,
   mergedSteering: States | undefined,
 ) {
+  // The zones whose file changes.
   const changed = listChangedZones(host, changes, next);
+  // `stored.state`, also called `withApi`, is the new configuration with the zones that the API has
+  // added or deleted.
   const stored = next && host.storedZones.preview(next.state);
   const withApi = stored?.state ?? null;
+  // The two states whose pools, policies and steered names are compared.
   const steering: States | null =
     withApi && (mergedSteering ?? [host.storedZones.preview(files).state, withApi]);
 
@@ -250,10 +268,13 @@ function compareStates(
   const before = host.loop.core.desired;
   const after = stored ? addApiZones(host, stored, mergedSteering?.[1]) : before;
   const zoneDifferences = diffZones(before, after);
+  // The targets of ALIAS records that may disappear with the revision.
   const lostAliases = findLostAliasTargets(before, zoneDifferences, () =>
     host.services.aliasTargets().keys(),
   );
+  // The names that begin or cease to be steered. Their record types must be looked up.
   const owners = steering ? listOwnersToLookUp(...steering) : [];
+  // The zones whose steered names change. `put` lists the zones that are new or changed.
   const resteered = zoneDifferences.put.filter(
     ({ apex, steered }) => !sameNames(findZoneByApex(before, apex)?.steered ?? [], steered),
   );
@@ -262,6 +283,7 @@ function compareStates(
   return { ...states, changed, zoneDifferences, lostAliases, owners, resteered };
 }
 
+/** Lists what the thread must read and check for the review of the zone files. */
 function buildZoneFilesJob(host: Host, changes: TreeChanges, comparison: Comparison): ZoneFilesJob {
   const { next, withApi, steering, before, after } = comparison;
   const { changed, zoneDifferences, lostAliases, owners, resteered } = comparison;
@@ -281,6 +303,10 @@ function buildZoneFilesJob(host: Host, changes: TreeChanges, comparison: Compari
   };
 }
 
+/**
+ * Finds the edits that will not be served, because the API has deleted their zone or created it
+ * again.
+ */
 function findIgnoredZones(host: Host, present: DesiredState, { changed, next, after }: Comparison) {
   const files: States = [present, next?.state ?? present];
   const isInStore = (apex: string): boolean => host.storedZones.rowOf(apex) !== undefined;
@@ -340,7 +366,11 @@ function mayChangeConfiguration(changes: TreeChanges, presentFiles: Tree): boole
   });
 }
 
-/** Files that were in force before are a rollback. `restores` is then the first revision that had them. */
+/**
+ * Files that were in force before are a rollback. `restores` is the first revision that had them,
+ * and undefined for new files. `harms` and `warnings` come from the repair of exports, and are
+ * empty without it.
+ */
 async function reviewRollback(host: Previewer, files: Tree) {
   const history = await host.ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
@@ -356,7 +386,11 @@ async function reviewRollback(host: Previewer, files: Tree) {
   };
 }
 
-/** Completes the state of the files with the zones that no file names, and with the steered names of the API. */
+/**
+ * Returns all zones that would be served: it applies the changes of the files to the zones that are
+ * served now. So the zones that no file names remain. `steered` has zones with the steered names of
+ * the API.
+ */
 function addApiZones(
   host: Host,
   { state: files, ended }: WithApi,
@@ -372,8 +406,9 @@ function addApiZones(
 }
 
 /**
- * Drops the zones that belong to the API, because their files are not served. A zone that returns to the API
- * with this revision does change, so it is kept, with the path "".
+ * Drops the changes of zones that belong to the API, because their files are not served. A zone
+ * returns to the API if it was exported into the files, and this revision lacks it. Such a zone
+ * does change, so it is kept, with the path "" for no file.
  */
 function keepServedZones(
   changed: readonly ChangedZone[],
@@ -390,7 +425,11 @@ function keepServedZones(
   });
 }
 
-/** Describes each changed zone for the thread that reads it. `owners`: names whose record types it must return. */
+/**
+ * Describes each changed zone for the thread that reads it, except those that lose their file (path
+ * null). Both states are those after the revision: `state` has the zones of the files, and `after`
+ * all that are served. `owners`: names whose record types the thread must return.
+ */
 function listNextZones(
   { loop }: Host,
   changed: readonly ChangedZone[],
@@ -437,6 +476,7 @@ function listSignedZones(
   const zones = Array.from(apexes, (apex) => findZoneByApex(after, apex)).filter(isSigned);
   return zones.map((zone) => {
     const oldZone = findZoneByApex(before, zone.apex);
+    // `resteered` is the file in force if the zone's steered names change, and otherwise null.
     return {
       ...withChildren(after, zone, childZones),
       path: paths.get(zone.apex) ?? "",
@@ -467,7 +507,8 @@ async function reviewZoneList(
 ): Promise<{ readonly harms: readonly string[]; readonly idle: readonly string[] }> {
   const { loaded } = host.configuration.state;
 
-  // A zone that leaves the files is not lost if the API has deleted it already, or if it returns to the API.
+  // A zone that leaves the files is not lost if the API has deleted it already (`zoneOfFiles` finds
+  // none), or if it returns to the API (`settleHome` leaves settings in its row of the store).
   const ended = diffZones(loaded.state, state).removed.filter((apex) => {
     const row = host.storedZones.rowOf(apex);
     if (!row) return true;
@@ -507,7 +548,10 @@ async function reviewZoneList(
   };
 }
 
-/** Finds zones whose steered records change without a new serial, so that secondaries keep the old ones. */
+/**
+ * Finds zones whose steered records change without a new serial, so that secondaries keep the old
+ * ones. Signed zones are left out, and so are the `edited` ones, which get other records too.
+ */
 function findStaleSecondaries(host: Host, steering: States, edited: ReadonlySet<string>): string[] {
   const { isSigned } = readServedNames(host.memory);
   const resent = listZonesToResend(...steering);
@@ -539,8 +583,10 @@ function findAddressLosses(
 
   const oldNames = { ...readServedNames(memory), state: before };
   const newNames = { state: after, recordTypes, endOf: (owner: string) => ends.get(owner) };
+  // With `true`, CNAME and ALIAS records are not followed.
   const losses = reviewAddresses(oldNames, newNames, getHealth(), Date.now(), true);
 
+  // `ends` has the end of each chain of such records. This second pass follows them.
   const allLosses =
     ends.size === 0 ? [] : reviewAddresses(oldNames, newNames, getHealth(), Date.now());
   const furtherLosses = allLosses.filter((line) => !losses.includes(line));
@@ -553,6 +599,7 @@ function findLostRows(
   changed: readonly ChangedZone[],
   after: DesiredState | null,
 ): string[] {
+  // A path of null means that the zone has no file in the next revision.
   const losesRows = ({ apex, path }: ChangedZone): boolean => {
     if (path !== null) return false;
     if (after && findZoneByApex(after, apex)?.isFromApi) return false;

@@ -46,6 +46,7 @@ const POLL_SHARE_MAX = 1 / 20;
 const ARRIVAL_MS = 3000;
 
 export interface Revisions {
+  /** Reloads the files, after the cluster thread has saved this revision. */
   load(revision: number): Promise<void>;
   /** The last revision that this server has finished, with errors or without. */
   settled(): number;
@@ -59,8 +60,12 @@ export interface RevisionsParts {
   readonly configuration: { readonly state: ConfigurationState };
   readonly loop: Pick<Loop, "core" | "publisher" | "last" | "serving" | "signing" | "received">;
   readonly cluster: Pick<ClusterService, "clockOffsetMs" | "latestRevision">;
+  /** Warns of certificates that expire soon. */
   readonly certificates: Pick<CertificateWatch, "warnings">;
   readonly strategies: Pick<Strategies, "versions">;
+  /**
+   * Receives signed zones from a signer, for a server without keys. Undefined without a cluster.
+   */
   readonly signedZones?: Pick<SignedZones, "isCurrent" | "warnings"> | undefined;
   /** The fields that other services add to the report. */
   readonly reportPart?: () => Partial<ServerReport>;
@@ -78,25 +83,33 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   const lag = watchLag(parts);
   const digestSignals = createSignalsDigester(parts);
 
-  /** The revision that the cluster has sent last. */
+  /** The revision that the cluster has sent last; 0 before the first. */
   let wanted = 0;
   let settled = 0;
   let runningLoads = 0;
   /** The inputs of the last complete check. While they stay the same, the reports do too. */
   let checkedInputs: readonly unknown[] = [];
+  // A slow check delays the next one, by `POLL_SHARE_MAX`.
   let nextCheckAt = 0;
 
-  /** Posts "loaded" as soon as the outcome of the wanted revision is known (E1). */
+  /**
+   * Posts "loaded" as soon as the outcome of the wanted revision is known (E1). `revision` is the
+   * one that the configuration has now, which differs from `wanted` if that was refused.
+   */
   const reportLoaded = (revision: number, facts: ServiceFacts): void => {
     const { awaitsKeys, hasSignedZones, signedZoneWarnings, keyless } = facts;
-    // With a warning the wait for signed zones has failed, and that is an outcome.
+    // The wait for signed zones ends when they arrive, or with a warning that they did not. Both
+    // are an outcome.
     const awaitsSignedZones = !hasSignedZones && signedZoneWarnings.length === 0;
+    // `isHeld`: the configuration waits until this server has joined its cluster.
     const isPending =
       state.isHeld ||
       awaitsKeys ||
       awaitsSignedZones ||
       (revision === wanted && hasZoneAwaitingRevision(core));
 
+    // Missing signed zones count against the revision only if they are served, or are zones of its
+    // files.
     const lacksSignedZones = !hasSignedZones && loop.received.concernsRevision();
     const signingReasons = [...(lacksSignedZones ? signedZoneWarnings : []), ...keyless];
     if (isPending) return;
@@ -113,6 +126,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   const reportServing = (revision: number, facts: ServiceFacts): boolean => {
     const { storeVersion, otherParts } = facts;
     const needsDigests = revision > 0 && state.isConfigured;
+    // Digests are comparable only while no change of the store and no signed zone is on its way.
     const isStable = storeVersion !== null && facts.hasSignedZones;
     const digests =
       needsDigests && isStable ? computeDigests(state.loaded.state, facts.strategies) : null;
@@ -137,6 +151,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     return !needsDigests || digests !== null;
   };
 
+  // Posts both reports, unless nothing has changed, or a load or a compiler is still at work.
   const check = (): void => {
     if (!state.loaded.node.cluster) return;
 
@@ -144,7 +159,8 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const inputs = [wanted, ...listInputs(facts, digestSignals(), state, loop)];
     if (inputs.every((input, i) => input === checkedInputs[i])) return;
 
-    // E1. A reload may have read a later revision before its command has arrived. That command follows.
+    // Report only a finished load (E1). A reload may have read a later revision than `wanted`,
+    // before the command for it has arrived. That command follows, and causes a check.
     const { revision = 0 } = state.loaded;
     const isAhead = wanted > 0 && revision > wanted && !state.isRefused;
     if (runningLoads > 0 || loop.serving.awaited() === "job" || isAhead) return;
@@ -190,6 +206,7 @@ function collectServiceFacts(parts: RevisionsParts) {
   return {
     expiring: parts.certificates.warnings(),
     offsetMs: parts.cluster.clockOffsetMs(),
+    /** The versions of the operator's strategies in use. */
     strategies: parts.strategies.versions(),
     storeVersion: parts.storeVersion(),
     otherParts: parts.reportPart?.(),
@@ -197,6 +214,7 @@ function collectServiceFacts(parts: RevisionsParts) {
     hasSignedZones: signedZones?.isCurrent() ?? true,
     signedZoneWarnings: signedZones?.warnings() ?? [],
     awaitsKeys: loop.serving.awaitsKeys(),
+    /** One line of explanation for zones that got no keys in time. */
     keyless: explainMissingKeys(loop.signing.keys),
   };
 }
@@ -254,7 +272,10 @@ function watchLag({ configuration: { state }, cluster }: RevisionsParts) {
   };
 }
 
-/** The digest of health and latencies. A server with `verdicts: own` sends none, since it may differ by design. */
+/**
+ * Returns a getter for the digest of the signals, which are health and latencies. A server with
+ * `verdicts: own` sends none, since they may differ by design.
+ */
 function createSignalsDigester({ configuration: { state }, loop }: RevisionsParts) {
   const watch = watchSignals(loop.core);
   return (): { readonly signals?: string } => {
@@ -269,7 +290,10 @@ function reportLocalForced({ forced }: CoreView): Pick<ServerReport, "localForce
   return localForced.length === 0 ? {} : { localForced };
 }
 
-/** Such a zone is no fault of the revision: either the next revision comes, or the zone is compiled again. */
+/**
+ * Whether a zone waits for a later revision. That is no fault of this one: either the next revision
+ * comes, or the zone is compiled again.
+ */
 function hasZoneAwaitingRevision({ zones }: CoreView): boolean {
   return zones.unsettled.values().some((record) => findZoneLack(record) === "revision");
 }
@@ -298,8 +322,12 @@ function describeOutcome(
     return { revision, inForce: false, reasons: errors.length > 0 ? errors : absent };
   }
 
+  // `core.refusal` is why the last table was not published. The maps of a staged revision do not
+  // count.
   const faults = [...core.refusal, ...state.credentialFaults.filter(matchSharedCredentials(state))];
   for (const [id, map] of core.maps) if (!isStagedId(id)) faults.push(...map.faults);
+  // `unsettled` has the zones that are not served in their latest version. Each adds its first
+  // error.
   for (const record of core.zones.unsettled.values()) {
     if (record.phase !== "loaded" && isFromRevision(record))
       faults.push(...errorsOf(record.faults).slice(0, 1));
@@ -309,7 +337,11 @@ function describeOutcome(
   return { revision, inForce: core.refusal.length === 0, reasons };
 }
 
-/** E2. While the wanted revision is loaded, any error of the configuration must be in the section `node`. */
+/**
+ * Returns the faults of this machine, which do not count against a revision (E2): those of its own
+ * secret files, and, while the wanted revision is loaded, those of the configuration. The shared
+ * part was accepted then, so they must be in the section `node`.
+ */
 function findMachineFaults(state: ConfigurationState, wanted: number): readonly Fault[] {
   const isShared = matchSharedCredentials(state);
   const ownFaults = state.credentialFaults.filter((fault) => !isShared(fault));
@@ -332,7 +364,10 @@ function listErrors(faults: readonly Fault[]): readonly string[] {
   return [...first, `and ${errors.length - first.length} more errors`];
 }
 
-/** Posts a report only if it differs from the last of its kind. */
+/**
+ * Posts a report only if it differs from the last of its kind. After `forget`, the next one is
+ * posted in any case.
+ */
 function skipRepeatedReports(post: (message: ClusterReport) => void) {
   const lastByKind = new Map<ClusterReport["kind"], ClusterReport>();
   const postIfNew = (message: ClusterReport): void => {

@@ -63,17 +63,22 @@ interface Tally {
   readonly times: Map<string, number[]>;
 }
 
+/** The probe results of `SLICE_MS`, beginning at the time `at`. */
 interface Slice {
   readonly at: number;
   readonly staged: Tally;
   readonly others: Tally;
 }
 
+/**
+ * The counters and the highest load at the time `at`. Rates are differences between two samples.
+ */
 interface Sample extends AnswerTotals {
   readonly at: number;
   readonly load: Load | null;
 }
 
+/** `ratio` is the endpoint's load divided by its capacity. */
 interface Load {
   readonly endpoint: string;
   readonly ratio: number;
@@ -99,12 +104,15 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
       if (stagedRevision === null) return;
 
       const uses = getTargetUses();
+      // Begin a new slice if the last one is over, and drop those that have left the window.
       if (slices.length === 0 || slices.at(-1)!.at + SLICE_MS <= now) {
         const kept = slices.filter(({ at }) => at + WINDOW_MS > now);
         slices = [...kept, { at: now, staged: newTally(), others: newTally() }];
       }
 
       const slice = slices.at(-1)!;
+      // An outcome counts only if the probe was sent (not `abstained`) and had a result (not
+      // `noVerdict`).
       for (const outcome of outcomes) {
         const use = uses.get(outcome.key);
         if (use === undefined || outcome.abstained || outcome.noVerdict) continue;
@@ -114,6 +122,7 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
     sample(totals, revision, now) {
       const sample: Sample = { at: now, ...totals, load: findHighestLoad(core.loads) };
 
+      // A new rollout begins: the samples so far become its baseline, and the window starts empty.
       if (revision !== null && revision !== stagedRevision) {
         // A rollout that directly follows another keeps the baseline from before both.
         if (stagedRevision === null)
@@ -123,6 +132,7 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
       }
       stagedRevision = revision;
 
+      // Keep one sample for each slice of the window.
       if (samples.length === 0 || samples.at(-1)!.at + SLICE_MS <= now) {
         samples = [...samples.filter(({ at }) => at + WINDOW_MS > now), sample];
       }
@@ -152,9 +162,12 @@ function listTargetUses({ desired, targets, endpoints }: Measured): ReadonlyMap<
   const uses = new Map<string, { isNew: boolean; readonly pops: Set<string> }>();
 
   for (const { id, pool, pop } of listVisibleEndpoints(endpoints)) {
+    // The keys of the endpoint's probe targets: for each address family, and for the endpoint as a
+    // whole.
     const { v4, v6, whole } = targets.endpoints.get(id) ?? NOT_PROBED;
     for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {
       const use = uses.get(key) ?? { isNew: true, pops: new Set() };
+      // A target is new only if all endpoints that use it are new.
       use.isNew &&= isNewPool(pool);
       use.pops.add(plainId(pop.id));
       uses.set(key, use);
@@ -164,8 +177,8 @@ function listTargetUses({ desired, targets, endpoints }: Measured): ReadonlyMap<
 }
 
 /**
- * Returns a test for pools of the staged revision. An entirely new pool has no staged mark in its
- * id, but only staged policies name it.
+ * Returns a test for pools of the staged revision. A pool that the revision changes has a staged
+ * mark in its id. An entirely new pool has none, but only staged policies name it.
  */
 function createNewPoolTest({
   policies,

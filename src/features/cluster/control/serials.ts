@@ -46,10 +46,14 @@ export async function keepSerials(host: Host, proposal: RevisionProposed): Promi
   let refusal = "";
   try {
     const { state } = host.configuration;
+    // `base` is the revision in force in the cluster. This server must have loaded it, to compare
+    // serials with it.
     await waitWhile(() => (state.loaded.revision ?? 0) < proposal.base && !state.isRefused);
 
     const zones = await listProposedZones(host, proposal);
     for (let offset = 0; offset < zones.length && refusal === ""; offset += ZONES_AT_ONCE) {
+      // Each pin gives a reason for a refusal, or "". A zone needs none if it loses its file, or is
+      // not served.
       const pins = zones.slice(offset, offset + ZONES_AT_ONCE).map(({ apex, path }) => {
         if (path === null || !host.loop.core.zones.get(apex)?.inForce) return "";
         return pinSerial(host, apex, proposal.heads.get(proposal.changes.get(path) ?? ""));
@@ -80,8 +84,12 @@ async function listProposedZones(
   host: Host,
   { changes, heads }: RevisionProposed,
 ): Promise<readonly ChangedZone[]> {
+  // `heads` has contents by digest. `text` is the new configuration, and undefined if that is
+  // unchanged.
   const text = heads.get(changes.get(SHARED_CONFIG_NAME) ?? "");
   const paths = text === undefined ? [] : [...listPresentZonePaths(host).values()];
+  // A zone may have moved if the configuration changes, and a zone file is removed (null) or is
+  // shared by several zones.
   const mayHaveMoved =
     paths.some((path) => changes.get(path) === null) || new Set(paths).size < paths.length;
 
@@ -101,6 +109,7 @@ async function pinSerial(host: Host, apex: string, head: Uint8Array | undefined)
   const { store, loop, transfer, log } = host;
   const isStored = (): boolean => readZoneHead(store.reader, zoneScope(apex)).file !== null;
   const { compiling, waiting } = loop.core.zones;
+  // The served serial is not final while the zone is compiled. A zone in the store needs no wait.
   await waitWhile(() => (compiling.has(apex) || waiting.has(apex)) && !isStored());
 
   const serial = head === undefined ? null : readSerial(apex, head);
@@ -108,12 +117,17 @@ async function pinSerial(host: Host, apex: string, head: Uint8Array | undefined)
   const isRaised = serial !== null && serialNewer(serial, servedSerial);
   if (isRaised && !isStored()) return "";
 
+  // An empty change. With `pin` it writes the serial in force to the store.
   const change = { serial: null, sets: [], records: [], by: "a revision", pin: true } as const;
   const { outcome, reason } = await transfer.change(apex, change);
+  // A failed pin does no harm if the store's rows already belong to the served file, or if the new
+  // file raises the serial.
   const isSettled = isStored() && !loop.rows.unsettled.has(apex);
   if (outcome === "done" || isSettled || isRaised) return "";
 
-  // A zone with an error cannot be changed, and this revision may be its repair.
+  // The pin has failed. For a sound zone and a temporary failure, the revision is refused so that
+  // it can be tried again. Otherwise it only gets a warning: a zone with an error cannot be
+  // changed, and this revision may be its repair.
   if (outcome !== "refused" && loop.core.zones.get(apex)?.phase === "loaded") {
     return `the serial of ${apex} would not rise, and cannot be raised now: ${reason}. Try again, or raise it in the file`;
   }
@@ -131,6 +145,7 @@ async function pinSerial(host: Host, apex: string, head: Uint8Array | undefined)
  */
 function readSerial(apex: string, head: Uint8Array): number | null {
   const scanner = createScanner({ apex: nameFromText(apex)!, file: apex, sizeMax: SCAN_SIZE_MAX });
+  // Scan up to the last line feed (0x0a), because the head may end within a line.
   pushPieces(scanner, head, 0, head.lastIndexOf(0x0a) + 1);
   const { value } = scanner.end();
 

@@ -58,12 +58,14 @@ export type ServedDigester = (
 
 /** Creates a digester that caches its results, so that a call reads only what has changed. */
 export function createServedDigester(core: CoreView, image: () => TableImage): ServedDigester {
+  // The digest (`rows`) of the settings of `zones`.
   let zoneSettings = { zones: [] as DesiredState["zones"], rows: "" };
   /**
    * The cached digest of each shard of the zone index, by position. A change of a zone replaces its
    * shard.
    */
   let shards: (ShardDigest | undefined)[] = [];
+  // The digest of the steering, and the state that it was made `of`.
   let steering = { of: null as DesiredState | null, digest: "" };
   let lastDesired = core.desired;
   let policyIds: readonly string[] | undefined;
@@ -76,8 +78,10 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
     [lastDesired, policyIds] = [core.desired, inForce?.policyIds];
 
     if (zoneSettings.zones !== zones) {
-      // Servers that do not pack steered names may be in the same cluster.
+      // The settings of zones have changed. Their steered names are unpacked from the compact form
+      // first, because servers that do not pack them may be in the same cluster.
       zoneSettings = { zones, rows: digestWithoutPaths(unpackZoneNames([...zones]) ?? zones) };
+      // Visit each shard again, but keep the digests of its zones for reuse.
       shards = shards.map((cached) => cached && { ...cached, of: null });
     }
 
@@ -150,6 +154,7 @@ function digestShard(
     return zone === undefined || zone.transfer.primaries.length === 0;
   };
 
+  // A ref is the offset of a segment in the table, here of a zone's header.
   const refs = listHeadersInShard(views, shard.ref).filter(isPrimary);
   const headers = BigUint64Array.from(refs, (ref) => table.getBigUint64(ref + SEGMENT_DIGEST));
   const digests = headers.map(
@@ -161,10 +166,13 @@ function digestShard(
 /** Digests the content of a zone without its serial and signatures. */
 function digestZone({ views }: TableImage, { apex, policies, header: place }: ZoneEntry): bigint {
   const inForce = readZoneHeader(views, place.ref);
+  // For a zone that Azimuth signs, `sourceOf` gives the header of its unsigned version.
   const header = sourceOf(inForce);
   const digest = createHash("sha256").update(apex).update(policies.join());
   if (inForce.signing?.facts.windows.length) digest.update("signed");
 
+  // A header without an SOA is a placeholder, with no records to digest. The shards here divide the
+  // records of this zone, not the zone index.
   if (header.negativeSoa.length > 0) {
     const shard = apexShard(header);
     const ref = header.shardRefs[shard]!;
@@ -173,6 +181,8 @@ function digestZone({ views }: TableImage, { apex, policies, header: place }: Zo
     const content = Buffer.from(
       views.u8.subarray(ref + SEGMENT_SIZE, ref + segmentLength(views, ref)),
     );
+    // `numbers` begins with the serial. It is searched for as bytes, and each occurrence gets the
+    // serial zero.
     const numbers = zoneSoa(views, header).rdatas[0]!.subarray(-SOA_NUMBERS_SIZE);
     for (
       let offset = content.indexOf(numbers);
@@ -182,12 +192,15 @@ function digestZone({ views }: TableImage, { apex, policies, header: place }: Zo
       content.fill(0, offset, offset + SERIAL_SIZE);
     }
 
+    // The other shards count by their stored digests. That of the SOA's shard is replaced by
+    // `content`.
     header.shardDigests.fill(0, shard * DIGEST_SIZE, (shard + 1) * DIGEST_SIZE);
     digest.update(content).update(header.shardDigests).update(header.denialDigests);
   }
   return digest.digest().readBigUInt64BE();
 }
 
+/** Leaves out what belongs to each machine: its site, and the paths of lists and feeds. */
 function digestSteering({ pops, pools, probes, loads = [], maps, policies }: DesiredState): string {
   const siteless = policies.map(({ site: _site, ...policy }) => policy);
   const pathless = maps.map(({ listFolder: _folder, feedFiles: _files, ...map }) => map);

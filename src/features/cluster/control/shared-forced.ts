@@ -2,7 +2,9 @@
 /**
  * Shares forced states (drains, and `force up` or `force down`) in a cluster. A command on one
  * server is agreed on by a majority, and every server then gets the complete list. A state in that
- * list is called common; a server can also have local states of its own.
+ * list is called common, and has the field `shared`; a server can also have local states of its
+ * own. The subject of a state is an endpoint, a pool, a POP, or the server itself. Guards are the
+ * checks that refuse a command which would leave clients without an endpoint.
  *
  * Invariants
  *   F1  Without a majority a command applies to this server only, and the reply reports that. If it
@@ -44,6 +46,7 @@ import { parseSubject } from "../../../steering/planning/forced-order.ts";
 import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
 
 export interface SharedForcedService {
+  /** Carries out a command, or its dry run. In this file, "to order" means that. */
   order(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** Applies the list that the cluster has agreed on. */
   agreed(list: AgreedForced): void;
@@ -54,6 +57,7 @@ export interface SharedForcedService {
 
 export interface SharedForcedOptions {
   readonly core: Pick<CoreView, "forced">;
+  /** The service for this server alone. `plan` computes what its `order` would do. */
   readonly forced: Omit<ForcedService, "tick">;
   /** Null without a cluster. */
   readonly ask: Ask | null;
@@ -74,6 +78,7 @@ const TRIES_MAX = 50;
 export function createSharedForced(options: SharedForcedOptions): SharedForcedService {
   const { forced, ask, follows = [] } = options;
   const common = createCommonList(options);
+  // Runs the commands of this server one at a time.
   const inTurn = createTurns();
 
   const orderShared = async (context: Context, request: ForcedRequest): Promise<ForcedReply> => {
@@ -86,6 +91,10 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
   };
 
   return {
+    /**
+     * The cases, in this order: `resume`, a dry run on a follower, no cluster, and a drain of the
+     * server itself. All of these stay on this server. Any other command goes to the cluster.
+     */
     order(request) {
       if (request.action === "resume" && ask !== null)
         return orderResume({ ...options, ask, common }, request);
@@ -147,7 +156,10 @@ async function dryRunShared(context: Context, request: ForcedRequest): Promise<F
   return withWarnings(reply, [`this would apply only to ${context.name}, because ${trouble}`]);
 }
 
-/** Whether the subject really is the server. A POP or pool may have the same name. */
+/**
+ * Whether the subject really is the server, since a POP or pool may have the same name. A refusal
+ * counts too, because it needs no cluster.
+ */
 function isAboutServer(plan: ReturnType<ForcedService["plan"]>): boolean {
   return "refusal" in plan || plan.subject === SERVER.id;
 }
@@ -162,10 +174,14 @@ interface Context extends SharedForcedOptions {
  * may be late: announced by the cluster thread, or confirmed in the reply to a request.
  */
 function createCommonList({ core, forced, name, unixNow = Date.now }: SharedForcedOptions) {
+  // Null until a list has arrived. `index` orders the lists: a higher one is newer.
   let latest: AgreedForced | null = null;
+  // The highest index that a reply has confirmed. An announcement below it is outdated.
   let confirmedIndex = 0;
   let offsetMs = 0;
 
+  // The common states that have not expired, by this server's clock. Before the first list, these
+  // are the ones that the server has kept.
   const states = (): States => {
     if (latest === null) return core.forced.filter((entry) => entry.shared === true);
     const rows = latest.list.map(({ state }) => ({
@@ -177,7 +193,11 @@ function createCommonList({ core, forced, name, unixNow = Date.now }: SharedForc
 
   const common = {
     states,
-    /** The author of the request that is ending states; "" if there is none on this server. */
+    /**
+     * The author of the command on this server that is ending states right now, or "".
+     * `orderForAll` sets it, so that `put` can name the author even if the announcement arrives
+     * before the reply.
+     */
     author: "",
     /**
      * Puts the common states in force, merged with `own`, the local states that apply from now on.
@@ -240,6 +260,7 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
     const listReply = await ask({ kind: "forced-list" });
     if (listReply.kind !== "answer") return orderAlone(context, request, listReply.detail);
+    // `others` has the local states of the other servers.
     const { others, ...list } = listReply.value as ClusterAnswers["forced-list"];
     common.confirmed(list);
 
@@ -250,6 +271,7 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
     const newStates = isEnd(request)
       ? []
       : plan.states.filter((entry) => isAboutSubjects(entry, subjects));
+    // Ending a state does not end the local states that other servers have for its subject.
     const leftoverWarnings = isEnd(request) ? describeRemainingStates(others, subjects) : [];
 
     // There is no common state to end, so the command concerns local states only.
@@ -268,8 +290,10 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
       if (changeReply.kind !== "answer") return orderAlone(context, request, changeReply.detail);
 
       const outcome = changeReply.value as ClusterAnswers["forced"];
+      // Another command has changed the list since `list.index`: start again.
       if (outcome.kind === "conflict") continue;
 
+      // The command also replaces this server's local states for its subjects.
       common.confirmed(outcome, withoutSubjects(core.forced, subjects));
       const warnings = [...leftoverWarnings, ...describeUnreachable(outcome.unreachable)];
       return withScope(plan.reply(), leftoverWarnings.length === 0, warnings);
@@ -301,7 +325,10 @@ function listStateChanges(
   }));
 }
 
-/** `base` is the index of the list against which the changes were checked. */
+/**
+ * `base` is the index of the list against which the changes were checked. The first change is in
+ * the question itself, and the others are in `more`. The subject null stands for all subjects.
+ */
 function buildForcedQuestion(
   { subject }: ForcedPlan,
   [first, ...more]: readonly StateChange[],
@@ -339,6 +366,8 @@ function findRefusalElsewhere(
   ];
   for (const { name, states } of servers) {
     const local = states.flatMap(expandLocalState);
+    // A new common state is later than the local one of its subject, and replaces it (F3). Ending a
+    // common state leaves the local ones as they are.
     const localAfter = newStates.length === 0 ? local : withoutSubjects(local, subjects);
     const refusal = forced.guard(
       subject,
@@ -351,6 +380,10 @@ function findRefusalElsewhere(
   return null;
 }
 
+/**
+ * Converts the short report of another server's state, with empty fields for what it lacks. An
+ * unreadable subject gives no state.
+ */
 function expandLocalState({ subject, state }: LocalForced): States {
   const { scope = null, id = "" } = parseSubject(subject) ?? {};
   if (scope === null) return [];
@@ -399,7 +432,7 @@ function orderAlone(context: Context, request: ForcedRequest, trouble: string): 
 
 /**
  * Ends local states, and refuses to end common ones (F2). `trouble` is why the common list may be
- * outdated, or "".
+ * outdated, or "". `why` is the explanation in that refusal.
  */
 function endAlone(
   context: Context,
@@ -428,8 +461,10 @@ function endAlone(
   return trouble === "" ? plan.reply() : markAsLocal(context, plan.reply(), trouble);
 }
 
+/** Whether the command ends states, instead of setting them. */
 const isEnd = ({ action }: ForcedRequest): boolean => action === "undrain" || action === "auto";
 
+/** The list `["all"]` stands for all subjects. */
 const isAboutSubjects = (state: ForcedState, subjects: Subjects): boolean =>
   subjects[0] === "all" || subjects.includes(subjectText(state));
 

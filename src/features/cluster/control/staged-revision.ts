@@ -51,6 +51,7 @@ interface StagedRevisionOptions {
   readonly serving: Pick<ServingView, "ofSteering">;
   /** Applies the configuration once more. */
   readonly apply: () => void;
+  /** Sends the outcome of an order to the cluster thread. */
   readonly report: (loaded: StageLoaded) => void;
   /** Adds the endpoints that come from discovery. */
   readonly expand?: (state: DesiredState) => DesiredState;
@@ -60,12 +61,14 @@ interface StagedRevisionOptions {
 
 type StageLoaded = Omit<Extract<ClusterReport, { readonly kind: "stage-loaded" }>, "kind">;
 
+/** A wait without a time limit, which does not keep the process alive. */
 const UNLIMITED = { ms: Number.POSITIVE_INFINITY, ref: false };
 const NOTHING_STAGED = { revision: 0, share: 0, inForce: true, reasons: [], policies: [] };
 
 /** The interval between checks for lost addresses. Milliseconds. */
 const LOSSES_MS = 5000;
 
+/** An order of the cluster, and the configuration that was loaded for it. */
 interface Current {
   readonly order: StagedRevision;
   readonly staged: Staged;
@@ -73,6 +76,7 @@ interface Current {
 
 /** The inputs and the result of `extend`. */
 interface Extended {
+  /** The desired state without the staged revision. */
   readonly from: DesiredState;
   readonly by: Current;
   /** The staged state, merged with the changes by API. */
@@ -98,6 +102,7 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
     apply();
   };
 
+  // Counts the orders, so that a call that waits can notice a later one.
   let latestOrderId = 0;
   let timer: NodeJS.Timeout | undefined;
 
@@ -128,8 +133,10 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
 
   return {
     extend(from) {
+      // The hook is called with null too, so that it learns of the end of a rollout.
       const staged = options.withOverrides?.(current?.staged ?? null) ?? current?.staged;
       if (current === null || staged === undefined) return from;
+      // Reuse the last result unless one of its three inputs has changed.
       if (
         lastExtended?.from !== from ||
         lastExtended.by !== current ||
@@ -141,7 +148,8 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
     },
     async order(order) {
       const orderId = ++latestOrderId;
-      // A saved table stays as it is until there is a configuration.
+      // While the server has no configuration, it serves its saved table unchanged, so an order
+      // takes no effect yet. Only an order that ends nothing need not wait for that.
       const isNothing = order === null && current === null;
       const isApplied = (): boolean => isNothing || options.core().isConfigured;
 
@@ -152,6 +160,7 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
           UNLIMITED,
         );
 
+      // The end of a rollout: report it when the table no longer has the revision (R4).
       if (order === null) {
         if (current !== null) saveAndApply(null);
         await waitForTable((serving) => serving.kind === "served");
@@ -159,8 +168,10 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
         return;
       }
 
+      // A repeated order is not loaded again, but gets its report.
       const isKnown = JSON.stringify(order) === JSON.stringify(current?.order);
       const next = isKnown ? current! : loadStagedRevision(options, order);
+      // `next` is a list of faults: the files cannot be loaded (R1).
       if (!("staged" in next)) {
         if (current !== null) saveAndApply(null);
         refuse(order, next.map(faultLine));
@@ -188,6 +199,7 @@ function listRefusals({ refusal, maps }: CoreView): readonly string[] {
   return errorsOf([...refusal, ...mapFaults]).map(faultLine);
 }
 
+/** Loads the configuration of the staged revision. Returns its faults if it has errors. */
 function loadStagedRevision(
   { configFile }: StagedRevisionOptions,
   order: StagedRevision,

@@ -28,10 +28,15 @@ const [FRESH_MS, EACH_MS] = [1000, 10];
  * without a reply the cluster thread counts as silent.
  */
 const [WAIT_MS, SILENT_MS] = [1000, 5000];
+/** How long an automatic withdrawal of a revision stays in the list. */
 const WITHDRAWAL_SHOWN_MS = 3_600_000;
 
 const SILENT = symptomsFromWarnings("no-leader", ["the cluster thread does not answer"]);
 
+/**
+ * The kind of symptom if the cluster does not work. `lacksPort`: this server could not open its
+ * port for the cluster.
+ */
 const classifyTrouble = (lacksPort = false) => (lacksPort ? "cluster-port" : "no-leader");
 
 /** Returns a function that gives the present symptoms, with at most one request under way. */
@@ -96,6 +101,10 @@ function createOwnFindings({ data, services, configuration, loop }: Host): OwnFi
   };
 }
 
+/**
+ * A member or a follower. `revision` is the one that it serves, and `reasons` say what keeps it
+ * from serving all of the latest.
+ */
 interface Server extends ServerSyncStatus {
   readonly name: string;
   readonly revision: number;
@@ -108,10 +117,16 @@ interface Server extends ServerSyncStatus {
  */
 const FIRST_CONTACT_MS = 10_000;
 
+/**
+ * Yields the symptoms of the cluster as a whole, then of missing servers, then of each server that
+ * can be reached.
+ */
 export function* findFleetSymptoms(
   cluster: ClusterDocument,
   ownFindings: OwnFindings,
 ): Generator<Symptom> {
+  // `subscribers` are the followers. `following` is set only if this server is a follower itself.
+  // `trouble` is "" while the cluster works.
   const { name, members, subscribers = [], absentSubscribers = [], following, trouble } = cluster;
   yield* symptomsFromWarnings(
     following ? "not-following" : classifyTrouble(cluster.lacksPort),
@@ -128,6 +143,7 @@ export function* findFleetSymptoms(
   )) {
     const lostAtMs = Date.parse(since ?? "");
     const sinceMs = lostAtMs > ownFindings.startedAtMs + FIRST_CONTACT_MS ? lostAtMs : undefined;
+    // The server's own reasons explain most. Without any, the address is named, if it is known.
     const details =
       reasons.length > 0 || address === "" ? reasons : [`no connection to ${address}`];
     yield { kind: "server-unreachable", subject, details, sinceMs };
@@ -144,6 +160,7 @@ export function* findFleetSymptoms(
   }
 
   const { inForce: revision = cluster.revision, reasons = [], report } = following ?? {};
+  // A follower is not among the members, so it adds itself.
   const self = following === undefined ? [] : [{ name, revision, reasons, report }];
   const servers: readonly Server[] = [...reached, ...self, ...subscribers];
   // If other servers refuse too, this server is listed with them, so that their number is right.
@@ -151,6 +168,8 @@ export function* findFleetSymptoms(
   for (const server of servers)
     yield* findServerSymptoms(server, cluster, ownFindings, othersRefuse);
 
+  // Only the servers of an etcd cluster have the role "member". The check for too few copies of the
+  // store is for Raft alone.
   const hasEtcd = members.some(({ role }) => role === "member");
   const copies = members.map((member) => (reached.includes(member) ? member : undefined));
   yield* symptomsFromWarnings("cluster", !hasEtcd && hasFewCopies(copies) ? [FEW_COPIES] : []);
@@ -171,13 +190,18 @@ function* findServerSymptoms(
   ownFindings: OwnFindings,
   othersRefuse: boolean,
 ): Generator<Symptom> {
+  // `refused` is the number of the revision that the server refuses in whole or in part; 0 for
+  // none.
   const { name: subject, revision, reasons, refused = 0, differs = [], report, store } = server;
   const isSelf = subject === cluster.name;
+  // This server's own lag is listed elsewhere if the cluster has trouble, or if another service
+  // reports the refusal.
   const isReportedAlready =
     isSelf && (cluster.trouble !== "" || (reasons.length > 0 && ownFindings.hasRefusal()));
   const isOutdated = revision < cluster.revision;
   const awaitsStore = store?.isShared === false;
 
+  // A server either refuses a revision, or is only behind.
   if (refused > 0 && (othersRefuse || !isReportedAlready)) {
     yield { kind: "server-refuses", subject, details: reasons, figures: { count: refused } };
   } else if (!isReportedAlready && (isOutdated || reasons.length > 0 || awaitsStore)) {
@@ -202,13 +226,17 @@ function* findServerSymptoms(
   if (details.length > 0) yield { kind: "server-warns", subject, details };
 }
 
-/** `staged` is null on a follower, which does not know the guards. */
+/**
+ * Returns the symptom of a running rollout, or of one that was withdrawn recently. `staged` is null
+ * on a follower, which does not know the guards (the checks that a rollout must pass).
+ */
 export function findRolloutSymptoms(
   cluster: Pick<ClusterDocument, "rollout" | "revision">,
   staged: RolloutDocument | null,
   nowMs: number,
 ): readonly Symptom[] {
   if (cluster.rollout) {
+    // `count` is the percentage of the clients. A guard that `holds` is passed.
     const { revision, percent: count } = cluster.rollout;
     const current = staged?.revision === revision ? staged : null;
     const failing = (current?.servers ?? []).flatMap(({ name, guards }) =>
@@ -224,8 +252,8 @@ export function findRolloutSymptoms(
     return [{ kind: "rollout", subject, details, figures: { count }, sinceMs }];
   }
 
-  // A withdrawal that no operator has ordered is shown for an hour, unless a later revision is in
-  // force.
+  // A withdrawal (0 percent) that no operator has ordered (`movedBy` is "") is shown for an hour,
+  // unless a later revision is in force.
   if (staged === null || staged.percent > 0 || staged.movedBy !== "") return [];
   const sinceMs = Date.parse(staged.since ?? "");
   const isRecent = nowMs < sinceMs + WITHDRAWAL_SHOWN_MS && staged.revision > cluster.revision;

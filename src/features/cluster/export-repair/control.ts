@@ -45,6 +45,7 @@ interface Repairer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
   /** Asks which servers run an earlier version. Null if the cluster thread does not answer. */
   earlier(): Promise<Earlier | null>;
+  /** Runs the job that computes the missing rows, in another thread. */
   compare(kind: "exportedRows", job: RepairJob): Promise<Put[]>;
 }
 
@@ -69,14 +70,17 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
   /** The apexes of the zones to check. Null means all zones, and the steering too. */
   let unchecked: Set<string> | null = null;
   let checkedFiles = configuration.state.loaded.state;
+  // `nextAt` is the time of the next batch, and infinite while one runs.
   let [nextAt, failures] = [0, 0];
+  // All zones have been checked, and no repair is being written.
   let isComplete = false;
 
   const canRun = ({ isConfigured, isRefused, loaded } = configuration.state): boolean =>
     isConfigured && !isRefused && Boolean(loaded.revision);
 
   const checkNextBatch = async (): Promise<void> => {
-    // An empty store may still be copied. A failure of the cluster thread has its own warning.
+    // Before a new pass, wait until the store has data, because an empty one may still be copied.
+    // Also wait for an answer of the cluster thread, whose failure has its own warning.
     if (unchecked === null && !(store.head().version > 0 && (await host.earlier()))) {
       nextAt = now() + RETRY_MS;
       return;
@@ -92,12 +96,14 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
     const batch = [...unchecked.values().take(BATCH_MAX)];
     for (const apex of batch) unchecked.delete(apex);
     const zones = batch.flatMap((apex) => findZoneByApex(state, apex) ?? []);
+    // A trace is evidence in the store that version 0.3.0 has deleted rows of the zone.
     const traces = zones.flatMap((zone) => findRepairTrace(host, zone) ?? []);
     if (isFirstBatch || traces.length > 0) {
       isComplete = false;
       await repairRows(host, traces, isFirstBatch);
     }
 
+    // `note` may have reset `unchecked` to null during the repair.
     if (unchecked?.size === 0) [failures, isComplete] = [0, true];
     nextAt = 0;
   };
@@ -116,8 +122,10 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
 
   return {
     note(changes) {
+      // Null means that anything may have changed.
       if (changes === null) unchecked = null;
       for (const { scope, key } of changes ?? []) {
+        // Two rows concern a zone: its settings, and the row that names its file.
         const apex = scope === ZONES_SCOPE ? key : key === FILE_KEY && apexOfScope(scope);
         if (apex) unchecked?.add(apex);
       }
@@ -133,7 +141,9 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
 }
 
 /**
- * The store keeps this number too, for voters that were stopped at that time or have joined since.
+ * Returns the last revision that a server of version 0.3.0 may have run with. The cluster thread
+ * knows it, and the store keeps it too, for voters that were stopped at that time or have joined
+ * since.
  */
 async function findLastEarlierRevision({ earlier, store }: Repairer): Promise<number> {
   if (store.head().version === 0) return 0;
@@ -155,6 +165,9 @@ async function repairRows(
   const [{ revision = 0 }, { version }] = [configuration.state.loaded, store.head()];
   // A server that is catching up knows of revisions whose files it has not loaded.
   const last = Math.min(await findLastEarlierRevision(host), revision);
+  // `upTo` is the last revision whose steering is checked, or 0 for no check. A check is due if
+  // version 0.3.0 has run with a later revision than the store has recorded, or if a zone shows
+  // that it has merged files again.
   const wasMergedAgain = isFirstBatch && traces.some(({ lacksRecords }) => lacksRecords);
   const upTo = wasMergedAgain || last > readEarlierRevision(store.reader) ? last : 0;
   if (traces.length === 0 && upTo === 0) return;
@@ -166,8 +179,9 @@ async function repairRows(
   if (writes.length === 0) return;
 
   const reads = traces.map(({ apex }) => ({ scope: zoneScope(apex), key: FILE_KEY }));
-  // The other rows of a zone need no guard: they change only together with one of `reads`, or by an
-  // identical repair.
+  // The commit is declined if the revision, or one of the `guarded` rows, has changed since the job
+  // began. The other rows of a zone need no such check: they change only together with one of
+  // `reads`, or by an identical repair.
   const guarded = [...reads, ...writes.filter(({ scope }) => apexOfScope(scope) === null)];
   const result = await store.commit(() => {
     const isOutdated =

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Rebuilds the record history of one zone (the rows of src/state/merge/records/past.ts), which
- * version 0.3.0 did not keep. It compares each version of the zone's file with the previous one. If
- * an RRset that the API once changed differs and the version is an export, the change is recorded
- * as "taken up" by that file, so that a rollback keeps it. If the version is an edit, only a doubt
- * is noted for the review.
+ * version 0.3.0 did not keep. It compares each version of the zone's file with the previous one. A
+ * version is either an export, which `azimuth export` wrote from the changes by API, or an edit by
+ * hand. If an RRset that the API once changed differs and the version is an export, the change is
+ * recorded as "taken up" by that file, so that a rollback keeps it. In both cases a doubt is noted:
+ * a name that the review of a rollback warns of, because its origin was only inferred.
  */
 
 import { rmSync } from "node:fs";
@@ -52,24 +53,39 @@ import {
 import { findDeletionVersion } from "./traces.ts";
 
 interface FileVersion {
+  /**
+   * The first revision that had this version. An `Ancestor` is a revision that led to the one in
+   * force.
+   */
   readonly revision: Ancestor;
   readonly path: string;
 }
 
 /** The history of a zone while it is rebuilt. Both maps are by the key of the RRset. */
 interface RecordHistory {
+  /** The versions of the store whose changes the file in force lacks. */
   readonly lacks: Parameters<typeof decodeTaken>[2];
   /** The encoded changes that the store has already. */
   readonly stored: ReadonlyMap<string, string>;
+  /**
+   * The changes that exports have taken up, the oldest first. Only RRsets that get a new one are
+   * here.
+   */
   readonly taken: Map<string, Taken[]>;
+  /** The TTLs that those RRsets had before the export. */
   readonly ttls: Set<number>;
   readonly addDoubt: AddDoubt;
 }
 
 /** The step from one version of the file to the next. */
 interface FileStep {
+  /** Undefined for the first version. */
   readonly before: ScannedFile | undefined;
   readonly after: ScannedFile;
+  /**
+   * Identifies the file that took a change up: its serial, the serial of the file before it (null
+   * without one), and the version of the store that it had seen.
+   */
   readonly origin: {
     readonly serial: number;
     readonly replaced: number | null;
@@ -82,7 +98,7 @@ interface FileStep {
 
 /**
  * Returns the rows to write, or null while the zone's rows belong to another file than the one in
- * force.
+ * force. `last` is the newest revision to examine.
  */
 export async function rebuildRecordRows(
   reader: StoreReader,
@@ -108,15 +124,19 @@ export async function rebuildRecordRows(
     const before = after;
     after = await scanFileVersion(version, apex);
     const isExported = await isExport(reader, versions[i - 1], version);
+    // Skip a step with an unreadable file. The first version counts only if it is an export.
     if (before === null || after === null || !(before || isExported)) continue;
 
+    // The version of the store that each file had seen is unknown. So they are numbered in order,
+    // ending just before the last merge (`fileVersion`).
     const origin = {
       serial: readFileSerial(after)!,
       replaced: before ? readFileSerial(before) : null,
       version: head.fileVersion - (versions.length - i),
     };
-    // The deleted rows can be attributed exactly only to the last merge. For earlier versions all
-    // rows of the zone are candidates.
+    // Find the RRsets that the API may have changed. If this version is the one that was merged
+    // last, they are exactly the rows written or deleted since that merge. For earlier versions all
+    // rows since the zone was last deleted are candidates.
     const isExact = version === newest && version.revision.number === head.file.revision;
     const since = isExact ? head.fileVersion - 1 : findDeletionVersion(reader, apex);
     const step = { before, after, origin, isExported, digest: version.revision.digest };
@@ -145,9 +165,12 @@ function noteRRsetChange(
   if (!isChange(row)) return;
 
   const takenChanges = taken.get(key) ?? decodeTaken(key, stored.get(key) ?? null, lacks);
+  // A change is recorded already if no file has had it yet (serial null), or if this file or a
+  // later one has taken it up.
   const isRecorded = takenChanges.some(
     ({ serial }) => serial === null || !serialNewer(origin.serial, serial),
   );
+  // An edit still gets its doubt if that record was made only by this repair.
   if (isRecorded && (isExported || stored.has(key))) return;
 
   addDoubt(digest, isExported ? "kept" : "reverted", rrsetText(row));
@@ -157,8 +180,10 @@ function noteRRsetChange(
 }
 
 /**
- * Lists the versions of a zone's file, the oldest first. `path` is that of the next version; an
- * export may have moved the file.
+ * Lists the versions of a zone's file up to the revision `last`, the oldest first. It finds the
+ * revision that introduced the present version, and recurses into that revision's parent, until
+ * there is none or the zone has no file. `path` is that of the next newer version, and is tried
+ * first; an export may have moved the file.
  */
 async function listFileVersions(
   last: Ancestor | null,
@@ -189,15 +214,21 @@ async function isExport(
   earlier: FileVersion | undefined,
   { revision, path }: FileVersion,
 ): Promise<boolean> {
+  // The first version can be recognised only by its folder.
   if (earlier === undefined) return isExportedPath(path);
 
   const [before, after] = [earlier.revision.octetsOf(earlier.path), revision.octetsOf(path)];
+  // Later releases write a line with the export point, a position in the store. A new point means a
+  // new export.
   const point = readZoneExportLine(after)?.point;
   if (point !== undefined) return point !== readZoneExportLine(before)?.point;
 
+  // Version 0.3.0 wrote no such line. The file must have the form of its exports and a new serial.
   const earlierSoa = readExportedSoa(before);
   if (!mayBeExportedFile(reader, after) || earlierSoa?.serial === readExportedSoa(after)?.serial)
     return false;
+  // Further evidence is needed: the file got that form and another path in the same step, or the
+  // revision has other traits of an export.
   return (earlierSoa === null && earlier.path !== path) || isEarlierExport(reader, revision);
 }
 

@@ -43,8 +43,10 @@ export interface SteeringJob {
 }
 
 /**
- * Compares each revision with its parent. If an export changed a resource that has or had a row,
- * the change is recorded in the row's `taken` list. For an edit only a doubt is noted.
+ * Compares each revision with its parent, the newest first. If an export changed a resource that
+ * has or had a row, the change is recorded in the row's `taken` list, so that a rollback keeps it.
+ * For an export and for an edit by hand, a doubt is noted: a name that the review of a rollback
+ * warns of. `last` is the newest revision that led to the one in force.
  */
 export async function rebuildSteeringRows(
   reader: StoreReader,
@@ -52,10 +54,13 @@ export async function rebuildSteeringRows(
   { revisions, revision, upTo }: SteeringJob,
   addDoubt: AddDoubt,
 ): Promise<Put[]> {
+  // Nothing is missing unless the store has ever deleted a row of steering. "" and 0 mean any key,
+  // and any version.
   const files = reader.hasDeleted(STEERING_SCOPE, "", 0) && (await loadView(last, revision));
   if (!files) return [];
 
   const overrides = readOverrides(reader);
+  // The keys of all resources that have or once had a row.
   const keyTexts = reader.keysBetween(STEERING_SCOPE, "", 0);
   const history: SteeringHistory = { files, stored: overrides.rows, rows: new Map(), addDoubt };
 
@@ -74,8 +79,8 @@ export async function rebuildSteeringRows(
 }
 
 /**
- * A revision that was once rolled back counts as an edit, because the API may since have deleted
- * what that rollback restored.
+ * Whether a later revision has returned to files from before this one. Such a revision counts as an
+ * edit, because the API may since have deleted what that rollback restored.
  */
 function wasRolledBack(revisions: readonly HistoryRow[], { number }: Ancestor): boolean {
   return revisions.some(
@@ -87,6 +92,10 @@ function wasRolledBack(revisions: readonly HistoryRow[], { number }: Ancestor): 
 interface SteeringHistory {
   /** The files in force. */
   readonly files: View;
+  /**
+   * The rows that the store has now, by the text of their key. A row is the API's override of one
+   * resource.
+   */
   readonly stored: ReturnType<typeof readOverrides>["rows"];
   /** The rebuilt rows. */
   readonly rows: Map<string, Override>;
@@ -114,6 +123,8 @@ function noteResourceChange(
 
   const { taken = [], ...row } =
     rows.get(keyText) ?? findOrCreateRow(files, keyText, stored.get(keyText));
+  // `taken` is the oldest first, and changes are added only at its front. Stop if it already
+  // reaches back to this revision.
   if (taken.some((later) => (later.revision ?? 0) <= ancestor.number)) return;
 
   addDoubt(ancestor.digest, isExported ? "kept" : "reverted", resourceText(key));
@@ -122,10 +133,15 @@ function noteResourceChange(
   const origin = { exportNumber: after.state.exportNumber ?? 0, revision: ancestor.number };
   rows.set(keyText, {
     ...row,
+    /** `base` identifies what the files had before the change. */
     taken: [{ ...origin, base: computeOverrideBase(before, key, value), value }, ...taken],
   });
 }
 
+/**
+ * Reads the resources in the files of `ancestor`. If `revision` is another number, that revision is
+ * a rollback to these files. Null if they have errors.
+ */
 async function loadView(ancestor: Ancestor, revision = ancestor.number): Promise<View | null> {
   // `ancestor.config` would keep the configurations of all revisions in memory.
   const config = await readRevisionConfig(ancestor);
@@ -140,13 +156,14 @@ async function loadView(ancestor: Ancestor, revision = ancestor.number): Promise
 }
 
 /**
- * Returns the row to extend. If the stored one is missing or has ended, this is a row that agrees
- * with the files.
+ * Returns the row to extend. If the stored one is missing or has ended (its `base` is null), this
+ * is a row that agrees with the files.
  */
 function findOrCreateRow(files: View, keyText: string, stored: Override | undefined): Override {
   if (stored && stored.base !== null) return stored;
   const [key, revision] = [resourceKeyFromText(keyText), files.state.revision!];
   const value = rowValueIn(files, key);
+  // An ended row may still remember earlier exports, which `settleRow` carries over.
   const remembered = stored && settleRow({ files, key, revision, fits: true }, stored).row;
   return remembered ?? { value, base: computeOverrideBase(files, key, value), revision };
 }
