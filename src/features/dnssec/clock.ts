@@ -6,7 +6,8 @@
  * doubt.
  *
  * Invariants
- *   C1  While they differ by more than an hour, the time continues from the last trusted one.
+ *   C1  While the wall clock and a witness differ by more than an hour, the time continues from the
+ *       last trusted one.
  *   C2  Time that passes while the server is stopped or the machine sleeps is no jump. Nor is a step
  *       soon after a boot, when the clock is first set.
  *   C3  A doubt may itself be wrong, as after the pause of a virtual machine, or when a wrong clock
@@ -60,6 +61,7 @@ export interface SigningClock {
    * During a doubt, how much later and how much earlier than `nowSecs` the true time may be (C3).
    */
   aheadSecs(): number;
+  /** The counterpart of `aheadSecs`. Both are 0 without a doubt. */
   behindSecs(): number;
   /** Sets how far the cluster's clock is ahead of the wall clock. */
   setCluster(offsetSecs: number): void;
@@ -70,20 +72,30 @@ export interface SigningClock {
 
 /**
  * Each clock is kept as the boot time that it implies: its UNIX time minus the uptime. That value
- * stays constant unless the clock jumps.
+ * stays constant unless the clock jumps. Example: a wall clock of 1000 at the uptime 100 gives 900,
+ * and so does 1060 at 160. If the clock is then set to 9000, it gives 8840. All values are seconds.
  */
 interface State {
   /** The boot time by which zones are signed. */
   time: number;
-  /** If false, `time` may follow a step of the wall clock. */
+  /**
+   * If true, a large step of the wall clock is a doubt. If false, as soon after a boot, `time` may
+   * follow it.
+   */
   isSettled: boolean;
-  /** The earliest possible value of `time`. */
+  /**
+   * The earliest possible value of `time`, by the last trusted time. -Infinity if none is known.
+   */
   floor: number;
   /** The boot time by the cluster's clock; null while the cluster agrees. */
   cluster: number | null;
-  /** The uptime until which the first report of the cluster is awaited. */
+  /**
+   * The uptime until which the first report of the cluster is awaited; 0 without a cluster, or
+   * after that report.
+   */
   awaitsCluster: number;
   doubt: Doubt | null;
+  /** False during a doubt, and also while the time waits for the cluster's first report. */
   isTrusted: boolean;
 }
 
@@ -94,6 +106,7 @@ export function createSigningClock(sources: ClockSources): SigningClock {
   const state = createInitialState(sources);
   let [wall, uptime] = [Number.NaN, 0];
 
+  // Reads the wall clock and the uptime unless the last reading is fresh, and updates `state`.
   const poll = (isForced = false): State => {
     const now = sources.wallSecs();
     if (!isForced && Math.abs(now - wall) < FRESH_SECS) return state;
@@ -104,14 +117,23 @@ export function createSigningClock(sources: ClockSources): SigningClock {
   };
 
   return {
+    /**
+     * If the signing time follows the wall clock, that is read directly. Otherwise the time runs on
+     * with the uptime.
+     */
     nowSecs: () =>
       Math.floor(poll().time === wall - uptime ? sources.wallSecs() : state.time + uptime),
     isTrusted: () => poll().isTrusted,
     doubt: () => poll().doubt,
+    /** The distance to the latest of all clocks. */
     aheadSecs: () =>
       poll().doubt === null
         ? 0
         : Math.max(state.time, wall - uptime, state.cluster ?? 0) - state.time,
+    /**
+     * The distance back to the cluster's clock if that disagrees, or else to the wall clock. It is
+     * 0 while the cluster's report is awaited.
+     */
     behindSecs: () =>
       poll().doubt === null || uptime < state.awaitsCluster
         ? 0
@@ -138,6 +160,8 @@ function createInitialState({ saved, boot, hasCluster, uptimeSecs }: ClockSource
   const uptime = uptimeSecs();
   // A jump that was seen in this same boot stays in doubt after a restart (C4).
   const isSettled = saved?.hasJumped === true && boot !== "" && saved.boot === boot;
+  // The time cannot be before the saved one. After a jump in this boot, the saved boot time still
+  // holds. Otherwise the floor assumes that no time has passed since the save.
   const floor =
     saved === null ? -Infinity : saved.timeSecs - (isSettled ? saved.uptimeSecs : uptime);
   const awaitsCluster = hasCluster ? uptime + CLUSTER_WAIT_SECS : 0;
@@ -155,7 +179,11 @@ function createInitialState({ saved, boot, hasCluster, uptimeSecs }: ClockSource
 
 /**
  * Compares the wall clock with each witness, and updates the time, the doubt and the trust in
- * `state`.
+ * `state`. The first case that applies wins. (1) It has jumped against the uptime. (2) It is behind
+ * the last run. Both are doubts that leave `time` as it is. (3) It differs from the cluster, which
+ * is a doubt too. (4) It is trusted, if the wait for the cluster is over, or there is no earlier
+ * time, or it is at most an hour past that time. If none applies, the server was stopped for long:
+ * there is no doubt, but no trust either until the cluster reports or the wait ends.
  */
 function checkWallClock(state: State, wallBootTime: number, uptime: number): void {
   const raiseDoubt = (witness: Doubt["witness"], other: number): void => {

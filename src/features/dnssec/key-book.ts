@@ -3,8 +3,10 @@
  * The key book: a copy in memory of the DNSSEC key states of all zones, which the store holds. It
  * also tracks the zones whose latest key state this server does not serve yet.
  *
- * Those zones are reported as lags of the store. So the signer that advances a rollover learns what
- * all servers and followers serve, by the same mechanism as a change by API.
+ * Those zones are reported as lags of the store. A lag names a scope of rows, and the version of
+ * the store `since` which this server does not serve them. With a `reason` it is stuck, and without
+ * one it is only on its way. So the signer that advances a rollover learns what all servers and
+ * followers serve, by the same mechanism as a change by API.
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -22,6 +24,7 @@ import {
 import type { Lag } from "../../state/store/progress.ts";
 
 export interface KeyBook {
+  /** By apex. A fault stands for a row that cannot be read. */
   readonly states: ReadonlyMap<string, KeyState | Fault>;
   /** The version of the store at which the zone's row was written; 0 without a row. */
   versionOf(apex: string): number;
@@ -30,7 +33,10 @@ export interface KeyBook {
    * state.
    */
   trouble(): Fault | null;
-  /** Applies changes of the store, and returns the zones whose rows have changed. */
+  /**
+   * Applies changes of the store, and returns the zones whose rows have changed. Null means that
+   * anything may have changed: all rows are then read again, and all zones returned.
+   */
   take(changes: StoreChanges): string[];
   /**
    * Checks again whether the zone's state is served, after the zone was added, removed or published
@@ -70,6 +76,7 @@ export function openKeyBook(host: BookHost, hasZone: (apex: string) => boolean):
 
   const readAll = (): string[] => {
     const { reader } = host.store;
+    // The zones that are known already are read too, so that a deleted row is noticed.
     const apexes = new Set(states.keys());
     try {
       reader.consistently(() => {
@@ -101,6 +108,7 @@ export function openKeyBook(host: BookHost, hasZone: (apex: string) => boolean):
       });
     },
     check: (apex) => unserved.check(apex, versions.get(apex) ?? 0),
+    /** If the store cannot be read, everything lags from its first version. */
     lags: () =>
       trouble === null
         ? unserved.lags()
@@ -113,10 +121,14 @@ function trackUnservedZones(
   states: KeyBook["states"],
   hasZone: (apex: string) => boolean,
 ) {
+  // The unserved zones, the oldest first. `since` is the version of the first unserved state, and
+  // `atMs` when it was noticed.
   const zones = new Map<string, { readonly since: number; readonly atMs: number }>();
   /** A lower bound for the `since` of all zones. */
   let earliestSince = Number.POSITIVE_INFINITY;
 
+  // A zone without a state, or one that this server does not have, cannot lag. `step` counts the
+  // changes of a key state, and the served zone records the step that it was signed with.
   const isServed = (apex: string): boolean => {
     const state = states.get(apex);
     if (state === undefined || !hasZone(apex)) return true;
@@ -149,6 +161,7 @@ function trackUnservedZones(
         else lags.push(describeLag(keyScope(apex), since, atMs, loop.signing.faultOf(apex)));
       }
 
+      // All zones were visited, so the bound is exact again. Without lags it is Infinity.
       earliestSince = Math.min(...lags.map(({ since }) => since));
       return lags;
     },

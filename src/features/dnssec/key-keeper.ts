@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Keeps the private key files of a signer consistent with the key states in the store, in the
- * background. For each zone it fetches missing keys from the cluster, shares those that the cluster
- * lacks, retires those that have left the zone's row, and saves a copy of the row beside the keys.
+ * background. A zone's key state is called its row here. For each zone it fetches missing keys from
+ * the cluster, shares those that the cluster lacks, retires those that have left the row, and saves
+ * a copy of the row beside the keys. Retiring moves a key file to the folder of retired keys.
  *
  * Invariant
  *   K1  A key is retired only if the saved copy names it and the row does not. So a missing or
@@ -41,12 +42,13 @@ export interface KeyKeeperOptions {
   readonly sharing: KeySharing | null;
   /** Runs writes to the key folder one at a time. */
   readonly inTurn: (work: () => Promise<void>) => Promise<void>;
+  /** Called after each batch, also with the zones that have failed. */
   readonly onVisited: (apexes: readonly string[]) => void;
 }
 
 /**
- * Zones are checked in batches with pauses. One takes 0.2 ms, and probes and plans need this thread
- * too.
+ * Zones are checked in batches with pauses. One zone takes 0.2 ms, and probes and plans need this
+ * thread too.
  */
 const ZONES_AT_ONCE = 32;
 const PAUSE_MS = 5;
@@ -67,7 +69,8 @@ export function createKeyKeeper(options: KeyKeeperOptions): KeyKeeper {
       for (const apex of apexes) waiting.delete(apex);
       const failed = await syncZoneKeys(options, apexes);
 
-      // A zone that fails again moves to the end of `failures`, so that all get their turn.
+      // Remove the whole batch from `failures`, and note the zones that have recovered. A zone that
+      // fails again is added below, at the end, so that all get their turn.
       const repaired = apexes.filter((apex) => failures.delete(apex) && !failed.has(apex));
       // If some zones have recovered, the other failed ones may succeed too.
       if (repaired.length > 0) for (const apex of takeBatch(failures.keys())) waiting.add(apex);
@@ -121,6 +124,7 @@ async function syncZoneKeys(
     await attempt([{ apex }], async () => surveyZoneKeys(options, apex, survey));
   const { rows, missing, unshared } = survey;
 
+  // Keys are listed as missing or unshared only in a cluster, so `sharing` is not null then.
   if (missing.length > 0) {
     await attempt(missing, async () => {
       const pairs = await sharing!.fetch(missing);
@@ -160,6 +164,8 @@ function surveyZoneKeys(
 
   for (const key of row.keys) {
     const pkcs8OrFault = readKey(stateFolder, apex, key.id);
+    // Only a fault has the field `key`, which is its kind. A readable key may need sharing, a
+    // missing one can be fetched in a cluster, and any other fault is a failure.
     if (!("key" in pkcs8OrFault)) {
       if (sharing?.isShared({ apex, key }) === false)
         survey.unshared.push({ apex, key, pkcs8: pkcs8OrFault });
@@ -174,12 +180,16 @@ function surveyZoneKeys(
 const NO_COPY =
   "the cluster has no copy of a key: start the server that has the key file, with node.signing.secretFile set";
 
+/**
+ * A zone's key state. `octets` is its encoded form, and `keys` are those that have a private part.
+ */
 interface Row {
   readonly apex: string;
   readonly octets: Uint8Array;
   readonly keys: readonly PublicKey[];
 }
 
+/** Null if there is no row, or if it is damaged. */
 function decodeRow(apex: string, octets: Uint8Array | null): Row | null {
   const state = octets && decodeKeyState(apex, octets);
   if (state === null || !("keys" in state)) return null;

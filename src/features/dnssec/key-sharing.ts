@@ -65,8 +65,9 @@ const COMPARE_MS = 3_600_000;
 export function createKeySharing(options: KeySharingOptions): KeySharing {
   const { vault } = options;
   const secrets = watchSecret(options);
-  // The cached list of the keys in the vault. It is valid for this shelf and stamp of the vault,
-  // until `until`.
+  // The cached names of the keys in the vault. The list is valid for this shelf until the time
+  // `until`, and only while the vault's `stamp` stays the same. Another stamp means that the vault
+  // may have lost keys.
   let held = { shelf: "", stamp: "", until: 0, names: new Set<string>() };
   const markAsHeld = (shelf: string, names: readonly string[]): void => {
     if (held.shelf === shelf) for (const name of names) held.names.add(name);
@@ -99,8 +100,8 @@ export function createKeySharing(options: KeySharingOptions): KeySharing {
     async fetch(keys) {
       const secret = await secrets.agreed();
       const fetched = new Map<string, ZoneKeyPair>();
-      // The first copy may be damaged, so keys that are still missing are requested again,
-      // thoroughly.
+      // The first copy that is found may be damaged. So keys that are still missing are requested
+      // again with `isThorough`, which does not stop at the first copy.
       for (const isThorough of [false, true]) {
         const wanted = new Map(keys.map((zoneKey) => [toVaultName(zoneKey), zoneKey]));
         const names = [...wanted.keys()].filter((name) => !fetched.has(name));
@@ -120,24 +121,28 @@ export function createKeySharing(options: KeySharingOptions): KeySharing {
     },
     async dropEarlier() {
       const { fingerprint, replaces } = await secrets.agreed();
+      // `replaces` is the fingerprint of the previous secret, or "". Drop its shelf only if the
+      // present one has been listed.
       if (replaces !== "" && fingerprint === held.shelf) await vault.keepOnly(fingerprint);
     },
     trouble: secrets.trouble,
   };
 }
 
+/** The name of a key in the vault: 16 hexadecimal digits for its zone, then its id. */
 function toVaultName({ apex, key }: ZoneKeyId): string {
   return hash("sha256", apex).slice(0, 16) + key.id;
 }
 
+/** Null if the copy cannot be decrypted, or is another key. */
 function unsealKeyPair(
   secret: Secret,
   { apex, key }: ZoneKey,
   sealed: Uint8Array,
 ): ZoneKeyPair | null {
   const pkcs8 = unseal(secret, apex, key.id, sealed);
-  // Check here that the key matches its id. Its file gets a checksum, and is not compared with the
-  // id again.
+  // Check here that the key matches its id, which does not depend on the flags (0). Its file gets a
+  // checksum, and is not compared with the id again.
   const isRight = pkcs8 !== null && publicKeyOf(pkcs8, key.algorithm, 0).id === key.id;
   return isRight ? { apex, key, pkcs8 } : null;
 }
@@ -154,8 +159,10 @@ export function readClusterFingerprint({ reader }: Pick<ControlStore, "reader">)
  */
 function watchSecret({ store, secretFile }: KeySharingOptions) {
   let secret: Secret | null = null;
+  // This and `mismatch` are texts for the operator, and "" while all is well.
   let unreadable = "";
   let mismatch = "";
+  // The running write of the fingerprint, which concurrent callers share.
   let claiming: Promise<void> | null = null;
   /**
    * The fingerprint that this secret has already replaced. Without it, two files that name each
@@ -172,6 +179,8 @@ function watchSecret({ store, secretFile }: KeySharingOptions) {
     secret = secretOrError;
   };
 
+  // `present` is the cluster's fingerprint. A secret may claim a cluster that has none, or replace
+  // the one that it names, but only once.
   const mayClaim = ({ replaces }: Secret, present: string): boolean =>
     present === "" || (present === replaces && present !== replaced);
   const claim = async (ownSecret: Secret): Promise<void> => {
@@ -187,7 +196,10 @@ function watchSecret({ store, secretFile }: KeySharingOptions) {
   return {
     read,
     trouble: () => unreadable || mismatch,
-    /** The secret of this server, if it is or becomes that of the cluster. */
+    /**
+     * Returns the secret of this server, if it is that of the cluster. It claims the cluster first
+     * if it may. Otherwise it rejects.
+     */
     async agreed(): Promise<Secret> {
       if (secret === null) read();
       const ownSecret = secret;

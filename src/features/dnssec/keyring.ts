@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The keyring gives the control thread access to this server's private DNSSEC keys: it reads, adds
- * and retires them. In a cluster it also shares them with the other signers (key-keeper.ts,
- * key-sharing.ts).
+ * and retires them. In a cluster it also shares them with the other signers (key-sharing.ts). The
+ * keeper (key-keeper.ts) fetches, shares and retires key files in the background, as each zone's
+ * key state (its row in the store) requires.
  *
  * Keys are read from their files each time they are needed. So none stays in memory, and a file
  * that is lost is noticed while the server runs, not at its next start.
@@ -67,6 +68,7 @@ interface Ring {
   /** Null on a single server. */
   readonly sharing: KeySharing | null;
   readonly keeper: KeyKeeper;
+  /** Runs writes to the key folder one at a time. */
   readonly inTurn: (work: () => Promise<void>) => Promise<void>;
   /** By zone: the fault that was last returned, and the ids of the requested keys. */
   readonly faulted: Map<string, { readonly fault: Fault; readonly ids: readonly string[] }>;
@@ -93,6 +95,8 @@ export function openKeyring(host: Host, pollMs = TRANSIENT_RETRY_MS): Keyring {
       const ids = [...wanted];
       const keysOrFault = readKeys(ring, apex, ids);
 
+      // Only a fault has the field `key`, which is its kind. The keeper may be able to fetch the
+      // key; if it has failed already, the poller retries.
       if ("key" in keysOrFault) {
         if (!keeper.failures.has(apex)) keeper.visit([apex]);
         ring.faulted.set(apex, { fault: keysOrFault, ids });
@@ -106,6 +110,7 @@ export function openKeyring(host: Host, pollMs = TRANSIENT_RETRY_MS): Keyring {
     find: (apex) => findKeys(stateFolder, apex),
     onChange: (listener) => void ring.listeners.push(listener),
     onStore(changes) {
+      // Null means that anything in the store may have changed.
       if (changes === null) poller.beginAgain();
       else if (isSigner(host)) keeper.visit(changes.flatMap((row) => apexOfKeyRow(row) ?? []));
     },
@@ -126,6 +131,10 @@ function openSharing(host: Host): KeySharing {
   return createKeySharing({ vault, store: host.store, secretFile: () => secretFileOf(host) });
 }
 
+/**
+ * Returns all the keys, or the fault of the first that cannot be read. A missing key counts as
+ * awaited until the keeper has failed to fetch it.
+ */
 function readKeys(ring: Ring, apex: string, ids: readonly string[]): PrivateKeys | Fault {
   const keys = new Map<string, Uint8Array>();
   for (const id of ids) {
@@ -159,6 +168,7 @@ function reportRepairs(ring: Ring, apexes: readonly string[]): void {
   if (changed.length > 0) for (const listener of ring.listeners) listener(changed);
 }
 
+/** One call of `add`, with the means to settle its promise. */
 interface Addition extends PromiseWithResolvers<void> {
   readonly apex: string;
   readonly keys: readonly KeyPair[];
@@ -170,6 +180,7 @@ interface Addition extends PromiseWithResolvers<void> {
  */
 const BATCH_MAX = 128;
 
+/** Returns `add`. Calls that arrive during a batch are collected for the next one. */
 function createAdder(ring: Ring): Keyring["add"] {
   const waiting: Addition[] = [];
   let isRunning = false;
@@ -186,7 +197,10 @@ function createAdder(ring: Ring): Keyring["add"] {
   };
 }
 
-/** Settles each addition, and never rejects. */
+/**
+ * Writes the key files, flushes the folder once, and shares the keys with the cluster. Settles each
+ * addition, and never rejects.
+ */
 async function addKeys({ host, sharing, inTurn }: Ring, batch: readonly Addition[]): Promise<void> {
   const { stateFolder } = host;
   const saved: Addition[] = [];
@@ -214,6 +228,7 @@ async function addKeys({ host, sharing, inTurn }: Ring, batch: readonly Addition
     if (pairs.length > 0) await sharing?.share(pairs);
     for (const { resolve } of saved) resolve();
   } catch (error) {
+    // The cluster has failed. Additions that are settled already ignore this.
     for (const { apex, reject } of batch) {
       const detail = `a key of ${apex} cannot be stored in the cluster: ${reasonOf(error)}`;
       reject(new KeyError(keyFault("DNSSEC_KEY_UNSAVED", zoneFolder(stateFolder, apex), detail)));
@@ -223,7 +238,8 @@ async function addKeys({ host, sharing, inTurn }: Ring, batch: readonly Addition
 
 async function retireKeys(ring: Ring, apex: string, ids: readonly string[]): Promise<void> {
   const { host, sharing, inTurn } = ring;
-  // Another signer may have adopted the same keys.
+  // Keep the keys that the zone's state names, because another signer may have adopted them. If the
+  // state is a fault, keep all.
   const state = readKeyRow(host.store.reader, apex)?.state ?? { keys: [] };
   if (!("keys" in state)) return;
 
@@ -241,6 +257,8 @@ async function retireKeys(ring: Ring, apex: string, ids: readonly string[]): Pro
 function createPoller(ring: Ring) {
   const { host, sharing, keeper } = ring;
   let wasSigner = isSigner(host);
+  // "due": a pass over all zones must begin. "visiting": the keeper is at it, or retries its
+  // failures. "done": all zones have passed.
   let phase: "due" | "visiting" | "done" = "due";
   let isPolling = false;
 
@@ -248,6 +266,8 @@ function createPoller(ring: Ring) {
     host.store.reader.scopes(KEY_SCOPES).map((scope) => scope.slice(KEY_SCOPES.length));
 
   const poll = async (): Promise<void> => {
+    // The server has become a signer, or ceased to be one. That concerns every zone with keys or
+    // with `dnssec`.
     if (isSigner(host) !== wasSigner) {
       const zones = [...host.loop.core.zones.values()].filter(({ zone }) => zone.dnssec);
       const apexes = [...new Set([...listZonesWithRows(), ...zones.map(({ zone }) => zone.apex)])];
@@ -255,6 +275,7 @@ function createPoller(ring: Ring) {
       for (const listener of ring.listeners) listener(apexes);
     }
 
+    // `wasSigner` is up to date here.
     if (!wasSigner) return;
     keeper.retry();
     if ((await sharing?.refresh()) === true) phase = "due";
@@ -286,6 +307,10 @@ function createPoller(ring: Ring) {
   };
 }
 
+/**
+ * Returns the trouble with the secret, and the first failure of the keeper that is not reported
+ * elsewhere.
+ */
 function listWarnings({ host, sharing, keeper, faulted }: Ring): string[] {
   if (!isSigner(host)) return hasHadSigner(host) ? [] : [NO_SIGNER];
 

@@ -6,9 +6,10 @@
  * Invariants
  *   O1  A zone that has a key state in the store is signed by that state, whatever the configuration says.
  *   O2  A zone that is served with our signatures is never served unsigned for lack of its state or keys.
- *   O3  Servers without keys follow the decision of their signer.
- *   O4  A zone whose keys are being fetched waits equally long, and is then blocked. A waiting zone delays
- *       the change that it came with.
+ *   O3  A zone that was never signed waits FIRST_KEYS_MS for its first keys, and is then served
+ *       unsigned. Servers without keys follow the decision of their signer.
+ *   O4  A zone whose keys are being fetched waits for FIRST_KEYS_MS too, and is then blocked. A
+ *       waiting zone delays the change that it came with.
  *   O5  A zone whose signing is off needs no signer. Each server adds the offset of its serial.
  *   O6  Keys that are only late count as work in progress for KEYS_PATIENCE_MS, so that a busy server
  *       does not report such a zone as served, or as failed.
@@ -45,6 +46,11 @@ const PROLONG_SECS_MAX = 90 * DAY_SECS;
 const BACKDATE_SECS_MAX = 20 * 365 * DAY_SECS;
 
 export interface OrderSources {
+  /**
+   * The stepper makes keys and advances rollovers. `stateOf` gives a zone's key state, a fault if
+   * that is unreadable, or null without one. `obstacleOf` gives the reason why no first keys can be
+   * made, or null.
+   */
   readonly stepper: Pick<Stepper, "stateOf" | "obstacleOf">;
   readonly keyring: Pick<Keyring, "isSigner" | "privateKeysOf">;
   readonly clock: Pick<SigningClock, "nowSecs" | "aheadSecs" | "behindSecs">;
@@ -54,6 +60,7 @@ export interface OrderSources {
   readonly isUnsignedThere: (apex: string) => boolean;
   /** Whether the zone is a member of a catalog. */
   readonly isMember: (apex: string) => boolean;
+  /** The limit for the signed variants of steered answers. */
   readonly variantsMax: () => number;
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
@@ -100,19 +107,26 @@ function decideOrder(sources: OrderSources, waits: KeyWaits, zone: Zone): Signin
   if (zone.forward !== undefined) return PLAIN;
 
   const state = stepper.stateOf(apex);
+  // "Ours" means that Azimuth signs the zone or has done so, whatever the configuration says now.
   const isOurs = state !== null || sources.isSigned(apex);
   if (!isOurs && !wantsSigning(zone)) return PLAIN;
 
+  // Signing is over if the state is in the phase "off", and no new start is coming: another signer
+  // has taken the zone over, or the configuration does not ask for signing.
   const isOff =
     isKeyState(state) && state.phase === "off" && (state.isHandedOver || !wantsSigning(zone));
-  // The signatures of the primary are already dropped, so the zone would be served without any.
+  // With `replacesSignatures`, the signatures of the primary are already dropped, so the zone would
+  // be served without any.
   if (isOff && findSigningPolicy(zone)?.replacesSignatures)
     return { kind: "blocked", fault: createNotImportedFault(apex) };
 
   // O5: a server without keys depends on its signer, unless signing is off.
   if (!isOff && !keyring.isSigner()) {
+    // Receive the signed zone, unless it never had signatures and the signer serves it unsigned
+    // too.
     if (isOurs || comesFromOtherSigner(zone) || !sources.isUnsignedThere(apex)) return RECEIVE;
-    // A signer does not report whether it knows a new member of a catalog, so this server waits for the keys too.
+    // A signer does not report whether it knows a new member of a catalog. So this server expects a
+    // signed zone for FIRST_KEYS_MS, and only then serves the member unsigned.
     return sources.isMember(apex) && waits.waitOr(zone, PLAIN) === WAIT ? RECEIVE : PLAIN;
   }
 
@@ -148,6 +162,8 @@ function decideFirstSigning({ stepper }: OrderSources, waits: KeyWaits, zone: Zo
   const obstacle = stepper.obstacleOf(zone.apex);
   const withoutKeys = decideWithoutKeys(zone, obstacle);
   const order = obstacle === null ? waits.waitOr(zone, withoutKeys) : withoutKeys;
+  // These keys are not merely late: they cannot be made, or must come from the other signer. So
+  // they are no work in progress (O6).
   if (obstacle !== null || comesFromOtherSigner(zone)) waits.stopExpecting(zone.apex);
   return order;
 }
@@ -165,12 +181,20 @@ function decideWithoutKeys(zone: Zone, obstacle: Fault | null): SigningOrder {
 
 const findSigningPolicy = ({ dnssec }: Zone) => (typeof dnssec === "object" ? dnssec : null);
 
+/**
+ * Whether another signer has signed the zone so far: its keys are to be imported, or Azimuth
+ * replaces the signatures of its primary.
+ */
 function comesFromOtherSigner(zone: Zone): boolean {
   const policy = findSigningPolicy(zone);
   return Boolean(policy?.awaitsImport || policy?.replacesSignatures);
 }
 
-/** Tracks the zones that wait for keys, with the two time limits of O3 and O6. */
+/**
+ * Tracks the zones that wait for keys, with two time limits that begin together. A zone is
+ * "waiting" for FIRST_KEYS_MS, and then "late": its order changes (O3, O4). It is "expected" for
+ * KEYS_PATIENCE_MS, and then "missed": reloads stop waiting for it (O6).
+ */
 class KeyWaits {
   /** The zones that have waited for FIRST_KEYS_MS. */
   readonly late = new Set<string>();
@@ -241,6 +265,7 @@ function createLostStateFault(apex: string): Fault {
   return fault("DNSSEC_STATE_UNREADABLE", { file: "", line: 0, column: 0 }, detail);
 }
 
+/** Returns `sign`, or `blocked` if the private keys cannot be read. */
 function makeSignOrder(sources: OrderSources, apex: string, state: KeyState): SigningOrder {
   const { keyring, clock } = sources;
   const privateKeys = keyring.privateKeysOf(apex, signingKeyIds(state));
@@ -259,6 +284,8 @@ function makeSignOrder(sources: OrderSources, apex: string, state: KeyState): Si
 function prolong(spec: SigningSpec, aheadSecs: number): SigningSpec {
   const { schedule } = spec;
   const { validitySecs, renewSecs } = schedule;
+  // Signatures are renewed at the age `renewSecs`, so the rest of their validity is a reserve. A
+  // difference of half of that needs no extension.
   const isHarmless = aheadSecs <= (validitySecs - renewSecs) / 2;
   const isImplausible = aheadSecs > Math.max(PROLONG_SECS_MAX, validitySecs);
   if (isHarmless || isImplausible) return spec;
@@ -273,5 +300,8 @@ function backdate(spec: SigningSpec, behindSecs: number): SigningSpec {
   return { ...spec, backdatedSecs: roundUpToDays(behindSecs) };
 }
 
-/** A jump of 3 days is measured as a little more or less. Rounding first makes both give 4 days. Seconds. */
+/**
+ * Rounds to the nearest day, and adds one, in seconds. A jump of 3 days is measured as a little
+ * more or less, and both give 4 days.
+ */
 const roundUpToDays = (secs: number): number => (Math.round(secs / DAY_SECS) + 1) * DAY_SECS;

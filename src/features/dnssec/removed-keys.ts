@@ -40,8 +40,10 @@ const SWEEP_SECS = 60;
 
 export class RemovedKeys {
   readonly #shared: Shared;
+  /** Retires the keys of a zone, which puts its key state into the phase "off". */
   readonly #retire: (apex: string) => Promise<Outcome>;
   readonly #absences: Map<string, Absence>;
+  /** `#absences` differs from its file. */
   #isUnsaved = false;
   /** When the last sweep ended, by `host.now`. Infinite during a sweep. */
   #sweptAt: number;
@@ -66,6 +68,7 @@ export class RemovedKeys {
 
     this.#sweptAt = Infinity;
     try {
+      // Without the option no time is counted.
       if (keepSecs === Infinity) for (const apex of this.#absences.keys()) this.endAbsence(apex);
       else await this.#sweep(keepSecs);
       this.#save();
@@ -81,6 +84,10 @@ export class RemovedKeys {
     this.#isUnsaved = false;
   }
 
+  /**
+   * Deleting needs a signer with a trusted clock and a sound store, whose configuration does not
+   * wait for a join. Otherwise a zone may only seem to be removed.
+   */
   #canSweep(): boolean {
     const { host, book, clock, keyring, isClosed } = this.#shared;
     if (isClosed || !keyring.isSigner() || !clock.isTrusted()) return false;
@@ -92,7 +99,7 @@ export class RemovedKeys {
     if (!this.#canSweep()) return;
 
     // Start counting for zones that are newly missing, or whose row has changed. Retiring the keys
-    // changes the row too, but does not restart the count.
+    // (phase "off") changes the row too, but does not restart the count.
     for (const [apex, state] of book.states) {
       if (zoneOf(apex) !== undefined || !isKeyState(state)) continue;
       const [absence, version] = [this.#absences.get(apex), book.versionOf(apex)];
@@ -107,6 +114,10 @@ export class RemovedKeys {
     }
   }
 
+  /**
+   * Takes the next step for a zone whose time is over. An unreadable state is left alone, and keys
+   * in use are retired. Retired keys are deleted, and then their rows.
+   */
   async #expire(apex: string): Promise<void> {
     const { host, book } = this.#shared;
     // The state is gone if another signer has deleted it first.
@@ -114,8 +125,11 @@ export class RemovedKeys {
     if (state !== undefined && !isKeyState(state)) return;
     if (state !== undefined && state.phase !== "off") return void (await this.#retire(apex));
 
+    // False if key files remain that were never retired. The rows then stay too.
     const isDeleted = deleteRetiredKeys(host.stateFolder, apex);
     if (state !== undefined) {
+      // Null deletes a row: the key state, and the DS that a parent on this server has for the
+      // zone.
       const writes = [keyRowWrite(apex, null), putText(OWN_DS_SCOPE, apex, null)];
       if (!isDeleted || !(await submitKeyWrites(host, readChangeBase(host), writes))) return;
     }

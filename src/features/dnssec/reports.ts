@@ -60,6 +60,10 @@ const SYMPTOM_KINDS = {
   unsigned: "signing-fails",
 } as const;
 
+/**
+ * Yields up to three symptoms for each zone: a bad condition, keys without the option `dnssec`
+ * (`lacksOption`), and a change of the DS that the operator must make (`hasAction`).
+ */
 export function* listSigningSymptoms(zones: Watch["zones"]): Generator<Symptom> {
   for (const [subject, { condition, problem, lacksOption, hasAction, expiresAt }] of zones) {
     if (condition !== "ok") {
@@ -78,6 +82,8 @@ const WITNESSES: Readonly<Record<Doubt["witness"], string>> = {
 };
 
 export function describeClockDoubt({ witness, offsetSecs }: Doubt): string {
+  // Both units are rounded to one decimal: 360 s is a tenth of an hour, and 2.4 hours a tenth of a
+  // day.
   const hours = Math.round(Math.abs(offsetSecs) / 360) / 10;
   const size = hours > 48 ? `${Math.round(hours / 2.4) / 10} days` : `${hours} hours`;
   const difference = `the clock is ${size} ${offsetSecs > 0 ? "ahead of" : "behind"} ${WITNESSES[witness]}`;
@@ -88,6 +94,7 @@ export interface Figures {
   readonly watch: Pick<Watch, "zones" | "failures">;
   /** The zones that have series of their own. */
   readonly named: readonly string[];
+  /** The number of signatures made so far. */
   readonly signatures: number;
   readonly doubt: Doubt | null;
 }
@@ -100,6 +107,8 @@ export function collectDnssecMetrics({
 }: Figures): readonly Family[] {
   const phases = new Map(ZONE_PHASES.map((phase) => [phase, 0]));
   const conditions = new Map(CONDITIONS.map((condition) => [condition, 0]));
+  // The earliest expiry of any signature, or Infinity without one, and the number of zones that
+  // wait for a change of their DS.
   let [expiresAt, actions] = [Infinity, 0];
 
   for (const summary of watch.zones.values()) {
@@ -109,6 +118,7 @@ export function collectDnssecMetrics({
     if (summary.hasAction) actions += 1;
   }
 
+  // A step is the number of a change of the zone's key state.
   const steps = named.flatMap((zone) => {
     const value = watch.zones.get(zone)?.servedStep;
     return value === undefined ? [] : [{ labels: { zone }, value }];

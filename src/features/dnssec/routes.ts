@@ -29,6 +29,10 @@ import { type DnssecService, service } from "./service.ts";
 import type { Outcome } from "./stepper.ts";
 import type { Dnssec } from "./wiring.ts";
 
+/**
+ * The first argument of each handler is the DNSSEC service. Its `ifUsed` gives the code for
+ * signing, or null if no zone needs that. The `stepper` in it changes the key states.
+ */
 const route = routeOf(service);
 const importStatus = () => import("./status.ts");
 
@@ -189,6 +193,7 @@ export const routes: readonly RouteRow[] = [
       const apex = parseZoneParam(request);
       if (typeof apex !== "string") return apex;
 
+      // The stepper returns only an outcome, and passes the document for the reply to `onPlan`.
       let document: ImportDocument | null = null;
       const onPlan = (planned: ImportDocument) => void (document = planned);
       const { stepper } = await dnssec.open();
@@ -232,6 +237,7 @@ export const routes: readonly RouteRow[] = [
     async handle(dnssec, _, __, { server }) {
       const signing = await dnssec.ifUsed();
       if (signing === null) return problemReply(422, "No zone is signed.");
+      // The zone is "", because the statement holds for all zones.
       const outcome = await signing.stepper.confirm("", { kind: "dismiss", server });
       return outcomeToRefusal(outcome) ?? jsonReply(DONE);
     },
@@ -255,12 +261,15 @@ async function replyWithSignedZones(
 
   const { buildDnssecStatus } = await importStatus();
   const apexes = [...signing.watch.apexes()].filter((apex) => apex > page.cursor).sort();
+  // A lazy iterator, so that only the documents of this page are built. Zones without a status are
+  // dropped.
   const all = apexes.values().flatMap((apex) => [buildDnssecStatus(signing, apex) ?? []].flat());
   const keyOf = ({ zone }: DnssecDocument): string => zone;
   const isShown = ({ zone }: DnssecDocument): boolean => mayRead(request, zone);
   return longPageReply({ all, keyOf, isShown }, page, "/api/v1/dnssec");
 }
 
+/** Returns the apex in lower case, or the error reply. */
 function parseZoneParam(request: RouteRequest): string | Reply {
   const text = request.params["zone"] ?? "";
   const name = nameFromText(text);
@@ -295,6 +304,10 @@ async function replyWithZone(
  */
 const SERVED_WAIT_MS = 2000;
 
+/**
+ * `step` counts the changes of a key state. `facts.step` is the one that the served zone was signed
+ * with.
+ */
 async function waitUntilStepServed({ factsOf, host }: Dnssec, apex: string): Promise<void> {
   for (const until = host.now() + SERVED_WAIT_MS; host.now() < until; await pause(20)) {
     const { state, facts } = factsOf(apex) ?? {};

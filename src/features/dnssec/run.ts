@@ -30,6 +30,10 @@ import {
 } from "./text.ts";
 
 const { shape } = dnssecDocument;
+/**
+ * For `ask`, which takes a function that returns the reader. The reader gives null for a reply of
+ * another shape.
+ */
 const read = () => (value: unknown) => shape.safeParse(value).data ?? null;
 const zonePath = (zone: string): string => `/api/v1/zones/${encodeURIComponent(zone)}/dnssec`;
 const joinLines = (lines: readonly string[]): string =>
@@ -95,6 +99,7 @@ export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Pro
   }
 
   if (ttl !== undefined) return { misuse: "--ttl is allowed only with ds and no-ds" };
+  // The statement is `clock`, which takes no name, or `absent`, which needs one.
   if ((statement === "clock") !== (name === undefined)) {
     return {
       misuse:
@@ -151,8 +156,8 @@ function postZoneChange(
 }
 
 /**
- * Only records go to the standard output, so that it can be piped to another program. Warnings go
- * to the standard error.
+ * Prints some records of a zone, or fails with `whyNone` if there are none. Only records go to the
+ * standard output, so that it can be piped to another program. Warnings go to the standard error.
  */
 function printRecords(
   call: Call,
@@ -161,6 +166,7 @@ function printRecords(
 ): Promise<Outcome> {
   return withServer(call, async (server) => {
     const reply = await fetchDocument(server, zonePath(call.args[0]!));
+    // The request has failed, and this is the exit code.
     if ("code" in reply) return reply.code;
 
     const zone = read()(reply.document);

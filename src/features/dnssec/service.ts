@@ -31,9 +31,13 @@ const NAME = "dnssec";
 
 export const service = defineService("dnssec", (host): DnssecService => {
   const { signing } = host.loop;
+  // Returns the zones with a signing policy, for which `dnssec` is an object.
   const selectSigned = createFilter<Zone>(apexOf, ({ dnssec }) => typeof dnssec === "object");
 
-  /** The zones that asked for an order while wiring.ts was loading; null at other times. */
+  /**
+   * The zones that asked for an order (how they are to be signed) while wiring.ts was loading; null
+   * at other times. They are decided again afterwards.
+   */
   let deferred: Set<string> | null = null;
   let dnssec: Dnssec | null = null;
   let loading: Promise<Dnssec> | null = null;
@@ -66,12 +70,16 @@ export const service = defineService("dnssec", (host): DnssecService => {
     open().catch((error) => host.log.error({ reason: reasonOf(error) }, "signing cannot start"));
   };
 
+  // Until wiring.ts is loaded, a zone is received from a signer, waits, or is served unsigned
+  // (`PLAIN`).
   const decideOrder = (zone: Zone): SigningOrder => {
     if (dnssec !== null) return dnssec.decideOrder(zone);
 
+    // The zone is to be signed, or had our signatures in the table that the server started with.
     const isOurs = typeof zone.dnssec === "object" || signing.signedAtStart.has(zone.apex);
     deferred?.add(zone.apex);
-    // Otherwise a follower would compile its signed zones at each start.
+    // A server without keys receives the zone. If it waited instead, a follower would compile its
+    // signed zones at each start.
     if (isOurs && !isSigner(host)) return RECEIVE;
     return deferred !== null || isOurs ? WAIT : PLAIN;
   };
@@ -96,6 +104,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
 
   return {
     open,
+    /** `loading` stays set after the load, so this also waits for a load that is under way. */
     ifUsed: async () => loading,
     configured(loaded, state) {
       if (dnssec !== null) return dnssec.configured(loaded, state);
@@ -108,6 +117,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
     },
     onStore(changes) {
       if (dnssec !== null) return dnssec.onStore(changes);
+      // `changes` is null if anything may have changed.
       openIf(changes?.some(({ scope }) => scope.startsWith(NAME)) ?? hasKeyRows(host));
     },
     previewRevision({ state }) {
@@ -115,6 +125,10 @@ export const service = defineService("dnssec", (host): DnssecService => {
       const excess = describeBudgetExcess(computeSignatureBudget(state), variantsMax);
       return { overridden: [], broken: excess === null ? [] : [excess] };
     },
+    /**
+     * While wiring.ts loads, no key state is served yet, so all lag from the first version of the
+     * store.
+     */
     storeLags: () => dnssec?.storeLags() ?? (loading === null ? [] : [{ scope: NAME, since: 1 }]),
     onTransition: (transition) => dnssec?.onTransition(transition),
     tick: () => dnssec?.tick(),

@@ -32,6 +32,7 @@ export function buildDnssecStatus(parts: Parts, apex: string): DnssecDocument | 
   const zoneFacts = parts.factsOf(apex);
   if (zoneFacts === null) return null;
 
+  // `facts` describes the signed version that is served, and is null without one.
   const { zone, facts } = zoneFacts;
   const [now, doubt] = [clock.nowSecs(), clock.doubt()];
   const { phase, condition, problem, lacksOption, expiresAt, servedStep } = assessZoneSigning(
@@ -40,8 +41,11 @@ export function buildDnssecStatus(parts: Parts, apex: string): DnssecDocument | 
   );
   const state = isKeyState(zoneFacts.state) ? zoneFacts.state : null;
   const status = state && describeKeyState(state, now);
+  // The signatures of a zone are divided into windows, each with its own expiration.
   const expirations = facts?.windows.map(({ expiration }) => expiration) ?? [];
+  // The number of names in the zone, on which the schedule of renewals depends.
   const owners = host.loop.core.zones.get(apex)?.owners ?? 0;
+  // Renewals go on only while the zone has a key state, signatures, and no fault.
   const isRenewed = state !== null && expirations.length > 0 && zoneFacts.fault === null;
 
   return {
@@ -77,6 +81,10 @@ export function buildDnssecStatus(parts: Parts, apex: string): DnssecDocument | 
           computeNextRenewal(signingSpecFromState(state), nameFromText(apex)!, owners, now),
         )
       : null,
+    /**
+     * When the last signature expires, including those that were extended while the clock was in
+     * doubt. `expiresAt` is for the first.
+     */
     signedUntil:
       expirations.length === 0 ? null : dateText(Math.max(...expirations, clock.lastExpirySecs)),
     variants: facts?.variants ?? 0,
@@ -91,6 +99,7 @@ function describeKeys(
   return keys.map((key) => {
     const { id, tag, algorithm, role, signsKeys, signsZone } = key;
     const dnskey = dnskeyOf(key);
+    // Whether the parent should have a DS for this key, not whether it has one.
     const hasDs = dsKeys.some((dsKey) => dsKey.id === id);
     return {
       id,
@@ -122,6 +131,10 @@ function noteKeysWithoutBackup({ host, keyring }: Parts, { keys }: KeyState): st
     );
 }
 
+/**
+ * Notes if this signer's ECDSA signatures are random, so that they differ from those of the other
+ * signers.
+ */
 function noteDifferingSignatures({ host, keyring }: Parts, { keys }: KeyState): string[] {
   const hasEcdsa = keys.some(({ algorithm }) => ALGORITHMS.get(algorithm)?.kind === "ec");
   const why = hasEcdsa && host.data.node.cluster && keyring.isSigner() ? whyNotDeterministic() : "";

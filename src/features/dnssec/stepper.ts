@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The stepper moves the DNSSEC keys of each zone through their life cycle, one step at a time. A
- * step is a change of the zone's key state, such as the next phase of a rollover. This file keeps
- * the key states, and marks the zones that are due for a check. The steps are made in stepping/,
- * which only a signer loads.
+ * step is a change of the zone's key state, such as the next phase of a rollover. The key state is
+ * one row of the store, and the key book (key-book.ts) is a copy of these rows in memory. This file
+ * keeps the key states, and marks the zones that are due for a check. The steps are made by the
+ * runner in stepping/, which only a signer (a server with private keys) loads.
  *
  * Invariants
  *   S1  A step is a transaction on the state that it was computed from. One signer is chosen to make the
@@ -51,6 +52,7 @@ export interface Stepper extends Required<Pick<Service, Hooks | "close">> {
   findKeyFileFault(apex?: string): Fault | null;
   /** Calls `listener` with the zones whose state or obstacle has changed. */
   onChange(listener: (apexes: readonly string[]) => void): void;
+  /** Begins a rollover. This and the following methods are the commands of `azimuth dnssec`. */
   roll(apex: string, kind: "zsk" | "ksk" | "algorithm"): Promise<Outcome>;
   abort(apex: string): Promise<Outcome>;
   forget(apex: string, isForced: boolean): Promise<Outcome>;
@@ -75,12 +77,14 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     return loading;
   };
 
+  // Queues these zones for a check. On a signer, the first of them loads the runner.
   const markDue = (apexes: Iterable<string>): void => {
     for (const apex of apexes) due.add(apex);
     if (runner !== null) runner.run();
     else if (due.size > 0 && keyring.isSigner()) void loadRunner().then((loaded) => loaded.run());
   };
 
+  // A new version of a zone is served. That may end a wait of its key state.
   host.loop.signing.onServed((apex) => {
     book.check(apex);
     const state = book.states.get(apex);
@@ -91,6 +95,7 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
       void loadRunner().then((loaded) => loaded.raiseSerial(apex, state.step));
   });
   keyring.onChange(markDue);
+  // `false`: without force.
   const retire = async (apex: string) => (await loadRunner()).forget(apex, false);
   const removedKeys = new RemovedKeys(shared, retire);
   const findKeyFileFault = watchKeyFileFaults(shared);
@@ -111,12 +116,14 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
 
     configured(_, { zones }) {
       const { removed, put } = diffSortedLists(shared.zones, zones, apexOf);
-      // A zone may have been removed while the server was stopped, and have left its DS behind.
+      // At the first configuration, check all zones with keys. One may have been removed while the
+      // server was stopped, and have left its DS behind.
       if (shared.zones.length === 0) for (const apex of book.states.keys()) due.add(apex);
       shared.zones = zones;
 
       const hasStateOrObstacle = (apex: string): boolean =>
         shared.stateOf(apex) !== null || shared.obstacles.has(apex);
+      // `put` has the zones that are new or changed.
       const edited = put.filter(
         ({ apex, dnssec }) => dnssec !== undefined || hasStateOrObstacle(apex),
       );
@@ -130,6 +137,8 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
       for (const apex of apexes) shared.settle(apex);
       if (apexes.length > 0) for (const listener of shared.listeners) listener(apexes);
 
+      // The roster of absent servers is stored in this scope too. `changes` is null if anything may
+      // have changed.
       const mayChangeRoster = changes?.some(({ scope }) => scope === OTHER_ZONES_SCOPE) ?? true;
       if (mayChangeRoster) runner?.onRoster();
       markDue(apexes);
@@ -141,6 +150,7 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     storeLags: book.lags,
     reportPart: () => ({
       signing: keyring.isSigner() ? "signer" : "receiver",
+      /** After a key could not be saved, the cluster should choose another signer for the steps. */
       ...(host.now() < shared.cannotAddUntil && { cannotAddKeys: true }),
     }),
     rowsOfDeletion: async (apex) => keepKeysAfterDeletion(host, apex),
@@ -151,6 +161,10 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
   };
 }
 
+/**
+ * Returns `findKeyFileFault`. Three obstacles count: a key that cannot be saved, an unreadable key
+ * of a zone without a state, and first keys that are held back because of a follower.
+ */
 function watchKeyFileFaults(shared: Shared): Stepper["findKeyFileFault"] {
   // Thousands of zones may have other obstacles. Each leaves this set at the first search, so searches stay short.
   const candidates = new Set<string>();
@@ -168,7 +182,8 @@ function watchKeyFileFaults(shared: Shared): Stepper["findKeyFileFault"] {
         continue;
       }
 
-      // A zone that is no longer signed keeps its obstacle, except on the signer that makes the steps.
+      // A zone that is no longer signed keeps its obstacle, except on the signer that makes the
+      // steps. So the zone must still have a policy.
       const zone = shared.zoneOf(apex);
       if (typeof zone?.dnssec === "object" && (onlyApex || !zone.isFromApi)) return fault;
     }
@@ -176,6 +191,7 @@ function watchKeyFileFaults(shared: Shared): Stepper["findKeyFileFault"] {
   };
 }
 
+/** Builds the state that this file shares with stepping/. */
 function createShared(host: Host, keyring: Keyring, clock: Clock): Shared {
   // The key book needs the zones before the other fields exist. They are added to this object below.
   const shared = { zones: [] as SortedList<Zone> };
@@ -183,7 +199,10 @@ function createShared(host: Host, keyring: Keyring, clock: Clock): Shared {
   const book = openKeyBook(host, (apex) => zoneOf(apex) !== undefined);
   const obstacles = new Map<string, Fault>();
 
-  /** The key folders whose zones have no state in the store, for example after the store was lost. */
+  /**
+   * The orphans: key folders whose zones have no state in the store, for example after the store
+   * was lost.
+   */
   const orphans = listKeyFolders(host.stateFolder);
   for (const apex of book.states.keys()) orphans.delete(zoneFileName(apex));
   const isOrphan = (apex: string): boolean => orphans.size > 0 && orphans.has(zoneFileName(apex));
@@ -192,6 +211,7 @@ function createShared(host: Host, keyring: Keyring, clock: Clock): Shared {
     const state = book.states.get(apex);
     if (state !== undefined) return state;
 
+    // While the store cannot be read, a zone that may have a state gets the store's fault.
     const storeFault = book.trouble();
     if (storeFault !== null) return isOrphan(apex) || zoneOf(apex)?.dnssec ? storeFault : null;
     if (!isOrphan(apex)) return null;
@@ -203,6 +223,8 @@ function createShared(host: Host, keyring: Keyring, clock: Clock): Shared {
     return obstacles.get(apex) ?? unreadableKeyState(detail);
   };
 
+  // Forgets that the zone had an obstacle or was an orphan, once its row has changed or it needs
+  // none.
   const settle = (apex: string): void => {
     obstacles.delete(apex);
     if (orphans.size > 0) orphans.delete(zoneFileName(apex));
@@ -242,19 +264,24 @@ function noteServedVersion({ host, largestTtls }: Shared, apex: string, state: K
   // The TTL may be lowered again before the next step, while resolvers still cache records with this one.
   if (ttl > Math.max(state.zoneTtl.ttlSecs, largestTtls.get(apex) ?? 0)) largestTtls.set(apex, ttl);
 
+  // `servedAt` is null until all servers were seen to serve the phase of a rollover.
   const waitsToBeServed = state.servedAt === null && state.phase !== "steady";
   return ttl !== state.zoneTtl.ttlSecs || waitsToBeServed;
 }
 
 /**
- * Whether this signer has raised the serial by itself. It does so when flattened records change, when a zone
- * gets fewer slices, when a primary lowers its serial, and when the clock is set back. The row must then get a
- * higher serial. Otherwise a signer that has missed the change, or a start without the saved table, would serve
- * an older serial.
+ * Whether this signer has raised the serial by itself. It does so when flattened records change,
+ * when a zone gets fewer slices (groups of signatures that are renewed together), when a primary
+ * lowers its serial, and when the clock is set back. The row must then get a higher serial.
+ * Otherwise a signer that has missed the change, or a start without the saved table, would serve an
+ * older serial.
  */
 function isSerialAhead({ host, keyring }: Shared, apex: string, state: KeyState): boolean {
   const facts = host.loop.signing.factsOf(apex);
+  // Only a signed version that was made from this very state can be compared.
   if (!facts?.windows.length || facts.step !== state.step) return false;
+  // Each renewal of signatures adds `SERIAL_STEP` to the offset. Any remainder was added by this
+  // signer alone.
   return (
     keyring.isSigner() && (facts.serialOffset - state.schedule.serialOffset) % SERIAL_STEP !== 0
   );

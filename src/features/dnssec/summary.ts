@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Summarizes a signed zone on this server: its rollover phase, its
- * condition (from `ok` to `expired`), and a text that explains what is wrong. Warnings, metrics and
- * `azimuth dnssec status` are built from it.
+ * Summarizes a signed zone on this server: its rollover phase, its condition (from `ok` to
+ * `expired`), and a text that explains what is wrong. Warnings, metrics and `azimuth dnssec status`
+ * are built from it.
  */
 import type { Fault } from "../../base/common/faults.ts";
 import type { ZoneTrouble } from "../../reconciler/service-host/service.ts";
@@ -12,9 +12,13 @@ import type { SignedFacts } from "../../serving/table/signed-facts.ts";
 import { DEFAULT_SIGNING } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 
+/** `pending`: the zone has no usable key state yet. */
 export const ZONE_PHASES = ["pending", ...KEY_PHASES] as const;
 
-/** From good to bad. */
+/**
+ * From good to bad. `unsigned`: the first keys are missing. `failing`: signing has a fault.
+ * `expiring` and `critical`: renewals are overdue. `bogus`: the DS at the parent matches no key.
+ */
 export const CONDITIONS = [
   "ok",
   "unsigned",
@@ -44,6 +48,7 @@ export interface KeysObstacle {
 /** The inputs from which the summary of a zone is computed. */
 export interface ZoneFacts {
   readonly zone: Zone;
+  /** The key state; a fault if it cannot be read, and null without one. */
   readonly state: KeyState | Fault | null;
   /** Facts about the signed version that is served; null if there is none. */
   readonly facts: SignedFacts | null;
@@ -70,6 +75,7 @@ export interface SigningSummary {
   readonly expiresAt: number;
   /** When the condition gets worse without a renewal. */
   readonly worseAt: number;
+  /** The number of the key state's step that the served version was signed with; 0 without one. */
   readonly servedStep: number;
 }
 
@@ -80,6 +86,7 @@ export function assessZoneSigning(zoneFacts: ZoneFacts, nowSecs: number): Signin
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : DEFAULT_SIGNING;
   const { validitySecs, renewSecs } = keys?.schedule ?? policy;
 
+  // Signatures are made in windows, each with its own expiration. Without any this is Infinity.
   const expiresAt = Math.min(...(facts?.windows ?? []).map(({ expiration }) => expiration));
   // The times at which the zone becomes expiring, critical and expired.
   const limits = [EXPIRING_RATIO, CRITICAL_RATIO, 0].map(
@@ -88,11 +95,13 @@ export function assessZoneSigning(zoneFacts: ZoneFacts, nowSecs: number): Signin
   const limitsPassed = limits.filter((limit) => nowSecs > limit).length;
 
   const cause = fault?.detail ?? obstacle?.text ?? "";
+  // Each limit that has passed selects the next condition. "Local" means without regard to the DS.
   const conditions = [classifyCause(zoneFacts), "expiring", "critical", "expired"] as const;
   const localCondition = conditions[limitsPassed]!;
 
   // A DS that matches no key is worse than all of these, except expiry.
   const mismatch = localCondition === "expired" ? "" : findDsMismatch(zoneFacts);
+  // With a DS mismatch, the text about missing keys would only repeat it.
   const needsNoText = localCondition === "ok" || (localCondition === "unsigned" && mismatch !== "");
   const problems = [
     mismatch && `validators reject the zone: ${mismatch}`,
@@ -125,6 +134,8 @@ function classifyCause({ fault, obstacle }: ZoneFacts): ZoneCondition {
 function findDsMismatch({ state, obstacle, isSignedElsewhere }: ZoneFacts): string {
   if (isSignedElsewhere) return "";
   if (!isKeyState(state)) return keepIfDsMismatch(obstacle?.text ?? "");
+  // The mismatch is kept as the text of an obstacle. After signing has ended, it is what prevents
+  // new keys.
   return keepIfDsMismatch(state.phase === "off" ? state.obstacles.keys : state.obstacles.parent);
 }
 

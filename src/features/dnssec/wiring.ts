@@ -107,7 +107,8 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
       watch.update();
     },
     onTransition({ kind, subject }) {
-      // The signing stage does not report the versions of a zone without keys.
+      // Signing reports no new versions of a zone without keys. So a troubled zone is assessed
+      // again at each of its transitions.
       if (kind === "zone" && watch.troubled.has(subject)) watch.changed([subject]);
     },
     onCommand(command) {
@@ -133,6 +134,7 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
     },
     metrics() {
       const { signing, publisher } = host.loop;
+      // The zones that have metrics of their own.
       const named = Array.from(publisher.zoneTallies.zones.values(), (apex) => nameToText(apex));
       const signatures = signing.signaturesMade();
       return collectDnssecMetrics({ watch, named, signatures, doubt: clock.doubt() });
@@ -149,6 +151,7 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
     async confirmClock() {
       clock.confirm();
       trackClock();
+      // `true` saves at once.
       await clock.save(true);
     },
     async close() {
@@ -174,6 +177,8 @@ function openParts(host: Host): Parts {
 
   /** The zones that may have our signatures. All other zones need no lookup in the table. */
   const maybeSigned = new Set(signing.signedAtStart);
+  // A version with our signatures has at least one window, a group of signatures that expire
+  // together.
   const isSigned = (apex: string): boolean =>
     maybeSigned.has(apex) && (signing.factsOf(apex)?.windows.length ?? 0) > 0;
   const orders = createOrders({
@@ -181,6 +186,7 @@ function openParts(host: Host): Parts {
     keyring,
     clock,
     isSigned,
+    /** On a server without keys: its signer serves the zone unsigned. */
     isUnsignedThere: loop.received.isUnsigned,
     isMember: (apex) => Boolean(host.catalogs.memberOf(apex)),
     variantsMax: () => signingOf(configuration.state.loaded.node).variantsMax,
@@ -202,6 +208,8 @@ function openParts(host: Host): Parts {
 
   signing.onServed((apex) => {
     maybeSigned.add(apex);
+    // While the true time may be later, signatures are made valid for longer. Remember when those
+    // expire.
     if (clock.aheadSecs() > 0) {
       const expiries = signing.factsOf(apex)?.windows.map(({ expiration }) => expiration) ?? [];
       clock.lastExpirySecs = Math.max(clock.lastExpirySecs, ...expiries);
@@ -229,6 +237,7 @@ function gatherFacts(sources: FactSources, apex: string): ZoneFacts | null {
   const obstacle = wasNeverSigned ? whyNoFirstKeys(sources, apex) : null;
   const fault = signing.faultOf(apex) ?? findTableFull(serving, apex);
   const facts = signing.factsOf(apex);
+  // The served zone has signatures, but none of ours.
   const isSignedElsewhere = !facts?.windows.length && hasSignatures(host, apex);
   return { zone, state, facts, fault, obstacle, isSignedElsewhere };
 }
@@ -266,6 +275,8 @@ function createConfigTracker(parts: Parts, selectSigned: SelectSigned) {
   return (zones: SortedList<Zone>, variantsMax: number): void => {
     const before = last;
     last = { zones, variantsMax };
+    // The first configuration: every zone that has a policy, a key state or our signatures needs an
+    // order.
     if (before === null) {
       const { signedAtStart } = host.loop.signing;
       const all = [...selectSigned(zones).keys(), ...stepper.states().keys(), ...signedAtStart];
@@ -274,6 +285,7 @@ function createConfigTracker(parts: Parts, selectSigned: SelectSigned) {
     }
 
     const { removed, put } = diffZones(before, last);
+    // Whether signing has had to do with the zone so far.
     const isKnown = (apex: string): boolean =>
       watch.zones.has(apex) ||
       stepper.stateOf(apex) !== null ||
@@ -299,10 +311,12 @@ function createClockTracker({ host, clock, watch, changed }: Parts): () => void 
   return () => {
     const doubt = clock.doubt();
     const isTrusted = clock.isTrusted();
+    // How much later (positive) or earlier than the signing time the true time may be.
     const errorSecs = clock.aheadSecs() - clock.behindSecs();
     const status = doubt === null ? "trusted" : "doubted";
     const hasSameStatus = status === last.status && isTrusted === last.isTrusted;
     const hasSameError = Math.abs(errorSecs - last.errorSecs) < CLOCK_CHANGE_SECS_MIN;
+    // Without `true`, the clock is saved only if that is due.
     if (hasSameStatus && hasSameError) return void clock.save();
 
     const reason =
@@ -323,6 +337,8 @@ const KEY_CHECK_MS = 10_000;
  * only at the next renewal of the signatures.
  */
 function createKeyCheck({ host, keyring, stepper, watch, changed }: Parts): () => void {
+  // A round visits each zone once. The next begins no sooner than `KEY_CHECK_MS` after this one
+  // began.
   let round = watch.zones.keys();
   let roundBegunAt = host.now();
 
@@ -338,6 +354,7 @@ function createKeyCheck({ host, keyring, stepper, watch, changed }: Parts): () =
     const state = stepper.stateOf(apex);
     if (!isKeyState(state) || !keyring.isSigner() || host.loop.signing.faultOf(apex)) return;
 
+    // Only a fault has `detail`. A new order then reports it.
     const isUnreadable = "detail" in keyring.privateKeysOf(apex, signingKeyIds(state));
     if (isUnreadable) changed([apex]);
   };

@@ -44,8 +44,10 @@ import {
 
 /** The body of the request to the API. */
 export interface ImportRequest {
+  /** The former signer's records at the apex, as lines of a zone file. */
   readonly records: readonly string[];
   readonly privateKeys: readonly string[];
+  /** The serial of the unsigned zone, if the operator has given it. */
   readonly sourceSerial?: number | undefined;
 }
 
@@ -55,17 +57,22 @@ export interface Destination {
   readonly zone: Zone | undefined;
   /** The serial of the unsigned zone, if that is served. */
   readonly servedSerial: number | null;
+  /** Asks the servers of the parent zone for the DS. */
   readonly parents: Pick<Parents, "ask">;
+  /** UNIX time in seconds. */
   readonly now: number;
 }
 
 export interface Plan {
   readonly state: KeyState;
   readonly pairs: readonly KeyPair[];
+  /** The DS records that the parent's servers have returned. */
   readonly answers: ParentAnswers;
+  /** The summary for the operator. */
   readonly document: ImportDocument;
 }
 
+/** The REVOKE flag of a DNSKEY (RFC 5011 §3). */
 const FLAG_REVOKED = 0x80;
 
 /** A string result is the reason why the keys cannot be imported. */
@@ -94,6 +101,7 @@ export async function planImport(
     return `no DS at the parent matches a key that signs the DNSKEY records (${dnskeySigners.map(({ tag }) => tag).join(", ")}), so these are not the keys that validators trust`;
   }
 
+  // `view.atAny` has the ids of the keys that have a DS at any server of the parent.
   const view = matchDsToKeys(
     answers,
     apex,
@@ -130,6 +138,10 @@ export async function planImport(
   return { state, pairs, answers, document };
 }
 
+/**
+ * Returns what the former signer serves, and the private keys paired with its DNSKEYs. A string is
+ * the reason for a failure.
+ */
 function parseImportRequest({ records, privateKeys }: ImportRequest, apex: Uint8Array) {
   const apexRecords = parseApexRecords(apex, new TextEncoder().encode(`${records.join("\n")}\n`));
   if (typeof apexRecords === "string") return `records: ${apexRecords}`;
@@ -147,6 +159,7 @@ function parseImportRequest({ records, privateKeys }: ImportRequest, apex: Uint8
     for (const pair of matching) pairs.set(pair.key.id, pair);
   }
 
+  // `whyIncomplete` gives "" if every key that signs has its private key.
   return whyIncomplete(served, [...pairs.values()]) || { served, pairs: [...pairs.values()] };
 }
 
@@ -156,7 +169,8 @@ function findConflict({ keys, rdatasOf }: Served, zone: Zone | undefined): strin
   if (zone?.dnssec === "off")
     return "the zone has `dnssec: off`, which would ask the parent to remove the DS";
 
-  // Algorithm 0 in a CDS or CDNSKEY record asks for the removal of the DS (RFC 8078 §4).
+  // Algorithm 0 in a CDS or CDNSKEY record asks for the removal of the DS (RFC 8078 §4). The
+  // algorithm is byte 2 of a CDS, and byte 3 of a CDNSKEY.
   const isLeaving =
     rdatasOf(Type.CDS).some((cds) => cds[2] === 0) ||
     rdatasOf(Type.CDNSKEY).some((key) => key[3] === 0);
@@ -164,6 +178,7 @@ function findConflict({ keys, rdatasOf }: Served, zone: Zone | undefined): strin
     return "the former signer asks the parent to remove the DS (by CDS or CDNSKEY): withdraw that request there, or let the zone become unsigned";
 
   const wantedAlgorithm = zone?.dnssec?.algorithm;
+  // A policy without an algorithm accepts any.
   const mismatched = keys.find(
     ({ key, signsZone }) => signsZone && key.algorithm !== (wantedAlgorithm ?? key.algorithm),
   );
@@ -183,6 +198,8 @@ function findSourceSerial({ apex, zone, servedSerial }: Destination): number | n
 export function chooseSerialOffset(former: number, source: number | null): number | null {
   const wanted = serialAdd(former, SERIAL_STEP);
   if (source !== null) {
+    // If `source + 1` is already past both, the offset is 1. Otherwise it is the distance to
+    // `wanted`, modulo 2^32.
     const isAhead = [former, wanted].every((serial) => serialNewer(serialAdd(source, 1), serial));
     return isAhead ? 1 : (wanted - source) >>> 0;
   }
@@ -200,6 +217,8 @@ function chooseKeysForParent(
   { keys, rdatasOf }: Served,
   view: ParentView,
 ): ServedKey[] {
+  // A CDS has the form of a DS, so the CDS records are matched as if the parent had answered with
+  // them.
   const cds = { sets: [{ rdatas: rdatasOf(Type.CDS), ttlSecs: 0 }], trouble: "" };
   const idsInCds = matchDsToKeys(
     cds,
@@ -233,6 +252,7 @@ function describeIdleKeys({ keys }: KeyState): string[] {
     });
 }
 
+/** `algorithms` are those of the parent's DS records. */
 function describeParent({ trouble }: ParentAnswers, { algorithms }: ParentView): string[] {
   if (trouble !== "") return [`the DS was not compared at all servers of the parent: ${trouble}`];
   return algorithms.length > 0 ? [] : ["the parent has no DS; CDS records will ask for one"];
@@ -246,6 +266,8 @@ function describeZoneChanges(
   const [parameters] = rdatasOf(Type.NSEC3PARAM);
   const { denial } = signingSpecFromState(state);
   const notes: string[] = [];
+  // The former signer used NSEC3 if it has an NSEC3PARAM record. Note a change between NSEC and
+  // NSEC3, or else of the parameters.
   if ((denial === "nsec3") !== (parameters !== undefined)) {
     notes.push(`the zone changes to ${denial.toUpperCase()}, as its signing policy says`);
   } else if (parameters !== undefined && !sameOctets(parameters, NSEC3_PARAMETERS)) {

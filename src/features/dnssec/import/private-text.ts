@@ -26,7 +26,9 @@ export const RSA_FIELDS = {
 };
 
 const TIME_FIELDS = ["Publish", "Activate", "Revoke", "Inactive", "Delete"];
+/** Matches the empty place before each key, so that a split keeps the first line. */
 const BEGINNING = /(?=Private-key-format:|-----BEGIN [A-Z ]*PRIVATE KEY-----)/i;
+/** The names of curves in OpenSSL, by their names in a JSON Web Key. */
 const CURVES: Readonly<Record<string, string>> = { "P-256": "prime256v1", "P-384": "secp384r1" };
 /**
  * `head`: the PKCS #8 bytes in front of the raw key (RFC 8410 §7). `size`: the length of the raw
@@ -42,10 +44,11 @@ const EDDSA = {
  * used.
  */
 export function parsePrivateKeys(text: string): (PrivateKey | string)[] {
-  // Dumps of databases escape the line ends.
+  // Dumps of databases escape the line ends, as a backslash with `n` or `r`.
   const parts = text.replaceAll(/\\[nr]|\r/g, "\n").split(BEGINNING);
   return parts.flatMap((part) => {
     if (/^Private-key-format:/i.test(part)) return [parseBindKey(part)];
+    // Text before the first key is ignored.
     return part.search(BEGINNING) === 0 ? [parsePemKey(part)] : [];
   });
 }
@@ -77,6 +80,8 @@ function parsePemKey(text: string): PrivateKey | string {
 
 function parseBindKey(text: string): PrivateKey | string {
   const fields = new Map<string, string>();
+  // Each line is `Name: value`. The first of a name wins, and only the first word of its value is
+  // taken.
   for (const [, name, value] of text.matchAll(/^[ \t]*(\w+):[ \t]*([\w+/=]*)/gm)) {
     if (!fields.has(name!.toLowerCase())) fields.set(name!.toLowerCase(), value!);
   }
@@ -105,6 +110,10 @@ function parseBindKey(text: string): PrivateKey | string {
   }
 }
 
+/**
+ * RSA and ECDSA keys are built as a JSON Web Key, and EdDSA keys as PKCS #8. Throws if the fields
+ * do not make a key.
+ */
 function buildKeyObject(algorithm: Algorithm, decodeField: (field: string) => Buffer): KeyObject {
   const fromJwk = (fields: object, numbers: readonly (readonly [string, Buffer])[]): KeyObject => {
     const texts = numbers.map(([name, octets]) => [name, octets.toString("base64url")]);
@@ -133,6 +142,7 @@ function buildKeyObject(algorithm: Algorithm, decodeField: (field: string) => Bu
   const pair = createECDH(CURVES[curve]!);
   pair.setPrivateKey(d);
   const point = pair.getPublicKey();
+  // The point is one byte for its format, followed by x and y.
   const [x, y] = [point.subarray(1, 1 + size), point.subarray(1 + size)];
   return fromJwk({ kty: "EC", crv: curve }, Object.entries({ d, x, y }));
 }
@@ -140,6 +150,8 @@ function buildKeyObject(algorithm: Algorithm, decodeField: (field: string) => Bu
 function parseTimeFields(fields: ReadonlyMap<string, string>): Map<string, number> {
   const times = TIME_FIELDS.map((name): [string, number] => {
     const text = fields.get(name.toLowerCase()) ?? "";
+    // BIND writes times as YYYYMMDDHHMMSS in UTC. A field that is missing, or has another form, is
+    // dropped.
     const iso = text.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)$/, "$1-$2-$3T$4:$5:$6Z");
     return [name, iso === text ? Number.NaN : Date.parse(iso) / 1000];
   });

@@ -38,6 +38,7 @@ interface Options {
 /** A key store may have the files of thousands of zones. */
 const WARNINGS_MAX = 10;
 
+/** Matches a URL with `http://`, unless its host is a loopback address or localhost. */
 const PLAIN_HTTP_TO_OTHER_HOST = /^http:\/\/(?!(?:127\.[\d.]+|localhost|\[::1\])(?:[:/]|$))/;
 
 export async function runImport(call: Call<Options>): Promise<Outcome> {
@@ -61,6 +62,7 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
     return withConfig(call, undefined, async (config) => {
       const { importOffline } = await import("./offline.ts");
       const result = await importOffline(config, apex, request, dryRun);
+      // A result without `zone` is an error.
       if (!("zone" in result)) return refuse(call, { ...result, ...fail(result.error) });
       printDocument(call, result, print);
       return exitCodes.GOOD;
@@ -76,6 +78,8 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
     }
 
     const path = `/api/v1/zones/${encodeURIComponent(apex)}/dnssec/import${dryRun ? "?dryRun=true" : ""}`;
+    // `ask` takes a function that returns the reader. The reader gives null for a reply of another
+    // shape.
     const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
     const code = await ask(context, { method: "POST", path, body: request, read, print });
     if (code === exitCodes.UNREACHABLE && !context.remote) {
@@ -85,6 +89,10 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
   });
 }
 
+/**
+ * `from` is the address of the former signer, or else the path of a signed zone file. A string
+ * result is the reason for a failure, as it is for the functions called here.
+ */
 async function loadApexRecords(
   call: Call,
   apex: Uint8Array,
@@ -124,8 +132,10 @@ async function buildImportRequest(
   const served = analyzeServedKeys(apex, records);
   if (typeof served === "string") return `${from}: ${served}`;
 
+  // `pairs` has the DNSKEY records that a private key belongs to.
   const candidates = keys.map((key) => ({ ...key, pairs: matchPrivateKey(served, key.pkcs8) }));
   const published = candidates.filter(({ pairs }) => pairs.length > 0);
+  // "" if these keys are enough to sign the zone.
   const reason = whyIncomplete(
     served,
     published.flatMap(({ pairs }) => pairs),
@@ -169,6 +179,7 @@ function formatImportResult(document: ImportDocument, { dryRun, offline }: Optio
     return `key ${tag}: ${role.toUpperCase()}, algorithm ${algorithm}, signs ${jobs || "nothing"}${hasDs ? ", has a DS" : ""}`;
   });
 
+  // `serial` is null while the serial of the unsigned zone is unknown.
   const newSerial =
     serial ?? `the serial of the unsigned zone, plus an offset above ${formerSerial}`;
   const outcome = offline ? "are imported, and are used when the server starts" : "are imported";

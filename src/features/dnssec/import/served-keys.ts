@@ -24,7 +24,9 @@ import type { ApexRecord } from "./apex-records.ts";
 export interface ServedKey {
   readonly key: PublicKey;
   readonly role: Role;
+  /** It has a valid signature over the DNSKEY records. */
   readonly signsKeys: boolean;
+  /** It has a valid signature over the SOA, which stands for the rest of the zone. */
   readonly signsZone: boolean;
 }
 
@@ -33,8 +35,9 @@ export interface Served {
   readonly serial: number;
   readonly dnskeyTtlSecs: number;
   readonly largestTtlSecs: number;
-  /** When the first signature expires. */
+  /** When the first signature expires. Seconds of UNIX time. */
   readonly expiresAt: number;
+  /** The records of this type at the apex, in canonical form. */
   readonly rdatasOf: (type: number) => readonly Uint8Array[];
 }
 
@@ -73,11 +76,14 @@ export function analyzeServedKeys(
   const unsupported = published.find(({ algorithm }) => !ALGORITHMS.has(algorithm));
   if (unsupported)
     return `key ${unsupported.tag} has algorithm ${unsupported.algorithm}, which is not supported`;
+  // The RDATA of an RRSIG has the covered type at byte 0, the expiration at byte 8, and the key tag
+  // at byte 16 (RFC 4034 §3.1).
   const stray = rrsigs.find((rrsig) => !published.some((key) => isOfKey(rrsig, key)));
   if (stray !== undefined) {
     return `key ${get16(stray, 16)} signs without a DNSKEY record: let the rollover of the algorithm end first`;
   }
 
+  // Verifying needs no private keys.
   const verifier = createSigner(new Map());
   const findSigners = (type: number): PublicKey[] => {
     const rrset = { owner: apex, type, ttl: 0, rdatas: rdatasOf(type) };
@@ -104,6 +110,12 @@ export function analyzeServedKeys(
   };
 }
 
+/**
+ * A key with the SEP flag acts as a KSK, unless it signs the zone and not the DNSKEY records. A key
+ * without the flag does so only if it signs the DNSKEY records, and no flagged key of its algorithm
+ * does. All other keys are ZSKs. A key that acts as a KSK is a CSK (a single key for both jobs) if
+ * it signs the zone too, or if its algorithm has no ZSK that does.
+ */
 function inferRole(
   key: PublicKey,
   dnskeySigners: readonly PublicKey[],
@@ -128,6 +140,7 @@ function inferRole(
 export function matchPrivateKey({ keys }: Served, pkcs8: Uint8Array): KeyPair[] {
   const ids = [...new Set(keys.map(({ key }) => key.algorithm))].flatMap((algorithm) => {
     try {
+      // The flags do not affect the id, so they are 0.
       return publicKeyOf(pkcs8, algorithm, 0).id;
     } catch {
       // The private key does not fit this algorithm.
@@ -140,6 +153,7 @@ export function matchPrivateKey({ keys }: Served, pkcs8: Uint8Array): KeyPair[] 
 /** Returns why these private keys are not enough to sign the zone, or "". */
 export function whyIncomplete({ keys }: Served, pairs: readonly KeyPair[]): string {
   const signer = createSigner(new Map(pairs.map(({ key, pkcs8 }) => [key.id, pkcs8])));
+  // A message of one byte, to test each key with.
   const probe = { octets: Uint8Array.of(0), ends: Uint32Array.of(1) };
   const canSignAndVerify = (key: PublicKey): boolean => {
     try {

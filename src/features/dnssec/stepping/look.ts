@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs one check of a zone's DNSSEC keys. It observes what the key state waits for (the servers,
- * the parent's DS, or time), takes the step that is due, writes the new state to the store, and
- * returns when to check again. The rules for the steps are pure functions in src/serving/sign.
+ * the parent's DS, or time), takes the step that is due, writes the new state to its row in the
+ * store, and returns when to check again. The rules for the steps are pure functions in
+ * src/serving/sign. An obstacle is a text for the operator on what blocks the next step. A holder
+ * is a server that does not serve the present step yet. Times are seconds of the signing clock.
  */
 
 import { join } from "node:path";
@@ -69,11 +71,16 @@ const RESTORED_PER_SEC = 20;
  * passed.
  */
 const QUIET_SECS = 3;
+/** The longest interval between the checks of a zone that waits for servers, or has an obstacle. */
 const RETRY_SECS_MAX = 600;
 /** The interval between attempts to make the first keys, after a failure on this machine. */
 const REPAIR_SECS = 15;
 
-/** Returns the seconds until the next check. A change of the row triggers a check anyway. */
+/**
+ * Checks one zone, and returns the seconds until the next check. A change of the row triggers a
+ * check anyway. The next state is a fault (retry later), the same as before (wait for what is due
+ * next), or a new one (store it, and check again in a second).
+ */
 export async function advanceKeyState(tools: Tools, apex: string): Promise<number> {
   const { host, book, clock } = tools.shared;
   const [base, zone, state] = [
@@ -82,6 +89,8 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
     book.states.get(apex) ?? null,
   ];
 
+  // The zone is removed, or its state is unreadable. Only the DS of a removed zone may still need
+  // work.
   if (zone === undefined || (state !== null && !isKeyState(state))) {
     for (const memory of [tools.askedAt, tools.unanswered, tools.awaited]) memory.delete(apex);
     setObstacle(tools, apex, null);
@@ -94,6 +103,8 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   if (!isKeyState(next)) {
     setObstacle(tools, apex, next);
     const secs = typeof zone.dnssec === "object" ? zone.dnssec.parentCheckSecs : NEVER;
+    // A foreign DS at the parent is checked at the usual interval. A failure on this machine may be
+    // repaired sooner.
     return next.key === "DNSSEC_FOREIGN_DS" ? secs : Math.min(secs, REPAIR_SECS);
   }
 
@@ -107,7 +118,7 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   if (!clock.isTrusted() || tools.shared.isClosed) return 1;
   const askedAt = tools.askedAt.get(apex);
   // If the transaction fails, the parent's answer is lost with it. So the parent counts as not
-  // asked until the commit.
+  // asked (time 0) until the commit.
   if (askedAt !== undefined) tools.askedAt.set(apex, 0);
   const isDone = await submitKeyWrites(host, base, [keyRowWrite(apex, next)]).catch((error) => {
     if (state === null && isDiskFull(reasonOf(error)))
@@ -116,6 +127,7 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   });
   if (!isDone) return 1;
   if (askedAt !== undefined) tools.askedAt.set(apex, askedAt);
+  // Spare keys are those that were made for an attempt, and that no row names.
   if (next.step !== state?.step) retireSpareKeys(tools, apex, next);
 
   return 1;
@@ -127,6 +139,10 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
 const createDiskFullFault = ({ shared: { host } }: Tools, apex: string): Fault =>
   createUnsavedKeyError(apex, join(host.stateFolder, STORE_FILE), { code: "ENOSPC" }).fault;
 
+/**
+ * Sets or clears the obstacle of a zone without a key state, and notifies the listeners of a
+ * change.
+ */
 function setObstacle({ shared }: Tools, apex: string, obstacle: Fault | null): void {
   if (shared.obstacles.get(apex)?.detail === obstacle?.detail) return;
   if (obstacle === null) shared.obstacles.delete(apex);
@@ -143,18 +159,22 @@ async function findFirstState(
   { apex, dnssec }: Zone,
 ): Promise<KeyState | Fault | null> {
   const { shared } = tools;
+  // An orphan has a key folder, but no state in the store. `dnssec` is an object if the zone has a
+  // signing policy.
   const isOrphan = shared.isOrphan(apex);
   const recovered =
     typeof dnssec === "object" || isOrphan ? await recoverKeyState(tools, apex) : null;
   if (recovered !== null) return recovered;
 
+  // The zone may have been blocked as an orphan or by an obstacle. That ends below, so it needs a
+  // new order.
   const wasHeld = isOrphan || shared.obstacles.has(apex);
   if (typeof dnssec === "object" && !isOrphan) return createFirstKeys(tools, apex, dnssec, null);
   shared.settle(apex);
   if (wasHeld) for (const listener of shared.listeners) listener([apex]);
 
-  // Its key folder is empty, so it is a new zone. Only the signer that makes the steps may give it
-  // keys.
+  // With a policy, only an orphan gets here, and its key folder is empty. So it is a new zone, and
+  // is queued again: only the signer that makes the steps may give it keys.
   if (typeof dnssec === "object") shared.due.add(apex);
   return null;
 }
@@ -166,7 +186,10 @@ const withObstacle = (state: KeyState, change: Partial<Obstacles>): KeyState => 
   return { ...state, obstacles: { ...state.obstacles, ...change } };
 };
 
-/** Computes the next key state of a zone. It takes at most one step. */
+/**
+ * Computes the next key state of a zone. It takes at most one step, so it returns as soon as `step`
+ * has risen. `{ keys: "" }` clears the obstacle about keys.
+ */
 async function computeNextState(
   tools: Tools,
   { apex, dnssec }: Zone,
@@ -174,8 +197,11 @@ async function computeNextState(
 ): Promise<KeyState> {
   const { host, largestTtls } = tools.shared;
   const getMoment = () => getZoneMoment(tools, apex);
+  // A key of the side "new" shows that a rollover has begun, perhaps with other keys than those
+  // made here.
   if (stored.keys.some(({ side }) => side === "new")) retireSpareKeys(tools, apex, stored);
 
+  // `facts` describes the signed version that this server serves; null without one.
   const facts = host.loop.signing.factsOf(apex);
   // The store is from a backup. Without a higher step, all servers would seem to serve it.
   if (facts !== null && facts.step > stored.step)
@@ -184,6 +210,8 @@ async function computeNextState(
   if (writtenAt(stored) > getMoment().now + JUMP_SECS)
     return rewindKeyState(stored, getMoment().now);
 
+  // Signing has ended. With a policy it begins again, unless another signer has taken the zone
+  // over.
   if (stored.phase === "off") {
     if (typeof dnssec !== "object") return withObstacle(stored, { keys: "" });
     if (stored.isHandedOver) return withObstacle(stored, { keys: HANDED_OVER });
@@ -191,7 +219,8 @@ async function computeNextState(
     return isKeyState(next) ? next : withObstacle(stored, { keys: next.detail });
   }
 
-  // Apply changes of the zone's largest TTL and of its signing policy.
+  // Apply changes of the zone's largest TTL and of its signing policy. `largestTtls` keeps a TTL
+  // that was served until the stored state has it.
   if ((largestTtls.get(apex) ?? 0) <= stored.zoneTtl.ttlSecs) largestTtls.delete(apex);
   const largestTtl = Math.max(facts?.largestTtl ?? 0, largestTtls.get(apex) ?? 0);
   let state = recordZoneTtl(applyDnssecSetting(stored, dnssec, getMoment()), largestTtl);
@@ -204,7 +233,8 @@ async function computeNextState(
   let isParentSeen = false;
   if (findParentDueTime(tools, apex, state) <= getMoment().now)
     [state, isParentSeen] = await observeParent(tools, apex, state);
-  // The parent's answer counts only if the wait had ended before the parent was asked (K3).
+  // Keys that a DS depends on stay until the parent was seen without that DS. So its answer counts
+  // only if the wait had ended before it was asked.
   isParentSeen &&= tools.askedAt.get(apex)! >= (computePhaseEnd(state) ?? NEVER);
   state = advanceKeyPhase(state, getMoment(), isParentSeen);
 
@@ -216,21 +246,27 @@ async function computeNextState(
   return isKeyState(begun) ? begun : withObstacle(state, { keys: begun.detail });
 }
 
-/** Starts the phase's wait if all servers serve the step. Otherwise records the holders. */
+/**
+ * Starts the phase's wait if all servers serve the step. Otherwise records the holders, those that
+ * do not.
+ */
 async function observeServers(tools: Tools, apex: string, state: KeyState): Promise<KeyState> {
   const { host, clock } = tools.shared;
   const phase = host.loop.core.zones.get(apex)?.phase;
-  // A zone without data can never serve the CDS that asks for the removal. The parent is still awaited.
+  // `isLeaving`: `dnssec: off` is under way. A zone without data can never serve the CDS that asks
+  // for the removal of the DS, so it counts as served. The parent is still awaited.
   if (state.isLeaving && (phase === "failed" || phase === "expired")) {
     return recordServedByAll(state, state.zoneTtl.ttlSecs, clock.nowSecs());
   }
 
   const facts = host.loop.signing.factsOf(apex);
+  // `texts` has one line for each holder.
   const { texts, providerTtl } = await findHolders(tools, apex, state);
   const now = clock.nowSecs();
   if (texts.length === 0 && facts !== null)
     return recordServedByAll(state, facts.largestTtl, now, providerTtl);
 
+  // Holders are reported only in a phase of a rollover, and only when it has lasted a while.
   const isShown = findPhaseRow(state) !== null && now - state.since >= QUIET_SECS;
   return isShown ? withObstacle(state, { servers: texts }) : state;
 }
@@ -257,6 +293,8 @@ async function observeParent(
       ? keepIfDsMismatch(state.obstacles.parent)
       : await describeUnusableDs(tools, apex, state, answers);
 
+  // A silent parent is an obstacle only while it has to act: the phase waits for a change that the
+  // operator has not confirmed, or the first DS is wanted.
   const isAwaited = awaitsParent(state) ? !state.ds.isConfirmed : state.ds.standing === "wanted";
   const command = `azimuth dnssec confirm ${state.isLeaving ? "no-ds" : "ds"} ${apex}`;
   const unseen = `the parent cannot be observed (${answers.trouble}). Set \`parents\`, or run \`${command}\` when it has made the change`;
@@ -264,6 +302,11 @@ async function observeParent(
   return [withObstacle(state, { parent }), view.isComplete];
 }
 
+/**
+ * The seconds between queries to the parent. They are shorter than the policy's while the DS is
+ * wrong, and after the first two unanswered queries. They are longer while the DS is right and
+ * nothing waits, unless the parent is a zone of this server.
+ */
 function chooseParentInterval(tools: Tools, apex: string, state: KeyState): number {
   const { policy, ds, obstacles } = state;
   if (keepIfDsMismatch(obstacles.parent) !== "")
@@ -301,14 +344,23 @@ function chooseFirstDelay(
 function findParentDueTime(tools: Tools, apex: string, state: KeyState): number {
   const { askedAt, shared } = tools;
   const [isAwaited, interval] = [awaitsParent(state), chooseParentInterval(tools, apex, state)];
+  // Without an earlier query, a time for one is made up and kept, so that the first is due after
+  // `chooseFirstDelay`.
   const last =
     askedAt.get(apex) ??
     shared.clock.nowSecs() - interval + chooseFirstDelay(tools, apex, state, interval);
   askedAt.set(apex, last);
+  // While the parent is awaited, it is also asked when the phase begins, when the old DNSKEY TTL
+  // has run out, and when the phase's wait ends.
   const ends = isAwaited ? [state.since, state.dnskeyTtl.until, computePhaseEnd(state) ?? 0] : [];
   return Math.min(last + interval, ...ends.filter((end) => end > last));
 }
 
+/**
+ * The earliest of four times: a retry while servers are awaited; the next query to the parent; the
+ * end of the phase, unless that has passed and only the parent is missing; and the planned
+ * rollover, or a retry if its keys could not be made.
+ */
 function findNextCheckTime(tools: Tools, { apex, dnssec }: Zone, state: KeyState): number {
   const now = tools.shared.clock.nowSecs();
   const longest = Math.min(state.policy.parentCheckSecs, RETRY_SECS_MAX);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Makes DNSSEC keys, the first ones of a zone and those of a rollover, and the key states that name
- * them. It also recovers a key state from key files if the store has none.
+ * them. It also recovers a key state from key files if the store has none. A key state is one row
+ * of the store. Many results here are either a value or a `Fault`; only a fault has the field
+ * `place`.
  *
  * Invariants
  *   N1  No key is made while the parent is seen to have DS records that match no key of the zone.
@@ -62,7 +64,7 @@ export const getZoneMoment = ({ shared }: Tools, apex: string): Moment => ({
 
 /**
  * Returns a fault if the parent's DS records match neither `keys` nor the keys of the zone's other
- * providers (N1).
+ * providers (N1), the services that sign it too (RFC 8901).
  */
 export async function findForeignDsFault(
   tools: Tools,
@@ -73,6 +75,7 @@ export async function findForeignDsFault(
   if (describeForeignDs(answers, apex, keys) === "") return null;
 
   const providers = [...(await tools.parents.askProviders(apex, policy)).values()];
+  // A string is the reason why that provider's keys are not known.
   const providerKeys = providers.flatMap((provider) =>
     typeof provider === "string" ? [] : provider.keys,
   );
@@ -86,8 +89,9 @@ export async function findForeignDsFault(
 }
 
 /**
- * Describes a DS that validators cannot use, because it matches no key that signs the DNSKEY set. A
- * secondary that replaces signatures is usually in the delegation already, and there a DS of its
+ * Describes a DS that validators cannot use, because it matches no key that signs the DNSKEY set;
+ * "" or undefined if there is none. With `replacesSignatures`, this server is a secondary that
+ * signs the zone anew. It is usually in the delegation already, and for its answers a DS of its
  * provider's key does not help.
  */
 export async function describeUnusableDs(
@@ -116,8 +120,9 @@ export async function saveNewKeys(tools: Tools, apex: string, pairs: readonly Ke
 }
 
 /**
- * Generates and saves keys with unique tags (N3), reusing those of a failed attempt. `taken`: tags
- * to avoid, besides those in the served DNSKEY set, which includes other providers.
+ * Generates and saves keys with unique tags (N3), and returns their public parts or a fault. It
+ * reuses the spare keys, those of a failed attempt. `taken`: tags to avoid, besides those in the
+ * served DNSKEY set, which includes other providers.
  */
 async function makeKeys(tools: Tools, apex: string, needs: readonly KeyNeed[], taken: number[]) {
   const served = tools.secondaries.rrset(apex, nameFromText(apex)!, Type.DNSKEY)?.rdatas ?? [];
@@ -137,6 +142,7 @@ async function makeKeys(tools: Tools, apex: string, needs: readonly KeyNeed[], t
     pairs.push(pair);
   }
 
+  // The keys count as spare until a row names them.
   tools.spare.set(apex, [...new Set([...pairs, ...spare])]);
   return (await saveNewKeys(tools, apex, pairs)) ?? pairs.map(({ key }) => key);
 }
@@ -156,6 +162,10 @@ export function retireSpareKeys(tools: Tools, apex: string, state: KeyState): vo
   );
 }
 
+/**
+ * Makes the new keys of a rollover, and returns the state that begins it. It fails if the present
+ * keys cannot be read (N2), or if the DS is foreign (N1).
+ */
 export async function beginRollover(
   tools: Tools,
   apex: string,
@@ -172,7 +182,8 @@ export async function beginRollover(
   if ("place" in made) return made;
 
   const moment = getZoneMoment(tools, apex);
-  // This may be the last chance to see the TTL of the old DS.
+  // This may be the last chance to see the TTL of the old DS. The view is marked as incomplete, so
+  // that it cannot end a wait.
   const view = { ...matchDsToKeys(answers, apex, state.keys), isComplete: false };
   return beginKeyRollover(withParent(state, view, moment.now), kind, made, moment);
 }
@@ -204,6 +215,7 @@ export async function recoverKeyState(
     };
   }
 
+  // Saving the found keys again also shares them with the cluster.
   const saveFault = await saveNewKeys(tools, apex, keys);
   if (saveFault !== null) return saveFault;
   if (savedState !== null) return raiseAboveServed(tools, apex, clearKeyObservations(savedState));
@@ -230,6 +242,7 @@ export async function createFirstKeys(
   before: KeyState | null,
   isDsGone = false,
 ): Promise<KeyState | Fault> {
+  // The served zone has our signatures, but no state. New keys would not match its DS (N2).
   if (
     !isDsGone &&
     before === null &&
@@ -240,6 +253,7 @@ export async function createFirstKeys(
     );
   }
   if (policy.awaitsImport && !isDsGone) return createNotImportedFault(apex);
+  // A follower may still have keys from earlier, which must not be replaced either.
   const earlier = isDsGone ? null : checkEarlierKeys(tools, apex);
   if (earlier !== null) return earlier;
 
@@ -257,8 +271,8 @@ export async function createFirstKeys(
 
   const moment = getZoneMoment(tools, apex);
   const first = createFirstKeyState(policy, made, moment.now);
-  // The provider's DS matches nothing that is served from now on. Query the parent at once, so that
-  // this is reported.
+  // The provider's DS matches nothing that is served from now on. The time 0 makes a query to the
+  // parent due at once, so that this is reported.
   if (policy.replacesSignatures) tools.askedAt.set(apex, 0);
   return before === null
     ? raiseAboveServed(tools, apex, first)

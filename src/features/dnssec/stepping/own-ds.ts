@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Maintains the DS records of a zone whose parent is a primary zone of this server, as a registry
- * would that follows CDS records. It records which DS records Azimuth has added, and which the
- * operator has.
+ * would that follows CDS records. It records their origins: which DS records Azimuth has added, and
+ * which the operator has, as lists of RDATA in hexadecimal.
  *
  * Invariants
  *   own-keys-only    DS records of other keys stay. A set with none of ours is not touched.
@@ -50,8 +50,9 @@ interface DsChange {
 const toHex = (rdata: Uint8Array): string => Buffer.from(rdata).toString("hex");
 
 /**
- * `state` is the key state in the store at `base`. Returns the seconds until the DS must be checked
- * again.
+ * Adds, replaces or removes the zone's DS in its parent, as `state` asks. `state` is the key state
+ * in the store at `base`, the version that changes are checked against. Returns the seconds until
+ * the DS must be checked again; 1 after a write.
  */
 export async function maintainOwnDs(
   tools: Tools,
@@ -61,12 +62,14 @@ export async function maintainOwnDs(
 ): Promise<number> {
   const { host, zoneOf } = tools.shared;
   const parent = tools.parents.ownOf(apex, state.policy);
+  // A zone with other providers needs their DS records too, so it is left to the operator.
   if (parent === null || state.policy.providers.length > 0) return NEVER;
   if (!isPrimary(zoneOf(parent)!)) return NEVER;
 
   const isRemoved = zoneOf(apex) === undefined;
   const owner = nameFromText(apex)!;
   const present = tools.secondaries.rrset(parent, owner, Type.DS);
+  // Null: the parent is not served yet.
   if (present === null) return isRemoved ? PARENT_WAIT_SECS : NEVER;
 
   const ds = { owner, type: Type.DS, ttl: present.ttlSecs, rdatas: present.rdatas };
@@ -87,6 +90,10 @@ export async function maintainOwnDs(
   return NEVER;
 }
 
+/**
+ * Replaces the DS RRset in the parent, and stores the origins in the same transaction (`also`). It
+ * conflicts if the RRset (`expected`) or the key state (`reads`) has changed meanwhile.
+ */
 async function changeParent(
   tools: Tools,
   { apex, parent, ds: before }: Delegation,
@@ -110,11 +117,15 @@ async function changeParent(
     return RETRY_SECS;
   }
 
+  // The time 0 makes a query to the parent due at once.
   tools.askedAt.set(apex, 0);
   return 1;
 }
 
-/** Adds the records of the zone's keys that are not listed yet, and drops those that the operator has deleted. */
+/**
+ * Returns the origins with the present DS records of the zone's keys. Those that are not listed yet
+ * are attributed by the history. Records of the operator that are gone are dropped.
+ */
 async function updateOrigins(
   tools: Tools,
   delegation: Delegation,
@@ -143,6 +154,12 @@ function planWithdrawal(ds: RRset, state: KeyState, origins: DsOrigins): DsChang
   return { ds: { ...ds, rdatas }, origins: { ...origins, byAzimuth: [], isWithdrawn: true } };
 }
 
+/**
+ * Plans the DS of a zone that is served; null if nothing is to change. Both zones must be signed,
+ * except a zone that is leaving (`dnssec: off`). A first DS, or one that returns after it was
+ * removed with its zone, needs a delegation to this server (delegated-here). Any other change needs
+ * a set that already has a DS of ours (own-keys-only), and a phase that waits for the parent.
+ */
 function planUpdate(
   tools: Tools,
   { apex, parent, ds }: Delegation,
@@ -151,8 +168,8 @@ function planUpdate(
 ): DsChange | null {
   if (!isSigned(tools, parent) || (!state.isLeaving && !isSigned(tools, apex))) return null;
 
-  // A restore of the parent may bring back the DS of a key that was removed since, of which only
-  // the tag is known. Such a DS counts as none.
+  // The parent has no DS that counts. A restore of the parent may bring back the DS of a key that
+  // was removed since, of which only the tag is known. Such a DS counts as none.
   const isFirstDs = ds.rdatas.every((rdata) => isOfRemovedKey(rdata, state));
   const mustReturn = origins.isWithdrawn && !isTrusted(ds, state);
   const isWanted =
@@ -178,10 +195,12 @@ function isTrusted({ owner, rdatas }: RRset, { keys }: KeyState): boolean {
 }
 
 function isOfRemovedKey(ds: Uint8Array, { keys, removed }: KeyState): boolean {
+  // A DS begins with the tag of its key.
   const hasTag = ({ tag }: Pick<PublicKey, "tag">): boolean => tag === get16(ds, 0);
   return removed.some(hasTag) && !keys.some(hasTag);
 }
 
+/** Whether the zone is served with signatures, and signing has no fault. */
 function isSigned({ shared }: Tools, apex: string): boolean {
   const { factsOf, faultOf } = shared.host.loop.signing;
   return Boolean(factsOf(apex)?.windows.length) && faultOf(apex) === null;
@@ -213,6 +232,7 @@ function computeNextDs(
   present: readonly Uint8Array[],
 ): Uint8Array[] | null {
   const hasDs = (key: PublicKey): boolean => present.some((ds) => isDsOf(ds, apex, key));
+  // The DS of the old keys of a rollover goes, and with `dnssec: off` that of all keys.
   const leaving = state.keys.filter(({ side }) => state.isLeaving || side === "old");
   const kept = present.filter((ds) => !leaving.some((key) => isDsOf(ds, apex, key)));
   const added = signingSpecFromState(state).keys.filter((key) => key.isForParent && !hasDs(key));

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Observes the DS records of a zone at its parent, and the DNSKEY records at its other providers,
- * and compares them with the zone's keys. A parent that is a zone of this server is read from the
- * table; any other is queried.
+ * Observes the DS records of a zone at its parent, and the DNSKEY records at its other providers
+ * (services that sign it too, RFC 8901), and compares them with the zone's keys. A parent that is a
+ * zone of this server is read from the table; any other is queried.
  */
 import { Type } from "../../../dns/protocol/iana.ts";
 import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
@@ -32,8 +32,8 @@ export interface ParentAnswers {
 
 export interface Parents {
   /**
-   * Gets the zone's DS. `serversMax` limits the servers that are looked up, but not those that the
-   * policy names.
+   * Gets the zone's DS from a parent on this server, or else from the servers that the policy names
+   * in `parents`, or else from the parent's name servers. `serversMax` limits only the last.
    */
   ask(apex: string, policy: SigningPolicy, serversMax?: number): Promise<ParentAnswers>;
   /** The zone of this server that is observed as the parent; null if there is none. */
@@ -57,6 +57,7 @@ export interface OwnZones {
 }
 
 export function createParents(asker: Asker, servers: ParentServers, ownZones: OwnZones): Parents {
+  // Tries the addresses of a server until one answers. A string is the reason for a failure.
   const askServer = async ({ name, addresses }: NamedServer, apex: Uint8Array) => {
     let found: Found | string = "it has no address";
     for (const address of addresses) {
@@ -117,6 +118,7 @@ function findLocalParent(ownZones: OwnZones, name: Uint8Array): string | null {
       between.push(ancestor);
       continue;
     }
+    // NS records at a name in between show that the real parent is another zone.
     return between.some((cut) => ownZones.rrset(parent, cut, Type.NS)?.rdatas.length)
       ? null
       : parent;
@@ -131,11 +133,14 @@ async function readLocalDs(
 ): Promise<ParentAnswers> {
   const found = ownZones.rrset(parent, name, Type.DS);
   if (found === null) return { sets: [], trouble: `${parent} is not served yet` };
+  // The answer is incomplete while a secondary of the parent has an older version.
   const [trouble = ""] = await ownZones.behind(parent);
   return { sets: [found], trouble };
 }
 
 export function isDsOf(ds: Uint8Array, apex: Uint8Array, key: PublicKey): boolean {
+  // A DS has the key tag in bytes 0 and 1, the algorithm in byte 2, and the digest type in byte 3
+  // (RFC 4034 §5.1).
   if (ds.length < 4 || ds[2] !== key.algorithm || !(ds[3]! in DS_HASHES)) return false;
   return Buffer.compare(ds, dsRdata(apex, dnskeyOf(key), ds[3] as DigestType, digest)) === 0;
 }
@@ -159,6 +164,7 @@ export function matchDsToKeys(
     isComplete: trouble === "",
     atAll: idsOf(atAny.filter((key) => sets.every(isIn(key)))),
     atAny: idsOf(atAny),
+    /** Byte 2 of a DS is its algorithm. */
     algorithms: [...new Set(nonEmpty.flatMap(({ rdatas }) => rdatas.map((ds) => ds[2] ?? 0)))],
     ttlSecs: nonEmpty.length === 0 ? null : Math.max(...nonEmpty.map(({ ttlSecs }) => ttlSecs)),
   };
@@ -166,7 +172,7 @@ export function matchDsToKeys(
 
 /**
  * Describes DS records of which none matches one of `keys`. Returns "" if one does, or if there are
- * none.
+ * none. `replace` is the advice, and completes the sentence "Have …".
  */
 export function describeForeignDs(
   answers: ParentAnswers,
@@ -178,6 +184,7 @@ export function describeForeignDs(
   if (atAny.length > 0 || algorithms.length === 0) return "";
 
   const all = answers.sets.flatMap(({ rdatas }) => rdatas);
+  // The first two bytes of a DS are the key tag.
   const tags = [...new Set(all.map((ds) => (ds[0]! << 8) | ds[1]!))].sort((a, b) => a - b);
   const finding = `${DS_MISMATCH} ${apex} has a DS for key ${tags.join(" and ")}`;
   if (keys.some(({ tag }) => tags.includes(tag))) {

@@ -35,8 +35,8 @@ import { askFleet, createRosterWrite, listPresentServers, readRoster } from "./r
 import type { Tools } from "./tools.ts";
 
 /**
- * Returns the next state, or a fault or string as the reason for a refusal. Null or the same state
- * changes nothing.
+ * Gets the zone's key state, or null if it has none. Returns the next state, or a fault or string
+ * as the reason for a refusal. Null or the same state changes nothing.
  */
 export type Change = (state: KeyState | null) => Promise<KeyState | Fault | string | null>;
 
@@ -53,6 +53,7 @@ const describeNoKeys = (apex: string): string => `${apex} has no keys`;
 export async function changeKeyState(tools: Tools, apex: string, change: Change): Promise<Outcome> {
   const { host, book } = tools.shared;
   for await (const _ of attempts({ count: TRIES })) {
+    // Make sure that this server's store has all that the cluster has agreed on, and read it.
     await host.transfer.store({ method: "confirm" });
     host.store.poll();
     const [base, state] = [readChangeBase(host), book.states.get(apex) ?? book.trouble()];
@@ -74,6 +75,7 @@ export async function changeKeyState(tools: Tools, apex: string, change: Change)
 export function createRollChange(tools: Tools, apex: string, kind: Rollover): Change {
   return async (state) => {
     if (state === null || tools.shared.zoneOf(apex) === undefined) return describeNoKeys(apex);
+    // The refusal is "" if the rollover may begin.
     return findRolloverRefusal(state, kind) || beginRollover(tools, apex, state, kind);
   };
 }
@@ -84,13 +86,15 @@ export function createAbortChange(tools: Tools, apex: string): Change {
 
     const answers = await tools.parents.ask(apex, state.policy);
     const moment = getZoneMoment(tools, apex);
-    // This may be the last chance to see the TTL of the new DS.
+    // This may be the last chance to see the TTL of the new DS. The view is marked as incomplete,
+    // so that it cannot end a wait.
     const view = { ...matchDsToKeys(answers, apex, state.keys), isComplete: false };
     const next = abortKeyRollover(withParent(state, view, moment.now), moment);
     if (typeof next === "string") return next;
 
     const keepsSigningKeys = (id: string) =>
       next.keys.some((key) => key.id === id && key.signsKeys);
+    // Refuse if the parent has the DS of a new key that would no longer sign the DNSKEY records.
     const needed = state.keys.find(
       ({ id, side }) => side === "new" && view.atAny.includes(id) && !keepsSigningKeys(id),
     );
@@ -106,14 +110,21 @@ export function createForgetChange(tools: Tools, apex: string, isForced: boolean
     if (state.phase === "off") return state;
 
     const exists = tools.shared.zoneOf(apex) !== undefined;
+    // This fault means that the zone's data now comes with the signatures of another signer.
     const isReplaced = tools.shared.host.loop.signing.faultOf(apex)?.key === "DNSSEC_SOURCE_SIGNED";
     if (exists && !isReplaced && !isForced) {
       return `the keys of ${apex} are still in use: first load the zone as signed by the other signer. Or use --force (API: force=true); the last signed version is then served without changes or renewals until you load it`;
     }
+    // The keys of a zone that still exists count as handed over: the parent may keep its DS.
     return dropAllZoneKeys(state, exists, getZoneMoment(tools, apex));
   };
 }
 
+/**
+ * The operator states that the parent has the DS, or has none. "None" also frees a zone that has no
+ * keys in use: with a policy it gets keys, and otherwise the mark "handed over" is removed. In all
+ * other cases the statement goes to the phase that waits for it.
+ */
 export function createConfirmChange(
   tools: Tools,
   apex: string,
@@ -132,7 +143,9 @@ export function createConfirmChange(
       return dropAllZoneKeys(state, false, getZoneMoment(tools, apex));
 
     const { now } = getZoneMoment(tools, apex);
-    // Without its keys the zone can never serve the CDS that asks for the removal.
+    // `dnssec: off` first waits until all servers serve the CDS that asks for the removal of the
+    // DS. Without readable keys (a fault has `place`) the zone can never serve it. So if the DS is
+    // gone anyway, that wait counts as over.
     const isStuck = "place" in tools.shared.keyring.privateKeysOf(apex, signingKeyIds(state));
     const isExcused = isStuck && isGone && state.isLeaving && state.servedAt === null;
     const served = isExcused ? recordServedByAll(state, state.zoneTtl.ttlSecs, now) : state;
@@ -140,6 +153,10 @@ export function createConfirmChange(
   };
 }
 
+/**
+ * Gives the zone the imported state `next`. `mayReplace` allows that even if its present keys may
+ * have a DS.
+ */
 export function createAdoptChange(
   tools: Tools,
   apex: string,
@@ -148,13 +165,15 @@ export function createAdoptChange(
   { mayReplace = false, isDryRun = false } = {},
 ): Change {
   return async (state) => {
-    // Keys may be replaced as long as the parent was never asked for their DS. They may have been
-    // made while the parent could not be seen.
+    // Keys may be replaced as long as the parent was never asked for their DS (standing "early").
+    // They may have been made while the parent could not be seen.
     if (state !== null && state.ds.standing !== "early" && !mayReplace) {
       return `${apex} has keys already, and its parent may have a DS for them`;
     }
 
+    // A dry run returns the present state, which changes nothing.
     if (isDryRun) return findImportRefusal(apex, next, pairs) || state;
+    // A text if the import is refused, a fault if the keys cannot be saved, and otherwise null.
     const refusal = findImportRefusal(apex, next, pairs) || (await saveNewKeys(tools, apex, pairs));
     if (refusal !== null) return refusal;
     if (state === null) return raiseAboveServed(tools, apex, next);
@@ -162,11 +181,13 @@ export function createAdoptChange(
   };
 }
 
+/** Returns why the zone could not be signed with this state and these private keys, or "". */
 function findImportRefusal(apex: string, state: KeyState, pairs: readonly KeyPair[]): string {
   const published = state.keys.filter(({ isPublished }) => isPublished);
   if (!published.some(({ signsKeys }) => signsKeys)) return "no key signs the DNSKEY records";
   if (!published.some(({ signsZone }) => signsZone)) return "no key signs the zone";
 
+  // The state must survive being stored and read again.
   const written = new TextEncoder().encode(JSON.stringify(state));
   if (!isKeyState(decodeKeyState(apex, written))) return "the state of the keys is incomplete";
   const id = signingKeyIds(state).find((signingId) =>
@@ -186,11 +207,16 @@ export async function dismissServer(tools: Tools, name: string): Promise<Outcome
 
   await host.transfer.store({ method: "confirm" });
   host.store.poll();
+  // The roster has a row in the store for each follower, and for each dismissed server.
   const [base, entry] = [readChangeBase(host), readRoster(host).get(name)];
 
   const absent = [...(fleet?.members ?? []), ...(fleet?.absentSubscribers ?? [])];
+  // A server of the cluster or a follower: either the roster has it, or the cluster lists it. It
+  // cannot be reached, as checked above.
   const isServer =
     entry?.isSecondary !== true && (!!entry || absent.some((server) => server.name === name));
+  // A secondary: a remote that a zone notifies, or a host name (with a final dot) if a zone
+  // notifies its NS records.
   const isNotified = Iterator.from(zones).some(
     ({ transfer }) => transfer.notify.includes(name) || (transfer.notifyNs && name.endsWith(".")),
   );

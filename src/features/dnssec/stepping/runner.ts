@@ -2,7 +2,9 @@
 /**
  * Schedules the work on the DNSSEC keys of all zones. If this signer is the one chosen to make the
  * steps, it runs the checks (look.ts) of the zones that are due, many at a time. It also runs
- * operators' requests (requests.ts). Each zone has one piece of work at a time.
+ * operators' requests (requests.ts). Each zone has one piece of work at a time. The roster
+ * (roster.ts) records in the store the followers, which may serve old signatures while they are
+ * absent, and the dismissals: the operator's statements that a server is gone.
  */
 import { reasonOf } from "../../../base/common/reason.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
@@ -77,8 +79,11 @@ const ROSTER_SECS_MIN = 2 * 86_400;
 
 interface RunnerState {
   readonly tools: Tools;
+  /** By apex: the end of the zone's last queued work. */
   readonly running: Map<string, Promise<unknown>>;
+  /** This signer is the one that makes the steps. */
   isStepper: boolean;
+  /** The roster must be read from the store again. */
   isRosterDue: boolean;
   /** When the cluster was last asked, by `host.now`. */
   fleetAt: number;
@@ -147,6 +152,8 @@ async function runIfAble(shared: Shared, work: () => Promise<Outcome>): Promise<
 /** Runs `work` after the zone's earlier work has ended. */
 function queueForZone<T>(runner: RunnerState, apex: string, work: () => Promise<T>): Promise<T> {
   const result = (runner.running.get(apex) ?? Promise.resolve()).then(work);
+  // Forget the zone unless more work was queued behind this one. A free place may let another check
+  // begin.
   const end = (): void => {
     if (runner.running.get(apex) === ended) runner.running.delete(apex);
     scheduleChecks(runner);
@@ -167,6 +174,7 @@ function scheduleChecks(runner: RunnerState): void {
   setImmediate(async () => {
     const begun = await startChecks(runner).catch((error) => logFailure(runner, error));
     runner.isTurning = false;
+    // A full batch suggests that more zones are due.
     if (begun === TURN_MAX) scheduleChecks(runner);
   });
 }
@@ -183,8 +191,8 @@ function logFailure(runner: RunnerState, error: unknown): void {
 async function startChecks(runner: RunnerState): Promise<number> {
   const { shared } = runner.tools;
   const wasRefreshed = await refreshClusterView(runner);
-  // A signer that makes no steps still checks its orphans: key files without a row are known only
-  // to the signer that has them.
+  // A signer that makes no steps still checks its orphans, once for each answer of the cluster.
+  // These are key files without a row, which only the signer that has them knows.
   if (findHindrance(shared) !== "" || (!runner.isStepper && !wasRefreshed)) return 0;
 
   let begun = 0;
@@ -200,6 +208,7 @@ async function startChecks(runner: RunnerState): Promise<number> {
 
 async function checkAndSetAlarm(runner: RunnerState, apex: string): Promise<void> {
   const { alarms } = runner.tools.shared;
+  // `logFailure` returns nothing, so a failure gives `RETRY_SECS`.
   const secs = await advanceKeyState(runner.tools, apex).catch(
     (error) => logFailure(runner, error) ?? RETRY_SECS,
   );
@@ -241,9 +250,12 @@ async function refreshClusterView(runner: RunnerState): Promise<boolean> {
   if (fleet === undefined) return true;
   tools.fleet = fleet;
 
+  // `fleet` is null without a cluster.
   runner.isStepper = tools.fleet === null || chooseStepper(tools.fleet) === tools.fleet.name;
   if (tools.fleet === null || !runner.isStepper) return true;
 
+  // The roster keeps an absent server for as long as signatures of a phase that it missed can be
+  // valid (`staleUntil`).
   let keptSecs = ROSTER_SECS_MIN;
   const hasAbsent = tools.roster.values().some(({ absentSince }) => absentSince !== null);
   for (const state of hasAbsent ? book.states.values() : []) {
