@@ -49,6 +49,7 @@ const manifestShape = z.object({
 
 export type Manifest = z.infer<typeof manifestShape>;
 
+/** One file in the archive. */
 export interface Member {
   readonly area: Area;
   /** The path within the area. */
@@ -79,7 +80,9 @@ export async function writeArchive(
   fill: (add: AddMember) => Promise<void>,
 ): Promise<void> {
   const pack = tar.pack();
+  // "wx" fails if the file exists.
   const output = createWriteStream(file, { flags: "wx", mode: 0o600, flush: true });
+  // The streams of tar-stream work like those of Node.js, but have other types.
   const source = pack as unknown as Readable;
   const written = isCompressed ? pipeline(source, createGzip(), output) : pipeline(source, output);
 
@@ -121,7 +124,9 @@ export async function readArchive(file: string, take: AddMember): Promise<Manife
   const digests = new Map<string, string>();
   let manifest: Manifest | null = null;
   for await (const { header, content } of readTarEntries(file)) {
+    // The manifest must be the last member.
     if (manifest !== null) throw new BadArchive(`${header.name} is not part of the backup`);
+    // A manifest that is too large is not read. It is refused below, as an invalid path.
     if (header.name === MANIFEST && (header.size ?? 0) <= MANIFEST_SIZE_MAX) {
       manifest = parseManifest(await collectContent(content));
       continue;
@@ -150,6 +155,7 @@ export async function collectContent(content: Content): Promise<Buffer> {
 
 async function* readTarEntries(file: string) {
   const entries = tar.extract();
+  // An error of the file must not be unhandled before the pipeline exists. It is reported below.
   const input = createReadStream(file).on("error", () => {});
   try {
     const sink = entries as unknown as Writable;
@@ -168,6 +174,7 @@ async function* readTarEntries(file: string) {
   }
 }
 
+/** Turns the errors of reading into `BadArchive`, so that they differ from the errors of `take`. */
 async function* wrapReadErrors(content: AsyncIterable<Uint8Array>) {
   try {
     yield* content;
@@ -185,6 +192,7 @@ function toBadArchive(error: unknown): BadArchive {
 async function isGzip(file: string): Promise<boolean> {
   const handle = await open(file);
   const { buffer } = await handle.read(Buffer.alloc(2), 0, 2, 0).finally(() => handle.close());
+  // The magic number of gzip (RFC 1952).
   return buffer[0] === 0x1f && buffer[1] === 0x8b;
 }
 
@@ -194,6 +202,7 @@ function headerToMember({ name, type, size = 0, mode = 0, uid = 0, gid = 0 }: ta
     throw new BadArchive(`it contains the path ${name}, which is not valid in a backup`);
   }
   if (type !== "file") throw new BadArchive(`${name} is not a regular file`);
+  // Only the permissions are kept, without the setuid, setgid and sticky bits.
   return { area, path: name.slice(area.length + 1), size, mode: mode & 0o777, uid, gid };
 }
 

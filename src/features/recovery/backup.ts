@@ -62,6 +62,7 @@ export async function makeBackup(
   for (let tries = 1; ; tries += 1) {
     const options = { defaultCountryFile: defaultCountryFile(), served: true };
     const { value, faults } = loadConfig(config, options);
+    // If the configuration has errors, the last good one says which files are needed.
     const sources = value ?? findLastGood(config);
     if (sources === null) return { error: `${config} has errors`, faults };
     const warnings = value
@@ -90,6 +91,8 @@ async function writeBackup(
     const archive = join(scratch, "archive");
     const { stateFolder } = sources.node;
     const contents: Contents = { taken: new Set(), lacking: new Set(), optional: [], folders: {} };
+    // `described` has the lists of the manifest, which are filled in place while the archive is
+    // written.
     const { taken, lacking, ...described } = contents;
     await writeArchive(archive, /\.t?gz$/.test(file), { ...about, ...described }, async (add) => {
       const collector = createCollector(dirname(config), stateFolder, add, contents);
@@ -100,6 +103,7 @@ async function writeBackup(
     if (lacksKeys(stateFolder, scratch)) warnings.push(NO_KEYS);
     renameSync(archive, file);
     syncFolder(dirname(file));
+    // Records the time, so that `azimuth dnssec status` can name keys that are newer.
     markBackup(stateFolder, new Date(about.madeAt));
     return {
       file,
@@ -133,7 +137,9 @@ function lacksKeys(stateFolder: string, scratch: string): boolean {
 interface Contents {
   /** The paths of the files that are in the archive. */
   readonly taken: Set<string>;
+  /** Needed files that could not be added. */
   readonly lacking: Set<string>;
+  /** The names of the members that a restore may leave out. */
   readonly optional: string[];
   readonly folders: NonNullable<Manifest["folders"]>;
 }
@@ -148,8 +154,10 @@ function createCollector(
   contents: Contents,
 ) {
   const { taken } = contents;
-  // If the two folders are nested, a file belongs to the inner one. The server's own files always
-  // count as state.
+  // Returns the area of the archive for a file, and its path there. A relative path is "safe" if
+  // the file lies inside that folder. If the two folders are nested, a file belongs to the inner
+  // one. The server's own files (`isCopied`, the cluster's folder and the store) always count as
+  // state.
   const chooseArea = (file: string): Pick<Member, "area" | "path"> => {
     const [inState, inConfig] = [relative(stateFolder, file), relative(configFolder, file)];
     const isInStateFolder =
@@ -193,6 +201,7 @@ function createCollector(
     markOptional: (file: string) => void contents.optional.push(memberName(chooseArea(file))),
     /**
      * Adds a file, and returns its content. Null if it is in the backup already, or does not exist.
+     * `isAppendedTo`: the file is a log or journal, and may grow while it is read.
      */
     async copy(file: string, isAppendedTo = false): Promise<Uint8Array | null> {
       if (taken.has(file)) return null;
@@ -206,6 +215,7 @@ function createCollector(
       const isEdited = after?.ino === before.ino && after.mtimeMs !== before.mtimeMs;
       if (!after || (isEdited && !isAppendedTo)) throw new FileChanged(`${file} keeps changing`);
 
+      // A string is the reason why the file cannot be read.
       if (typeof octets === "string") throw new Error(`${file}: ${octets}`);
       await put(file, octets.length, [octets]);
       return octets;
@@ -213,6 +223,10 @@ function createCollector(
   };
 }
 
+/**
+ * Adds the state folder: first the journals, then the store, then the revisions, then all other
+ * files.
+ */
 async function addState(folder: string, scratch: string, { copy, put }: Collector): Promise<void> {
   for (const file of listFilesAt(join(folder, "updates"))) await copy(file, true);
 
@@ -254,6 +268,7 @@ function copyStoreTo(stateFolder: string, file: string): boolean {
   }
 }
 
+/** Adds the configuration, the files that it needs, and the zone files. */
 async function addConfiguration(
   config: string,
   sources: Sources,
@@ -267,10 +282,13 @@ async function addConfiguration(
     warnings.push(`${file} ${why}, and is not in the backup`);
     return null;
   };
+  // Adds a file that the configuration names, and returns its content. Null if it is not added: it
+  // needs no backup (`isProvided`), is missing, or is in the archive already.
   const addFile = async (named: string, isOptional = false): Promise<Uint8Array | null> => {
     if (isProvided(named, node.stateFolder)) return null;
 
-    // The user of the service cannot read a key file, but it can read systemd's copy.
+    // `named` may be systemd's copy of a key file. The original is preferred, but the user of the
+    // service can read only the copy.
     const original = findOriginal(named);
     const file = isReadable(original) ? original : named;
     if (!existsSync(file))
@@ -284,10 +302,13 @@ async function addConfiguration(
 
   for (const file of required) await addFile(file);
 
+  // A secondary zone has no file of its own, but its saved copy is taken if there is one.
   const zones = state.zones.filter((zone) => hasOwnFile(zone) || existsSync(zone.file));
   // The queue grows by the files that zone files include.
   const queue = new Set(zones.map((zone) => zone.file));
   for (const file of queue) {
+    // The function is used only to find $INCLUDE directives. Its estimate of sizes is not needed,
+    // hence the 0.
     estimateDirectiveOutput((await addFile(file)) ?? new Uint8Array(0), (included) => {
       queue.add(resolve(dirname(file), included));
       return 0;

@@ -43,6 +43,7 @@ interface Options {
   readonly revision?: string;
 }
 
+/** A string in the result is the reason why an address is invalid. 53 is the default port. */
 const parseServerList = (text = ""): readonly (ServerAddress | string)[] =>
   text === "" ? [] : text.split(",").map((address) => parseServer(address.trim(), 53));
 
@@ -192,6 +193,7 @@ function runRestoreCommand(call: Call<Options>): Promise<Outcome> {
     printFaults(call, faults);
     printWarnings(call, result.warnings);
     printDocument(call, document, () => formatRestoreReport(result, isDryRun));
+    // After a real restore, `role` is null if the restored configuration has errors.
     return isDryRun || result.role !== null ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });
 }
@@ -203,6 +205,7 @@ function runRecoverCommand(call: Call<Options>): Promise<Outcome> {
     return runRecover(call, {
       ...parseSerialOptions(options),
       config: path,
+      /** 0 lets the server choose the number. */
       revision: Number(options.revision ?? 0),
       isConfirmed: options.yes === true,
       isDryRun: options.dryRun === true,

@@ -15,6 +15,10 @@ import type { Loaded } from "../../state/config/load.ts";
 import { parseOptions } from "../../steering/agent/options.ts";
 import type { Listing } from "../../steering/resource/listings.ts";
 
+/**
+ * `files` has all paths that the configuration has read, and `folders` those of them that are
+ * folders.
+ */
 export type Sources = Pick<Loaded, "node" | "state" | "files" | "folders">;
 
 export interface NeededFiles {
@@ -42,6 +46,8 @@ export function listNeededFiles(config: string, sources: Sources): NeededFiles {
     ...files.filter((file) => !folders.includes(file)),
     ...(node.strategiesFolder === null ? [] : listFilesAt(node.strategiesFolder)),
   ];
+  // `KEYS_FOLDER` has the key files of the system's service, such as those for TLS. They belong to
+  // the configuration beside it.
   const hasKeys = dirname(config) === dirname(KEYS_FOLDER) && existsSync(KEYS_FOLDER);
   const optional = [
     ...(hasKeys ? listIfPermitted(KEYS_FOLDER) : []),
@@ -88,6 +94,10 @@ export function isReadable(file: string): boolean {
   }
 }
 
+/**
+ * Lists the command for anycast, the programs that probes name, and all other files in the folder
+ * of commands. "" stands for no command.
+ */
 function listPrograms({ node, state }: Sources): readonly string[] {
   const { commandsFolder: folder, stateFolder, anycast } = node;
   const announcer = anycast?.command ?? "";
@@ -100,12 +110,15 @@ function listPrograms({ node, state }: Sources): readonly string[] {
   return [announcer, ...named, ...listIfPermitted(folder).filter((file) => !isState(file))];
 }
 
+/** Lists the files that a source of discovery reads. "" stands for a file that is not set. */
 function listSourceFiles(lookup: Listing): readonly string[] {
   switch (lookup.kind) {
     case "srv":
       return [];
     case "file": {
       const { names, error } = listFiles(lookup.paths);
+      // If the files cannot be listed, the paths themselves are added, so that they are reported as
+      // lacking.
       return error === undefined ? [...names] : [...names, ...lookup.paths];
     }
     case "kubernetes":
@@ -115,6 +128,10 @@ function listSourceFiles(lookup: Listing): readonly string[] {
   }
 }
 
+/**
+ * Lists the agent's configuration, and the files that it names. If it cannot be read or has errors,
+ * it is listed alone.
+ */
 function listAgentFiles(file: string): readonly string[] {
   if (!existsSync(file)) return [];
   const octets = readRegular(file);

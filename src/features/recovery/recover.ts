@@ -59,6 +59,7 @@ export async function runRecover(context: VerbContext, options: RecoverOptions):
     kind: "recover",
     revisionMin: Math.max(options.revision, ...aboveEarlierStates),
   } as const;
+  // Without an `order`, the server only returns its plan. A number is the exit code of a failure.
   const plan = unwrapPlan(context, await askCluster(socket, question));
   if (typeof plan === "number") return plan;
 
@@ -92,6 +93,7 @@ function unwrapPlan(
   { terminal }: VerbContext,
   reply: Awaited<ReturnType<typeof askCluster>>,
 ): RecoveryPlan | number {
+  // An older server answers the unknown question with no value.
   if (reply.kind === "answer" && reply.value) return reply.value as RecoveryPlan;
 
   if (reply.kind === "answer") {
@@ -127,8 +129,11 @@ async function waitUntilServed(
     if (!cluster || !self) continue;
 
     reason = cluster.trouble || `it does not serve revision ${revision} yet`;
+    // The new cluster works when it has no trouble, a later term than the old one, and no change of
+    // this server's address is under way.
     if (cluster.trouble !== "" || cluster.term <= oldTerm || isMoving(stateFolder, name)) continue;
 
+    // A cluster without revisions (0) has nothing to wait for.
     const progress = revision === 0 ? "serves" : assessRevisionProgress(self, revision);
     if (progress === "serves") return "";
     if (progress === "refuses") {

@@ -86,6 +86,7 @@ export interface RestoreReport extends Access, Pick<Manifest, "name" | "madeAt" 
   readonly faults: readonly Fault[];
 }
 
+/** The most files that a message names. */
 const NAMED_MAX = 5;
 const SERIALS_STAY =
   "a restore raises no serials in a cluster: give --serials-from and --raise-serials to `azimuth fleet recover`";
@@ -95,11 +96,14 @@ export async function restoreBackup(
   options: RestoreOptions,
 ): Promise<RestoreReport | Refusal> {
   try {
+    // `text` is the configuration in the backup. `skipped` has warnings about files that are not
+    // restored.
     const { manifest, placement, skipped, text } = await inspectArchive(archive, options);
     const error = findObstacle(placement, options);
     if (error !== "") return { error: `nothing was restored: ${error}` };
 
     const { name, madeAt, version } = manifest;
+    // With --address: the edits of the configuration for the new address.
     const move =
       options.address === undefined
         ? null
@@ -151,6 +155,7 @@ async function inspectArchive(archive: string, options: RestoreOptions) {
   const members: Member[] = [];
   const manifest = await readArchive(archive, async (member, content) => {
     members.push(member);
+    // Each member must be read to its end, so that its digest is checked.
     for await (const _ of content);
   });
 
@@ -159,6 +164,7 @@ async function inspectArchive(archive: string, options: RestoreOptions) {
   );
   if (configMember === undefined) throw new BadArchive("it has no configuration");
   const octets = await readMember(archive, configMember);
+  // The state goes where the restored configuration expects it.
   const stateFolder = resolve(dirname(config), readStateOption(configMember.path, octets));
 
   const backup = { manifest, members, configMember };
@@ -200,7 +206,9 @@ function chooseTargets(
     if (placed.has(file)) continue;
     placed.add(file);
 
+    // Most of the present state is moved aside as a whole, and replaced.
     const isMovedAside = area === "state" && isReplaced(path.split("/")[0]!);
+    // An existing audit log stays, because it has later entries too.
     if (area === "state" && isAuditLog(path) && hasAudit) continue;
     // An identical file is left alone, unless the restore moves it aside with the rest of the
     // state.
@@ -213,6 +221,10 @@ function chooseTargets(
   return { targets, skipped };
 }
 
+/**
+ * Returns why a file is left out, or "". Only systemd's copies and optional files are left out. For
+ * any other file, a missing --outside or --force stops the whole restore (`findObstacle`).
+ */
 function findReasonToSkip(
   name: string,
   file: string,
@@ -226,6 +238,10 @@ function findReasonToSkip(
   return existsSync(file) && !options.overwrites ? "use --force to replace the existing file" : "";
 }
 
+/**
+ * Whether the member would be written outside the folder of the configuration, and --outside was
+ * not given.
+ */
 function needsOutside(name: string, file: string, options: RestoreOptions): boolean {
   if (options.writesOutside || !name.startsWith("outside/")) return false;
   return !file.startsWith(`${dirname(options.config)}/`);
@@ -250,6 +266,8 @@ function digestFile(file: string): string | null {
 
 /** Returns why nothing may be written, or "". */
 function findObstacle({ stateFolder, targets }: Placement, options: RestoreOptions): string {
+  // A server may use the state folder of the backup, or that of the configuration which is there
+  // now.
   for (const folder of [stateFolder, readStateFolder(options.config) ?? stateFolder]) {
     const pid = findServerPid(folder);
     if (pid !== null) return `a server (process ${pid}) uses ${folder}. Stop it first`;
@@ -285,13 +303,18 @@ async function writeRestoredFiles(
   try {
     const { replaced, owner } = await unpackBackup(archive, placement, earlierOwner);
     try {
+      // The mark tells the next start that the state comes from a backup.
       const mark = join(stateFolder, RESTORED_NAME);
       if (!existsSync(mark)) writeFileSync(mark, "", { flag: "wx" });
+      // Writes the files of the cluster's revision in force, if there is one, so that the
+      // configuration can be loaded.
       await showRevision(stateFolder);
       const adjusted = await adjustRestoredState(options);
+      // Without a `role` the configuration has errors, and its address stays as it is.
       const moved = move && adjusted.role ? saveRenumbering(options.config, move) : [];
       return { replaced, moved, ...readValidTokens(stateFolder), ...adjusted };
     } finally {
+      // The owner of an existing state folder wins over the one in the backup.
       giveToOwner(stateFolder, earlierOwner ?? owner);
     }
   } finally {

@@ -83,6 +83,7 @@ export async function reviewRestore(
   if (present.node.cluster) return [];
 
   const memory = createMemory(present.node.limits.tableMiB);
+  // Load the saved table. Without a root it is not usable.
   const root = readTable(memory, stateFolder).header?.root;
   if (root === undefined) return [];
 
@@ -92,6 +93,8 @@ export async function reviewRestore(
     const { value: restored } = loadConfigText(config, readFileSync(configCopy), options);
     if (restored === null) return [];
 
+    // Adds to a configuration what the store in `folder` has: the changes by API, and discovered
+    // endpoints.
     const addStore = (loaded: LastGood, folder: string): DesiredState =>
       addStoredLookups(
         config,
@@ -113,7 +116,11 @@ export async function reviewRestore(
   }
 }
 
-/** Unpacks the configuration, the files that it names, and the store. The rest of the state is not needed. */
+/**
+ * Unpacks the configuration, the files that it names, and the store. The rest of the state is not
+ * needed. Returns the temporary path of the configuration, and of each file by the path that it is
+ * restored to.
+ */
 async function unpackForReview(
   archive: string,
   config: string,
@@ -124,6 +131,7 @@ async function unpackForReview(
 
   const manifest = await readArchive(archive, async ({ area, path }, content) => {
     const isWanted = area !== "state" || path === STORE_FILE;
+    // The store goes to the top of the temporary folder, and all other files below "files".
     const name = area === "state" ? path : join("files", folders[area], path);
     if (isWanted) scratch.write(name, new Uint8Array());
     if (area !== "state") copies.set(join(folders[area], path), scratch.pathOf(name));
@@ -144,6 +152,10 @@ interface Sources {
   readonly copies: ReadonlyMap<string, string>;
 }
 
+/**
+ * Compares the saved `table` and its state `before` with the state `after` the restore. Returns one
+ * line for each harm.
+ */
 function findHarms(
   table: ServedTable,
   [before, after]: readonly [DesiredState, DesiredState],
@@ -154,6 +166,7 @@ function findHarms(
   const changes = diffZones(before, after);
   const harms = [
     ...reviewZones(before, changes, served),
+    /** The number of members of a catalog is not known here. */
     ...warnOfRemovedCatalogs(before, changes, () => undefined),
     ...warnOfIneffectiveSettings(before, changes.put, served),
   ];
@@ -183,7 +196,9 @@ function findHarms(
     jobs,
   );
 
-  // Compare the records of each zone that may differ.
+  // Compare the records of each zone that may differ. This also collects the record `types` of the
+  // names to check, the `ends` of their CNAME chains, and the names that get another target
+  // (`repointed`).
   const types = new Map<string, readonly number[]>();
   const aliases = createAliasEffects();
   const ends = new Map<string, ChainEnd>();
@@ -241,6 +256,8 @@ function listChangedZones(
       if (old === undefined || !isPrimary(zone)) return false;
       if (writesIncludedFile || written.has(zone.file) || old.file !== zone.file) return true;
 
+      // The head of a zone in the store has its file and serial, so it differs after any change of
+      // records.
       const scope = zoneScope(zone.apex);
       const [presentHead, backupHead] = readers.map((reader) => readZoneHead(reader, scope));
       return !sameValue(presentHead, backupHead);

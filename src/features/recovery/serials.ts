@@ -52,12 +52,19 @@ export interface SerialPlan {
  */
 type Primaries = ReadonlyMap<string, Zone | null>;
 
+/**
+ * Returns the zones whose serial must be raised. A zone gets the higher of two serials: its own
+ * plus `step`, and one above the highest that is known elsewhere. Example: it would serve 100, a
+ * secondary has 120, and `step` is 0. It gets 121.
+ */
 export async function planSerials(loaded: Loaded, options: SerialOptions): Promise<SerialPlan> {
   const reader = openStoreReader(loaded.node.stateFolder);
   try {
     const zones = listPrimaries(loaded, reader);
     const warnings: string[] = [];
     const { stateFolder } = loaded.node;
+    // Add the zones of the API to the configuration. No server runs here, so there is no log and
+    // nothing is served.
     const parts = { reader: () => reader, stateFolder, log: { error() {} }, served: () => [] };
     const state = plainState(createStoredZones(parts).extend(loaded.state));
 
@@ -65,6 +72,7 @@ export async function planSerials(loaded: Loaded, options: SerialOptions): Promi
 
     const raises: RaisedSerial[] = [];
     for (const [apex, zone] of zones) {
+      // The highest serial that is known elsewhere.
       const seen = known.get(apex);
       if (seen === undefined && options.step === 0) continue;
 
@@ -80,6 +88,7 @@ export async function planSerials(loaded: Loaded, options: SerialOptions): Promi
       }
 
       if (isBehind || options.step > 0) {
+        // The serial 0 is avoided. `nextCount` gives the serial after its argument.
         const stepped = serialAdd(served, options.step) || 1;
         const serial = isBehind ? laterSerial(stepped, nextCount(seen)) : stepped;
         raises.push({ apex, serial, file });
@@ -96,6 +105,7 @@ function listPrimaries({ state }: Loaded, reader: StoreReader): Primaries {
   const zones = new Map<string, Zone | null>();
   for (const scope of reader.scopes(ZONE_SCOPES)) {
     const apex = apexOfScope(scope);
+    // A zone that was made by API has the digest `NO_FILE`.
     if (apex && readZoneHead(reader, scope).file?.digest === NO_FILE) zones.set(apex, null);
   }
   for (const zone of state.zones) if (hasOwnFile(zone)) zones.set(zone.apex, zone);
@@ -103,8 +113,8 @@ function listPrimaries({ state }: Loaded, reader: StoreReader): Primaries {
 }
 
 /**
- * Finds the highest known serial of each zone: in replaced states, at notified secondaries, and at
- * `servers`.
+ * Finds the highest known serial of each zone: in the states that earlier restores have replaced,
+ * at notified secondaries, and at `servers`.
  */
 async function findSerials(
   { node, state }: Loaded,
@@ -153,11 +163,14 @@ function readPresentSerial(
   apex: string,
   zone: Zone | null,
 ): Pick<RaisedSerial, "serial" | "file"> & { readonly obstacle: string } {
+  // The head is the store's record of the zone's serial and file. Its `file` is null if the store
+  // has nothing of the zone.
   const head = readZoneHead(reader, zoneScope(apex));
   const stored = { serial: head.serial, file: head.file ?? { digest: NO_FILE, serial: 0 } };
   if (zone === null) return { ...stored, obstacle: "" };
 
   const { zone: scanned, digest } = readZone({ apex, file: zone.file, steered: zone.steered });
+  // The file has errors. The stored serial can still be raised, if there is one.
   if (scanned === null) {
     return {
       ...stored,

@@ -44,6 +44,7 @@ type Owner = Pick<Stats, "uid" | "gid">;
 
 type Rights = Owner & Pick<Stats, "mode">;
 
+/** The rename of the member `name`, from its temporary path to its final one. */
 interface Move {
   readonly name: string;
   readonly from: string;
@@ -60,7 +61,11 @@ const KEY_FILE_RIGHTS: Rights = { uid: 0, gid: 0, mode: 0o600 };
 
 const isRoot = (): boolean => process.getuid?.() === 0;
 
-/** Returns the folder with the replaced files, and the owner that the state has in the backup. */
+/**
+ * Returns the folder with the replaced files (null if there were none), and the owner that the
+ * state has in the backup. `presentOwner` is the owner of the state folder on this machine; null if
+ * it is new.
+ */
 export async function unpackBackup(
   archive: string,
   { stateFolder, targets, digests, folders }: Placement,
@@ -82,8 +87,12 @@ export async function unpackBackup(
 
       const isState = member.area === "state";
       const from = isState ? join(aside, member.path) : `${to}.${ASIDE}`;
+      // The first file of the state shows which user the service had. The state comes first in the
+      // archive.
       if (isState) owner ??= member;
       const toLocalRights = (rights: Rights): Rights => translateOwner(rights, owner, presentOwner);
+      // A copy that systemd had made goes back to its original key file, which only root may read.
+      // The rights of systemd's folders do not apply there, hence the name "".
       const isCredential = name.startsWith(`outside${CREDENTIALS}`);
       if (isState) makeFolder(dirname(from), 0o700);
       else makeParents(isCredential ? "" : name, from, folders, toLocalRights);
@@ -106,7 +115,11 @@ export async function unpackBackup(
   }
 }
 
-/** Creates the missing folders above a file, with the rights that the backup has recorded. */
+/**
+ * Creates the missing folders above a file, the outermost first, with the rights that the backup
+ * has recorded. `name` is the file's name in the archive, by which `folders` is searched. A folder
+ * without a record gets the usual rights.
+ */
 function makeParents(
   name: string,
   file: string,
@@ -122,12 +135,13 @@ function makeParents(
   if (rights === undefined) return;
   const { uid, gid, mode } = toLocalRights(rights);
   if (isRoot()) chownSync(folder, uid, gid);
+  // The owner must be able to write files into it.
   chmodSync(folder, mode | 0o700);
 }
 
 /**
- * Maps the service's user and group in the backup to those on this machine, where they may have
- * other numbers. Root's files stay root's.
+ * Maps the service's user and group in the backup (`before`) to those on this machine (`present`),
+ * where they may have other numbers. Root's files (id 0) stay root's, and other owners stay too.
  */
 function translateOwner(rights: Rights, before: Owner | null, present: Owner | null): Rights {
   const translate = (id: keyof Owner): number =>
@@ -158,6 +172,10 @@ function checkStore(folder: string): void {
   }
 }
 
+/**
+ * Puts the new files in place, and keeps what they replace. Returns the folder with those files, or
+ * null if there were none.
+ */
 function replaceAll(stateFolder: string, moves: readonly Move[]): string | null {
   const time = new Date().toISOString().replace(/[-:]/g, "");
   const replaced = join(stateFolder, `${REPLACED}${time}`);
@@ -167,6 +185,8 @@ function replaceAll(stateFolder: string, moves: readonly Move[]): string | null 
     makeFolder(dirname(join(replaced, name)));
     return join(replaced, name);
   };
+  // Whether the file is part of the state that is moved aside as a whole below. Other files are
+  // copied, one by one.
   const isMoved = (file: string): boolean => isReplaced(relative(stateFolder, file).split("/")[0]!);
 
   // Copy first, because only this step needs room on the disk. The rest are renames.
@@ -207,6 +227,8 @@ export function giveToOwner(stateFolder: string, owner: Owner | null): void {
   chownSync(stateFolder, owner.uid, owner.gid);
   for (const entry of readdirSync(stateFolder, { withFileTypes: true })) {
     const { name } = entry;
+    // Only the server's own names are changed: those that a restore replaces or adds to. The folder
+    // may have other files too.
     if (isReplaced(name) || isKept(name)) give(join(stateFolder, name), entry.isDirectory());
   }
 }
