@@ -81,6 +81,7 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
   if (begun === null) return printUnreadable(context);
 
   const outcome = await waitForOutcome(context, begun.id, waitSecs * 1000 + SPARE_MS);
+  // A number is the exit code of a failure that is printed already.
   if (typeof outcome === "number") return outcome;
   if (context.json) terminal.out(jsonText(outcome));
 
@@ -96,7 +97,10 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
   return exitCodes.NEGATIVE;
 }
 
-/** A handover to the same version does not repeat the differences of the last upgrade. */
+/**
+ * Lists what the new version treats differently. `isComparing`: it has not found that out yet. A
+ * handover to the same version does not repeat the differences of the last upgrade.
+ */
 function listDifferences({ from, to, differences = [], isComparing }: UpgradeStatus): string[] {
   if (from === to) return [];
   if (!isComparing) return differences.map(describeDifference);
@@ -132,6 +136,7 @@ async function waitForOutcome(
     if (reply.kind === "document") {
       const status = (await context.actions.readers()).upgrade(reply.document);
       if (status?.id === id && status.state !== "running") {
+        // The upgrade has ended. Wait for the differences too, but only until the deadline.
         const isIncomplete = status.state === "done" && status.isComparing;
         if (!isIncomplete || performance.now() >= deadline) return status;
       }
@@ -139,6 +144,8 @@ async function waitForOutcome(
 
     if (performance.now() < deadline) continue;
     const reason = "the outcome of the upgrade is not known";
+    // At the deadline, report the last failure. If a server did answer, it knew of no end of this
+    // upgrade.
     return printRefusal(
       context,
       reply.kind === "document" ? { kind: "unreachable", reason } : reply,

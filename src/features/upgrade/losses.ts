@@ -31,6 +31,7 @@ import {
 import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
 import { type IndexedEndpoint, listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
 
+/** The parts of one sentence: `what`, then the names, then the remedy in brackets. */
 interface Loss {
   readonly what: string;
   /** Empty if there is no such loss. */
@@ -55,6 +56,7 @@ const NAMED_MAX = 10;
 
 type Finder = (host: Host, missing: readonly Ability[]) => readonly Loss[];
 
+/** For each ability, a function that lists what would be lost without it. */
 const FINDERS: Readonly<Record<Ability, Finder>> = {
   store: findStoredChanges,
   signing: ({ memory }) => [
@@ -73,12 +75,17 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
     const remedy = "replace these records with addresses";
     return [{ what: "the addresses of ALIAS records for", names: [...new Set(targets)], remedy }];
   },
+  /**
+   * The saved copy of a secondary zone may be a `base` with later differences, which such a program
+   * cannot read.
+   */
   differences({ configuration }) {
     const names = [...configuration.desired().zones]
       .filter((zone) => isSecondary(zone) && peekSavedZone(zone.file)?.file?.base)
       .map(({ apex }) => apex);
     return [{ what: "the latest transfers of", names, remedy: "run azimuth zone retransfer" }];
   },
+  /** Zones of the files that the API has deleted, or whose settings it has changed. */
   "exported-zones"({ configuration, storedZones }) {
     const { state } = configuration.state.loaded;
     const names = state.zones.flatMap(({ apex }) => {
@@ -116,6 +123,10 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
     const what = "the zonemd, allowUpdateForwarding or client certificates of";
     return [{ what, names, remedy: "remove these settings" }];
   },
+  /**
+   * A zone's lists may include those of `zoneDefaults`. It loses something if they expand
+   * differently without these defaults.
+   */
   "added-lists"({ configuration, storedZones }) {
     const { zones, zoneDefaults } = configuration.desired();
     const names = [...zones].flatMap(({ apex }) => {
@@ -127,13 +138,25 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
     const remedy = `write them instead of ${DEFAULTS} in the settings`;
     return [{ what: "the secondaries of zoneDefaults in", names, remedy }];
   },
+  /**
+   * Such a program serves each endpoint from its start, before a probe has passed. So all that are
+   * down are listed.
+   */
   health: (host) => [findLostVerdicts(host, () => true)],
+  /**
+   * Since 0.4.0 a CNAME target is probed with the `host` of its probe. A program without this
+   * ability probes it differently, and has no verdict for it. If "health" is missing too, that
+   * entry lists these endpoints.
+   */
   "target-host"(host, missing) {
     if (missing.includes("health")) return [];
     const { desired, targets } = servingConfiguration(host.loop.core);
+    // The hosts that probes name, without those that every version sends (`forceHost`).
     const hosts = new Set(
       desired.probes.flatMap((probe) => (probe.forceHost ? [] : probe.host || [])),
     );
+    // The endpoint is probed at looked-up addresses, has no host of its own, and one of its targets
+    // uses such a host.
     const isProbedWithProbeHost = ({ id, endpoint }: IndexedEndpoint): boolean =>
       endpoint.probeAddresses !== undefined &&
       endpoint.probe?.host === undefined &&
@@ -152,6 +175,7 @@ function findLostVerdicts({ loop }: Host, isLost: (endpoint: IndexedEndpoint) =>
   const { endpoints, verdicts } = servingConfiguration(loop.core);
   const down = listVisibleEndpoints(endpoints).filter((endpoint, i) => {
     const { status, v4, v6, downFor, forced } = verdicts[i] ?? {};
+    // Down counts as a whole, for one address family, or for some regions (`downFor`).
     return (
       !forced && ([status, v4, v6].includes("down") || downFor !== undefined) && isLost(endpoint)
     );

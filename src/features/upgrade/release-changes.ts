@@ -37,10 +37,12 @@ export interface Setting {
   readonly sourcesWithPlugin: readonly string[];
   /** Ids of maps whose file of latencies has lines that 0.4.0 read differently. */
   readonly mapsWithOtherLatencies: readonly string[];
+  /** The names that have a REFLECT record. It searches the table, so it runs on demand. */
   readonly listReflectOwners: () => readonly string[];
 }
 
 export interface ReleaseChange {
+  /** The release that made the change. */
   readonly since: string;
   /** The text that follows, for example, "since 0.4.0, ". */
   readonly change: string;
@@ -51,6 +53,7 @@ export interface ReleaseChange {
    * earlier one.
    */
   readonly reverts?: string;
+  /** A row has one of the following four tests, by what it concerns. */
   readonly concernsServer?: (setting: Setting) => boolean;
   readonly concernsEndpoint?: (
     endpoint: Endpoint,
@@ -284,6 +287,7 @@ export const RELEASE_CHANGES: readonly ReleaseChange[] = [
   },
 ];
 
+/** The maps that were made for the dynamic records of octoDNS, and have subnets. */
 const listDynamicMaps = remembered(({ maps }: DesiredState) => {
   const dynamic = maps.filter(
     ({ id, networks }) => id.startsWith("octodns-") && networks.length > 0,
@@ -291,6 +295,7 @@ const listDynamicMaps = remembered(({ maps }: DesiredState) => {
   return new Set(dynamic.map(({ id }) => id));
 });
 
+/** The POPs that earlier releases placed in another part of the world. */
 const listMovedPops = remembered(
   ({ pops }: DesiredState) =>
     new Set(pops.filter((pop) => hadOtherArea(pop, pop.country)).map(({ id }) => id)),
@@ -311,6 +316,10 @@ function hasFiles({ lookup }: DiscoverySource): boolean {
   return [lookup.tokenFile, lookup.ca, lookup.certificate].some(Boolean);
 }
 
+/**
+ * The endpoint has both addresses, is probed at these and not at another one, and the server sends
+ * a probe itself (the verdict does not come from outside).
+ */
 function isProbedInBothFamilies(
   { v4, v6, probeAddress }: Endpoint,
   probes: readonly Probe[],
@@ -323,10 +332,17 @@ function isProbedInBothFamilies(
   );
 }
 
+/**
+ * A CNAME target without any address or host of its own, so that its name is looked up for probes.
+ */
 function isLookedUpTarget({ target, host, v4, v6, probeAddress }: Endpoint): boolean {
   return target !== null && (host ?? v4 ?? v6 ?? probeAddress) === null;
 }
 
+/**
+ * The endpoint is such a target, and a probe with HTTP or TLS now sends another host than the
+ * target's name. With `forceHost` it always did.
+ */
 function getsHostOfProbe(endpoint: Endpoint, probes: readonly Probe[]): boolean {
   if (!isLookedUpTarget(endpoint) || endpoint.probe?.host !== undefined) return false;
   return probes
@@ -337,6 +353,7 @@ function getsHostOfProbe(endpoint: Endpoint, probes: readonly Probe[]): boolean 
 /** A cache, because thousands of policies may share a pool of thousands of endpoints. */
 const groupsByPool = new WeakMap<Pool, ReadonlyMap<string, readonly Endpoint[]>>();
 
+/** Whether a POP has 33 to 256 endpoints of this pool. */
 function hasMediumGroup(pool: Pool): boolean {
   // Standby endpoints form a group of their own.
   const groups =
@@ -349,7 +366,10 @@ function hasMediumGroup(pool: Pool): boolean {
 /** `NA/US/CA`, or a city there. */
 const STATE_CODE_PATH = /^[A-Z]{2}\/[A-Z]{2}\/[A-Z\d]{1,3}(\/|$)/;
 
-/** The `alias` of a region has the code only if the database lacks it. */
+/**
+ * Whether a `match` rule names a state by a code that the database lacks. Only then does the
+ * `alias` of a region have that code.
+ */
 function matchesByStateCode({ match }: Policy, regions: readonly Region[]): boolean {
   return match
     .filter(({ location }) => STATE_CODE_PATH.test(location))

@@ -32,6 +32,7 @@ import type { Setting } from "./release-changes.ts";
 export function readSetting(host: Host): Setting {
   const { core, publisher } = host.loop;
   const state = servingConfiguration(core).desired;
+  // Asks whether even the smallest change would be refused for lack of room.
   const anyGrowth = { growth: 1, copies: 0 };
 
   return {
@@ -58,10 +59,11 @@ export function readSetting(host: Host): Setting {
 const USUAL_WORK_SIZE = 128 * 1024 * 1024;
 
 /**
- * Uses this process's own size. Free memory would mislead, since the previous server may still be
- * running.
+ * Whether the memory limit leaves too little besides the reserve. It uses this process's own size.
+ * Free memory would mislead, since the previous server may still be running.
  */
 function isMemoryNearlyFull(): boolean {
+  // The ledger has the figures of the memory budget.
   const ledger = findLedger();
   if (ledger === null) return false;
 
@@ -75,12 +77,14 @@ function isMemoryNearlyFull(): boolean {
  */
 const SAMPLE_SIZE = 256 * 1024;
 
+/** The start of a file as text, up to the first zero byte. */
 function readSample(file: string): string {
   const [text = ""] = readFileStart(file, SAMPLE_SIZE).toString().split("\0", 1);
   return text;
 }
 
 export function listSourcesWithPlugin({ sources = [] }: DesiredState): string[] {
+  // A kubeconfig runs a program if it has the key `exec`, in YAML or JSON, outside a comment.
   const hasPlugin = (file: string): boolean => /^[^#\n]*\bexec"?\s*:/m.test(readSample(file));
   return sources
     .filter(({ lookup }) => lookup.kind === "kubernetes" && hasPlugin(lookup.kubeconfig))
@@ -94,7 +98,11 @@ export function listMapsWithOtherLatencies({ maps, pops }: DesiredState): string
     .map(({ id }) => id);
 }
 
-/** Release 0.4.0 ignored headers, and took the last number of a line as milliseconds. */
+/**
+ * Whether this release reads the file differently from 0.4.0, which ignored headers, and took the
+ * last number of a line as milliseconds. It does if the header names another unit. It also does if
+ * a line has several numbers, unless the header says that the latency is the last column.
+ */
 function hasOtherLatencies(text: string, pops: ReadonlySet<string>): boolean {
   let header: Header | null = null;
   for (const line of text.split(/[\r\n]+/)) {
@@ -122,6 +130,7 @@ function* listReflectOwners({ loop, memory: { table, control } }: Host): Generat
     const zone = sourceZone(table, currentRoot(control), nameFromText(apex)!);
     if (zone === null) continue;
 
+    // The zone with only those shards, and without its NSEC or NSEC3 records.
     const place = {
       ...zone,
       shardRefs: zone.shardRefs.filter(mayHaveReflect),
@@ -152,6 +161,7 @@ function listSignedChildren({ store, loop, memory }: Host): string[] {
       return false;
 
     const policy = findPolicy(apex);
+    // Azimuth leaves the DS alone if the policy names the parent's servers, or other providers.
     if (policy === null || policy.parents.length + policy.providers.length > 0) return false;
 
     const zone = sourceZone(memory.table, currentRoot(memory.control), nameFromText(parent.apex)!);
@@ -169,6 +179,7 @@ function findParentZone(state: DesiredState, name: Uint8Array): Zone | undefined
 function hasIpv6Address(): boolean {
   try {
     const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+    // A link-local address has a `scopeid`, and does not count.
     return addresses.some(
       ({ family, internal, scopeid }) => family === "IPv6" && !internal && !scopeid,
     );
