@@ -2,7 +2,8 @@
 /**
  * Imports the journal of one zone into the store. A journal is the file in which releases 0.1.0 and
  * 0.2.0 kept dynamic updates. Until the import it is served on top of the zone
- * (src/reconciler/compile/journal.ts).
+ * (src/reconciler/compile/journal.ts). Its `mark` identifies it by a digest, and is stored with the
+ * import. Its `rest` is the part that neither the store nor the zone file has yet.
  *
  * Invariants
  *   J1  The records, the serial, and the mark that the journal is imported are one transaction.
@@ -54,6 +55,7 @@ const OWNERS_AT_ONCE = 500;
 /** The context that the steps of this feature share. */
 export interface Takeover {
   readonly host: Host;
+  /** The files that list for the operator what could not be merged. */
   readonly unmerged: Unmerged;
   readonly isFollower: boolean;
   /** On a follower, by zone: the serial that the cluster has to exceed. */
@@ -75,6 +77,8 @@ export async function takeJournal(takeover: Takeover, apex: string): Promise<boo
   if (journal === undefined || host.loop.serving.ofZone(apex).kind !== "served") return false;
 
   const { mark, rest } = journal;
+  // With a `rest`, a follower compares it with the cluster, and any other server writes it to the
+  // store. If that gives false, the journal has to wait.
   if (
     rest !== null &&
     !(await (takeover.isFollower ? compareWithCluster : commitJournal)(takeover, mark, rest))
@@ -93,6 +97,7 @@ export async function takeJournal(takeover: Takeover, apex: string): Promise<boo
     { zone: apex, updates: mark.steps },
     "the journal of updates was imported into the store",
   );
+  // The zone is compiled again, without the journal.
   if (rest !== null)
     host.loop.feed({ kind: "files-changed", now: host.now(), zones: [apex], maps: [] });
   return true;
@@ -113,12 +118,16 @@ async function commitJournal(
   const revision = isShared ? (configuration.state.loaded.revision ?? 0) : undefined;
 
   const result = await store.commit(async (): Promise<Prepared<boolean>> => {
+    // A declined transaction carries the result: true if the journal is imported already, and false
+    // if it must be compared again.
     if (store.reader.get(markKey(apex, mark))?.value) return { declined: true };
     const isOutdated =
       loop.rows.served(apex)?.journal?.rest?.file.digest !== file.digest ||
       (isShared && revision !== (configuration.state.loaded.revision ?? 0));
     if (isOutdated) return { declined: false };
 
+    // `rows` are to be written, and `lost` has the changes that lose a conflict. On a single server
+    // the journal wins (J2).
     const { rows, lost } = await mergeInSlices(takeover, rest, !isShared);
     const comment = [
       `These RRsets of ${apex} were served here before the upgrade, or stored before its journal was read.`,
@@ -131,6 +140,7 @@ async function commitJournal(
     const writes = [
       putMark(apex, mark),
       ...rows.map((row) => putRRset(scope, row)),
+      /** The serial of a signed file cannot be changed. */
       ...(file.isSigned ? [] : createSerialWrites(takeover, rest, revision)),
     ];
     const reads = [{ scope, key: FILE_KEY }, ...owners];
@@ -155,6 +165,7 @@ function createSerialWrites(
   const { digest, serial } = rest.file;
   const served = laterSerial(rest.serial, computeServedSerial(head, rest.file));
 
+  // The store has nothing of the zone yet. A single server then keeps the serial that it serves.
   if (head.file === null) {
     const next = revision === undefined ? served : nextCount(served);
     return [putFile(scope, { digest, serial, revision }), putSerial(scope, next)];
@@ -179,13 +190,18 @@ async function compareWithCluster(
     readZoneHead(takeover.host.store.reader, zoneScope(apex)),
     rest.file,
   );
+  // Whether the cluster's serial is above the journal's. If not, this follower's report asks for
+  // that.
   const isSerialPassed = rest.file.isSigned || serialNewer(stored, rest.serial);
   if (!isSerialPassed) takeover.serials.set(apex, rest.serial);
 
   // The operator has given up these records by removing the file.
   if (takeover.shown.has(apex) && !takeover.unmerged.has(name)) return isSerialPassed;
+  // This `rest` is listed already, and its file is still there.
   if (takeover.shown.get(apex) === rest) return false;
 
+  // `rows` has the changes that the cluster lacks, and `lost` those that it contradicts. With
+  // `false` the cluster wins.
   const { rows, lost } = await mergeInSlices(takeover, rest, false);
   const lines = [
     ...(rows.length > 0 ? ["; Served here alone, until this file is removed:\n"] : []),
@@ -212,11 +228,13 @@ async function mergeInSlices(
 ): Promise<Merged> {
   const parts: Merged[] = [];
   for (const part of mergeJournal(host.store.reader, rest, journalWins)) {
+    // `push` returns the new length.
     if (parts.push(part) % OWNERS_AT_ONCE === 0) await turn();
   }
   return { rows: parts.flatMap(({ rows }) => rows), lost: parts.flatMap(({ lost }) => lost) };
 }
 
+/** The journal's file name, with the start of its digest in place of the extension. */
 function nameUnmergedFile(apex: string, { digest }: JournalMark): string {
   return basename(updatesPath("", apex)).replace(/jnl$/, digest.slice(0, 8));
 }

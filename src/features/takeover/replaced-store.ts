@@ -89,9 +89,11 @@ const HANDLED_SCOPES: readonly string[] = [
 export async function takeStore(takeover: Takeover, name: string): Promise<boolean> {
   const { host } = takeover;
   const old = openStoreReader(host.stateFolder, name);
+  // The lines for the operator. All steps add to this list.
   const lost: string[] = [];
   try {
     const [before, now] = [old.head(), host.store.reader.head()];
+    // `resets` counts how often a store was replaced by a copy.
     const isSameStore = before.resets === now.resets && before.digest === now.digest;
     if (isSameStore) return false;
 
@@ -111,6 +113,7 @@ export async function takeStore(takeover: Takeover, name: string): Promise<boole
     old.close();
   }
 
+  // The database, and SQLite's two files beside it.
   for (const suffix of ["", "-wal", "-shm"])
     rmSync(join(host.stateFolder, name + suffix), { force: true });
   host.log.info(
@@ -120,6 +123,11 @@ export async function takeStore(takeover: Takeover, name: string): Promise<boole
   return true;
 }
 
+/**
+ * Merges tokens, keys, zones, steering, catalogs and then all other scopes. Each `commitMergeStep`
+ * is one transaction. `noteLost` lists a row of the old store only if the cluster does not have the
+ * same afterwards.
+ */
 async function mergeAllRows(merging: Merge): Promise<void> {
   const { host, old, loaded, isFollower } = merging;
   const read = () => readStoredConfiguration(host.data.configFile, loaded, host.store.reader);
@@ -131,6 +139,7 @@ async function mergeAllRows(merging: Merge): Promise<void> {
   await takeKeys(merging);
   await takeZones(merging, read().state);
 
+  // Read the configuration again, now with the zones that were just copied.
   const { state, merged } = read();
   for (const { apex } of host.configuration.state.loaded.state.zones) {
     if (!findZoneByApex(state, apex))
@@ -147,7 +156,9 @@ async function mergeAllRows(merging: Merge): Promise<void> {
     if (!isOfZoneOrKey && !HANDLED_SCOPES.includes(scope)) await takeOtherScope(merging, scope);
   }
 
-  // A follower cannot raise serials. Its reports ask the cluster to do so, and it waits for that.
+  // A follower cannot raise serials. Its reports ask the cluster to raise those in `serials`, and
+  // it waits for that. It waits only while the hold lasts, during which a joining server keeps
+  // serving its former table.
   while (merging.serials.size > 0 && host.joining.isHolding())
     await pause(100, null, { ref: false });
 }
@@ -210,12 +221,16 @@ async function takeSteering(merging: Merge, state: DesiredState): Promise<void> 
   if (oldRows.size === 0) return;
   const context = createCombineContext(host.data.configFile, () => loaded.node);
 
-  // If the old store was once that of the cluster, a row that the cluster has deleted may be this very row.
+  // Whether the old row of this key must not be written. A follower writes none. If the old store
+  // was once that of the cluster (it has a `position` in its log), a row that the cluster has or
+  // has deleted may be this very row.
   const isClosed = (key: string): boolean =>
     merging.isFollower ||
     (old.head().position > 0 && reader.get({ scope: STEERING_SCOPE, key }) !== null);
 
   let lost: readonly string[] = [];
+  // Computes the writes, and sets `lost` to the keys that cannot be merged. A follower needs only
+  // those.
   const prepare = () => {
     const overrides = readOverrides(reader);
     const merged = mergeSteering(viewOfFiles(state), overrides, revision, context);
@@ -240,11 +255,13 @@ async function takeCatalogs(merging: Merge, state: DesiredState): Promise<void> 
     const step = producer.next(reader);
     return typeof step === "string" ? NO_STEP : step;
   };
+  // The producer returns a step to write, "more" if it needs another call first, or "done".
   for (let next = producer.next(reader); next !== "done"; next = producer.next(reader)) {
-    // `write` may repeat a step after a conflict, so it prepares the step anew each time.
+    // `commitMergeStep` may repeat a step after a conflict, so the step is prepared anew each time.
     await (next === "more" ? turn() : commitMergeStep(merging, prepareNextStep));
   }
 
+  // Raise each catalog's serial to follow the one that this server has served.
   for (const { key } of merging.old.list(CATALOGS_SCOPE)) {
     await commitMergeStep(merging, () => ({
       reads: [],

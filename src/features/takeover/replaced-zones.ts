@@ -47,9 +47,12 @@ export async function takeZones(merging: Merge, state: DesiredState): Promise<vo
     for (const scope of old.scopes(ZONE_SCOPES)) {
       const apex = apexOfScope(scope) ?? "";
       const isCatalog = (catalogs.get(apex)?.phase ?? "removed") !== "removed";
+      // Skip the zones that were copied whole, the produced catalogs, which have a step of their
+      // own, and zones without stored records.
       if (copied.has(apex) || isCatalog || readZoneHead(old, scope).file === null) continue;
 
       const zone = findZoneByApex(state, apex);
+      // The cluster is not the primary of this zone, so all its changes are only listed.
       if (zone === undefined || !isPrimary(zone)) {
         for (const row of readRRsetRows(old, scope)) merging.lost.push(formatUnmergedRRset(row));
         await turn();
@@ -63,6 +66,7 @@ export async function takeZones(merging: Merge, state: DesiredState): Promise<vo
         apex,
         await runInPool(pool, "replacedRows", job, `the merge of ${apex}`),
       );
+      // Progress extends the time for which this server keeps serving its former table.
       host.joining.progressed();
     }
   } finally {
@@ -76,11 +80,12 @@ export async function takeZones(merging: Merge, state: DesiredState): Promise<vo
  */
 async function copyZones(merging: Merge, state: DesiredState): Promise<ReadonlySet<string>> {
   const { reader } = merging.host.store;
+  // A store has a `position` in the log of a cluster only if it was once that cluster's.
   const hasCommonPast = merging.old.head().position > 0;
   const copied = new Set<string>();
 
-  // If the old store was once that of the cluster, a row that the cluster has deleted must not
-  // return.
+  // Whether the row may be written: the cluster never had it, or has deleted it (`value` null). If
+  // the old store was once that of the cluster, a deleted row must not return.
   const isFree = (row: LiveRow): boolean => {
     const present = reader.get(row);
     return present === null || (present.value === null && !hasCommonPast);
@@ -93,7 +98,7 @@ async function copyZones(merging: Merge, state: DesiredState): Promise<ReadonlyS
         findZoneByApex(state, apex) || state.catalogs?.some((catalog) => catalog.apex === apex);
       const isZone = decodeStoredZone(value).settings !== null;
       // A row with settings defines a zone, which must not exist yet. A row without them belongs to
-      // a zone that must exist.
+      // a zone that must exist. So `isZone` and `exists` must differ.
       if (merging.isFollower || !isFree(row) || isZone === Boolean(exists)) {
         noteLost(merging, scope, apex);
         continue;
@@ -128,6 +133,7 @@ function* generateCopyWrites({ host, old }: Merge, apex: string): Generator<read
 
   const oldHead = readZoneHead(old, zoneScope(apex));
   for (const scope of [zoneScope(apex), notesScope(apex)]) {
+    // Copy the rows in pages, until one is not full. The serial is left out, and written last.
     for (let after = "", size = PAGE_ROWS; size === PAGE_ROWS; ) {
       const page = old.list(scope, "", { after, limit: PAGE_ROWS });
       for (const { key, value } of page) {
@@ -139,6 +145,7 @@ function* generateCopyWrites({ host, old }: Merge, apex: string): Generator<read
   }
 
   if (oldHead.file === null) return;
+  // The last serial of a deleted zone of this name in the cluster.
   const last = reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.value;
   const serial = last
     ? laterSerial(oldHead.serial, nextCount(decodeCounter(last)))
@@ -146,6 +153,12 @@ function* generateCopyWrites({ host, old }: Merge, apex: string): Generator<read
   yield [putSerial(zoneScope(apex), serial)];
 }
 
+/**
+ * Writes the changed RRsets of a zone that both stores have. `owners` has the rows to write,
+ * grouped by name, and `lost` those that conflict. `served` is the zone's file in the cluster, or
+ * null if that is signed and takes no rows. `base` is the version of the store that they were
+ * compared with.
+ */
 async function takeRecords(
   merging: Merge,
   apex: string,
@@ -158,6 +171,7 @@ async function takeRecords(
   for (const row of merging.isFollower ? [...lost, ...owners.flat()] : lost)
     merging.lost.push(formatUnmergedRRset(row));
   if (served === null) return;
+  // A follower cannot write, so it asks the cluster for a higher serial.
   if (merging.isFollower) {
     if (!serialNewer(served.serial, oldSerial)) merging.serials.set(apex, oldSerial);
     return;
@@ -167,6 +181,7 @@ async function takeRecords(
   // records.
   await commitMergeStep(merging, () => {
     const { file, serial } = readZoneHead(merging.host.store.reader, scope);
+    // If the store has nothing of the zone yet, it needs the row of the file first.
     const first =
       file === null ? [putFile(scope, { ...served, revision: merging.loaded.revision })] : [];
     const next = laterSerial(file === null ? served.serial : serial, nextCount(oldSerial));

@@ -2,7 +2,8 @@
 /**
  * The service that imports changes into the store that were kept elsewhere: the journals of
  * releases 0.1.0 and 0.2.0, and the store that a server had before it joined a cluster. It retries
- * until all are imported. Most servers have neither, and load none of that code.
+ * until all are imported. Most servers have neither, and load none of that code. While a server
+ * joins, it "holds": it keeps serving its former table until its old store is merged.
  */
 
 import { existsSync } from "node:fs";
@@ -29,14 +30,18 @@ const RAISE_MAX = 1_000_000;
 export const service = defineService("takeover", (host): Service => {
   const { cluster = null } = host.data.node;
   const isFollower = cluster !== null && "follow" in cluster;
+  // The files that list for the operator what could not be merged.
   const unmerged = openUnmerged(host.stateFolder, host.log);
   const takeover: Takeover = { host, unmerged, isFollower, serials: new Map(), shown: new Map() };
 
   const journals = findJournals(host.stateFolder);
+  // The file names of the old stores that are not merged yet.
   let stores = cluster === null ? [] : listReplacedStores(host.stateFolder);
   /** While an upgrade is on trial, the old program may resume, and then needs its journals. */
   let isOnTrial = true;
+  // Infinite while an attempt runs.
   let nextTryAt = 0;
+  // Why the last attempt has failed; "" if it has not.
   let trouble = "";
 
   const warnings = (): readonly string[] => [
@@ -49,6 +54,7 @@ export const service = defineService("takeover", (host): Service => {
   const takeAll = async (): Promise<void> => {
     if (!host.joining.isHolding()) await takeJournals(takeover, journals);
     for (const name of stores) {
+      // False: the cluster's store has not replaced this one yet. A later tick tries again.
       if (!(await (await import("./replaced-store.ts")).takeStore(takeover, name))) return;
       stores = stores.filter((other) => other !== name);
     }
@@ -71,6 +77,7 @@ export const service = defineService("takeover", (host): Service => {
         for (const zoneSerial of command.serials) raiseSerialForFollower(host, zoneSerial);
     },
     onStore(changes) {
+      // Null means that anything may have changed, as when the store was replaced by a copy.
       if (changes === null && cluster !== null) stores = listReplacedStores(host.stateFolder);
     },
     tick() {
@@ -78,6 +85,8 @@ export const service = defineService("takeover", (host): Service => {
       const isHolding = host.joining.isHolding();
       if (isHolding) stores = listReplacedStores(host.stateFolder);
       if (isOnTrial || journals.size + stores.length === 0 || performance.now() < nextTryAt) return;
+      // An import needs a configuration in force, except during a hold, which itself waits for the
+      // merge.
       if (!host.configuration.state.isConfigured && !isHolding) return;
 
       nextTryAt = Number.POSITIVE_INFINITY;
@@ -102,6 +111,8 @@ async function takeJournals(
 ): Promise<void> {
   const { loop, stateFolder } = takeover.host;
   const due = [...journals].flatMap(([path, named]) => {
+    // `named` is null if the zone cannot be told from the file's name. Then the zone whose journal
+    // has this path is searched.
     const apex =
       named ??
       [...loop.core.zones.keys()].find((candidate) => updatesPath(stateFolder, candidate) === path);
@@ -131,6 +142,8 @@ async function takeJournals(
  */
 function reportAwaitedSerials({ host, serials }: Takeover): { serials?: ZoneSerial[] } {
   for (const [zone, serial] of serials) {
+    // During a hold the table still has this server's own serial, so the cluster's is read from the
+    // store.
     const clusterSerial = host.joining.isHolding()
       ? readStoredSerial(host, zone)
       : host.loop.core.zones.get(zone)?.serial;
@@ -156,7 +169,10 @@ function readStoredSerial({ store }: Host, zone: string): number | undefined {
  */
 function raiseSerialForFollower({ loop, transfer }: Host, { zone, serial }: ZoneSerial): void {
   const served = loop.core.zones.get(zone)?.serial ?? null;
+  // Do nothing if the zone is not served, is ahead already, or would rise by too much. `>>> 0`
+  // gives the distance modulo 2^32.
   if (served === null || serialNewer(served, serial) || (serial - served) >>> 0 > RAISE_MAX) return;
   const by = "the journal of a follower";
+  // An empty change, which only raises the serial.
   void transfer.change(zone, { serial: null, sets: [], records: [], by, serialAbove: serial });
 }
