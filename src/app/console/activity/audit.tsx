@@ -23,6 +23,7 @@ import {
 import { useLog } from "./log.ts";
 
 const ENTRIES_PER_REQUEST = 200;
+/** The values of an entry's `from` that are no network address. */
 const LOCAL_ORIGINS = ["control socket", "command line"];
 
 const RESULTS = [
@@ -34,7 +35,10 @@ export function Audit() {
   const [find, setFind] = useQuery("find");
   const [who, setWho] = useQuery("who");
   const [result, setResult] = useQuery("result");
+  // Empty if no filter is set. As the `key` of the list, it resets the list when a filter changes.
   const filter = find + who + result;
+  // `after` and `before` build the queries for the entries that are newer and older than a given
+  // one.
   const log = useLog<Entry>({
     route: "audit",
     filter: { find, who, result },
@@ -47,7 +51,7 @@ export function Audit() {
   const rows = useMemo(() => groupRepeatedEntries(log.data ?? []), [log.data]);
 
   // Remembers every user seen so far, so that filtering by one user does not remove the others from
-  // the list.
+  // the list. `add` returns the set itself. The user "" stands for no filter.
   const seenUsers = useRef(new Set<string>()).current.add(who);
   for (const entry of log.data ?? []) seenUsers.add(entry.who);
   const choices = [...seenUsers.add("")]
@@ -81,12 +85,16 @@ export function Audit() {
 
 /** Builds the row for a group of repeated entries. `entries` are newest first. */
 function describeEntries(entries: readonly Entry[]): Line {
+  // The newest entry stands for the group.
   const [entry] = entries as readonly [Entry];
   const { at, who, from, follower, detail, parameters } = entry;
   const title = describeAuditEntry(entry);
   const origin = LOCAL_ORIGINS.includes(from) ? `on the ${from}` : `from ${from}`;
 
   return {
+    /**
+     * The oldest entry gives the key, which so stays the same when newer entries join the group.
+     */
     key: entries.at(-1)!.id!,
     at,
     tone: hasFailed(entry) ? "bad" : "",

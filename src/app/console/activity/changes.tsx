@@ -46,6 +46,7 @@ export function Changes() {
   const [find, setFind] = useQuery("find");
   const [kind, setKind] = useQuery("kind");
   const [show, setShow] = useQuery("show");
+  // Empty if no filter is set. As the `key` of the list, it resets the list when a filter changes.
   const filter = find + kind + show;
   const log = useLog<Change>({
     route: "transitions",
@@ -53,14 +54,18 @@ export function Changes() {
     // The filters run in the browser, so they need all changes that the server keeps.
     limit: filter === "" ? FIRST_REQUEST_LIMIT : LIMIT_MAX,
     keyOf: ({ sequence }) => String(sequence),
-    // A server that was killed loses its last entries and reuses their sequence numbers. To detect
-    // that, the last known entry is requested again and compared.
+    // `after` builds the query for newer entries. A server that was killed loses its last entries
+    // and reuses their sequence numbers. To detect that, the last known entry is requested again,
+    // and `fits` compares it. If it differs, the log is read afresh.
     after: ({ sequence }) => ({ after: sequence - 1 }),
     fits: ({ sequence, atMs }, [first]) => first?.sequence === sequence && first.atMs === atMs,
+    /** To get older entries, the whole log is read. */
     before: () => ({ limit: LIMIT_MAX }),
   });
 
   const groups = useMemo(() => groupChangesByCause(log.data ?? []), [log.data]);
+  // "Problems only" and the search keep or drop whole groups. The kind filters the changes within
+  // each group.
   const rows = groups
     .filter((group) => (show === "" || isProblem(group)) && (find === "" || hasWords(group, find)))
     .map((group) => (kind === "" ? group : group.filter((change) => change.kind === kind)))
@@ -129,7 +134,10 @@ const COLUMNS: readonly Column<Change>[] = [
 /** The subject of a change, as a link if the console has a page for it. */
 function Subject({ change }: { change: Change }) {
   const { kind, id } = findChangeSubject(change);
+  // The subject of a DNSSEC change is a zone if it ends in a dot.
   const isZoneSigning = kind === "dnssec" && id.endsWith(".");
+  // The first argument is a kind of trouble: "signing" leads to the zone's DNSSEC tab, and "" to
+  // the subject's usual page.
   const place = isZoneSigning
     ? findSubjectPage("signing", { kind: "zone", id })
     : findSubjectPage("", { kind, id });

@@ -87,7 +87,11 @@ const KIND_NOUNS: Readonly<Record<string, string>> = {
 
 /** Returns the title of an entry, such as "Delete the zone example.com". */
 export function describeAuditEntry({ operation, parameters }: Entry): string {
+  // An operation of the PowerDNS API has a prefix: `powerdns.createZone` gives the dialect
+  // "powerdns" and the name "createZone". Other operations have no dialect.
   const [, dialect, name = operation] = /^(powerdns)\.(.*)$/.exec(operation) ?? [];
+  // The values for the placeholders of the title. The PowerDNS API gives the zone as `id` or
+  // `name`.
   const values: Record<string, string | undefined> = {
     ...(dialect && { zone: parameters["id"] ?? parameters["name"] }),
     ...parameters,
@@ -108,6 +112,7 @@ export function describeAuditEntry({ operation, parameters }: Entry): string {
 
 export const hasFailed = ({ status }: Entry): boolean => status >= 400;
 
+/** By HTTP status. */
 const RESULTS: Readonly<Record<number, string>> = {
   401: "not allowed",
   403: "not allowed",
@@ -149,6 +154,8 @@ export function groupRepeatedEntries(entries: readonly Entry[]): readonly (reado
     // Only adjacent entries are grouped, or the order of a drain and its end would be lost. Health
     // reports are exempt, because they arrive between all other entries.
     const isAdjacent = group === groups.at(-1) || entry.operation === "sendVerdicts";
+    // Either the entry joins the group, or it starts a new one, which becomes the latest of its
+    // key.
     if (isNear && isAdjacent) group.push(entry);
     else groups.push(latestGroupByKey.set(key, [entry]).get(key)!);
   }

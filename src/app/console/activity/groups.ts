@@ -2,7 +2,9 @@
 /**
  * Groups state transitions ("changes") that probably have one cause, such as the failures of all
  * endpoints of a POP, and writes a headline for each group. The tab "Changes of state" shows one
- * row for each group. The cause is inferred from the kinds, order and times of the changes.
+ * row for each group. The cause is inferred from the kinds, order and times of the changes. A
+ * "step" is the changes that steering records at one moment: those of endpoints, and then their
+ * effects on POPs, pools and policies. A group has one or more steps.
  */
 import type { TransitionDocument as Change } from "../../../state/documents/documents.ts";
 import { numberText, type Tone } from "../parts/words.ts";
@@ -34,6 +36,9 @@ function splitIntoSteps(changes: readonly Change[]): readonly Group[] {
   const steps: Change[][] = [];
   for (const change of changes) {
     const last = steps.at(-1)?.at(-1);
+    // A step begins after a pause, with an operator's command, or with an endpoint that follows the
+    // effects (POP, pool, policy) of the previous step. Adjacent forced changes to the same state
+    // are one command.
     const isNewCommand =
       change.kind === "forced" && (last?.kind !== "forced" || last.to !== change.to);
     const isNewRound =
@@ -51,19 +56,27 @@ function splitIntoSteps(changes: readonly Change[]): readonly Group[] {
  */
 function continuesGroup(group: Group, step: Group): boolean {
   const [first, next] = [group[0]!, step[0]!];
+  // An operator's command, or a long pause, always starts a new group.
   if (next.kind === "forced" || next.atMs - group.at(-1)!.atMs > POP_MS) return false;
+  // A step without endpoints is a late effect of the group, if it follows within a second.
   if (next.kind !== "endpoint") return next.atMs - group.at(-1)!.atMs <= 10 * STEP_MS;
+  // Endpoints only join a group that began with an endpoint going to the same state.
   if (first.kind !== "endpoint" || first.to !== next.to) return false;
 
+  // The latest state of each POP that has changed in the group.
   const popStates = new Map(filterByKind(group, "pop").map(({ subject, to }) => [subject, to]));
   const popChanges = filterByKind(step, "pop");
 
   // At a start, and in an outage of many POPs, the changes of the machines of different POPs are
-  // interleaved.
+  // interleaved. So while the group is such a start, or has a POP that is still degraded, the same
+  // change joins it from any POP.
   const isUnfinished = first.from === "unknown" || [...popStates.values()].includes("degraded");
   const isAlike = first.from === next.from && next.atMs - group.at(-1)!.atMs <= TOGETHER_MS;
   if (isUnfinished && isAlike) return true;
 
+  // Otherwise the step joins if no POP of the group has changed yet. If one has, a step that
+  // changes no POP joins while a POP is degraded, and any other step joins if it changes only POPs
+  // of the group.
   if (popChanges.length === 0)
     return popStates.size === 0 || [...popStates.values()].includes("degraded");
   return popStates.size === 0 || popChanges.every(({ subject }) => popStates.has(subject));
@@ -83,6 +96,7 @@ export function groupChangesByCause(changes: readonly Change[]): readonly Group[
   for (const change of changes.filter(({ kind }) => !STEERING_KINDS.has(kind))) {
     const key = `${change.kind} ${stripSerial(change.to)}`;
     const last = latestGroupByKey.get(key);
+    // Either the change joins the last group of its key, or it starts a new one.
     if (last !== undefined && change.atMs - last.at(-1)!.atMs <= SAME_MS) last.push(change);
     else groups.push(latestGroupByKey.set(key, [change]).get(key)!);
   }
@@ -99,12 +113,20 @@ const TONES: readonly (readonly [Tone, RegExp])[] = [
   ["good", /^(up|normal|loaded|ok|running|announced|believed|trusted|100 %)$/],
 ];
 
-/** Returns the colour of a change. A state that an operator has forced is neutral. */
+/**
+ * Returns the colour of a change. A state that an operator has forced is neutral, but "damaged" is
+ * not.
+ */
 export function toneOfChange({ kind, to }: Change): Tone {
   if (kind === "forced" && to !== "damaged") return "";
   return TONES.find(([, words]) => words.test(stripSerial(to)))?.[0] ?? "";
 }
 
+/**
+ * Whether "Problems only" shows a group. One that an operator began counts only if it has
+ * "all-down" or "damaged". Any other counts if its headline is a warning, or if any of its changes
+ * is bad.
+ */
 export function isProblem(group: Group): boolean {
   if (group[0]!.kind === "forced") {
     return group.some((change) => change.to === "all-down" || change.to === "damaged");
@@ -139,10 +161,12 @@ export const NOUNS: Readonly<Record<string, readonly [string, string]>> = {
  */
 export function findChangeSubject({ kind, subject: id }: Change): { kind: string; id: string } {
   if (kind !== "forced") return { kind, id };
+  // The subject of a forced state is `pop:fra`, `pool:web`, or `web/a` for an endpoint.
   const [, scope, idInScope = id] = /^(pop|pool):(.*)$/s.exec(id) ?? [];
   return { kind: scope ?? (id.includes("/") ? "endpoint" : kind), id: idInScope };
 }
 
+/** Matches the dot that ends a name, but not the root ".". */
 const FINAL_DOT = /(?<=.)\.$/;
 
 export function subjectText(change: Change): string {
@@ -170,6 +194,7 @@ export interface Headline {
 }
 
 const WORST_FIRST: readonly Tone[] = ["bad", "warn", "", "good"];
+/** The most subjects, causes or other POPs that a headline names. */
 const NAMED_MAX = 3;
 
 /**
@@ -181,6 +206,7 @@ export function buildGroupHeadline(group: Group): Headline {
   const kind =
     ["forced", "pop"].find((candidate) => filterByKind(group, candidate).length > 0) ??
     group[0]!.kind;
+  // The last change of each subject: in the map, a later one replaces an earlier one.
   const finalChanges = [
     ...new Map(filterByKind(group, kind).map((change) => [change.subject, change])).values(),
   ];
@@ -195,16 +221,21 @@ export function buildGroupHeadline(group: Group): Headline {
     equallyBad.length > NAMED_MAX ? ` and ${numberText(equallyBad.length - NAMED_MAX)} more` : "";
   const noun = NOUNS[findChangeSubject(worst).kind]?.[1] ?? kind;
 
+  // A headline about POPs also gives the reasons of their endpoints, and the POPs that ended in
+  // another state.
   const causes = new Set(filterByKind(group, "endpoint").map(({ reason }) => reason));
   const cause = kind === "pop" ? [...causes].filter(Boolean).slice(0, NAMED_MAX).join(", ") : "";
   const otherPops = kind === "pop" ? finalChanges.filter(({ to }) => to !== worst.to) : [];
   const isPolicyDown =
     filterByKind(group, "policy").filter(({ to }) => to === "all-down").length > 0 &&
     kind !== "policy";
+  // For a single zone, "loaded 7" gives "serial 7". Otherwise it is false.
   const serial =
     equallyBad.length === 1 &&
     stripSerial(worst.to) !== worst.to &&
     worst.to.replace(/^[a-z]+/, "serial");
+  // Empty and false parts are dropped below. With several POPs, the endpoints' `cause` replaces the
+  // reason of the worst one.
   const reasons = [
     serial,
     equallyBad.length === 1 || !cause ? worst.reason : "",
