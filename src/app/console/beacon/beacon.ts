@@ -26,6 +26,11 @@ const START_DELAY_MS = 1000;
 /** The event of a violated policy may come after the request has failed. */
 const VIOLATION_MS = 250;
 
+/**
+ * The `data-` attributes. `pops` lists `id=URL` pairs, separated by spaces. With `url`, a URL that
+ * contains `{pop}`, further POPs are fetched from `targets`. The report goes to `send`. `share` is
+ * the fraction of page views that measure. `resolver` is the domain of the unique name.
+ */
 const {
   pops = "",
   url: template = "",
@@ -51,6 +56,7 @@ async function measureLatency(url: string): Promise<number> {
     if (i > 0) shortestMs = Math.min(shortestMs, performance.now() - startMs);
   }
 
+  // Rounded to 0.1 ms, and never 0.
   return Math.max(0.1, Math.round(shortestMs * 10) / 10);
 }
 
@@ -110,6 +116,8 @@ function watchPolicy(): (url: string) => boolean {
   addEventListener(
     "securitypolicyviolation",
     ({ blockedURI, disposition, effectiveDirective }) => {
+      // The disposition "report" blocks nothing, and `connect-src` is the directive that governs
+      // `fetch`.
       if (disposition !== "report" && effectiveDirective === "connect-src")
         blockedOrigins.add(findOrigin(blockedURI));
     },
@@ -141,10 +149,12 @@ async function fetchTargets(): Promise<[string, string][]> {
 }
 
 async function measureAndReport(): Promise<void> {
+  // Without `data-failures` the page always counts as disturbed, so that no failures are reported.
   const wasUndisturbed = failures === undefined || failures === "false" ? () => false : watchPage();
   const isBlocked = watchPolicy();
   const nameLookup = lookUpUniqueName();
 
+  // Each pair is split at its first "=", because the URL may contain more.
   const listedPops = pops
     .split(/\s+/)
     .filter((pair) => pair !== "")
@@ -164,6 +174,8 @@ async function measureAndReport(): Promise<void> {
   if (missed.length > 0) await new Promise((resolve) => setTimeout(resolve, VIOLATION_MS));
   const blocked = missed.filter(([, url]) => isBlocked(url)).map(([pop]) => pop);
   const failed = missed.filter(([, url]) => !isBlocked(url)).map(([pop]) => pop);
+  // Failures are reported only if the page was undisturbed and some POP answered. Otherwise the
+  // fault may be the browser's.
   const reachability = wasUndisturbed() && latencies.length > 0 ? { failed } : undefined;
 
   const name = await nameLookup;
