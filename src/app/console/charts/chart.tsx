@@ -22,7 +22,9 @@ import {
 export interface Timeline {
   /** UNIX times in seconds, ascending. */
   readonly times: readonly number[];
+  /** The seconds between two of `times`. */
   readonly stepSecs: number;
+  /** The visible part of the time axis. */
   readonly range: Range;
   readonly marks: readonly Mark[];
   /** The time under the pointer, and the title of the chart that the pointer is in. */
@@ -47,6 +49,9 @@ export interface ChartProps {
 }
 
 const EVENTS_SHOWN_MAX = 5;
+/**
+ * The margins of the plot as a CSS style, so that `Surface` covers exactly the area of the lines.
+ */
 const INSET = Object.fromEntries(
   Object.entries(MARGINS).map(([side, size]) => [side, `${size}px`]),
 );
@@ -64,13 +69,16 @@ function findNearestPlace(times: readonly number[], places: readonly number[], s
 export function Chart({ title, timeline, series, text, empty, isLogarithmic }: ChartProps) {
   const { times, range, marks, cursor, stepSecs } = timeline;
   const id = useId();
-  const [clickedName, choose] = useState("");
+  const [clickedName, setClickedName] = useState("");
+  // A click in the legend isolates a series: only that one is drawn. "" draws all, as does a name
+  // that no longer exists.
   const isolatedName = series.some(({ name }) => name === clickedName) ? clickedName : "";
   const shown = useMemo(
     () => series.filter(({ name }) => isolatedName === "" || name === isolatedName),
     [series, isolatedName],
   );
 
+  // `places` are those within the visible range. `summary` is "" if none of them has a value.
   const { places, scale, summary } = useMemo(() => {
     const places = listIndexesInRange(times, range);
     const visibleValues = shown.flatMap(({ values }) => places.flatMap((i) => values[i] ?? []));
@@ -81,6 +89,8 @@ export function Chart({ title, timeline, series, text, empty, isLogarithmic }: C
     };
   }, [shown, times, range.from, range.to]);
 
+  // The place whose values are shown: the one at the cursor, or else the last visible one. -1 if
+  // none is visible.
   const place = findNearestPlace(times, places, cursor?.atSecs ?? range.to);
   const atSecs = times[place] ?? range.to;
   const valueText = ({ values }: Series): string => {
@@ -128,7 +138,7 @@ export function Chart({ title, timeline, series, text, empty, isLogarithmic }: C
           )}
         </Surface>
       </div>
-      <Legend series={series} alone={isolatedName} choose={choose} valueText={valueText} />
+      <Legend series={series} alone={isolatedName} choose={setClickedName} valueText={valueText} />
     </figure>
   );
 }
@@ -154,8 +164,11 @@ function summariseSeries(
 }
 
 interface SurfaceProps extends Pick<ChartProps, "title" | "timeline"> {
+  /** The visible places. */
   readonly places: readonly number[];
+  /** The place whose values are shown; -1 if there is none. */
   readonly place: number;
+  /** The time, values and events at `place`, for screen readers. */
   readonly valueText: string;
   readonly children: ComponentChildren;
 }
@@ -166,9 +179,11 @@ interface SurfaceProps extends Pick<ChartProps, "title" | "timeline"> {
  */
 function Surface({ title, timeline, places, place, valueText, children }: SurfaceProps) {
   const { range, cursor, point, zoom, stepSecs } = timeline;
+  // The time at which a drag began, in UNIX seconds; null without a drag.
   const [draggedFrom, setDraggedFrom] = useState<number | null>(null);
 
-  const pointAt = (event: PointerEvent): number => {
+  // Moves the cursor to the pointer, and returns the time there.
+  const moveCursorToPointer = (event: PointerEvent): number => {
     const { left, width } = (event.currentTarget as Element).getBoundingClientRect();
     const fraction = Math.min(1, Math.max(0, (event.clientX - left) / width));
     const atSecs = range.from + fraction * (range.to - range.from);
@@ -191,14 +206,15 @@ function Surface({ title, timeline, places, place, valueText, children }: Surfac
       aria-valuemax={places.at(-1) ?? 0}
       aria-valuenow={Math.max(0, place)}
       aria-valuetext={valueText}
-      onPointerMove={pointAt}
+      onPointerMove={moveCursorToPointer}
       onPointerDown={(event) => {
-        const atSecs = pointAt(event);
+        const atSecs = moveCursorToPointer(event);
         if (event.pointerType !== "mouse" || event.button !== 0) return;
         event.currentTarget.setPointerCapture(event.pointerId);
         setDraggedFrom(atSecs);
       }}
       onPointerUp={() => {
+        // A drag over at most 2 % of the width, or two steps, does not zoom.
         if (dragged && draggedFraction > 0.02 && dragged.to - dragged.from > 2 * stepSecs)
           zoom(dragged);
         setDraggedFrom(null);
@@ -248,6 +264,8 @@ function handleChartKey(
     PageDown: marks.find(({ atSecs }) => atSecs > cursorSecs)?.atSecs ?? cursorSecs,
   };
 
+  // A key that the chart does not use returns early, and keeps its default action. "+" halves the
+  // range around the cursor, as long as it spans more than 8 steps.
   const atSecs = targetSecsByKey[event.key];
   if (atSecs !== undefined) point({ atSecs, chart });
   else if (event.key === "Escape") point(null);
@@ -298,6 +316,7 @@ function Cursor({ part, shown, place, scale }: CursorPosition & { scale: Scale }
 }
 
 interface TipProps extends CursorPosition {
+  /** UNIX time in seconds. */
   readonly at: number;
   readonly valueText: (series: Series) => string;
   readonly events: readonly Event[];

@@ -37,7 +37,9 @@ export function Plot({ times, series, range, scale, text }: PlotProps) {
     };
   }, []);
 
-  // The plot has no state of its own, so every change simply recreates it.
+  // The plot has no state of its own, so every change simply recreates it. The width is 0 until the
+  // container has been measured. `isDark` is a dependency because the colours are resolved when the
+  // plot is created.
   useLayoutEffect(() => {
     if (width === 0) return;
     const options = buildPlotOptions(
@@ -75,10 +77,13 @@ function buildPlotOptions(props: PlotProps, width: number, container: HTMLElemen
 
   const lines = series.map(({ colour, values }): uPlot.Series => {
     const stroke = resolveColour(container, colour);
-    // A value between two gaps has no line, so it is drawn as a point.
+    // A value between two gaps has no line, so it is drawn as a point. The test is true if both
+    // neighbours are null or missing.
     const isolatedIndexes = [...values.keys()].filter(
       (i) => (values[i - 1] ?? values[i + 1] ?? null) === null,
     );
+    // A single line gets the area below it filled with its colour, at 12 % opacity. `points.filter`
+    // selects the only points that are drawn.
     return {
       stroke,
       width: 1.5,
@@ -98,11 +103,17 @@ function buildPlotOptions(props: PlotProps, width: number, container: HTMLElemen
     padding: [MARGINS.top, MARGINS.right, 0, 0],
     legend: { show: false },
     cursor: { show: false },
+    /** In uPlot, `distr` 3 is a logarithmic scale and 1 a linear one. */
     scales: {
       x: { range: [range.from, range.to] },
       y: { range: [scale.ticks[0]!, scale.ticks.at(-1)!], distr: scale.isLogarithmic ? 3 : 1 },
     },
+    /** The first series of uPlot is the time. */
     series: [{}, ...lines],
+    /**
+     * The time axis, with at least 64 pixels between labels, and the value axis. uPlot calls the
+     * ticks "splits"; `filter` keeps the labels of all of them.
+     */
     axes: [
       { ...axis, size: MARGINS.bottom, space: 64, grid: { show: false }, values: formatTimeLabels },
       {
@@ -120,6 +131,10 @@ function buildPlotOptions(props: PlotProps, width: number, container: HTMLElemen
 const dayFormat = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
 const clockFormat = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 
+/**
+ * Labels the ticks (`splits`) of the time axis, which are `stepSecs` apart. Midnight shows the
+ * date, and seconds are shown only for steps below a minute. uPlot dictates the parameters.
+ */
 function formatTimeLabels(plot: uPlot, splits: number[], _: number, __: number, stepSecs: number) {
   return splits.map((secs) => {
     // A label this close to the right edge would be cut off.

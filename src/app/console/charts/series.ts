@@ -19,7 +19,9 @@ export interface Range {
   readonly to: number;
 }
 
+/** The theme has the colours `--series-0` to `--series-9`. */
 const COLOUR_COUNT = 10;
+/** The most query types that get a line of their own. */
 const TYPES_MAX = 6;
 /**
  * The name of the series that sums the rest. It cannot clash with a POP, because ids have no
@@ -61,12 +63,15 @@ export function columnToSeries(name: string, colour: string, column: readonly nu
  */
 export function assignColours(colours: Map<string, number>, names: readonly string[]): void {
   const taken = new Set<number>();
+  // First, each name that has a colour claims it in `taken`. Left over are new names, and those
+  // whose colour an earlier name has claimed.
   const uncoloured = names.toSorted().filter((name) => {
     const known = colours.get(name);
     // The size stays the same if an earlier name has taken this colour.
     return known === undefined || taken.size === taken.add(known).size;
   });
 
+  // Each of those gets the lowest free colour. If none is free, they share the last one.
   for (const name of uncoloured) {
     let colour = 0;
     while (taken.has(colour) && colour < COLOUR_COUNT - 1) colour += 1;
@@ -110,6 +115,8 @@ export function buildQueryTypeSeries(
 ): Series[] {
   const largest = types.filter(({ name }) => name !== "other").slice(0, TYPES_MAX);
   const rest = types.filter((type) => !largest.includes(type));
+  // The sum of the other types at each time; undefined if there are none. A negative value is a
+  // gap, and stays one.
   const sums = rest[0]?.perSecond.map((first, i) =>
     first < 0 ? first : rest.reduce((sum, { perSecond }) => sum + perSecond[i]!, 0),
   );
@@ -131,6 +138,7 @@ export function findTrafficRange({
   timesSecs,
   stepSecs,
 }: TrafficDocument): Range {
+  // The first value covers the step before its time.
   const began = (timesSecs[0] ?? toSecs) - stepSecs;
   return { from: Math.max(fromSecs, Math.min(began, toSecs - RANGE_MIN_SECS)), to: toSecs };
 }
@@ -146,21 +154,27 @@ export interface Scale {
   readonly isLogarithmic: boolean;
 }
 
+/** The most intervals between the ticks of a linear scale. */
 const TICKS_MAX = 5;
 
 /** Chooses a vertical scale with round ticks that covers the values. */
 export function chooseScale(values: readonly number[], isLogarithmic = false): Scale {
+  // The 3 % leave room above the highest value.
   const largest = Math.max(...values) > 0 ? 1.03 * Math.max(...values) : 1;
+  // Builds the ticks from 0 to `lastIndex`, rounded up, and at least two.
   const buildScale = (lastIndex: number, tick: (i: number) => number): Scale => ({
     ticks: Array.from({ length: Math.max(1, Math.ceil(lastIndex)) + 1 }, (_, i) => tick(i)),
     isLogarithmic,
   });
 
+  // The ticks are powers of ten, from the one at or below the smallest value, but at least 1.
   if (isLogarithmic) {
     const low = Math.floor(Math.log10(Math.max(1, Math.min(largest, ...values))));
     return buildScale(Math.log10(largest) - low, (i) => 10 ** (low + i));
   }
 
+  // The step is the smallest of 1, 2, 5 or 10 times a power of ten that reaches `largest` in
+  // `TICKS_MAX` steps. For 130 it is 50, and the ticks are 0, 50, 100 and 150.
   const power = 10 ** Math.floor(Math.log10(largest / TICKS_MAX));
   const step = power * [1, 2, 5, 10].find((factor) => factor * power * TICKS_MAX >= largest)!;
   return buildScale(largest / step, (i) => i * step);

@@ -29,6 +29,7 @@ import {
   type Range,
 } from "./series.ts";
 
+/** `everyMs` is the poll interval. */
 const SPANS = [
   { value: "hour", title: "Hour", everyMs: 5000 },
   { value: "day", title: "Day", everyMs: 15_000 },
@@ -57,6 +58,7 @@ function History() {
   );
 
   const events = useEvents();
+  // The time range that the user has zoomed in to; null shows the whole span.
   const [zoomed, zoom] = useState<Range | null>(null);
   useEffect(() => zoom(null), [span]);
 
@@ -84,6 +86,8 @@ function History() {
  * ones.
  */
 function useEvents(): readonly Event[] {
+  // `after` is the sequence number of the last transition read. It is part of the path, so each
+  // advance starts a request for newer ones.
   const [known, setKnown] = useState({ after: 0, events: [] as readonly Event[] });
   const path = apiPath(["transitions"], {
     limit: EVENTS_MAX,
@@ -112,6 +116,10 @@ interface ChartsProps extends Pick<Timeline, "zoom"> {
   readonly zoomed: Range | null;
 }
 
+/**
+ * The colour of each line, by name. They are kept outside the component, so that the colours last
+ * as long as the page.
+ */
 const popColours = new Map<string, number>();
 const typeColours = new Map<string, number>();
 
@@ -119,6 +127,8 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
   const [cursor, point] = useState<Timeline["cursor"]>(null);
   const range = zoomed ?? findTrafficRange(data);
   const marks = useMemo(() => groupEventsIntoMarks(events, range), [events, range.from, range.to]);
+  // `coverage` names the servers of a cluster whose traffic is summed. It is missing if the data is
+  // that of one server.
   const { timesSecs: times, stepSecs, coverage } = data;
   const timeline = { times, stepSecs, range, marks, cursor, point, zoom };
 
@@ -139,6 +149,8 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
   const empty =
     times.length === 0 ? "The first values come in a few seconds." : "No queries in this period.";
   const rateChartProps = { timeline, text: perSecondText, empty };
+  // The note gives the start of the history only if more than a fiftieth of the span lies before
+  // it.
   return (
     <>
       <div class="chart-row">
