@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The tab "History", which lists the revisions of the cluster's configuration, and the page of a
- * single revision. Both offer rollbacks.
+ * single revision. Both offer rollbacks. `inForce` is the number of the last revision that has
+ * reached all clients. A rollout gives a revision to `percent` of the clients; 0 means that it was
+ * withdrawn. `cluster.following` is set on a follower: a server without a vote, on which no changes
+ * are made.
  */
 import type { ClusterDocument, RevisionDocument } from "../../../state/revision/documents.ts";
 import { href, useQuery } from "../data/address.ts";
@@ -21,6 +24,7 @@ import { findRevisionInForce, isRunning, refusalText, revisionState } from "./se
 
 export const useRevisions = () => useDocument<readonly RevisionDocument[]>(apiPath(["revisions"]));
 
+/** A rollback can go to any revision but the one in force and one that is being rolled out. */
 const isRollbackTarget = ({ number, rollout }: RevisionDocument, inForce: number): boolean =>
   number !== inForce && !(rollout && isRunning(rollout));
 
@@ -74,8 +78,9 @@ export function History({ cluster }: { cluster: ClusterDocument }) {
     mayRollBack && {
       title: "Actions",
       kind: "actions",
-      // The list offers no rollback to a withdrawn revision, which is probably faulty. Only the
-      // revision's own page does.
+      // The state is null for a revision that was in force and has been replaced. The list offers
+      // no rollback to a withdrawn revision, which is probably faulty. Only the revision's own page
+      // does.
       cell: (row) =>
         revisionState(row, inForce) === null && <RollbackButton revision={row.number} isSmall />,
     },
@@ -169,6 +174,7 @@ function About({ revision: { author, at, rollout } }: { revision: RevisionDocume
 }
 
 function Changes({ revision, all }: { revision: number; all: readonly RevisionDocument[] }) {
+  // The number of the revision to compare with; "" for the one that this revision replaced.
   const [from, setFrom] = useQuery("from");
   const others = all.filter(({ number }) => number !== revision).reverse();
   const choices = [

@@ -2,7 +2,9 @@
 /**
  * The tab "Rollout". A rollout gives a new revision to a growing percentage of clients, in stages.
  * Its guards are checks, such as of the SERVFAIL rate, that withdraw the revision if they keep
- * failing. The tab shows stages and guards of the running rollout, or how the last one ended.
+ * failing. The tab shows stages and guards of the running rollout, or how the last one ended. An
+ * ended rollout has the `percent` 100 if it reached all clients, and 0 if it was withdrawn. To
+ * "move" a rollout is to change its percentage.
  */
 import { Fragment } from "preact";
 import type { ClusterDocument, RolloutDocument } from "../../../state/revision/documents.ts";
@@ -37,6 +39,7 @@ interface Props {
 }
 
 export function Rollout({ cluster }: { cluster: ClusterDocument }) {
+  // A follower (a server without a vote) shows only the summary that the cluster document has.
   const path = cluster.following ? null : apiPath(["rollout"]);
   const loaded = useDocument<RolloutDocument>(path, POLL_INTERVAL_MS);
   if (path === null) {
@@ -78,6 +81,7 @@ export function Rollout({ cluster }: { cluster: ClusterDocument }) {
 }
 
 function Running({ rollout }: Props) {
+  // `obstacles` are what the next stage waits for, besides the time.
   const { revision, percent, obstacles } = rollout;
   const mayMove = useMay()("promoteRollout");
   const guards = listGuardRows(rollout);
@@ -169,6 +173,8 @@ function describeTimeLeft({ next, obstacles }: RolloutDocument): string {
 }
 
 function About({ rollout }: Props) {
+  // `at` is when the rollout began. `since`, `movedBy` and `why` describe its last move; `since`
+  // equals `at` until there is one.
   const { revision, reason, author, at, since, movedBy, why, percent, policies } = rollout;
   const moved = percent === 0 ? "Withdrawn" : "Promoted";
   return (
@@ -215,12 +221,16 @@ function Policies({ ids }: { ids: readonly string[] }) {
 }
 
 function Ended({ rollout }: Props) {
+  // After a withdrawal, `obstacles` names the servers that still serve the revision.
   const { revision, percent, obstacles } = rollout;
   const { data: revisions = [] } = useRevisions();
   const mayRollBack = useMay()("rollBack");
   const inForce = findRevisionInForce(revisions);
   const previousInForce = findRevisionInForce(revisions.filter(({ number }) => number < revision));
+  // A rollback is offered while this revision is in force, if an earlier one was. The number 0
+  // means none.
   const canReturn = percent === 100 && inForce === revision && previousInForce > 0;
+  // Another revision is in force: a later one, or an earlier one after a withdrawal.
   const isReplaced = inForce > revision || (percent === 0 && inForce > 0);
 
   return (

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Derives what the view Cluster displays from the documents of the API: a state and notes for each
- * server, the revision in force, and the stages and guards of a rollout.
+ * server, the revision in force, and the stages and guards of a rollout. A member is a server of
+ * the cluster itself. A follower only copies the configuration, and the API calls it a
+ * "subscriber". A server's `progress` is how far it is with the latest revision: "serves",
+ * "pending", "refuses" or "unreachable".
  */
 import type {
   ClusterDocument,
@@ -69,6 +72,10 @@ export function listMemberServers({ members }: ClusterDocument): readonly Server
   return members.map((member) => ({ ...member, role: ROLES[member.role] }));
 }
 
+/**
+ * Lists the followers, the disconnected ones first. In a row, `since` is when an unreachable server
+ * was last seen, and `revisionSince` when the server began to serve its revision.
+ */
 export function listFollowerServers(cluster: ClusterDocument): readonly Server[] {
   const { subscribers = [], absentSubscribers = [] } = cluster;
   const absent = absentSubscribers.map(({ name, follows, revision, seenAt }): Server => {
@@ -94,6 +101,8 @@ export function describeOwnFollower({
   following,
   trouble,
 }: ClusterDocument): Server {
+  // `revision` is the latest one that the follower knows, and `inForce` the one that it serves.
+  // `reasons` explain why it does not serve the latest.
   const { inForce = revision, reasons = [], report, server } = following!;
   const progress = reasons.length > 0 ? "refuses" : inForce < revision ? "pending" : "serves";
   const times = { since: null, revisionSince: null };
@@ -116,6 +125,8 @@ export function assessServers(
   nowMs: number,
 ): { readonly rows: readonly AssessedServer[]; readonly sightings: Sightings } {
   const sightings = new Map<string, number>();
+  // Returns when a lag or difference was first seen, and carries that time over to the new
+  // sightings. One that has ended is not carried over, and so is forgotten.
   const noteFirstSeen = (key: string): number =>
     sightings.set(key, previousSightings.get(key) ?? nowMs).get(key)!;
 
@@ -131,6 +142,8 @@ export function assessServers(
     const isLate =
       server.progress === "pending" &&
       nowMs - Math.min(noteFirstSeen(`${server.name} ${revision}`), ...servedSinceMs) >= LAG_MS;
+    // The parts of its data, such as "zones", that have differed from those of the other servers
+    // for long enough.
     const differs = (server.differs ?? []).filter(
       (part) => nowMs - noteFirstSeen(`${server.name} ${part}`) >= DIFFERENCE_MS,
     );
@@ -166,6 +179,7 @@ function describeServerState(
   if (differs?.length) return { tone: "bad", text: "differs" };
   if (isLate) return { tone: "warn", text: "behind" };
   if (progress === "pending") return { tone: "", text: "catching up" };
+  // The server still waits for its copy of the cluster's store.
   if (store?.isShared === false) return { tone: "warn", text: "copying" };
   return { tone: "good", text: "up to date" };
 }
@@ -197,6 +211,8 @@ const note = (tone: Tone, text: string): Note => ({ tone, text });
  * revision, not by the path of its copy in a state folder.
  */
 export function shortenSharedPaths(text: string): string {
+  // Removes the start of an absolute path, up to and including `/cluster/config/` or
+  // `/cluster/staged/`.
   return text.replace(/(?<!\S)\/\S*\/cluster\/(?:config|staged)\//g, "");
 }
 
@@ -206,6 +222,10 @@ export function refusalText({ members }: ClusterDocument): string {
   return names.length === 0 ? "" : `Refused by ${names.join(", ")}, whole or in part`;
 }
 
+/**
+ * Whether the cluster agrees through etcd and not by Raft. Only then does the API use the role
+ * "member".
+ */
 export const hasEtcd = ({ members }: ClusterDocument): boolean =>
   members.some(({ role }) => role === "member");
 
@@ -219,6 +239,7 @@ export function countSpareServers({ members }: ClusterDocument): number {
   return reached.length - (Math.floor(voters.length / 2) + 1);
 }
 
+/** Whether a rollout is under way. At 0 % it was withdrawn, and at 100 % it is complete. */
 export const isRunning = ({ percent }: { readonly percent: number }): boolean =>
   percent > 0 && percent < 100;
 
@@ -227,6 +248,7 @@ export const isRunning = ({ percent }: { readonly percent: number }): boolean =>
  * none.
  */
 export function findRevisionInForce(revisions: readonly RevisionDocument[]): number {
+  // A revision without a rollout went to all clients at once.
   return revisions.findLast(({ rollout }) => (rollout?.percent ?? 100) === 100)?.number ?? 0;
 }
 
@@ -256,6 +278,8 @@ export function listRolloutStages({
   next,
   stageSecs,
 }: RolloutDocument): Stage[] {
+  // The fraction of the current stage that has passed. `next` is null if no stage follows by
+  // itself.
   const passed = next === null ? 1 : 1 - next.inSecs / Math.max(1, stageSecs);
   return [...new Set([...stages, currentPercent, 100])]
     .sort((a, b) => a - b)

@@ -37,9 +37,12 @@ interface Props {
   readonly cluster: ClusterDocument;
 }
 
+/** `pager` turns the pages of the followers, which the server sends in parts. */
 type Paged = Props & { readonly pager: ComponentProps<typeof Pager> };
 
 export function Servers({ cluster, pager }: Paged) {
+  // `trouble` is why no change is possible now, or "". `following` is set only on a follower, and
+  // `followers` counts the servers that follow.
   const { trouble, warnings = [], rollout, following, followers } = cluster;
   return (
     <>
@@ -77,9 +80,12 @@ function Members({ cluster }: Props) {
   const { members, trouble, leader, term } = cluster;
   const reached = members.filter(({ role }) => role !== "unreachable").length;
   const isEtcd = hasEtcd(cluster);
+  // How many more servers may fail before Raft loses its majority; negative if it has. With etcd
+  // this does not apply.
   const spare = countSpareServers(cluster);
   const marginText = spare === 0 ? "No more may fail" : `${spare} more may fail`;
   const etcdText = trouble === "" ? "Changes need etcd and one server" : "As last reported by etcd";
+  // Unreachable servers are a warning, and bad once the majority is lost.
   const missingTone = !isEtcd && spare < 0 ? "bad" : "warn";
   const reachedTone = reached === members.length ? "" : missingTone;
 
@@ -143,6 +149,9 @@ function FollowersTile({ cluster: { followers, revision } }: Props) {
 
 /** Shown on a follower: the server that it follows, and how current its own data is. */
 function Following({ cluster }: Props) {
+  // `ageSecs` and `generation` describe the last health data that the follower has accepted.
+  // `doubted` counts reported failures that it has not confirmed yet. `refused` counts the messages
+  // that it has refused since its start, and `refusal` is why it refuses them now, or "".
   const { server, ageSecs, doubted, refused, refusal, generation } = cluster.following!;
   const self = describeOwnFollower(cluster);
   return (
@@ -205,6 +214,8 @@ function ServerTable(
 ) {
   const { cluster } = props;
   const lastSightings = useRef<Sightings>(new Map());
+  // The clock ticks every 2 s, so that a lasting lag is reported even if the document does not
+  // change.
   const { rows, sightings } = assessServers(
     props.servers,
     cluster,
@@ -258,6 +269,10 @@ function stateCell({ state, progress, since }: AssessedServer) {
   );
 }
 
+/**
+ * The revision that a server serves. `server.revision` is the last one that it served completely;
+ * if it serves a newer one except for some faults, that one is shown "in part".
+ */
 function ServedRevision({ server }: { server: Server }) {
   const partial = findPartialRevision(server);
   return (

@@ -44,9 +44,12 @@ export function ThisServer() {
 }
 
 function Status({ status }: { status: StatusDocument }) {
+  // `live` and `ready` are the results of the liveness and readiness checks. `faults` has the
+  // errors and warnings of the last reload, as lines of text.
   const { ready, live, faults, threads } = status;
   const reasons = [...new Set([...live.reasons, ...ready.reasons])];
   const warnings = (ready.warnings ?? []).filter((line) => !faults.includes(line));
+  // The line of an error has the word "error" before its code in capitals.
   const hasErrors = faults.some((line) => /(^| )error [A-Z_]+/.test(line));
   const troubledThreads = threads.filter(
     (thread) => thread.state !== "running" || thread.restarts > 0,
