@@ -14,6 +14,7 @@ export class Refusal extends Error {
   readonly status: number;
   readonly code: Problem["code"];
   readonly reasons: readonly string[];
+  /** The errors that belong to single fields of the request. */
   readonly errors: readonly FieldError[];
   readonly tags: Problem["tags"];
   readonly signInUrl: Problem["signInUrl"];
@@ -102,6 +103,7 @@ export async function request<T>(
   if (ifMatch !== "") requestHeaders.set("if-match", ifMatch);
   if (ifNew) requestHeaders.set("if-none-match", "*");
   const isRead = method === "GET";
+  // Asks the server to refuse a change that it would otherwise accept with a warning.
   if (!isRead) requestHeaders.set("prefer", "handling=strict, harm=refuse");
 
   const timeout = AbortSignal.timeout(isRead && !isCostly ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
@@ -116,6 +118,7 @@ export async function request<T>(
     });
     text = await reply.text();
   } catch {
+    // A request that may have changed something is not safe to repeat. A dry run changes nothing.
     const advice =
       isRead || path.includes("dryRun=true")
         ? ""
@@ -131,6 +134,7 @@ export async function request<T>(
     throw new Refusal({ detail: `The server sent status ${status}.`, ...problem, status });
   }
 
+  // The cursor is taken from a header such as `Link: </api/v1/zones?cursor=abc>; rel="next"`.
   const [, nextQuery = ""] = /\?([^>]*)>; rel="next"/.exec(headers.get("link") ?? "") ?? [];
   const next = new URLSearchParams(nextQuery).get("cursor") ?? "";
   return { data, text, tag: headers.get("etag") ?? "", next, headers };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Polls the documents (JSON replies) of the API while a component shows them. Components read with
- * `useDocument` and write with `change`.
+ * `useDocument` and write with `sendApiChange`.
  *
  * Invariants
  *   D1  Nothing is requested while the page is hidden, and no document is requested that no
@@ -21,6 +21,7 @@ import {
 } from "./client.ts";
 
 const DEFAULT_INTERVAL_MS = 5000;
+/** The pause after a request is at least this many times as long as the request took (D2). */
 const PAUSE_FACTOR = 4;
 /** `setTimeout` treats a longer delay as zero. */
 const DELAY_MAX_MS = 2 ** 31 - 1;
@@ -28,6 +29,7 @@ const DELAY_MAX_MS = 2 ** 31 - 1;
 export interface Loaded<T> {
   /** Undefined until the first reply. It is kept while the server does not answer. */
   readonly data: T | undefined;
+  /** The whole reply that `data` comes from, with its ETag and headers. */
   readonly answer: Answer<T> | undefined;
   /** The error of the last request. */
   readonly error: Refusal | null;
@@ -43,7 +45,9 @@ interface Entry {
   answeredAtMs: number;
   /** The callback of each component, with its poll interval in milliseconds. */
   readonly listeners: Map<() => void, number>;
+  /** The timer of the next poll. */
   timer: number;
+  /** The poll that is under way, or null during the pause. */
   running: Promise<void> | null;
   /** A reload was requested while a request was under way, so another must follow. */
   isBehind: boolean;
@@ -51,6 +55,7 @@ interface Entry {
   readonly unwanted: AbortController;
 }
 
+/** By API path, including the query. */
 const entries = new Map<string, Entry>();
 
 function isSameAnswer(a: Answer<unknown>, b: Answer<unknown>): boolean {
@@ -63,6 +68,7 @@ async function fetchDocument(path: string, entry: Entry): Promise<void> {
   const [answerBefore, errorBefore] = [entry.answer, entry.error?.message];
   try {
     const answer = await request("GET", path, { signal: entry.unwanted.signal });
+    // An unchanged answer keeps its old object, so that nothing is redrawn.
     if (entry.answer === undefined || !isSameAnswer(answer, entry.answer)) entry.answer = answer;
     entry.error = null;
     entry.answeredAtMs = Date.now();
@@ -79,6 +85,8 @@ async function fetchDocument(path: string, entry: Entry): Promise<void> {
 /** Fetches a document, and schedules the next fetch. */
 async function poll(path: string, entry: Entry): Promise<void> {
   let startMs: number;
+  // Repeats if `load` was called during the request, because that reply may be older than the
+  // reason for the call.
   do {
     entry.isBehind = false;
     startMs = performance.now();
@@ -88,6 +96,9 @@ async function poll(path: string, entry: Entry): Promise<void> {
   entry.running = null;
   if (entry.listeners.size === 0) return;
 
+  // Status 0 means that the server did not reply; it is then tried again at the default interval.
+  // Otherwise the pause is the shortest interval of the listeners, or longer after a slow request
+  // (D2).
   const hasNoAnswer = entry.error?.status === 0;
   const everyMs = hasNoAnswer ? DEFAULT_INTERVAL_MS : Math.min(...entry.listeners.values());
   const busyMs = hasNoAnswer ? 0 : PAUSE_FACTOR * (performance.now() - startMs);
@@ -138,6 +149,7 @@ export async function sendApiChange<T>(
       field === "force" ? detail : [],
     );
     const question = `${objections.join("\n")}\n\nMake the change anyway?`;
+    // The refusal stands unless it has objections, concerns a zone, and the user confirms.
     if (objections.length === 0 || !path.startsWith(apiPath(["zones"])) || !confirm(question))
       throw error;
     return await request<T>(method, `${path}${path.includes("?") ? "&" : "?"}force=true`, options);
@@ -146,6 +158,10 @@ export async function sendApiChange<T>(
   }
 }
 
+/**
+ * Adds a listener to a path, and starts polling if it is the first. Returns the function that
+ * removes the listener; removing the last one ends the polling.
+ */
 function subscribe(path: string, everyMs: number, listener: () => void): () => void {
   const existing = entries.get(path);
   const entry: Entry = existing ?? {
