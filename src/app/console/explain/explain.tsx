@@ -38,11 +38,16 @@ const explainPath = (typed: QuestionForm): string =>
 function usePolicyOfLink(query: URLSearchParams) {
   const policy = query.has("name") ? "" : (query.get("policy") ?? "");
   const path = policy === "" ? null : apiPath(["steered-names"], { policy });
+  // The interval `Infinity` turns polling off.
   const names = useDocument<readonly FoundName[]>(path, Infinity);
   useEffect(() => {
+    // While `isOutdated`, the names are still those of the previous policy.
     const { data = [], isOutdated } = names;
+    // A name that is no wildcard is preferred.
     const firstName = data.find(({ name }) => !name.startsWith("*")) ?? data[0];
     if (firstName === undefined || isOutdated) return;
+    // The link's type wins. Otherwise it is A, which "" stands for, or the name's first type if it
+    // has no A.
     const type = query.get("type") ?? (firstName.types.includes("A") ? "" : firstName.types[0]);
     setQuery({ policy: "", name: bareName(firstName.name), type });
   }, [names.data]);
@@ -88,6 +93,7 @@ export function Explain() {
   );
 }
 
+/** Returns the steered names that match the typed text, once the user pauses typing. */
 function useSuggestions(name: string): readonly string[] {
   const [find, setFind] = useState("");
   useEffect(() => {
@@ -102,16 +108,19 @@ function useSuggestions(name: string): readonly string[] {
   return [...new Set(data.map((match) => bareName(match.name)))];
 }
 
-/** Replaces the code of a country by its name, which the API also accepts. */
+/** Replaces the code of a country, such as `EU/DE`, by its name, which the API also accepts. */
 const withCountryName = (asked: QuestionForm): QuestionForm =>
   /^[A-Z]{2}\/[A-Z]{2}$/.test(asked.client)
     ? { ...asked, client: regionText(asked.client) }
     : asked;
 
+/** The form. `asked` is the question in the address, and `typed` what the fields hold now. */
 function Question({ asked, error }: { asked: QuestionForm; error: Refusal | null }) {
   const [typed, setTyped] = useState(withCountryName(asked));
   useEffect(() => setTyped(withCountryName(asked)), [asked]);
   const names = useSuggestions(typed.name);
+  // The names of all countries on the map. `regionText` takes `continent/country`, and needs no
+  // continent.
   const countries = useMemo(
     () =>
       Object.keys(outlines)
@@ -124,6 +133,10 @@ function Question({ asked, error }: { asked: QuestionForm; error: Refusal | null
     name,
     value: typed[name],
     onInput: (value: string) => setTyped((old) => ({ ...old, [name]: value })),
+    /**
+     * The API names its own parameters in errors, so each is mapped back to the field that it came
+     * from.
+     */
     error: (error?.errors ?? [])
       .filter(
         (fieldError) =>
@@ -135,6 +148,7 @@ function Question({ asked, error }: { asked: QuestionForm; error: Refusal | null
 
   const submit = async (): Promise<void> => {
     setQuery({ policy: "", ...questionFormToParameters(typed) });
+    // The same question leaves the path unchanged, so it must be requested again explicitly.
     if (explainPath(typed) === explainPath(asked)) await refreshDocuments();
   };
 

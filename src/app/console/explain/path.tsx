@@ -2,7 +2,9 @@
 /**
  * Shows how an answer was chosen, as a list of steps: name, policy, region, POPs, endpoints and
  * answer. It has all the information that `azimuth explain` prints. `story` is the API's
- * explanation.
+ * explanation, and `steering` the part of it about one decision. A "site" is a POP within one pool
+ * of the policy. Sites are tried in the order of their `rank`, and `living` counts their usable
+ * endpoints.
  */
 import type { ComponentChildren } from "preact";
 import { describeScope } from "../../../base/common/scope-text.ts";
@@ -38,6 +40,8 @@ function Link({ kind, id }: { kind: string; id: string }) {
 
 export function Path({ story, transport }: { story: ExplainDocument; transport: string }) {
   const { question, zone, steering, hints } = story;
+  // The decisions to show: that of the answer itself, if it is steered, and one for each address
+  // hint of an HTTPS record.
   const picks = steering === null ? hints : [{ key: "", steering }, ...hints];
   const questionFacts = {
     Question: `${question.name} ${question.type}`,
@@ -70,6 +74,8 @@ export function Path({ story, transport }: { story: ExplainDocument; transport: 
  * made for, or "".
  */
 function Pick({ hint, steering }: { hint: string; steering: Steering }) {
+  // Below, an empty `steering.map` means that no region was looked up, so the parts about regions
+  // are left out.
   const titleSuffix = hint === "" ? "" : ` for ${hint}`;
   const picked = steering.candidates.filter(({ picked }) => picked);
   const names = picked.map(({ endpoint, pop }) => (pop ? `${endpoint} (${pop})` : endpoint));
@@ -128,6 +134,10 @@ function Policy({ steering }: { steering: Steering }) {
   );
 }
 
+/**
+ * The fields with a branch's current share of the clients, and the query types that each applies
+ * to.
+ */
 const FAMILIES = { partV4: "A", partV6: "AAAA", partOther: "other types" } as const;
 
 /**
@@ -138,6 +148,7 @@ function Shares({ shares }: { shares: NonNullable<Steering["shares"]> }) {
   const exactPercent = (part: number): string => `${Number((100 * part).toFixed(2))} %`;
   const keys = Object.keys(FAMILIES) as (keyof typeof FAMILIES)[];
   const usedFamilies = keys.filter((key) => shares.some((branch) => branch[key] > 0));
+  // Whether each branch has the same share in all used families. One column is then enough.
   const isAlike = usedFamilies.every((key) =>
     shares.every((branch) => branch[key] === branch[usedFamilies[0]!]),
   );
@@ -165,6 +176,8 @@ function Shares({ shares }: { shares: NonNullable<Steering["shares"]> }) {
 }
 
 function regionFacts({ region, map, layer, list, networkBits }: Steering) {
+  // `layer` is the layer of the map that matched. "site" here means this server's own location, not
+  // a POP.
   const isSite = layer === "site";
   return {
     Region: `${regionText(region)} (${region})`,
@@ -175,6 +188,10 @@ function regionFacts({ region, map, layer, list, networkBits }: Steering) {
   };
 }
 
+/**
+ * Describes how the region's clients are divided among POPs, and by what. `fullRatio` is a POP's
+ * load, as a fraction of its limit for `resource`.
+ */
 function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
   const parts = pops.map(({ pop, part }) => `${pop} ${percentText(part)}`);
   const notes = pops.flatMap(({ pop, fullRatio = 0, resource, doubted }) => [
@@ -189,6 +206,7 @@ const SITES_AFTER_SERVING = 4;
 
 function Sites({ steering: { sites, shared } }: { steering: Steering }) {
   const lastServing = sites.findLastIndex(({ serves }) => serves);
+  // A site is passed over if it does not serve, although one that ranks after it does.
   const isPassedOver = (site: ExplainedPop): boolean =>
     !site.serves && site.rank < (sites[lastServing]?.rank ?? 0);
   const resultBadge = (site: ExplainedPop) => {
@@ -235,6 +253,7 @@ function Sites({ steering: { sites, shared } }: { steering: Steering }) {
 }
 
 function Endpoints({ steering: { candidates, dropped } }: { steering: Steering }) {
+  // An index into `resultBadges`, and the sort order. A `kept` candidate could have been picked.
   const resultIndex = ({ picked, kept }: (typeof candidates)[number]) =>
     picked ? 0 : kept ? 1 : 2;
   const resultBadges = [

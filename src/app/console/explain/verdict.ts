@@ -27,11 +27,13 @@ export const isSteered = ({ map, candidates }: SteeringExplanation): boolean =>
 
 export function buildExplainVerdict(story: ExplainDocument): Verdict {
   const { question, zone, replyBase64, replyText } = story;
+  // For an HTTPS record, the decision for its first address hint stands for the answer.
   const steering = story.steering ?? story.hints[0]?.steering;
   if (zone === null) return { tone: "warn", text: `This server has no zone for ${question.name}` };
   if (story.prohibited) {
     return { tone: "warn", text: `The zone ${zone} is private, and refuses this client.` };
   }
+  // No reply is sent. The text then has the reason, as a comment in the style of dig.
   if (replyBase64 === "") {
     return { tone: "", text: replyText.replace(/^;; /, "").trim() || "No answer is sent." };
   }
@@ -43,6 +45,7 @@ export function buildExplainVerdict(story: ExplainDocument): Verdict {
   const [, , , flags = 0, , , ancountHigh, ancountLow] = Uint8Array.from(atob(replyBase64), (c) =>
     c.charCodeAt(0),
   );
+  // RCODE is the low four bits: 0 is NOERROR and 3 is NXDOMAIN.
   const rcode = flags & 0xf;
   if (rcode === 3) return { tone: "warn", text: `${name} does not exist in the zone ${zone}` };
   if (rcode !== 0) {
@@ -72,6 +75,11 @@ function describeClient(region: string): string {
   return region.startsWith("net/") ? `The ${regionText(region)}` : regionText(region);
 }
 
+/**
+ * Builds "<client> goes to <POPs>, because <reason>." `candidates` are the endpoints that could
+ * answer this client, and `sites` the POPs of each pool in the order in which they are tried.
+ * `destination` is where all clients of the region go, and why.
+ */
 function buildSteeredVerdict(steering: SteeringExplanation, type: string): Verdict {
   const { candidates, sites, destination } = steering;
   const client = describeClient(steering.region);
@@ -83,8 +91,8 @@ function buildSteeredVerdict(steering: SteeringExplanation, type: string): Verdi
   const where = describePops(pops, site) + describeBranch(steering, branchProblems);
   const reason = destination ? explainDestination(steering, destination, site) : "";
 
-  // A full or draining POP keeps some of its clients. For those, its state is the reason for the
-  // split, not for going there.
+  // A full or draining POP keeps some of its clients. If this client is one of them and the region
+  // has several POPs, the POP's state is the reason for the split, not for going there.
   if (destination && pops.some((pop) => isCause(destination, pop))) {
     const text = `${client} is split, because ${reason}: ${targetText(destination)}. This client goes to ${where}.`;
     if (destination.pops.length > 1) return { tone: movedTone(destination), text };
@@ -93,6 +101,7 @@ function buildSteeredVerdict(steering: SteeringExplanation, type: string): Verdi
   const because = reason && `, because ${reason}`;
   const isSplit = (destination?.pops.length ?? 0) > 1;
   const split = isSplit ? ` The region is split: ${targetText(destination!)}.` : "";
+  // Moved clients give the tone. Otherwise it is good, unless a branch has a problem.
   const tone = (destination && movedTone(destination)) || (branchProblems === "" ? "good" : "warn");
   return { tone, text: `${client} goes to ${where}${because}.${split}` };
 }
@@ -135,11 +144,13 @@ function explainDestination(
   destination: RegionDestination,
   site: ExplainedPop | undefined,
 ): string {
+  // `detail` is the server's own text, and `causes` lists the POPs and pools that it names.
   const { why, detail, causes = [] } = destination;
   if (why === "all-down") return detail;
   if (why === "failover") return detail + describeFailedEndpoints(steering, destination);
   if (why === "recovering") return "a recovered POP gets its clients back gradually";
-  // When a strategy shares clients by scores, `detail` does not name the POPs that are left out.
+  // "wish" means that a scorer, an allocator or a strategy shares the clients. `detail` then does
+  // not name the POPs that are left out.
   if (why === "wish") return `${describeSkippedPops(steering)}clients are shared by ${detail}`;
   if (why === "weight") return "clients are shared by weight";
   if (why === "load") {
@@ -169,6 +180,8 @@ function explainByDistance({ sites }: SteeringExplanation, site: ExplainedPop | 
   const siteKm = site?.distanceKm ?? 0;
   const nearer = sites.find(({ distanceKm }) => distanceKm !== null && distanceKm < siteKm);
   if (site === undefined || nearer === undefined) return "that is the nearest POP";
+  // A nearer POP exists. Either it has the same rank, or the same pool orders it later, or it is a
+  // standby or in a later pool.
   if (nearer.rank === site.rank) return `it is about as near as ${nearer.pop}`;
   if (nearer.pool === site.pool && !nearer.standby)
     return `that is the first POP of pool ${site.pool} for it`;
@@ -177,6 +190,7 @@ function explainByDistance({ sites }: SteeringExplanation, site: ExplainedPop | 
   return `that is the nearest POP of pool ${site.pool}; ${nearer.pop} is nearer, but ${later}`;
 }
 
+/** By what decided that an endpoint is down: an operator's order, or its probes. */
 const DOWN_WORDS = { order: "forced down", probes: "failed" };
 
 /**
@@ -190,11 +204,14 @@ function describeFailedEndpoints(
   const site = sites.find(({ pop, serves }) => !serves && isCause(destination, pop));
   if (site === undefined) return "";
 
+  // `dropped` lists the endpoints that are no candidates.
   const outOfService = dropped
     .filter(({ pop, endpoint }) => pop === site.pop && endpoint.startsWith(`${site.pool}/`))
     .filter(({ status }) => status === "down" || status === "draining");
   if (outOfService.length === 0) return "";
 
+  // The first endpoint gives the status and the reason, and those with the same status are counted:
+  // ": 2 of 3 endpoints failed (timeout)".
   const { status, reason, decidedBy } = outOfService[0]!;
   const count = outOfService.filter((endpoint) => endpoint.status === status).length;
   const atPop = destination.causes!.length > 1 ? ` at ${site.pop}` : "";
