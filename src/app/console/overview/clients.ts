@@ -12,12 +12,14 @@ import { percentText, regionText, type Tone } from "../parts/words.ts";
 
 /** The clients of one region. */
 export interface Clients {
+  /** The path of the region, such as `SA/BR/SP`. `name` is its text for display. */
   readonly region: string;
   readonly name: string;
   readonly latitude: number | null;
   readonly longitude: number | null;
   /** Queries per second. */
   readonly rate: number;
+  /** The POPs that the region is steered to, and why. */
   readonly to: Destination;
   /** "" unless the region is moved. */
   readonly tone: Tone;
@@ -66,7 +68,10 @@ export function shareAtPop({ to }: Clients, pop: string): number {
   return Math.max(0, ...to.pops.filter((target) => target.pop === pop).map(({ part }) => part));
 }
 
-/** Whether the reason of a destination names a POP. */
+/**
+ * Whether `pop` is among the causes of a destination: the POPs and pools because of which its
+ * clients have moved.
+ */
 export const isCause = (
   { causes = [] }: Pick<Destination, "causes">,
   pop: string | null,
@@ -116,6 +121,8 @@ const foldText = (text: string): string =>
 export function findClients(all: readonly Clients[], text: string): readonly Clients[] {
   const wanted = foldText(text);
   if (wanted === "") return all;
+  // The slashes in the third test make it compare whole parts of the path, so that `BR` finds
+  // `SA/BR/SP`.
   return all.filter(
     ({ name, region, to }) =>
       foldText(name).includes(wanted) ||
@@ -135,6 +142,10 @@ export const countryOf = (region: string): string =>
  */
 const SHADED_PART = 1 / 3;
 
+/**
+ * Returns "slow" if the region is slow from every POP, "gain" if measurements found a faster POP
+ * than the map's, and otherwise "".
+ */
 function findLatencyShade({ learned }: Clients): string {
   if (learned?.isSlow) return "slow";
   return learned !== undefined && learned.bestPop !== learned.mapPop ? "gain" : "";
@@ -159,6 +170,8 @@ export function shadeCountries(all: readonly Clients[], pop: string): ReadonlyMa
   for (const [country, regions] of Map.groupBy(all, ({ region }) => countryOf(region))) {
     const shaded = regions.filter(shadeOf);
     if (country === "" || sumTraffic(shaded) < SHADED_PART * sumTraffic(regions)) continue;
+    // The first shaded region decides. In the order of `listClientRegions` it is the most urgent
+    // one.
     shades.set(country, shadeOf(shaded[0]!));
   }
   return shades;

@@ -25,9 +25,11 @@ interface Figure {
   readonly value: string;
   /** Smaller text after the value. */
   readonly rest?: string;
+  /** The line below the value. */
   readonly note: string;
   readonly tone?: Tone;
   readonly link?: string;
+  /** The values of a sparkline, oldest first. */
   readonly trend?: readonly number[];
 }
 
@@ -43,6 +45,7 @@ export function Figures({ status, pops, troubles }: FiguresProps) {
   const points =
     useDocument<readonly HistoryPoint[]>(apiPath(["history"], CLUSTER_SCOPE), POLL_INTERVAL_MS)
       .data ?? [];
+  // The servers of the cluster. A server without a cluster replies with 404.
   const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), POLL_INTERVAL_MS);
   const figures = [
     queriesFigure(points, useTroubles().data?.coverage),
@@ -72,6 +75,7 @@ export function Figures({ status, pops, troubles }: FiguresProps) {
 function Trend({ values }: { values: readonly number[] }) {
   const peak = Math.max(...values);
   if (values.length < 3 || peak === 0) return null;
+  // The picture is a square of size 1 whose y axis points down, so the peak is at 0.
   const points = values.map((value, i) => `${i / (values.length - 1)},${1 - value / peak}`);
   return (
     <svg viewBox="0 0 1 1" preserveAspectRatio="none" aria-hidden="true">
@@ -84,6 +88,8 @@ function Trend({ values }: { values: readonly number[] }) {
 function queriesFigure(points: readonly HistoryPoint[], coverage: Coverage | undefined): Figure {
   const trend = points.map(({ queriesPerSecond }) => queriesPerSecond);
   const latest = trend.at(-1);
+  // Rates from 100 on are rounded, and the unit is left to the title. If servers of the cluster are
+  // missing from the sum, a warning replaces the note.
   return {
     title: "Queries per second",
     value: rateText(
@@ -120,6 +126,7 @@ function countsText(counts: Readonly<Record<string, number>>): string {
 }
 
 function popsFigure(pops: readonly Pop[]): Figure {
+  // A POP is "empty" if it has no endpoints.
   const used = pops.filter(({ state }) => state !== "empty");
   const count = (state: PopState): number => used.filter((pop) => pop.state === state).length;
   const troubledStates = (Object.keys(POP_STATES) as PopState[]).filter(isTrouble);
@@ -145,6 +152,7 @@ function endpointsFigure({ endpoints }: StatusDocument): Figure {
     value: numberText(up),
     rest: `of ${numberText(total)}`,
     note: note || (total === 0 ? "there are none" : "all healthy"),
+    /** Bad if more than half of the endpoints are down. */
     tone: 2 * down > total ? "bad" : note === "" ? "" : "warn",
     link: href(["steering", "endpoints"]),
   };
@@ -154,8 +162,10 @@ function zonesFigure({ zones }: StatusDocument, troubles: readonly Trouble[]): F
   const zoneTroubles = troubles.filter(
     (trouble) => trouble.subject.kind === "zone" && trouble.severity !== "notice",
   );
+  // One trouble may stand for several zones, and `count` is their number.
   const count = zoneTroubles.reduce((sum, trouble) => sum + trouble.count, 0);
-  // The status counts only zones that have data.
+  // The status counts only zones that have data, so those that failed to load are added for the
+  // total.
   const failed = zoneTroubles.reduce(
     (sum, trouble) => sum + (trouble.kind === "zone-failed" ? trouble.count : 0),
     0,
@@ -182,6 +192,7 @@ function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
     return { ...figure, value: "–", note: error ? "not known" : "", tone: error ? "warn" : "" };
   }
 
+  // This server is a follower: it copies the configuration, and has no vote.
   if (data.following) {
     const { server } = data.following;
     const isCutOff = server === null || data.trouble !== "";
@@ -189,6 +200,7 @@ function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
     return { ...figure, title: "Cluster", value: "Follower", note, tone: isCutOff ? "bad" : "" };
   }
 
+  // "Subscribers" are the followers of the cluster; absent ones are not connected now.
   const { members, leader, subscribers = [], absentSubscribers = [] } = data;
   const unreachable = members.filter(({ role }) => role === "unreachable").length;
   const missing = unreachable + absentSubscribers.length;

@@ -40,8 +40,8 @@ export interface Mark<T> extends Point {
 }
 
 /**
- * Pairs of distances within which ordinary spots, and urgent ones, share a mark. They are tried in
- * this order until all marks fit.
+ * Pairs of distances in pixels within which ordinary spots, and urgent ones, share a mark; 0 merges
+ * none. They are tried in this order until all marks fit.
  */
 const MERGE_DISTANCES = [
   [0, 0],
@@ -63,7 +63,10 @@ const SHIFTS = [0, 4, 8, 12, 16];
 const URGENT_SHIFTS = [...SHIFTS, 24, 32, 44, 60];
 /** The distances that a label may have from its mark. */
 const LABEL_GAPS = [3, 12, 22, 34, 48, 64, 82];
-/** Right, left, above, below, and then between them. */
+/**
+ * Unit vectors in order of preference: right, left, above, below, and then between them. The
+ * numbers are sixteenths of a turn, clockwise from the right.
+ */
 const DIRECTIONS = [0, 8, 12, 4, 14, 2, 10, 6, 15, 1, 9, 7, 13, 3, 11, 5].map((n) => ({
   x: Math.cos((n * Math.PI) / 8),
   y: Math.sin((n * Math.PI) / 8),
@@ -100,6 +103,10 @@ export function placeMarks<T extends Spot>(
   });
 }
 
+/**
+ * Puts each spot into the first group whose first spot has its kind and is within reach, or else
+ * into a new group.
+ */
 function groupNearbySpots<T extends Spot>(
   spots: readonly T[],
   ordinaryReach: number,
@@ -128,14 +135,21 @@ function placeGroups<T extends Spot>(
   for (const spots of groups) {
     const { radius, ...text } = measure(spots);
     const home = findCentre(spots);
-    const steps = spots[0]!.isUrgent || spots.length > 1 ? URGENT_SHIFTS : SHIFTS;
-    const box = placeBeside({ ...home, width: 2 * radius, height: 2 * radius }, steps, size, taken);
+    // Urgent marks and groups may be shifted further.
+    const shifts = spots[0]!.isUrgent || spots.length > 1 ? URGENT_SHIFTS : SHIFTS;
+    const box = placeBeside(
+      { ...home, width: 2 * radius, height: 2 * radius },
+      shifts,
+      size,
+      taken,
+    );
     if (box === undefined) return null;
     taken.push(box);
     unlabelled.push({ x: box.x, y: box.y, spots, radius, home, text });
   }
 
-  // Urgent marks get their labels first, then crowded ones, whose neighbours have more choice.
+  // Urgent marks get their labels first. Then come those with the most marks within 40 pixels,
+  // because they have the fewest free places.
   const neighbourCounts = new Map(
     unlabelled.map((a) => [a, unlabelled.filter((b) => distance(a, b) < 40).length]),
   );
@@ -157,8 +171,8 @@ function placeGroups<T extends Spot>(
 }
 
 /** Returns the box at the first shift where it covers nothing, or undefined. */
-function placeBeside(box: Box, steps: readonly number[], size: Size, taken: readonly Box[]) {
-  return steps
+function placeBeside(box: Box, shifts: readonly number[], size: Size, taken: readonly Box[]) {
+  return shifts
     .values()
     .flatMap((step) => DIRECTIONS.map(({ x, y }) => ({ x: box.x + step * x, y: box.y + step * y })))
     .map((centre) => clampToPicture({ ...box, ...centre }, size))
@@ -171,8 +185,10 @@ const DOT_SPACING = 4;
 const CROSSING_COST = 9;
 
 /**
- * Finds the free place for a label whose line is shortest and crosses least. The line is returned
- * as a row of tiny boxes.
+ * Finds the free place for a label whose line is shortest and crosses least, or null if none is
+ * free. It tries each gap in each direction. A line is represented as a row of tiny boxes ("dots"),
+ * and has none at the smallest gap. `text` is the size of the label, `size` that of the picture,
+ * and `lines` has the dots of earlier lines.
  */
 function placeLabel(
   mark: Point & { readonly radius: number },
@@ -181,6 +197,7 @@ function placeLabel(
   taken: readonly Box[],
   lines: readonly Box[],
 ): { label: Box; line: readonly Box[] } | null {
+  // Only obstacles within reach of the mark need testing.
   const reach = mark.radius + LABEL_GAPS.at(-1)! + text.width;
   const around = { ...mark, width: 2 * reach, height: 2 * reach };
   const near = taken.filter((box) => overlap(box, around));
@@ -189,13 +206,15 @@ function placeLabel(
   let best = null;
   let bestCost = Infinity;
   for (const gap of LABEL_GAPS) {
+    // A place costs at least its gap, so a gap that cannot beat the best cost is skipped.
     for (const direction of gap < bestCost ? DIRECTIONS : []) {
       const along = (by: number) => ({
         x: mark.x + by * direction.x,
         y: mark.y + by * direction.y,
       });
       const end = along(mark.radius + gap);
-      // The label touches the end of the line with the side that faces the mark.
+      // The label touches the end of the line with the side that faces the mark. `side` gives the
+      // offset of the label's centre, from -0.5 to 0.5 of its width or height.
       const side = (part: number): number => Math.max(-1, Math.min(1, 2 * part)) / 2;
       const [x, y] = [
         end.x + side(direction.x) * text.width,
@@ -209,6 +228,8 @@ function placeLabel(
         width: 1,
         height: 1,
       }));
+      // Counts the dots of this line that lie on marks or labels, and the dots of earlier lines
+      // that this label covers.
       const crossed =
         line.filter((dot) => near.some((box) => overlap(dot, box))).length +
         nearLines.filter((dot) => overlap(label, dot)).length;

@@ -2,7 +2,10 @@
 /**
  * The interactive world map of the overview. It draws the countries, the POPs, and "ways": lines
  * from each client region to the POPs that serve it. The tables below the map hold the same
- * information.
+ * information. A "mark" is the symbol of one POP, or of several that are close together (its
+ * `spots`). Positions are in units of the projected map, which the camera turns into pixels; its
+ * `scale` is pixels per unit. A `Clients` is one client region, and has a `tone` if failure or load
+ * has moved it from its usual POP.
  */
 import { useMemo, useRef, useState } from "preact/hooks";
 import {
@@ -33,7 +36,10 @@ interface MapProps {
   readonly onChoose: (pop: string) => void;
 }
 
-/** The mark or region that is under the pointer or has the focus. It gets a tooltip. */
+/**
+ * The mark (by the id of its first POP) or region that is under the pointer or has the focus. It
+ * gets a tooltip.
+ */
 type Pointed = { readonly mark: string } | { readonly region: string; readonly at: Point } | null;
 
 export function WorldMap(props: MapProps) {
@@ -61,20 +67,25 @@ function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: S
   const marks = useMemo(() => layOutPopMarks(pops, chosen, camera, size), [pops, chosen, camera]);
   const ways = useMemo(() => buildWays(clients, places), [clients, places]);
 
+  // Pans or zooms. A region's tooltip closes, because it is tied to a pixel; that of a mark follows
+  // the mark.
   const move: Move = (change) => {
     setPointed((old) => (old !== null && "mark" in old ? old : null));
     setUserCamera((old) => change(old ? clampCamera(old, size) : fitted));
   };
+  // The callback runs when the pointer hovers.
   const gestures = useGestures(size, move, (event) =>
     setPointed(findPointedAt(event, clients, camera, size)),
   );
-  // A click selects a single POP, or zooms in on a group.
+  // A click selects a single POP, or zooms in on a group. The last argument of `fitCamera` is the
+  // least extent to show, here a twelfth of the present height. It limits the zoom of one click.
   const press = (mark: PopMark): void => {
     const members = mark.spots.map(({ pop }) => projectPop(pop));
     if (members.length === 1) onChoose(popIdOfMark(mark) === chosen ? "" : popIdOfMark(mark));
     else move(({ scale }) => fitCamera(members, size, size.height / scale / 12));
   };
 
+  // What is pointed at. At most one of `mark` and `region` is found.
   const mark =
     pointed &&
     "mark" in pointed &&
@@ -141,9 +152,12 @@ function findPointedAt(event: PointerEvent, all: readonly Clients[], camera: Cam
   const point = toUnits(camera, size, at);
   let [region, nearestPixels] = ["", Infinity];
   for (const clients of all) {
+    // Skips regions without coordinates, and those that are not below a continent, such as `EU` or
+    // `default`.
     if (clients.latitude === null || clients.longitude === null || !clients.region.includes("/"))
       continue;
     const pixels = distance(project(clients.latitude, clients.longitude), point) * camera.scale;
+    // The nearest region wins, among those that are very near or in the country under the pointer.
     if (
       pixels < nearestPixels &&
       (pixels < NEAR_PIXELS || (country && countryOf(clients.region) === country))
@@ -175,9 +189,14 @@ function Land({ clients, pop }: { clients: readonly Clients[]; pop: string }) {
  */
 function Ways(props: { ways: readonly Way[]; pop: string; camera: Camera; size: Size }) {
   const { ways, pop, camera, size } = props;
+  // More than half of the world's width is visible.
   const isWide = size.width / camera.scale > MAP_WIDTH / 2;
+  // In a wide view the lines do not depend on the camera, so `isWide || camera` spares recomputing
+  // them while the user pans.
   return useMemo(() => {
     const isInside = ({ x, y }: Point) => x > 0 && y > 0 && x < size.width && y < size.height;
+    // With a highlighted POP, only its own lines and those of the regions that have left it are
+    // shown.
     const isShown = (way: Way): boolean =>
       pop === ""
         ? isWide || way.clients.tone !== "" || isInside(toPixels(camera, size, way.from))
@@ -190,6 +209,10 @@ function Ways(props: { ways: readonly Way[]; pop: string; camera: Camera; size: 
   }, [ways, pop, isWide || camera]);
 }
 
+/**
+ * Draws ways, bundled by tone and width. Width 0 means no traffic. `starts` draws the dot at each
+ * region, and `isLit` highlights the lines.
+ */
 function Lines({ ways, isLit = false }: { ways: readonly Way[]; isLit?: boolean }) {
   return (
     <g class={isLit ? "map-ways map-lit" : "map-ways"}>

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Draws the marks (symbols) of POPs on the map, with their labels. labels.ts finds their positions.
- * They are drawn in pixels, so zooming does not change their size.
+ * They are drawn in pixels, so zooming does not change their size. A "spot" is one POP at its
+ * position. A mark has one spot, or several that are close together, and takes its state from the
+ * first. `chosen` is the id of the selected POP, or "".
  */
 import { percentText, rateText, shorten } from "../parts/words.ts";
 import { type Camera, type Size, toPixels } from "./camera.ts";
@@ -45,7 +47,10 @@ export function layOutPopMarks(pops: readonly Pop[], chosen: string, camera: Cam
     const isOutside = x !== pixel.x || y !== pixel.y;
     if (isOutside && !isUrgent) return [];
 
+    // The direction from the edge to the POP, in eighths of a turn clockwise from the right: -4 to
+    // 4. A negative one indexes `ARROWS` from its end.
     const octant = Math.round((4 * Math.atan2(pixel.y - y, pixel.x - x)) / Math.PI);
+    // Only spots of one kind can share a mark, so the selected POP always has its own.
     const kind = pop.pop === chosen ? "chosen" : isUrgent ? pop.state : "up";
     return [{ x, y, kind, isUrgent, pop, arrow: isOutside ? ARROWS.at(octant)! : "" }];
   });
@@ -54,6 +59,7 @@ export function layOutPopMarks(pops: readonly Pop[], chosen: string, camera: Cam
   spots.sort((a, b) => rankPopState(a.pop.state) - rankPopState(b.pop.state));
 
   const peakRate = Math.max(1, ...pops.map(({ answersPerSecond }) => answersPerSecond ?? 0));
+  // Marks shrink on a narrow or crowded map.
   const factor = size.width < NARROW || spots.length > 30 ? 0.75 : 1;
   const buttons = { ...BUTTONS, x: size.width - BUTTONS.width / 2, y: BUTTONS.height / 2 };
   return placeMarks(spots, size, (group) => measureMark(group, peakRate, factor), [buttons]);
@@ -62,6 +68,8 @@ export function layOutPopMarks(pops: readonly Pop[], chosen: string, camera: Cam
 /** Returns the sizes of a mark and its label. The mark of a healthy POP grows with its traffic. */
 function measureMark(spots: readonly PopSpot[], peakRate: number, factor: number): Measures {
   const { state, answersPerSecond } = spots[0]!.pop;
+  // A group has a fixed radius. That of a single POP goes from 6 to 11 pixels with its traffic,
+  // times `factor`.
   const healthyRadius =
     spots.length > 1 ? 10 : factor * (6 + 5 * Math.sqrt((answersPerSecond ?? 0) / peakRate));
   const width = measureTextWidth(buildLabel(spots));
@@ -84,6 +92,10 @@ function measureTextWidth(text: string): number {
   return widths.get(text)!;
 }
 
+/**
+ * Builds the text beside a mark. A single POP is named, and so are all POPs of a troubled group if
+ * their names fit. Any other group shows its first name and the number of the others: "fra +2".
+ */
 function buildLabel(spots: readonly PopSpot[]): string {
   const { pop, arrow } = spots[0]!;
   const state =
@@ -91,6 +103,7 @@ function buildLabel(spots: readonly PopSpot[]): string {
   const allNames = spots.map((spot) => spot.pop.pop).join(", ");
   const isNamed = spots.length === 1 || (isTrouble(pop.state) && allNames.length <= NAME_MAX);
   const more = isNamed ? "" : `+${spots.length - 1}`;
+  // A colon separates the name from a state that begins with a digit.
   const name = shorten(isNamed ? allNames : pop.pop, NAME_MAX) + (/^\d/.test(state) ? ":" : "");
   return [name, more, state, arrow].filter((word) => word !== "").join(" ");
 }
@@ -145,6 +158,10 @@ interface MarksProps {
   readonly marks: readonly PopMark[];
   readonly chosen: string;
   readonly onPress: (mark: PopMark) => void;
+  /**
+   * Gets the id of the first POP of the mark that has the keyboard focus; null when the focus
+   * leaves.
+   */
   readonly onFocus: (key: string | null) => void;
 }
 
@@ -193,6 +210,7 @@ function buildLeaderPath(mark: PopMark): string {
   const clampToSpan = (position: number, middle: number, length: number): number =>
     Math.max(middle - length / 2, Math.min(middle + length / 2, position));
   const end = `${clampToSpan(x, label.x, label.width)} ${clampToSpan(y, label.y, label.height - 4)}`;
+  // The line to the true position is drawn only if that lies outside the symbol.
   const aside = distance(home, mark) > radius ? `M${x} ${y}L${home.x} ${home.y}` : "";
   return aside + (hasLine ? `M${x} ${y}L${end}` : "");
 }
@@ -206,6 +224,7 @@ function OneMark({
   const { x, y, radius, spots, label } = mark;
   const { pop, state, fullRatio } = spots[0]!.pop;
   const [isGroup, isTroubled] = [spots.length > 1, isTrouble(state)];
+  // A single healthy POP has a ring, which its load (`fullRatio`, 1 when full) fills.
   const hasRing = !isGroup && !isTroubled && fullRatio !== null;
   const { width, height } = label;
 

@@ -16,6 +16,10 @@ export interface Steered {
   /** The selected policy; "" if there is none. */
   readonly policy: string;
   readonly pops: readonly Pop[];
+  /**
+   * One element for each client region. A region with a `tone` is moved, and `to` has its POPs and
+   * the reason.
+   */
   readonly clients: readonly Clients[];
   /** Drains and forced states, by subject such as `pop:fra`. */
   readonly forced: ReadonlyMap<string, ForcedStatus>;
@@ -36,6 +40,7 @@ export function ExplainLink({ policy, clients }: { policy: string; clients: Clie
  */
 export function Force({ pop, forced }: { pop: string; forced: Steered["forced"] }) {
   const subject = `pop:${pop}`;
+  // The source "verb" is a command of an operator.
   return <ForceButton subject={subject} isForced={forced.get(subject)?.source === "verb"} />;
 }
 
@@ -74,6 +79,7 @@ function Chosen({ steered, pop, onClose }: { steered: Steered; pop: Pop; onClose
   const served = clients
     .filter((region) => shareAtPop(region, pop.pop) > 0)
     .sort((a, b) => b.rate - a.rate);
+  // The regions that have left this POP entirely. One that has left in part is among the served.
   const movedAway = clients.filter(
     (region) => hasLeft(region, pop.pop) && shareAtPop(region, pop.pop) === 0,
   );
@@ -113,6 +119,7 @@ interface ListProps {
   readonly title: string;
   readonly policy: string;
   readonly clients: readonly Clients[];
+  /** The number of lines that the list may fill. */
   readonly most?: number;
 }
 
@@ -127,13 +134,17 @@ const LINES = 12;
  * (`count`). The lines are dealt out in turn, so that a large group does not hide the others.
  */
 function allotLinesByReason(clients: readonly Clients[], lines: number) {
+  // Regions that have not moved form one group, with the reason "".
   const groups = Map.groupBy(clients, ({ tone, to }) => (tone === "" ? "" : whyText(to)));
+  // Only as many groups are shown as can have two and a half lines each. `alike` are the regions of
+  // a group.
   const shown = [...groups]
     .slice(0, Math.max(1, Math.floor(lines / 2.5)))
     .map(([why, alike]) => ({ why, alike, count: 1 }));
 
   // Each group starts with two lines: its reason and one region.
   let linesLeft = lines - 2 * shown.length;
+  // Each round gives one more line to each group that has regions left, until the lines run out.
   for (let round = 0; round < lines; round += 1) {
     const incomplete = shown.filter(({ alike, count }) => count < alike.length);
     for (const group of incomplete.slice(0, Math.max(0, linesLeft))) {

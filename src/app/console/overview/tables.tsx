@@ -45,6 +45,7 @@ function popColumns({ pops, forced }: Steered): readonly (Column<Pop> | false)[]
       },
       sortBy: ({ state }) => -rankPopState(state),
     },
+    /** `fullRatio` is the load of a POP: 1 at its limit, and null if it is not known. */
     pops.some(({ fullRatio }) => fullRatio !== null) && {
       title: "Load",
       cell: ({ fullRatio, state }) =>
@@ -67,8 +68,8 @@ export function PopTable({ steered }: { steered: Steered }) {
   const { pops } = steered;
   const [find, setFind] = useState("");
   const rows = useMemo(() => {
-    // Sorted by state, with the busiest POPs of each state first. Otherwise the order by name
-    // stays, because rows that keep changing places cannot be read.
+    // Sorted by state. Within a state, the ten busiest POPs of all come before the others. Apart
+    // from that the order by name stays, because rows that keep changing places cannot be read.
     const byTraffic = pops.toSorted(
       (a, b) => (b.answersPerSecond ?? 0) - (a.answersPerSecond ?? 0),
     );

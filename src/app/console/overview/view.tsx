@@ -88,6 +88,8 @@ interface ContentProps {
  */
 function usePolicy(policies: readonly PolicyStatus[]): PolicyStatus | undefined {
   const [wanted] = useQuery("policy");
+  // Remembers the default, so that the view does not switch when another policy becomes the
+  // busiest.
   const busiest = useRef("");
   const find = (id: string) => policies.find(({ policy }) => policy === id);
   const rateOf = (policy: PolicyStatus): number => policy.queriesPerSecond ?? 0;
@@ -116,6 +118,7 @@ function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopSta
 function Content({ status, pops: popStatuses, policies }: ContentProps) {
   const policy = usePolicy(policies);
   const destinations = useDestinations(popStatuses.length === 0 ? undefined : policy, popStatuses);
+  // The measured latencies of the policy's regions; undefined if there are none.
   const learning = useLearning(policy?.policy ?? "");
   const clients = useMemo(
     () => listClientRegions(destinations.data ?? [], learning?.regions),
@@ -124,6 +127,7 @@ function Content({ status, pops: popStatuses, policies }: ContentProps) {
 
   const troubles = useTroubles().data?.troubles ?? [];
   const full = findFullPops(troubles, destinations.data ?? []);
+  // `full` is a new set at each render, so the dependency is its content as text.
   const pops = useMemo(
     () =>
       popStatuses
@@ -180,7 +184,8 @@ function MapCard({ steered, policies, learning }: MapCardProps) {
   const unplaced = pops.filter((pop) => !isPlaced(pop)).map(({ pop }) => pop);
 
   const choices = policies.map(({ policy }) => ({ value: policy, title: idText(policy) }));
-  // Buttons side by side if their titles are short enough, else a drop-down list.
+  // Buttons side by side if their titles are short enough, else a drop-down list. The four spaces
+  // stand for the padding between two buttons.
   const Chooser = choices.map(({ title }) => title).join("    ").length > 36 ? Select : Switch;
   const chooser = choices.length > 0 && (
     <>
@@ -211,6 +216,7 @@ function MapCard({ steered, policies, learning }: MapCardProps) {
   );
 }
 
+/** The colours of countries that come from latency measurements, with their texts in the legend. */
 const LATENCY_SHADES = { gain: "has a faster POP", slow: "slow from every POP" };
 
 function Legend({ hasLatencies }: { hasLatencies: boolean }) {
