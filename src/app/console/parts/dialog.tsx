@@ -18,6 +18,10 @@ export interface DialogInput {
 
 /** The state setter of the mounted `Dialogs` component. */
 let setDialog: (dialog: (DialogInput & { readonly id: number }) | null) => void = () => {};
+/**
+ * The last id given to a dialog or message. The ids serve as keys, so that a new dialog starts with
+ * fresh state.
+ */
 let lastId = 0;
 
 /** Opens a dialog, replacing any that is open. */
@@ -48,6 +52,8 @@ export function Dialogs() {
 
   // A slow request of an earlier dialog must not close this one.
   const close = (): void => set((current) => (current === dialog ? null : current));
+  // `onClose` handles a close by the browser, as on Escape. The event comes late, so it is ignored
+  // if the element is open again by then.
   return (
     <dialog
       ref={element}
@@ -85,6 +91,7 @@ interface Message {
 const MESSAGES_MAX = 3;
 const MESSAGE_MS = 8000;
 
+/** The state setter of the mounted `Messages` component. */
 let setMessages: (change: (all: readonly Message[]) => readonly Message[]) => void = () => {};
 
 /**

@@ -20,6 +20,7 @@ export interface Action {
  * failed.
  */
 export function useAction(): Action {
+  // A ref beside `isBusy`, because a second click may come before the state has been rendered.
   const running = useRef(false);
   const [state, setState] = useState({ isBusy: false, error: null as Refusal | null });
 
@@ -83,6 +84,7 @@ export function Form(props: FormProps) {
     queueMicrotask(() => {
       const invalidFields = element.querySelectorAll<HTMLElement>("[aria-invalid=true]");
       if (error !== null) invalidFields[0]?.focus();
+      // Each invalid field is taken to show one reason.
       setFieldsShowErrors(
         invalidFields.length > 0 && invalidFields.length >= (error?.reasons.length ?? 0),
       );
@@ -153,10 +155,13 @@ export function Field(props: FieldProps) {
   const id = useId();
   const [typedValue, setTypedValue] = useState(props.initial);
 
+  // The field `a` owns the errors about `a` and about its parts, such as `a.b`.
   const owns = props.owns ?? ((field: string) => field === name || field.startsWith(`${name}.`));
   const apiErrors = useContext(LastRefusal)?.errors.filter(({ field }) => owns(field)) ?? [];
   const error = props.error || apiErrors.map(({ detail }) => detail).join("; ");
 
+  // The field is a list if it has `choices`, a text area if it has `rows`, and otherwise a single
+  // line.
   const choices = props.choices?.map(toChoice);
   const common = {
     id,
@@ -244,10 +249,12 @@ export function Search({ label, value, onSearch }: SearchProps) {
   // typing.
   const sent = useRef(value);
 
+  // A value that changes from outside, as by a link, replaces the typed text.
   useEffect(() => {
     if (value !== sent.current) setTyped(value);
     sent.current = value;
   }, [value]);
+  // Each keystroke cancels the timer and starts a new one.
   useEffect(() => {
     if (typed.trim() === sent.current) return undefined;
     const timer = setTimeout(() => onSearch((sent.current = typed.trim())), TYPING_MS);

@@ -33,6 +33,7 @@ export interface TableProps<T> {
 }
 
 interface SortOrder {
+  /** The title of the column to sort by; "" keeps the given order. */
   readonly title: string;
   readonly isReversed: boolean;
 }
@@ -62,8 +63,10 @@ export function Table<T>(props: TableProps<T>) {
   );
   if (rows.length === 0) return <Empty>{props.empty}</Empty>;
 
+  // The list may have shrunk since the user chose the page.
   const page = Math.min(wantedPage, Math.ceil(rows.length / pageSize) - 1);
   const [first, end] = [page * pageSize, Math.min(rows.length, (page + 1) * pageSize)];
+  // A second click on the same title reverses the order.
   const sort = (title: string): void => {
     setOrder({ title, isReversed: title === order.title && !order.isReversed });
     setPage(0);
@@ -100,6 +103,10 @@ export function Table<T>(props: TableProps<T>) {
   );
 }
 
+/**
+ * The heading of a column. `row` is any row, and shows whether the column sorts by numbers or by
+ * text.
+ */
 function Title<T>(props: {
   column: Column<T>;
   order: SortOrder;
@@ -108,6 +115,7 @@ function Title<T>(props: {
 }) {
   const { column, order } = props;
   const { title, kind, sortBy } = column;
+  // Numbers descend and text ascends, unless the order is reversed.
   const isDescending = (typeof sortBy?.(props.row) === "number") !== order.isReversed;
   const direction = isDescending ? "descending" : "ascending";
   return (
@@ -159,6 +167,7 @@ export function Pager({ text, back, on }: PagerProps) {
  * `filter` changes.
  */
 export function useCursor(filter: string) {
+  // `cursors` is a stack with the cursor of each page after the first, up to the shown one.
   const [state, setState] = useState({ filter, cursors: [] as readonly string[] });
   const cursors = state.filter === filter ? state.cursors : [];
   return {
@@ -167,6 +176,7 @@ export function useCursor(filter: string) {
     pager: (next: string): PagerProps => ({
       text: `Page ${numberText(cursors.length + 1)}`,
       back: cursors.length > 0 && (() => setState({ filter, cursors: cursors.slice(0, -1) })),
+      /** A second click before the new page has arrived must not push the same cursor again. */
       on:
         next !== "" &&
         (() => next !== cursors.at(-1) && setState({ filter, cursors: [...cursors, next] })),

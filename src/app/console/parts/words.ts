@@ -46,6 +46,7 @@ const UNITS = [
 
 /** Formats a duration in one unit: `45 s`, `90 min`, `3 d`. Hours and days are used from two on. */
 export function durationText(secs: number): string {
+  // The largest unit that fits: minutes from 60 s on, and seconds if none does.
   const [size, unit] = UNITS.find(([unitSecs]) => secs >= (unitSecs === 60 ? 1 : 2) * unitSecs) ?? [
     1,
     "s",
@@ -65,7 +66,8 @@ export function countText(count: number, singular: string, plural = `${singular}
 }
 
 /**
- * Returns sentences about the servers that do not serve a change yet, each with a leading space.
+ * Returns sentences about the servers that do not serve a change yet, each with a leading space; ""
+ * if all do.
  */
 export function absentText(servers: AbsentServers): string {
   const unreachable = describeUnreachable(listUnreachable(servers)).map((text) => `${text}.`);
@@ -105,6 +107,10 @@ export interface Health {
   readonly text: string;
 }
 
+/**
+ * Sums up the endpoints of a POP. The mark is "!" if only some are up. If none is, it is "–" if any
+ * drains, else "?" if any is not confirmed, else "×".
+ */
 export function summariseEndpointHealth({
   total,
   up,
@@ -164,6 +170,8 @@ const countries = new Intl.DisplayNames("en", { type: "region", fallback: "code"
 
 /** Turns the path of a region into a name: `EU/DE/BE` becomes `Germany, BE`. */
 export function regionText(region: string): string {
+  // A region that is split off for one provider ends in its AS number: `EU/DE AS3320` becomes
+  // `Germany, AS3320`.
   const place = stripProvider(region);
   if (place !== region) return `${regionText(place)},${region.slice(place.length)}`;
 
@@ -177,6 +185,10 @@ export function regionText(region: string): string {
   return [country, ...rest].join(", ");
 }
 
+/**
+ * "wish" means that a scorer, an allocator or a strategy decides; the destination's `detail`
+ * completes the words.
+ */
 const REASON_WORDS: Readonly<Record<Destination["why"], string>> = {
   nearest: "nearest",
   weight: "shared by weight",
@@ -195,6 +207,7 @@ export function whyText({
   byShares,
 }: Pick<Destination, "why" | "detail" | "causes" | "byShares">): string {
   if (why === "wish") return `${REASON_WORDS.wish} ${detail}`;
+  // The `shares` of the policy decide, and `detail` lists them.
   if (byShares) return detail;
   // A failover without a cause skips no POP or pool, as when only drained endpoints are left.
   if (why === "failover" && causes?.length === 0) return detail;
