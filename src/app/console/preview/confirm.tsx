@@ -54,17 +54,23 @@ interface ConfirmProps {
 const PREVIEW_AGE_MS_MAX = 120_000;
 
 export function Confirm({ subject, order, close, onDone, children }: ConfirmProps) {
+  // `preview` is the last successful dry run, and may belong to an earlier order. `isCurrent` is
+  // true if it belongs to this one (C1). `ask` repeats the dry run, and returns null if that fails.
   const { preview, error, isCurrent, ask } = usePreview(subject, order);
+  // Why the last confirmation changed nothing; "" if there is nothing to report.
   const [staleNotice, setStaleNotice] = useState("");
   /** The preview for which the user has ticked "Do it anyway". */
   const [forcedFor, setForcedFor] = useState<Preview | null>(null);
 
+  // While only the terms of the order are edited, the previous preview stays visible.
   const shown = preview?.action === order.action ? preview : null;
+  // The state that a command has forced on the subject itself, before this order.
   const ownForced = findOwnForcedState(preview?.states ?? [], subject);
-  // The order would leave a policy without endpoints in service.
+  // The order would leave a policy without endpoints in service. `lastLiving` lists those policies.
   const needsForce = shown !== null && shown.result.lastLiving.length > 0;
 
   const submit = async (): Promise<void> => {
+    // `states` are all forced states at the time of the preview, and `tag` is their ETag (C2).
     const { states, tag, atMs } = shown!;
     setStaleNotice("");
     if (Date.now() - atMs > PREVIEW_AGE_MS_MAX) {
@@ -78,6 +84,7 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
       close();
       onDone?.();
 
+      // "asked" keeps the message open until the dialog calls `done`.
       const undo = async (done: () => void) => {
         openUndo(subject, ownForced, isMachine(subject) ? null : data.forced, done);
         return "asked";
@@ -88,14 +95,16 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
       );
     } catch (thrown) {
       const { status } = errorToRefusal(thrown);
-      // 412: the forced states have changed (C2). 422: the order may need `force` by now, and a new
-      // preview has the checkbox for that.
+      // 412: the forced states have changed (C2), so a new preview is shown with what has changed.
+      // 422: the order may need `force` by now, so a new preview is fetched, which has the checkbox
+      // for that, and the error is shown too. Any other error is only shown.
       const next = status === 412 || status === 422 ? await ask() : null;
       if (status !== 412) throw thrown;
       if (next !== null) setStaleNotice(changesText(states, next.states));
     }
   };
 
+  // The children show errors about the duration (`for`) and the rate at their fields.
   const isFieldError = error?.errors.some(({ field }) => ["for", "rate"].includes(field));
   return (
     <Form
@@ -135,7 +144,8 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
 }
 
 /**
- * Whether an order can be undone. For a machine, only a drain can, and only if none of its
+ * Whether an order can be undone. Any order but "resume" can, unless its subject is a machine: only
+ * then does the result have `endpoints`. For a machine, only a drain can, and only if none of its
  * endpoints had a forced state before.
  */
 function canUndo({ action }: Order, before: readonly ForcedStatus[], { endpoints }: ForcedResult) {
@@ -211,6 +221,7 @@ function openUndo(
     : buildRestoringOrder(former, Date.now());
 
   const name = capitalised(describeSubject(subject));
+  // The state that comes back; null if there was none, or if its end time has passed.
   const restored = former === undefined || order.action === "auto" ? null : former;
   const details = [restored?.reason, restored?.until && `until ${timeText(restored.until)}`].filter(
     Boolean,

@@ -31,15 +31,23 @@ import { FORCED_PATH } from "./use-preview.ts";
 /** Polling is slow, because the button's text rarely changes while `isForced` stays the same. */
 const POLL_INTERVAL_MS = 30_000;
 
+/**
+ * `isForced` is true if a command has forced a state on the subject. Only then are the forced
+ * states read, to choose the button's text.
+ */
 export function ForceButton(props: { subject: string; isForced: boolean }) {
   const isAllowed = useMay()("drain");
+  // `plainId` removes the mark of a rollout's version.
   const subject = plainId(props.subject.replace(/^endpoint:/, ""));
   const path = isAllowed && props.isForced ? FORCED_PATH : null;
   const { data = [] } = useDocument<ForcedStatus[]>(path, POLL_INTERVAL_MS);
   if (!isAllowed) return null;
 
   const ownForced = findOwnForcedState(data, subject);
+  // "auto" ends the forced state, so that the probes decide again.
   const action = ownForced === undefined ? "drain" : "auto";
+  // The caller reports a forced state, but the list has none for this subject, or has not loaded
+  // yet.
   const isForcedElsewhere = props.isForced && ownForced === undefined;
   return (
     <button
@@ -75,6 +83,7 @@ function ForceDialog(props: DialogProps) {
   return <Await of={states}>{(first) => <ForceForm {...props} first={first} />}</Await>;
 }
 
+/** The texts of the fields. `for` is the duration. */
 type TypedTerms = Readonly<Record<"for" | "rate" | "reason", string>>;
 
 function buildOrder(action: Action, typed: TypedTerms): Order {
@@ -96,6 +105,8 @@ function ForceForm({ subject, close, first }: DialogProps & { first: readonly Fo
     <Confirm subject={subject} order={buildOrder(action, typed)} close={close}>
       {(preview, error) => {
         const ownForced = findOwnForcedState(preview?.states ?? first, subject);
+        // `present` has the forced states that the subject's endpoints are under now. `waiting`
+        // counts the endpoints that "resume" would let return.
         const { present = [], waiting = 0 } = preview?.result ?? {};
 
         const offered = {
@@ -106,6 +117,7 @@ function ForceForm({ subject, close, first }: DialogProps & { first: readonly Fo
           down: !isMachine(subject),
           up: !isMachine(subject),
         };
+        // The chosen action stays in the list, even if a new preview no longer offers it.
         const choices = (Object.keys(offered) as Action[])
           .filter((candidate) => offered[candidate] || candidate === action)
           .map((value) => ({ value, title: actionText(value, ownForced) }));

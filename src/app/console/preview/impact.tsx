@@ -26,7 +26,9 @@ import {
 /** Renders nothing if the reply has no impact. */
 export function ImpactView({ impact }: { impact: Impact | undefined }) {
   if (impact === undefined) return null;
+  // `lost` sums up the clients that would be left without an endpoint in service.
   const { lost, pops, endpoints, moves, queriesPerSecond: totalRate } = impact;
+  // The POPs whose load rises, and ends at or above their capacity (`fullRatio` 1).
   const overloaded = pops.filter((pop) => isFuller(pop) && pop.after.fullRatio! >= 1);
   return (
     <section class="impact" aria-label="What moves">
@@ -79,7 +81,9 @@ function sourceText(impact: Impact): string {
     : `${traffic} The load of these POPs cannot be predicted without load reports and capacities.`;
 }
 
+/** `fullRatio` is the load divided by the capacity. A figure is null if it is not known. */
 type Figure = "queriesPerSecond" | "fullRatio";
+/** `Sides` has the figures `before` and `after` the change. */
 type Row = Sides & { readonly name: string };
 
 /**
@@ -94,6 +98,7 @@ function Receivers({ kind, rows, more }: { kind: string; rows: readonly Row[]; m
 
   const largest = (key: Figure): number =>
     Math.max(...rows.flatMap(({ before, after }) => [before[key] ?? 0, after[key] ?? 0]));
+  // Only one column has bars: the load if it is known, and otherwise the queries.
   const columns: (Column<Row> | false)[] = [
     { title: kind, kind: "name", cell: ({ name }) => name },
     hasRate && {
@@ -137,6 +142,8 @@ function Change({ row, of, whole }: { row: Row; of: Figure; whole: number | null
   const isLoad = of === "fullRatio";
   const text = (value?: number | null) =>
     value == null ? "–" : (isLoad ? percentText : amountText)(value);
+  // In percent of the bar. The bar shows the part that stays, then the part that is gained or lost,
+  // and a mark at full capacity if the scale goes beyond it.
   const width = (value?: number | null): number => 100 * Math.min(1, (value ?? 0) / (whole || 1));
   const [widthBefore, widthAfter] = [width(before), width(after)];
   return (
@@ -192,6 +199,10 @@ function Moves({ impact: { moves, moreMoves, queriesPerSecond: totalRate } }: { 
   );
 }
 
+/**
+ * Where clients move to. `left` is what remains for clients that lose their better endpoints: none,
+ * or only down or draining ones. `family` is set if that concerns one address family alone.
+ */
 function Target({ move }: { move: Move }) {
   return (
     <span>

@@ -8,7 +8,10 @@ import { normaliseAddress } from "../../../base/common/address.ts";
 import type { ForcedResult, ForcedStatus } from "../../../state/documents/documents.ts";
 import { capitalised, countText, shorten } from "../parts/words.ts";
 
-/** `auto` ends the subject's forced state, and `undrain` the drains of a machine's endpoints. */
+/**
+ * `auto` ends the subject's forced state, and `undrain` the drains of a machine's endpoints.
+ * `resume` lets endpoints return that are held back after a failure.
+ */
 export type Action = "drain" | "undrain" | "down" | "up" | "auto" | "resume";
 
 export interface Order {
@@ -88,10 +91,13 @@ export function buildRestoringOrder(former: ForcedStatus | undefined, nowMs: num
   }
 
   const { state, since, until, emptyAt, reason } = former;
+  // A drain took from `since` to `emptyAt`, when its last clients leave. Without `emptyAt` this is
+  // NaN, and is not used.
   const minutes = (Date.parse(emptyAt ?? "") - Date.parse(since ?? "")) / 60_000;
   // Percent per minute, within the limits of the API.
   const rate = Math.min(100, Math.max(0.1, 100 / Math.max(0, minutes)));
   const pace: Order["terms"] = emptyAt ? { rate: `${Number(rate.toFixed(3))}%/min`, emptyAt } : {};
+  // With `replace`, the expiry and reason of the present state are discarded, and not kept.
   const terms = { replace: "true", ...(until === null ? {} : { until }), ...pace };
   return { action: state === "draining" ? "drain" : state, terms, reason };
 }
@@ -121,6 +127,7 @@ export function changesText(
   before: readonly ForcedStatus[],
   after: readonly ForcedStatus[],
 ): string {
+  // Both maps always exist; the type checker cannot see that.
   const [beforeBySubject, afterBySubject] = [before, after].map(
     (states) => new Map(states.map((state) => [state.subject, state])),
   );
@@ -145,6 +152,7 @@ export function changesText(
 
 /** Writes the message after an order: the resulting state, and anything that did not work. */
 export function doneText(action: Action, former: ForcedStatus | undefined, result: ForcedResult) {
+  // `shared` is whether all servers of the cluster have the change; undefined without a cluster.
   const { saved, shared, warnings } = result;
   const sentences = [
     describeResultingState(action, former, result),
@@ -156,6 +164,11 @@ export function doneText(action: Action, former: ForcedStatus | undefined, resul
   return sentences.filter((sentence) => sentence !== "").join(" ");
 }
 
+/**
+ * `former` is the subject's forced state before the order, and `forced` the one after it.
+ * `byProbes` is true if no forced state applies to any of its endpoints now, not even that of
+ * another subject.
+ */
 function describeResultingState(
   action: Action,
   former: ForcedStatus | undefined,
