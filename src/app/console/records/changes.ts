@@ -109,6 +109,8 @@ interface SavedChange extends Partial<ZoneVersion> {
  */
 async function sendSteps(zone: string, steps: readonly Step[]): Promise<SavedChange> {
   const changes = steps.map(({ before, after: { name, type, ttl, data } }) => {
+    // `ifTag` makes the change depend on the set's version (R1). "" means that the set must not
+    // exist.
     return { name, type, ttl, data, ifTag: before.tag ?? "" };
   });
 
@@ -139,6 +141,7 @@ function acceptIfSaved(error: unknown): SavedChange {
 
 /** Sends a change, remembers it for undo, and shows a message. */
 async function commitChange(zone: string, text: string, steps: readonly Step[]): Promise<void> {
+  // `unchanged` means that the records are as before, apart from the serial of the SOA.
   const { unchanged, tags, lacking } = await sendSteps(zone, steps);
   const { before, after } = steps[0]!;
   if (unchanged && readSoaSerial(after) !== readSoaSerial(before))
@@ -154,6 +157,7 @@ async function commitChange(zone: string, text: string, steps: readonly Step[]):
 
 export async function undoRecordChange(recordChange: RecordChange): Promise<void> {
   if (recordChange.isUndone) return;
+  // Each step is reversed, and expects the tag that the change left (R1).
   const steps = recordChange.steps.map(({ before, after }, i) => {
     return { before: { ...after, tag: recordChange.tags[i]! }, after: before };
   });
@@ -162,6 +166,7 @@ export async function undoRecordChange(recordChange: RecordChange): Promise<void
     const conflictingSet = steps[findConflictingStep(error)]?.after;
     if (conflictingSet === undefined) throw error;
 
+    // Whether a later change from this page, not undone, has touched the conflicting set.
     const isLater = ({ id, zone, isUndone, steps }: RecordChange): boolean =>
       id > recordChange.id &&
       zone === recordChange.zone &&
@@ -175,12 +180,14 @@ export async function undoRecordChange(recordChange: RecordChange): Promise<void
 
   recordChange.isUndone = true;
   setRecentChanges(recentChanges);
+  // The message has no Undo button, and stays open if some servers lack the change.
   showMessage(`Undone: ${recordChange.text}.${lacking}`, undefined, lacking !== "");
 }
 
 /** Returns the index of the step whose set has changed since it was read; -1 for other errors. */
 function findConflictingStep(error: unknown): number {
   const { status, errors } = errorToRefusal(error);
+  // The field of such an error is `changes.<index>…`.
   return status === 412 ? Number(errors[0]?.field.split(".")[1] ?? -1) : -1;
 }
 
@@ -197,9 +204,12 @@ export async function replaceSet(
   try {
     await commitChange(zone, text, [...more, step]);
   } catch (error) {
+    // `step` is sent last, so its index is `more.length`. Conflicts of the other steps are left to
+    // the caller.
     if (findConflictingStep(error) !== more.length) throw error;
 
     const theirs = await readSet(zone, step.before);
+    // If the tag is still the same, the other writer's change is not visible yet.
     if (theirs.tag !== step.before.tag) throw new Conflict(theirs);
     throw new Refusal({ detail: "Another change of these records is under way. Try again." });
   }
@@ -215,6 +225,8 @@ export async function addRecords(
   wanted: Wanted,
   { defaultTtl, from }: { defaultTtl: number; from: RecordRow | null },
 ): Promise<void> {
+  // Each attempt reads the set again. The loop ends with success, with any error but a conflict of
+  // that set (step 0), or after `TRIES_MAX` attempts.
   for (let tries = 1; ; tries += 1) {
     const before = await readSet(zone, wanted);
     const exists = before.data.length > 0;

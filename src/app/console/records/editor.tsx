@@ -52,14 +52,19 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
   const [theirs, setTheirs] = useState<RecordRow | null>(null);
   const { box, focusName } = useKeys(set ? null : close);
 
+  // `draft` is the typed text. `reading` is the result of parsing it, and `wanted` the set that it
+  // describes.
   const reading = readDraft(draft, zone);
   const { wanted } = reading;
+  // The set that saving replaces; null when records are only added.
   const from = theirs ?? base;
   // Name and type are unchanged. Otherwise the records are added to another set, and `from` is
   // deleted.
   const isInPlace = from !== null && isSameSet(from, wanted);
+  // The records that the typed name and type have already, if the draft is added to them.
   const present = useExistingSet(zone, isInPlace ? null : wanted);
   const targetSet = isInPlace ? from : present;
+  // The TTL that applies if the field is left empty.
   const usualTtl = targetSet?.data.length ? targetSet.ttl : defaultTtl;
   const ttl = wanted.ttl ?? usualTtl;
 
@@ -84,6 +89,7 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
     focusName();
   };
 
+  // Merges the user's edits with those of the other writer, and goes on editing from their version.
   const combine = (): void => {
     setDraft(rrsetToDraft(mergeRrsetChanges(base!, wanted, theirs!), zone));
     setBase(theirs);
@@ -91,6 +97,8 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
     focusName();
   };
 
+  // Merging needs an unchanged type that allows several records. Their set must still exist, and
+  // only then has a tag.
   const canCombine = base?.type === wanted.type && !isSingle(wanted.type) && theirs?.tag;
   const submit = theirs ? "Overwrite theirs" : set ? "Save" : "Add";
   return (
@@ -180,6 +188,8 @@ const UNCHANGED = "Nothing was changed.";
  * the field.
  */
 function errorToSentence(detail: string): string {
+  // "is too long" becomes "This is too long", and "not a name" becomes "This is not a name". A
+  // first word of plain letters is capitalised.
   const text = detail
     .replace(/^(?=(is|has|must|does|cannot) )/, "This ")
     .replace(/^(?=not )/, "This is ")
@@ -193,8 +203,11 @@ function errorToSentence(detail: string): string {
  */
 function mapErrorsToFields(refusal: Refusal, { fields }: Reading): Refusal {
   const { status, message } = refusal;
+  // A missing right is shown at the name.
   const apiErrors = status === 403 ? [{ field: "name", detail: message }] : refusal.errors;
   const errors = apiErrors.flatMap(({ field, detail }) => {
+    // `changes.0.data.2` gives the part "data" and the index 2. `fields` has the form field of each
+    // record that was sent.
     const [, part, index = 0] =
       /^(?:changes\.\d+\.)?(name|type|ttl|data)(?:\.(\d+))?$/.exec(field) ?? [];
     const formField = part === "data" ? fields[Number(index)] : part;

@@ -19,10 +19,13 @@ const OTHER = "Other…";
 
 interface FieldsProps {
   readonly draft: Draft;
+  /** Changes the draft: `change` returns the fields to replace. */
   readonly edit: (change: (current: Draft) => Partial<Draft>) => void;
 }
 
 export function Head({ draft, edit, usualTtl }: FieldsProps & { readonly usualTtl: string }) {
+  // A type that is not in the list is typed into an extra field. That field then takes the name
+  // "type", so that it shows the errors.
   const [isOther, setOther] = useState(!TYPES.includes(draft.type));
   const choose = (type: string): void => {
     setOther(type === OTHER);
@@ -82,7 +85,8 @@ export function Values({ draft, edit }: FieldsProps) {
       list.current!.children[focus.at]?.querySelector<HTMLElement>("input, textarea")?.focus();
   }, [focus]);
 
-  // Typing drops `kept`, so the record is then built from its fields.
+  // Sets the text of one field (a "part") of one record. Typing drops `kept`, the record's original
+  // data, so the record is then built from its fields.
   const setPartText = ({ id }: Value, key: string, text: string): void =>
     edit(({ values }) => ({
       values: values.map((value) =>
@@ -140,4 +144,5 @@ export function Values({ draft, edit }: FieldsProps) {
   );
 }
 
+/** One row, and another for each 80 characters, up to six. */
 const countTextRows = ({ length }: string): number => Math.min(6, 1 + Math.floor(length / 80));

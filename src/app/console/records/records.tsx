@@ -36,9 +36,12 @@ export function Records({ zone }: { zone: string }) {
   const { cursor, pager } = useCursor(JSON.stringify([zone, find, type, dnssec]));
   const path = zonePath(zone, ["search"], { find, type, dnssec, cursor, limit: PAGE_SIZE });
   const page = useDocument<readonly RecordRow[]>(path, Infinity);
+  // The polled state of the zone's records: serial, digest, default TTL, and why they cannot be
+  // changed.
   const state = useDocument<RecordState>(zonePath(zone, ["version"])).data;
   useReloadOnZoneChange(path, page, state);
 
+  // `serial` is the one that is served, and `state.serial` that of the records before signing.
   const { access, serial = null, dnssec: signing } = useZone(zone).data ?? {};
   const mayChange = useMay()("changeRecords") && access !== "read";
   const canEdit = mayChange && state !== undefined && state.readOnly === undefined;
@@ -70,6 +73,7 @@ export function Records({ zone }: { zone: string }) {
   );
 
   const empty = `No ${type && `${type} `}records${find && ` with “${find}” in their name or data`}.`;
+  // The served serial, if this server signs the zone and that makes it differ; otherwise null.
   const signedSerial = signing && state?.signed && serial !== state.serial ? serial : null;
   const tableProps = { zone, find, canEdit, defaultTtl, signedSerial, empty };
   return (
@@ -103,9 +107,12 @@ function useReloadOnZoneChange(
   state: RecordState | undefined,
 ): void {
   const lastDigest = useRef<string>(undefined);
+  // The zone's state has arrived, and the page has an answer or an error.
   const isKnown = state !== undefined && (page.answer ?? page.error) !== null;
   useEffect(() => {
     if (!isKnown) return;
+    // The page is reloaded if the digest has changed, or if the page was read at another serial,
+    // which is its ETag.
     const isSame = (lastDigest.current ?? state.digest) === state.digest;
     if (!isSame || page.answer?.tag !== `"${state.serial}"`) reloadDocument(path);
     lastDigest.current = state.digest;

@@ -17,6 +17,7 @@ import { Removal } from "./removal.tsx";
 interface RecordTableProps {
   readonly zone: string;
   readonly rows: readonly RecordRow[];
+  /** The search text. */
   readonly find: string;
   readonly canEdit: boolean;
   readonly defaultTtl: number;
@@ -51,6 +52,9 @@ export function RecordTable(props: RecordTableProps) {
     { title: "Actions", kind: "actions", cell: (row) => <Actions {...props} row={row} /> },
   ];
 
+  // The last column is left out if no row has anything in it. A row has a `policy` if steering
+  // answers it, and is `bySigning` if DNSSEC signing made it. The server pages the rows, so the
+  // table shows all that it gets.
   return (
     <Table
       label="Records"
@@ -98,6 +102,7 @@ function Actions({ zone, row, canEdit, defaultTtl }: RecordTableProps & { row: R
   const label = `${shortName(row.name, zone)} ${row.type}`;
   if (row.policy !== undefined) return <a href={href(["zones", zone, "steered"])}>Steered names</a>;
   if (row.bySigning) return <span class="soft">by signing</span>;
+  // `denied`: the user's rights do not include this set.
   if (!canEdit || row.denied) return null;
 
   // Builds a click handler that opens a dialog with the latest version of the row's set.

@@ -45,6 +45,7 @@ function durationPart(label: string): Part {
   return { key: label, label, width: "narrow", read, show: (data) => secondsText(Number(data)) };
 }
 
+/** With `isSplit`, a long text is split into strings of 255 octets, as TXT allows. */
 function textPart(label: string, example: string, isSplit: boolean): Part {
   return {
     ...plainPart("text", label, example),
@@ -56,7 +57,7 @@ function textPart(label: string, example: string, isSplit: boolean): Part {
 
 /**
  * The contact of a SOA may be typed as a mail address. Its local part becomes one label (RFC 1035
- * §8).
+ * §8): `a.b@example.org` becomes `a\.b.example.org`.
  */
 const contact: Part = {
   ...hostPart("Contact", "hostmaster@example.org", "contact"),
@@ -151,6 +152,10 @@ export interface Value {
   readonly isOpaque?: boolean;
 }
 
+/**
+ * Returns the fields of a record. Opaque data, and a type without fields of its own, get the single
+ * field `AS_IN_FILE`.
+ */
 export function listRecordParts(
   type: string,
   { isOpaque }: Pick<Value, "isOpaque">,
@@ -195,6 +200,7 @@ export function formValueToRdata(
   value: Value,
   zone: string,
 ): string | Map<string, string> {
+  // An untouched record keeps its exact data, unless the type of the form has changed.
   if (value.kept?.type === type) return value.kept.data;
 
   const errors = new Map<string, string>();
