@@ -8,6 +8,10 @@ import { apiPathToUrl } from "../data/client.ts";
 import { Field, Form, type Values } from "../parts/form.tsx";
 import { Badge, Marked } from "../parts/values.tsx";
 
+/**
+ * The parts of the API's OpenAPI description that this page reads: `Schema`, `Parameter` and
+ * `Operation`.
+ */
 interface Schema {
   readonly type?: string;
   readonly description?: string;
@@ -29,6 +33,7 @@ export interface Operation {
   readonly operationId: string;
   readonly summary: string;
   readonly tags: readonly string[];
+  /** The scopes of the scheme `token` name the role that the route needs. */
   readonly security: readonly Readonly<Record<string, readonly string[]>>[];
   readonly parameters?: readonly Parameter[];
   readonly requestBody?: {
@@ -46,6 +51,7 @@ const JSON_MEDIA = "application/json";
 
 export function Request({ route, isAllowed }: { route: Route; isAllowed: boolean }) {
   const { operationId, method, path, summary, security, responses } = route;
+  // The form is built only when the route is first opened, and then stays.
   const [wasOpened, setOpened] = useState(false);
   const role = security.flatMap(({ token = [] }) => token).join();
   const replies = Object.entries(responses).filter(([status]) => status !== "default");
@@ -77,6 +83,7 @@ export function Request({ route, isAllowed }: { route: Route; isAllowed: boolean
   );
 }
 
+/** The form that really sends the request, and its reply. */
 function Trial({ route }: { route: Route }) {
   const [reply, setReply] = useState("");
   const body = route.requestBody?.content[JSON_MEDIA]?.schema;
@@ -135,6 +142,8 @@ async function sendRequest(
   let target = path;
   for (const { name, in: where } of parameters) {
     const value = values[name] ?? "";
+    // A path parameter fills its placeholder. Any other is sent as a header or in the query, unless
+    // it is empty.
     if (where === "path") target = target.replace(`{${name}}`, encodeURIComponent(value));
     else if (value === "") continue;
     else if (where === "header") headers.set(name, value);
