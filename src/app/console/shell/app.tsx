@@ -33,6 +33,8 @@ if (new URLSearchParams(location.search).has("name")) {
 export function App() {
   const caller = useDocument<CallerDocument>(CALLER_PATH);
 
+  // A refusal with `signInUrl` means that the user must sign in. The last `data` is kept, and shows
+  // whether there was a session before.
   const signInUrl = caller.error?.signInUrl;
   if (signInUrl !== undefined) {
     return <Entrance url={signInUrl} hasEnded={caller.data?.session !== undefined} />;
@@ -47,8 +49,13 @@ export function App() {
   );
 }
 
+/**
+ * `error` is that of the last poll of the caller. It means that the page is cut off from the
+ * server.
+ */
 function Frame({ caller, error }: { caller: CallerDocument; error: Refusal | null }) {
   const { parts } = useAddress();
+  // The views whose required API operation (`needs`) the user may call.
   const offered = views.filter(({ needs }) => caller.operations.includes(needs));
   const view = parts.length === 0 ? offered[0] : offered.find(({ path }) => path === parts[0]);
   const pageHref = href(parts);
@@ -152,7 +159,10 @@ function Identity({ caller }: { caller: CallerDocument }) {
   );
 }
 
-/** Shown on a follower, to explain why the views have no buttons for changes. */
+/**
+ * Shown on a follower (a server without a vote in its cluster), to explain why the views have no
+ * buttons for changes. `follows` names the servers on which changes are made.
+ */
 function Following({ caller: { server, follows, operations } }: { caller: CallerDocument }) {
   return (
     <p class="following soft">
