@@ -48,6 +48,7 @@ function ReviewWithoutForm({ edit, ...callbacks }: DialogCallbacks & { edit: Res
 }
 
 interface ChangeFormProps extends DialogCallbacks {
+  /** Builds the edit from the values of the form. */
   readonly editOf: (values: Values) => ResourceEdit | Promise<ResourceEdit>;
   /**
    * The fields. Each shows the errors about the resource key that is its `name`; `id` gets those
@@ -85,6 +86,10 @@ const PRUNE_CHOICES = [
   { value: "prune", title: "Also its unshared resources" },
 ];
 
+/**
+ * Shows a trial and commits it. `first` is the trial to begin with; a conflict or the choice to
+ * prune replaces it. `back` is `close` itself if there is no form to go back to.
+ */
 function Review({
   first,
   back,
@@ -92,8 +97,11 @@ function Review({
   onDone,
 }: DialogCallbacks & { first: Trial; back: () => void }) {
   const [trial, setTrial] = useState(first);
+  // The first resource of a result is the edited one, and null means that it no longer exists.
   const isDeletion = trial.result.resources[0]!.value === null;
   const pruning = useAction();
+  // Repeats the dry run with or without pruning, which also deletes the resources that only this
+  // name uses.
   const tryPrune = (prune: boolean): void =>
     pruning.run(async () => setTrial(await tryEdit({ ...trial.edit, prune })));
 
@@ -184,11 +192,13 @@ function showDoneMessage(
     ...warnings.slice(0, 2).map((warning) => `Warning: ${warning}.`),
   ].join(" ");
 
+  // "asked" keeps the message open until the review calls `done`.
   const undo = async (done: () => void) => {
     reviewChange(`Undo: ${resourceName}`, { kind, id, before: saved, value: oldValue }, done);
     return "asked";
   };
-  // Without the server's undo, the old value can be written back. That is not offered if it would
-  // not restore replaced records, or a change that was not served.
+  // `createUndo` gives the server's undo, if the result has a change id. Otherwise the old value
+  // can be written back. That is not offered if the edit has replaced records (`replace`), or if
+  // the old version was not served (`problem`), because neither would be restored.
   showMessage(text, createUndo(result) ?? (replace || before?.problem ? undefined : undo));
 }

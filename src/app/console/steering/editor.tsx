@@ -60,6 +60,7 @@ function resourceToText(value: Mapping): string {
   return yaml.length <= YAML_MAX ? yaml : JSON.stringify(value, null, 2);
 }
 
+/** Parses the text as JSON, or else has the server parse it as YAML. */
 async function parseResourceText(yaml: string): Promise<Mapping> {
   let value: unknown;
   try {
@@ -83,17 +84,20 @@ interface EditorProps {
 
 function Editor({ kind, before, given, close }: EditorProps) {
   const written = isMapping(before?.value) ? before.value : {};
-  // The endpoints of a pool are edited one by one.
+  // The endpoints of a pool are edited one by one. So they are left out of `base`, and `editOf`
+  // puts them back.
   const endpoints = kind === "pools" ? written["endpoints"] : undefined;
 
-  // The form shows `base`, with the edits in `typed` and `rules` on top. `text` is null unless the
-  // resource is edited as text.
+  // The form shows `base`, with the edits in `typed` (the text of each field, by key) and `rules`
+  // on top. `rules` are a policy's rules by region; null until they are edited. `text` is null
+  // unless the resource is edited as text.
   const [base, setBase] = useState(
     () => withValueAtPath(written, ["endpoints"], undefined) as Mapping,
   );
   const [typed, setTyped] = useState(before === null ? { ...PROPOSED[kind], ...given } : given);
   const [rules, setRules] = useState<readonly Rule[] | null>(null);
   const [text, setText] = useState<string | null>(null);
+  // The fields of a probe depend on its key `kind`, such as "http".
   const rows = listResourceFields(kind, typed["kind"] ?? base["kind"]);
   const { run, error } = useAction();
 
@@ -105,6 +109,8 @@ function Editor({ kind, before, given, close }: EditorProps) {
     return rules === null ? value : withRules(value, rules);
   };
 
+  // The edits so far become the new `base`. Only `id` and `pool` stay typed, because they name the
+  // resource and are not part of its value.
   const switchMode = (mode: string): void =>
     run(async () => {
       const value = await readEditedValue();
@@ -114,6 +120,7 @@ function Editor({ kind, before, given, close }: EditorProps) {
       setText(mode === "text" ? resourceToText(value) : null);
     });
 
+  // The id of an endpoint is `pool/name`.
   const newIdParts = [...(kind === "endpoints" ? [typed["pool"]] : []), typed["id"]];
   const id = before?.id ?? newIdParts.map((part) => part?.trim()).join("/");
   const editOf = async () => {
@@ -167,6 +174,10 @@ function Editor({ kind, before, given, close }: EditorProps) {
   );
 }
 
+/**
+ * The fields that name a new resource. The field Pool shows errors about the pool itself, whose
+ * paths begin with a slash because it is another resource.
+ */
 function idRows(kind: Kind): readonly FieldRow[] {
   const id = { key: "id", label: "Name", isRequired: true, hint: "Letters, digits, . - and _" };
   if (kind !== "endpoints") return [id];
@@ -200,6 +211,8 @@ function TextField(props: {
 
 /** Names the keys of the resource that the form has no field for. */
 function OtherKeys({ base, rows }: { base: Mapping; rows: readonly FieldRow[] }) {
+  // A key is shown if the form's rules can represent it (`match`), or if a field can. The key
+  // `pool` is shown in the field `pools`.
   const isShown = (key: string): boolean =>
     (key === "match" && hasOnlyPlainRules(base)) ||
     rows.some(
@@ -215,6 +228,7 @@ function OtherKeys({ base, rows }: { base: Mapping; rows: readonly FieldRow[] })
 interface KeyFieldProps {
   readonly row: FieldRow;
   readonly base: Mapping;
+  /** Undefined until the user types. */
   readonly typed: string | undefined;
   readonly onInput: (text: string) => void;
 }
@@ -222,6 +236,7 @@ interface KeyFieldProps {
 function KeyField({ row, base, typed, onInput }: KeyFieldProps) {
   const { key, label, type, hint, otherwise = "", isRequired = false, choices, refers, owns } = row;
   const ids = useIds(refers);
+  // The text of the stored value; null if the field cannot represent it, and is then hidden.
   const written = key === "id" || key === "pool" ? "" : fieldText(row, base);
   // A policy with a default rule under `match` does not need these fields.
   const isInRules =
@@ -231,8 +246,11 @@ function KeyField({ row, base, typed, onInput }: KeyFieldProps) {
   if (written === null || (isInRules && written === "")) return null;
 
   const value = typed ?? written;
+  // A suggestion replaces the whole text, so in a list it must begin with the items before the
+  // last: "a, b" gives "a, ".
   const completedItems = type === "list" ? value.replace(/[^\s,]*$/, "") : "";
-  // Choosing the default, which is the first choice, gives "" so that no key is written.
+  // Choosing the default, which is the first choice, gives "" so that no key is written. It keeps
+  // its value if the resource spells it out, or if the field is required.
   const titles = Object.entries(choices ?? {}).map(([choice, title], i) => {
     return { value: i === 0 && written !== choice && !isRequired ? "" : choice, title };
   });

@@ -15,7 +15,10 @@ import { MachineCard } from "./machine.tsx";
 import { Definition, DeleteButton, EditButton } from "./origin.tsx";
 import { listEndpointFindings } from "./words.ts";
 
-/** The request also lists the addresses of an endpoint with a host name, which follow it. */
+/**
+ * The most rows to request. Besides the endpoint itself, the reply lists its members: an endpoint
+ * with a host name has one for each address of that name.
+ */
 const LISTED_MAX = 20;
 const DAY_MS = 86_400_000;
 
@@ -48,6 +51,8 @@ export function EndpointPage({ pool, name }: { pool: string; name: string }) {
 }
 
 function Details({ of, members }: { of: EndpointStatus; members: readonly string[] }) {
+  // `probed` is the status by the probes alone, which a forced state may override. `isWritten`
+  // below means defined in the configuration, and not derived from a source or a host name.
   const { endpoint, status, probed, forced, weight, source, listedSince } = of;
   const findings = listEndpointFindings(of);
   return (
@@ -104,6 +109,10 @@ function NoDefinition({ of: { source, memberOf, host } }: { of: EndpointStatus }
   );
 }
 
+/**
+ * `addresses` has the result of each probe at each address. `observed` has those of probes that do
+ * not affect the status.
+ */
 function Probes({ of: { addresses, observed = [], probesUpMin } }: { of: EndpointStatus }) {
   const rows = [...addresses, ...observed];
   type Row = (typeof rows)[number];
@@ -160,6 +169,7 @@ function Probes({ of: { addresses, observed = [], probesUpMin } }: { of: Endpoin
 function Loads({ of: { load } }: { of: EndpointStatus }) {
   if (!load) return null;
   const amount = (value: number | null) => (value === null ? "unknown" : numberText(value));
+  // The main load, and then that of each further resource.
   const rows = [{ ...load, name: "load" }, ...(load.resources ?? [])];
   return (
     <Card title="Load">

@@ -24,7 +24,8 @@ const STRIP_MS = 3_600_000;
 export function Strip({ of, spanMs = STRIP_MS }: { of: EndpointStatus; spanMs?: number }) {
   const { history = [] } = of;
   const fromMs = useNow(30_000) - spanMs;
-  // Where each state begins, as a fraction of the span.
+  // Where each state begins, as a fraction of the span. One that began before the span starts at 0,
+  // and is hidden below if the next one does too. The limit of 0.99 keeps the newest state visible.
   const starts = history.map(({ since }) =>
     Math.min(0.99, Math.max(0, (Date.parse(since) - fromMs) / spanMs)),
   );
@@ -67,6 +68,7 @@ function findFullRatio({ load }: EndpointStatus): number | null {
   return ratios.length === 0 ? null : Math.max(...ratios);
 }
 
+/** A bar if the capacity is known, and otherwise the reported load as a number. */
 function EndpointLoad({ of }: { of: EndpointStatus }) {
   const ratio = findFullRatio(of);
   if (ratio !== null || !of.load) return <Load of={ratio} />;
@@ -86,6 +88,8 @@ export const isWritten = ({ source, memberOf }: EndpointStatus): boolean =>
   source === undefined && memberOf === undefined;
 
 export function EndpointForce({ of: { endpoint, forced } }: { of: EndpointStatus }) {
+  // The source "verb" is a command of an operator. A state forced on the endpoint's pool or POP
+  // does not count.
   const isForced = forced?.subject === endpoint && forced.source === "verb";
   return <ForceButton subject={endpoint} isForced={isForced} />;
 }
@@ -144,8 +148,13 @@ function buildColumns(
 const rowToneOf = ({ status }: EndpointStatus): Tone =>
   status === "up" ? "" : toneOfState(status);
 
+/**
+ * A list that sets the query parameter `name` of the address. `all` is the title of the choice that
+ * does not filter.
+ */
 function Filter(props: { name: string; label: string; all: string; values: readonly string[] }) {
   const [value, choose] = useQuery(props.name);
+  // The current value is offered even if `values` lacks it.
   const values = new Set([...props.values, ...(value === "" ? [] : [value])]);
   const choices = [...values].map((id) => ({ value: id, title: idText(id) }));
   return (
@@ -173,7 +182,7 @@ function PlaceFilters() {
   );
 }
 
-/** `of` limits the table to one pool or POP, on the page of that. */
+/** `of` limits the table to one pool or POP, for the page of that pool or POP. */
 export function Endpoints({ of }: { of?: { readonly pool: string } | { readonly pop: string } }) {
   const [[find], [status], [pool], [pop]] = [
     useQuery("find"),

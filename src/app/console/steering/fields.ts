@@ -11,6 +11,7 @@ import { isMapping, type Mapping, withValueAtPath } from "./difference.ts";
 import type { Kind } from "./trial.ts";
 
 export interface FieldRow {
+  /** The key of the resource, as in azimuth.yaml. */
   readonly key: string;
   readonly label: string;
   /**
@@ -47,6 +48,7 @@ export const ALL_DOWN = {
   servfail: "answer with SERVFAIL",
 } as const;
 
+/** `otherwise` is the default, which is shown as the placeholder. */
 const numberField = (key: string, label: string, otherwise: string, hint = ""): FieldRow => {
   return { key, label, type: "number", otherwise, hint };
 };
@@ -67,6 +69,7 @@ function listProbeChoices(): Record<string, string> {
   return { ...choices, push: "verdicts by API" };
 }
 
+/** Shows a field only for the kinds of probe that have its key. */
 const limitToKinds = (row: FieldRow): FieldRow => ({ ...row, kinds: listKindsWith(row.key) });
 
 export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
@@ -205,6 +208,7 @@ export const FIRST_ENDPOINT: readonly FieldRow[] = [
   },
 ];
 
+/** Adds the endpoint of the `FIRST_ENDPOINT` fields to a pool, unless they are all empty. */
 function withFirstEndpoint(pool: unknown, typed: Readonly<Record<string, string>>): unknown {
   const [id, pop, address] = FIRST_ENDPOINT.map(({ key }) => typed[key]?.trim() ?? "");
   if (!id && !pop && !address) return pool;
@@ -212,6 +216,7 @@ function withFirstEndpoint(pool: unknown, typed: Readonly<Record<string, string>
   return withValueAtPath(pool, ["endpoints", id || "main"], { pop, [key]: address });
 }
 
+/** The label of each key, for the review of a change. */
 export const KEY_WORDS: ReadonlyMap<string, string> = new Map([
   ...Object.values(FIELDS).flatMap((rows) => rows.map(({ key, label }) => [key, label] as const)),
   ["match", "Rules by region"],
@@ -246,6 +251,7 @@ function parseFieldText({ type }: FieldRow, text: string): unknown {
   if (type === "list") return splitWords(text);
   if (type !== "shares") return text;
 
+  // "own 90, rented: 10" becomes `{ own: 90, rented: 10 }`.
   const parts = text.split(",").filter((part) => part.trim() !== "");
   return Object.fromEntries(
     parts.map((part) => {
@@ -266,12 +272,15 @@ export function applyTypedFields(
 ): Mapping {
   let value: unknown = resource;
   const shown = listResourceFields(kind, typed["kind"] ?? resource["kind"]);
+  // For a field, undefined leaves its key alone, and "" removes it. The fields of other probe kinds
+  // are hidden, and are cleared only if the user has chosen a kind.
   const hiddenFieldText = typed["kind"] === undefined ? undefined : "";
 
   for (const row of FIELDS[kind]) {
     const text = shown.includes(row) ? typed[row.key]?.trim() : hiddenFieldText;
     if (text === undefined || text === fieldText(row, resource)) continue;
     value = withValueAtPath(value, [row.key], parseFieldText(row, text));
+    // `pools` replaces its short form `pool`.
     if (row.key === "pools") value = withValueAtPath(value, ["pool"], undefined);
   }
   return withFirstEndpoint(value, typed) as Mapping;

@@ -91,6 +91,7 @@ export function useIds(kind: "pops" | "pools" | "probes" | "maps" | undefined): 
       ? apiPath(["steering", "pools"], { limit })
       : apiPath(["resources"], { kind, limit: kind === "pops" ? undefined : limit });
   const { data = [] } = useDocument<{ id?: string; pool?: string }[]>(kind ? path : null, Infinity);
+  // Ids that belong to the revision of a rollout are not suggested.
   return data.map(({ id, pool }) => id ?? pool!).filter((id) => !isStagedId(id));
 }
 
@@ -113,6 +114,7 @@ export function ResourceLink({ kind, id }: { kind: Linked; id: string }) {
   return <a href={href(resourcePageParts(kind, id))}>{idText(id)}</a>;
 }
 
+/** Links to resources. `count` is their total, if `ids` has only some of them. */
 export function Links(props: { kind: Linked; ids: readonly string[]; count?: number }) {
   const { kind, ids, count = ids.length } = props;
   if (count === 0) return <span class="soft">none</span>;
@@ -132,6 +134,7 @@ export function Health({ of }: { of: EndpointCounts }) {
   return <Badge tone={tone}>{text}</Badge>;
 }
 
+/** `of` is the load divided by the capacity; null shows nothing. */
 export function Load({ of }: { of: number | null }) {
   return of === null ? null : <Bar part={of} tone={loadTone(of)} />;
 }

@@ -40,6 +40,8 @@ interface AddProps {
 export function AddMachineButton({ title = "Add a machine", given = {} }: AddProps) {
   if (!useMay()("addMachine")) return null;
 
+  // Builds the request (a "step"). On a pool's page the form has no field for the pool, so the
+  // default applies. The prefix `pool:` tells a pool from a steered name.
   const toStep = (addresses: readonly AddressRow[], { pool = `pool:${given.pool}` }: Values) =>
     ({ method: "POST", path: ["machines"], body: { pool, addresses } }) as const;
   const content = (close: () => void) => (
@@ -109,6 +111,7 @@ function openRemoval(address: string): void {
   openDialog({ title: `Delete machine ${address}`, isWide: true, content });
 }
 
+/** A request with the result of its dry run. */
 type TriedMachine = Tried<MachineResult>;
 
 interface DialogCallbacks {
@@ -117,8 +120,10 @@ interface DialogCallbacks {
 }
 
 interface MachineFormProps extends DialogCallbacks {
+  /** The initial content of the first address row. */
   readonly first: AddressRow;
   readonly hint?: string;
+  /** Builds the request from the address rows and the other fields. */
   readonly toStep: (addresses: readonly AddressRow[], values: Values) => Step;
   readonly children: ComponentChildren;
 }
@@ -162,6 +167,10 @@ function Removal({ address, close }: { address: string; close: () => void }) {
   );
 }
 
+/**
+ * Shows the dry run, and makes the change. `back` is `close` itself if there is no form to go back
+ * to.
+ */
 function Review({
   tried,
   back,
@@ -197,6 +206,10 @@ function Review({
   );
 }
 
+/**
+ * Lists the affected resources after the verbs `added` and `deleted`, such as "Added endpoint
+ * www/fra1."
+ */
 function describeChanges({ resources }: MachineResult, added: string, deleted: string): string {
   const byVerb = Map.groupBy(resources, ({ value }) => (value === null ? deleted : added));
   return Array.from(

@@ -31,6 +31,7 @@ export function NameSummary({ result, needsForce }: { result: NameResult; needsF
 }
 
 function healthText({ probe, sharedPool, copiedPolicy }: NameResult): string {
+  // The name reuses an existing pool, with that pool's probes.
   if (sharedPool !== undefined) return describeSharedPool(sharedPool, copiedPolicy);
   if (probe === "") return "Without a probe, an address that fails stays in the answers.";
   return `Each address is probed with ${probe}. If it fails, its clients get the next one.`;
@@ -101,6 +102,8 @@ function PreviewMap(props: {
   const byCountry = Map.groupBy(regions, ({ region }) => countryOf(region));
   byCountry.delete("");
 
+  // A country whose regions go to different POPs stays uncoloured, and each of its regions
+  // (`states`) gets a dot.
   const isSplit = (countryRegions: typeof regions): boolean =>
     countryRegions.some(({ pop }) => pop !== countryRegions[0]!.pop);
   const states = [...byCountry.values()].filter(isSplit).flat();
@@ -117,6 +120,7 @@ function PreviewMap(props: {
         const countryRegions = byCountry.get(code);
         if (countryRegions === undefined || isSplit(countryRegions))
           return <path key={code} d={d} />;
+        // The title names the country: the first five characters of a region, such as `NA/US`.
         const [{ pop, region, to }] = countryRegions as [(typeof countryRegions)[0]];
         return (
           <path key={code} d={d} style={colourOf(pop)} data-country={code} data-pop={pop}>

@@ -2,7 +2,9 @@
 /**
  * Shows how a steering resource is defined, and whether that definition comes from the
  * configuration file or from the API. It also has the buttons that create, edit, delete and reset
- * resources, and the page "Differences from the files".
+ * resources, and the page "Differences from the files". A resource's `source` is its origin (see
+ * `ORIGINS`), and `problem` is why a change of it is stored but not served. A "staged" id is that
+ * of a version in a rollout, which cannot be edited.
  */
 import { isStagedId } from "../../../base/common/staged-id.ts";
 import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
@@ -50,6 +52,7 @@ function withCurrentResource(
   readResource(kind, id).then(use, (error) => showMessage(errorToRefusal(error).message));
 }
 
+/** `given` holds initial values of the fields, such as the pool on whose page the button is. */
 export function NewButton({ kind, given }: { kind: Kind; given?: Values }) {
   if (!useMayChange(kind)) return null;
   const isPrimary = !["probes", "maps", "policies"].includes(kind) && given === undefined;
@@ -103,7 +106,8 @@ export function DeleteButton({ leaveTo, ...resource }: ResourceRef & { leaveTo?:
 
 function ResetButton({ of: before }: { of: ResourceDocument }) {
   const [kind, id] = [before.kind as Kind, before.id];
-  // A held resource needs no reset: it follows the files again once the change that needs it ends.
+  // Only a change by API can be reset, whether it is served or has a `problem`. A held resource
+  // needs no reset: it follows the files again once the change that needs it ends.
   if (!useMayChange(kind) || (before.source !== "api" && !before.problem)) return null;
   const title = `Reset to the files: ${KIND_WORDS[kind]} ${id}`;
   const review = () => reviewChange(title, { kind, id, before, value: null, reset: true });
@@ -170,6 +174,9 @@ export function Definition({ kind, id }: ResourceRef) {
 
 const PAGE_SIZE = 20;
 
+/**
+ * Polls one page of the resources of a kind. With `changed`, only those that differ from the files.
+ */
 function useResources(kind: Kind, changed: boolean) {
   const { cursor, pager } = useCursor(kind);
   const path = apiPath(["resources"], { kind, changed, limit: PAGE_SIZE, cursor });
@@ -226,6 +233,7 @@ function ResourceTable(props: { label: string; kind: Kind; changed: boolean; emp
 /** A card that lists all probes or all maps, which have no pages of their own. */
 export function ResourceCard(props: { title: string; kind: Kind; empty: string }) {
   const { title, kind, empty } = props;
+  // The user may change steering in general, but not this kind. That happens only for probes.
   const lacksRole = useMayChange("pools") !== useMayChange(kind);
   return (
     <Card title={title} actions={<NewButton kind={kind} />}>

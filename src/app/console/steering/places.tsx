@@ -23,15 +23,21 @@ import { AddMachineButton } from "./machine.tsx";
 import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from "./origin.tsx";
 import { forcedText, rowTone, TONE_RANKS } from "./words.ts";
 
+/**
+ * Returns the drain or forced state of a subject such as `pop:fra`. `plainId` removes the mark of a
+ * rollout's version.
+ */
 function useForced(subject: string): ForcedStatus | undefined {
   const { data } = useDocument<ForcedStatus[]>(apiPath(["forced"]));
   return data?.find((state) => state.subject === plainId(subject));
 }
 
 function Force({ subject }: { subject: string }) {
+  // The source "verb" is a command of an operator.
   return <ForceButton subject={subject} isForced={useForced(subject)?.source === "verb"} />;
 }
 
+/** Describes the forced state of a subject. Only the notice names the subject. */
 function Forced({ subject, isNotice = false }: { subject: string; isNotice?: boolean }) {
   const forced = useForced(subject);
   if (forced === undefined) return null;
@@ -40,8 +46,9 @@ function Forced({ subject, isNotice = false }: { subject: string; isNotice?: boo
 }
 
 /**
- * A pool or a POP. `isFull` marks a POP whose clients steering sends elsewhere, so that its load
- * stays below its capacity.
+ * A pool or a POP. `fullRatio` is its load divided by its capacity, or null if that is not known.
+ * `isFull` marks a POP whose clients steering sends elsewhere, so that its load stays below its
+ * capacity.
  */
 type Place = Pick<PopStatus, "endpoints" | "fullRatio"> & { readonly isFull?: boolean };
 
@@ -71,6 +78,10 @@ function sortTroubledFirst<T extends Place>(rows: readonly T[]): readonly T[] {
   return rows.toSorted((a, b) => TONE_RANKS[toneOfPlace(a)] - TONE_RANKS[toneOfPlace(b)]);
 }
 
+/**
+ * The columns for health and load. `subjectOf` gives the subject of a row's forced state, such as
+ * `pop:fra`.
+ */
 function stateColumns<T extends Place>(
   rows: readonly T[],
   subjectOf: (row: T) => string,
@@ -199,6 +210,7 @@ export function PoolPage({ id }: { id: string }) {
   );
 }
 
+/** `regionText` takes `continent/country`, and needs no continent. */
 const countryName = ({ country }: PopStatus): string => country && regionText(`/${country}`);
 
 function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {

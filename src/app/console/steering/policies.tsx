@@ -36,11 +36,16 @@ import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from ".
 import { SteerButton } from "./steer-name.tsx";
 import { answerText, describeEndpointCounts, orderText, rowTone } from "./words.ts";
 
+/**
+ * The pools for the clients of one region. Its `steps` are tried in failover order, and the
+ * `entries` of one step share the clients.
+ */
 type Rule = PolicySummary["rules"][number];
 
 /**
- * One pool of a rule, or another policy that it refers to, with its share. A badge shows if no
- * endpoint of it serves.
+ * One pool of a rule, or another policy that it refers to (`policy:<id>`). `isShared` is true if
+ * its step has several entries, and then its share is shown. A badge shows if no endpoint of it
+ * serves.
  */
 function Entry({ entry, isShared }: { entry: Rule["steps"][0]["entries"][0]; isShared: boolean }) {
   const { id, part, endpoints } = entry;
@@ -167,6 +172,7 @@ const CLIENT_LOCATION_WORDS: Readonly<Record<string, string>> = {
 
 function Behaviour({ policy }: { policy: PolicySummary }) {
   const { rules, ttlSecs, ttlDegradedSecs, slowStartSecs, allDown, usedBy } = policy;
+  // One rule is the default, and any others are for regions.
   const hasRegions = rules.length > 1;
   return (
     <Card title="What it does">
@@ -239,6 +245,7 @@ function Destinations({ policy }: { policy: string }) {
     apiPath(["policies", policy, "destinations"], CLUSTER_SCOPE),
     10_000,
   );
+  // A usual reason gives -1, and so is sorted last.
   const rank = ({ why }: Destination): number => UNUSUAL_REASONS.indexOf(why);
   const rate = ({ queriesPerSecond }: Destination): number => queriesPerSecond ?? 0;
   const mapLink = <a href={href(["overview"], { policy })}>Show on the map</a>;
@@ -284,6 +291,7 @@ interface Name {
   readonly types: readonly string[];
 }
 
+/** The names that use the policy. `names` is their number. */
 function Names({ policy: { policy, names } }: { policy: PolicySummary }) {
   const [find] = useQuery("find");
   const path = apiPath(["steered-names"], { policy, find, limit: NAMES_MAX });

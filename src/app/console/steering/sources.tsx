@@ -57,6 +57,7 @@ function Accept({ id, close }: { id: string; close: () => void }) {
     showMessage(`The list of ${id} is accepted.`);
   };
 
+  // `held` counts the targets that the source no longer lists, but that are still served.
   const { targets = 0, held = 0 } = status ?? {};
   return (
     <Form
@@ -123,6 +124,7 @@ const ALIAS_COLUMNS: readonly Column<Alias>[] = [
 export function Sources() {
   const [find] = useQuery("find");
   const sources = useDocument<SourceStatus[]>(apiPath(["sources"]));
+  // One alias is enough to know whether their card is needed.
   const aliases = useDocument<Alias[]>(apiPath(["aliases"], { limit: 1 }), RARE_POLL_MS);
   const rank = ({ status }: SourceStatus): number => TONE_RANKS[toneOf(status)];
   return (

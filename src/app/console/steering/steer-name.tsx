@@ -58,10 +58,13 @@ interface Previewed {
 }
 
 function SteerName({ zone, close }: { zone: string | undefined; close: () => void }) {
+  // Null while the form is shown. Otherwise the review is shown, or the form for a zone if `tried`
+  // is null.
   const [shown, setShown] = useState<Previewed | null>(null);
   const back = () => setShown(null);
 
   const preview = async (body: NameRequest): Promise<void> => {
+    // 404 means that no zone contains the name.
     const tried = await tryStep<NameResult>({ method: "POST", path: PATH, body }).catch((error) => {
       if (errorToRefusal(error).status !== 404) throw moveMessageToFields(errorToRefusal(error));
       return null;
@@ -125,6 +128,7 @@ function NameForm(props: {
       throw moveMessageToFields(new Refusal({ detail, errors: [{ field: "name", detail }] }));
 
     const fullName = zone === undefined ? asciiName(name) : qualifyTypedName(zone, name);
+    // The field `pool` exists only if the user has chosen the machines of another name.
     if (pool !== undefined) return onSubmit({ name: fullName, pool });
 
     const addresses = dropEmptyRows(rows);
@@ -189,11 +193,16 @@ function OfferedPools(props: { pools: readonly string[]; share: (pool: string) =
   );
 }
 
+/**
+ * Creates the zone that a name lacks. It proposes the name's parent, or the name itself if that has
+ * at most two labels.
+ */
 function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise<void> }) {
   const name = bareName(props.name);
   const labels = name.split(".");
   const create = async (values: Values): Promise<void> => {
     const body = buildPrimaryZoneBody(values);
+    // The zone must contain the name. The leading dots make this compare whole labels.
     if (!`.${name}`.toLowerCase().endsWith(`.${bareName(body.zone)}`.toLowerCase())) {
       const errors = [{ field: "zone", detail: `Write ${name}, or a domain that it ends with.` }];
       throw new Refusal({ detail: "Nothing was created.", errors });

@@ -26,9 +26,11 @@ export interface Step {
 export interface Tried<Result> {
   readonly step: Step;
   readonly result: Result;
+  /** The server accepts the step only with `force`, because names would lose addresses. */
   readonly needsForce: boolean;
 }
 
+/** Makes the dry run of a step. */
 export function tryStep<Result>(step: Step): Promise<Tried<Result>> {
   const { method, path, body } = step;
   return withForceIfNeeded(async (force) => {

@@ -32,9 +32,12 @@ export function changesNothing({ edit, result }: Trial): boolean {
 }
 
 export function TrialView({ trial }: { trial: Trial }) {
+  // The first resource of `result` is the edited one, and its value is null if it would be deleted.
+  // Further ones are deleted with it (`prune`). `trial.seen` is set only after a conflict.
   const { edit, result } = trial;
   const [oldValue, updated] = [edit.before?.value ?? null, result.resources[0]!];
   const resourceName = `${KIND_WORDS[edit.kind]} ${edit.id}`;
+  // The resource comes from the configuration file now, and would no longer.
   const overrides = edit.before?.source === "file" && updated.source !== "file";
   const isNameDeleted = edit.kind === "names" && updated.value === null;
 
@@ -126,6 +129,7 @@ export function Warnings(props: { warnings: readonly string[]; needsForce: boole
   );
 }
 
+/** Warns if a rollout is under way or held, which the server reports among its troubles. */
 function DuringRollout({ what }: { what: string }) {
   const troubles = useTroubles().data?.troubles;
   const rollout = troubles?.find(({ kind }) => kind === "rollout" || kind === "rollout-held");
@@ -151,6 +155,10 @@ function buildHeadline(trial: Trial, resourceName: string): string {
   return `The ${resourceName} will ${(edit.before?.value ?? null) === null ? "be created" : "change"}.`;
 }
 
+/**
+ * `seen` is the value that the user started from, and `theirs` the other writer's. Null means that
+ * the resource does not exist.
+ */
 function Conflict({ what, seen, theirs }: { what: string; seen: unknown; theirs: unknown }) {
   const verb = theirs === null ? "deleted" : seen === null ? "created" : "changed";
   return (
@@ -186,6 +194,7 @@ function Differences({ label, before, after }: { label: string; before: unknown;
         <code class={`steering-${key}`}>{shorten(valueText(value), VALUE_MAX)}</code>
       ),
   });
+  // The label of the first key, and then the deeper keys. An empty path stands for the whole value.
   const nameOf = ({ path: [first = "", ...rest] }: Difference): string =>
     [KEY_WORDS.get(first) ?? (first || "Steering"), ...rest].join(" › ");
 

@@ -66,6 +66,8 @@ export interface Trial {
 
 function buildRequestBody({ kind, id, before, value, reset }: ResourceEdit) {
   const oldValue = before?.value ?? null;
+  // The change applies only if the resource is still as the user saw it: absent, or with the same
+  // ETag. Otherwise the server replies with 412.
   const target = {
     kind,
     id,
@@ -125,6 +127,8 @@ async function dryRunOnTheirs(edit: ResourceEdit): Promise<Trial> {
 export async function tryEdit(edit: ResourceEdit): Promise<Trial> {
   try {
     return await dryRun(edit).catch((error) => {
+      // 412 means that another writer has changed the resource. For a new resource it means that
+      // the id is taken, and there is nothing to merge.
       if (errorToRefusal(error).status !== 412 || edit.before === null) throw error;
       return dryRunOnTheirs(edit);
     });
@@ -140,14 +144,20 @@ export async function tryEdit(edit: ResourceEdit): Promise<Trial> {
 function mapErrorsToFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal {
   const { status, message, reasons } = refusal;
   const errors = refusal.errors.map(({ field, detail }) => {
+    // The path within the edited resource: "" for the resource as a whole, and null for a field of
+    // another one.
     const formField = findFieldInResource(kind, id, field);
     if (formField === null) return { field: `/${field}`, detail };
     // The error about a rule is shown at the rule's row, so its path is removed from the text.
     const text = formField.startsWith("match.") ? detail.replace(`${field}: `, "") : detail;
+    // An error about the whole resource is shown at the field `id`, if it is the refusal's own
+    // message.
     return { field: formField === "" && detail === message ? "id" : formField, detail: text };
   });
+  // The id of a new resource is taken.
   if (status === 412 && before === null) errors.push({ field: "id", detail: message });
 
+  // A message that a field shows is not repeated below the form.
   const repeatsMessage = errors.length === 1 && errors[0]!.detail === message;
   return new Refusal({
     status,

@@ -31,6 +31,7 @@ export function describeEndpointCounts(counts: EndpointCounts): {
 /** The sort order of tones, worst first. */
 export const TONE_RANKS: Readonly<Record<Tone, number>> = { bad: 0, warn: 1, good: 2, "": 3 };
 
+/** `fullRatio` is the load divided by the capacity; null if it is not known. */
 export function loadTone(fullRatio: number | null): Tone {
   if (fullRatio === null || fullRatio < 0.9) return "";
   return fullRatio < 1 ? "warn" : "bad";
@@ -41,6 +42,7 @@ export function rowTone(counts: EndpointCounts, fullRatio: number | null = null)
   return tones.includes("bad") ? "bad" : tones.includes("warn") ? "warn" : "";
 }
 
+/** Who has forced a state that has no author. "verb" is a command of an operator. */
 const FORCED_BY: Readonly<Record<ForcedStatus["source"], string>> = {
   verb: "",
   configuration: "the configuration",
@@ -66,6 +68,10 @@ export function forcedText(forced: ForcedStatus, ownSubject: string): string {
 
 /** Lists the reasons why an endpoint is not simply up, the most important first. */
 export function listEndpointFindings(endpointStatus: EndpointStatus): readonly string[] {
+  // `addresses` has the result of each probe at each address, and `observed` those of probes that
+  // do not affect the status. `unresolved` is why a host name has no address, and replaces the
+  // probe results. `delay` is a running failover or failback delay. `downFor` lists regions for
+  // which alone the endpoint is down.
   const {
     endpoint,
     forced,
@@ -98,6 +104,10 @@ export function listEndpointFindings(endpointStatus: EndpointStatus): readonly s
   ].filter((text): text is string => Boolean(text));
 }
 
+/**
+ * Lists what an endpoint answers with. The host name is left out for a member (`memberOf`), which
+ * is one address of that name.
+ */
 export function answerTexts(endpoint: EndpointStatus): readonly string[] {
   const { v4, v6, host, target, recordTypes, memberOf } = endpoint;
   return [
@@ -109,7 +119,11 @@ export function answerTexts(endpoint: EndpointStatus): readonly string[] {
   ].filter((text): text is string => Boolean(text));
 }
 
-/** Describes which POPs of a pool the policy gives to a client. */
+/**
+ * Describes which POPs of a pool the policy gives to a client. A `strategy` or `scorer` ranks the
+ * POPs, by default by distance. `spread` is how many of the best are used, and `allocator` shares
+ * the clients among them; the default "water-fill" is not mentioned.
+ */
 export function orderText({ order, spread, scorer, allocator, strategy }: PolicySummary): string {
   if (order === "weight") return "all endpoints of a pool, by weight";
   const isNearest = strategy === undefined && (scorer ?? "distance") === "distance";
