@@ -23,6 +23,7 @@ import {
   troubleAnnouncementKey,
 } from "./words.ts";
 
+/** "calm" means that nothing is worse than a notice, and that the data is complete. */
 type State = "critical" | "warning" | "calm" | "unknown";
 /** How many troubles are listed: none, the worst few, or all. */
 type Extent = "folded" | "worst" | "all";
@@ -44,6 +45,11 @@ const ICONS: Readonly<Record<State, readonly [string, string]>> = {
   unknown: ["#66738a", "M4.5 8h7"],
 };
 
+/**
+ * The severity of the worst trouble, if that is more than a notice. Otherwise the state is
+ * "unknown" if some servers of the cluster have not reported or the health of some endpoints is not
+ * known, and else "calm".
+ */
 function deriveState({ troubles, coverage }: TroublesDocument): State {
   const worst = troubles[0]?.severity ?? "notice";
   if (worst !== "notice") return worst;
@@ -53,10 +59,13 @@ function deriveState({ troubles, coverage }: TroublesDocument): State {
 
 export function Troubles() {
   const { data, error } = useTroubles();
+  // A limited user has rights only for some zones.
   const { isLimited } = useCaller();
   const [extent, setExtent] = useState<Extent>("worst");
 
   const troubles = data?.troubles ?? [];
+  // `reportedState` is that of the last data, and decides the texts and the list. `state` decides
+  // the colour, and is "unknown" while the data cannot be loaded.
   const reportedState = data === undefined ? "unknown" : deriveState(data);
   const isBroken = reportedState === "critical" || reportedState === "warning";
   const state = error === null ? reportedState : "unknown";
@@ -66,6 +75,8 @@ export function Troubles() {
   useIcon(state);
   useRefreshOnChange(data?.troubles.map(({ id, count }) => `${id} ${count}`).join());
 
+  // The troubles that are listed at first. Notices are not: without worse troubles they appear in
+  // the first line.
   const worst = isBroken
     ? troubles.filter(({ severity }) => severity !== "notice").slice(0, listedMax)
     : [];
@@ -119,6 +130,10 @@ export function Troubles() {
   );
 }
 
+/**
+ * `hidden` counts the troubles beyond the worst few. `isBroken` is true if any trouble is more than
+ * a notice.
+ */
 function Buttons(props: {
   extent: Extent;
   hidden: number;
@@ -205,6 +220,7 @@ function useAnnouncement(document: TroublesDocument | undefined): string {
     if (document === undefined) return;
     const text = announceNewTroubles(document.troubles, announcedKeys.current);
     announcedKeys.current = new Set(document.troubles.map(troubleAnnouncementKey));
+    // A poll without news leaves the announcement standing, unless all troubles are gone.
     if (text !== "" || document.troubles.length === 0) setAnnouncement(text);
   }, [document]);
 

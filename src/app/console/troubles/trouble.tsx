@@ -45,6 +45,8 @@ function Linked(props: { of: Props; subject: Subject; children: ComponentChildre
 
 export function TroubleItem(props: Props) {
   const { trouble, isWhole } = props;
+  // `clients` are the affected clients, if the server knows them; otherwise `effect` describes the
+  // consequence.
   const { severity, title, subject, details, effect, clients, advice } = trouble;
   const place = findAllowedPage(props, subject);
   const causes = details.slice(0, isWhole ? undefined : BRIEF_MAX);
@@ -91,6 +93,8 @@ function Reporters({ trouble: { servers = [], serverCount = 0 }, counted }: Prop
 /** Lists some of the affected subjects. Those with the same cause share a line. */
 function Examples(props: Props) {
   const { trouble, isWhole } = props;
+  // A trouble stands for `count` subjects, and `examples` has some of them. Each line is a cause
+  // with its examples.
   const lines = [
     ...Map.groupBy(trouble.examples, ({ detail }) => shortenSharedPaths(detail)),
   ].slice(0, isWhole ? undefined : BRIEF_MAX - 1);
@@ -120,6 +124,10 @@ function Examples(props: Props) {
 
 const clockFormat = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
 
+/**
+ * Shows when a trouble began, without seconds. If `isSinceKnown` is false, it may have begun before
+ * `since`.
+ */
 export function Since({ trouble: { since, isSinceKnown } }: { trouble: Trouble }) {
   const [at, now] = [new Date(since), useNow()];
   const isToday = at.toDateString() === new Date(now).toDateString();
