@@ -40,6 +40,7 @@ export async function addZone(body: object): Promise<ResourceDocument> {
   const [first, ...others] = warnings.map((line) => parseZoneFinding(line).text);
   const more = others.length > 0 ? ` (and ${others.length} more)` : "";
   const warning = first === undefined ? "" : ` Warning: ${first}${more}.`;
+  // The message has no Undo button; the last argument keeps it open.
   showMessage(`${name} ${done}.${absentText(data)}${warning}`, undefined, warning !== "");
   return data;
 }
@@ -65,6 +66,7 @@ export function buildPrimaryZoneBody(values: Values) {
 
 function buildRequestBody(values: Values, isSecondary: boolean) {
   if (!isSecondary) return buildPrimaryZoneBody(values);
+  // A secondary shares the name and the DNSSEC setting, but needs no name servers.
   const { zone, settings } = buildPrimaryZoneBody(values);
   const key = values["settings.key"]!.trim() || undefined;
   return {

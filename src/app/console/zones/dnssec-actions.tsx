@@ -18,7 +18,8 @@ type Props = { zone: ZoneStatus; dnssec: DnssecDocument };
 
 /**
  * Turns signing on or off. Only zones that were created by API offer it; others are set in the
- * configuration.
+ * configuration. `isSigned` is true if the zone still has its keys, as while signing is being
+ * turned off.
  */
 export function SwitchButton({
   zone,
@@ -32,6 +33,7 @@ export function SwitchButton({
   if (zone.origin !== "api") return null;
 
   const send = async (values: Values): Promise<string> => {
+    // The setting is "on", "off", or the id of a signing policy.
     const body = { settings: { dnssec: values["settings.dnssec"]?.trim() || to } };
     const path = zonePath(zone.zone, ["settings"]);
     const { data } = await sendApiChange<ResourceDocument>("POST", path, { body });
@@ -86,6 +88,7 @@ export function SwitchButton({
   );
 }
 
+/** A rollover can begin only while the zone is signed and no other procedure runs. */
 export function RollButton({ zone, dnssec: { phase, keys } }: Props) {
   if (phase !== "secure" && phase !== "awaiting-ds") return null;
   const hasZsk = keys.some(({ role }) => role === "zsk");
@@ -120,6 +123,10 @@ export function RollButton({ zone, dnssec: { phase, keys } }: Props) {
   );
 }
 
+/**
+ * Lets the operator confirm what the parent zone has: the new DS, or none while signing is being
+ * turned off ("unsigning").
+ */
 export function ConfirmButton({ zone, dnssec: { phase } }: Props) {
   const isGone = phase === "unsigning";
   const send = async ({ ttlSecs = "" }: Values): Promise<string> => {

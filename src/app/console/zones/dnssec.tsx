@@ -83,8 +83,11 @@ function ConfigurationHint({ zone: { origin }, to }: { zone: ZoneStatus; to: "on
 }
 
 function Progress({ zone, dnssec }: Props) {
+  // `at` is the index of the current step.
   const { title, steps, at } = findSigningProcedure(dnssec.phase);
   const [state, tone] = describeSigningState(dnssec);
+  // `dnssec.step` numbers the latest state of the keys, and `servedStep` the one that this server
+  // serves.
   return (
     <Card title={title} actions={<Badge tone={tone}>{state}</Badge>}>
       <ol class="zones-steps">
@@ -119,6 +122,10 @@ function Progress({ zone, dnssec }: Props) {
   );
 }
 
+/**
+ * Shows one of three things: a step for the operator (`action`), that nothing is to do, or the next
+ * automatic step, which is due at `nextAt`.
+ */
 function NextStep({ zone, dnssec }: Props) {
   const { action, next, nextStep, nextAt, phase } = dnssec;
   if (action !== null) {
@@ -213,7 +220,10 @@ const KEY_COLUMNS: readonly Column<Key>[] = [
 ];
 
 function Keys({ zone, dnssec }: Props) {
+  // `variants` counts the steered answers that are signed in advance, and `denial` is NSEC or
+  // NSEC3.
   const { expiresAt, renewsAt, denial, policy, variants, notes } = dnssec;
+  // While signing is being turned off, the button turns it on again.
   const to = dnssec.phase === "unsigning" ? "on" : "off";
   const actions = (
     <>

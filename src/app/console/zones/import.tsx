@@ -36,18 +36,22 @@ export function openImportDialog(): void {
   });
 }
 
+/** The text of a zone file, with the name of the file unless it was pasted. */
 type ZoneFile = ReturnType<typeof zoneFileToRequestFields> & { readonly name?: string };
 
+/** Checks the size, and makes the dry run. */
 async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Promise<Trial> {
   if (file.text.trim() === "") throw new Error("Choose a zone file, or paste its text.");
 
   const nameservers = splitWords(values["nameservers"]).map(asciiName);
   const body = { ...file, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
+  // The name of the zone; undefined if the field is empty.
   const typed = readTypedZoneName(values) || undefined;
   if (new Blob([JSON.stringify({ ...body, typed })]).size > NEW_ZONE_BODY_MAX)
     throw new Error(TOO_LARGE);
 
-  // If neither the form nor the text names the zone, the file name is tried.
+  // If neither the form nor the text names the zone, the server replies with 400, and the file name
+  // is tried: `db.example.org` and `example.org.zone` give `example.org`.
   const zoneFromFileName = asciiName(
     name.replace(/^db\.|\.(zone|db|txt|dns|hosts|json|ya?ml)$/gi, ""),
   );
@@ -92,6 +96,7 @@ function quoteFaultyLines(refusal: Refusal, text: string): Refusal {
   if (textErrors.some(({ code }) => code === "too-many-records"))
     return new Refusal({ detail: TOO_LARGE });
 
+  // A file without line feeds may end its lines with carriage returns.
   const lines = text.split(text.includes("\n") ? "\n" : "\r");
   const reasons = textErrors.slice(0, ERRORS_SHOWN).map(({ detail, code, line }) => {
     if (code === "has-signatures") return "It has DNSSEC signatures.";
@@ -113,6 +118,7 @@ function quoteFaultyLines(refusal: Refusal, text: string): Refusal {
 
 function Import({ close }: { close: () => void }) {
   const [file, setFile] = useState<ZoneFile>({ text: "" });
+  // The server has refused the file for its DNSSEC signatures, so the form offers to drop them.
   const [isSigned, setSigned] = useState(false);
   const [trial, setTrial] = useState<Trial | null>(null);
 
@@ -160,6 +166,7 @@ function Import({ close }: { close: () => void }) {
   );
 }
 
+/** The file chooser and the text field. `take` gets the new content. */
 function Source({ file, take }: { file: ZoneFile; take: (file: ZoneFile) => void }) {
   const { run, error } = useAction();
   const { text } = file;

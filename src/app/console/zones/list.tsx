@@ -39,6 +39,7 @@ export function ZoneList() {
   const path = apiPath(["zone-search"], { find, state, kind, cursor, limit: PAGE_SIZE });
   const searchResult = useDocument<SearchDocument>(path, POLL_INTERVAL_MS);
 
+  // Numbers of zones: all, those that match the filters, and those in trouble.
   const { total = 0, matched = 0, troubled = 0 } = searchResult.data ?? {};
   const mayCreate = useMay()("createZone") && searchResult.data?.mayCreate === true;
   const states = [
@@ -144,6 +145,7 @@ function Name({ row: { zone, unicode } }: { row: Row }) {
 
 function stateCell(row: Row) {
   const [text, tone] = describeZoneState(row.state, toneOf(row));
+  // A healthy zone gets a neutral badge, so that problems stand out.
   return <Badge tone={tone === "good" ? "" : tone}>{text}</Badge>;
 }
 

@@ -20,6 +20,7 @@ import {
   settingToFieldText,
 } from "./settings-values.ts";
 
+/** The settings of a zone, with the ETag that identifies their version. */
 type Version = Answer<ResourceDocument>;
 
 export function openZoneSettingsDialog(seen: Version): void {
@@ -36,8 +37,10 @@ export function openZoneSettingsDialog(seen: Version): void {
 function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
   const { zone, role, settings } = seen.data;
   const [theirs, setTheirs] = useState<Version | null>(null);
+  // Whether the field Primaries has an entry now. Empty and "none" both mean that it has none.
   const [hasPrimaries, setPrimaries] = useState(role === "secondary");
   const path = zonePath(zone, ["settings"]);
+  // A primary that gets primaries becomes a secondary, and its records are deleted.
   const losesRecords = hasPrimaries && (theirs ?? seen).data.role === "primary";
 
   const save = async (values: Values): Promise<void> => {
@@ -106,6 +109,10 @@ function SettingField({ setting, value }: { setting: Setting; value: unknown }) 
 const scrollIntoView = (element: HTMLElement | null): void =>
   element?.scrollIntoView({ block: "center" });
 
+/**
+ * Lists what the other writer has changed. If no setting differs, the change is put down to the
+ * zone's attributes.
+ */
 function Conflict({ seen, theirs }: { seen: ResourceDocument; theirs: ResourceDocument }) {
   const dnssec: Setting = { key: "dnssec", label: "DNSSEC", kind: "word" };
   const changes = [...SETTINGS, dnssec].flatMap((setting) => {

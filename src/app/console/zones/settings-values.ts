@@ -83,6 +83,10 @@ function ruleToFieldText(rule: string | Rule): string {
   return words.join(" ") || "any";
 }
 
+/**
+ * Returns the text of a field: "" for a setting that is not set, and `NONE` for an empty list. A
+ * flag that is given as an object with options is shown as "true".
+ */
 export function settingToFieldText({ kind }: Setting, value: unknown): string {
   if (!Array.isArray(value)) return typeof value === "object" ? "true" : String(value ?? "");
   if (value.length === 0) return NONE;
@@ -99,6 +103,8 @@ function parseRuleLine(line: string): unknown[] {
   const certificate = words.find((word) => word.startsWith("certificate:"))?.slice(12);
 
   const conditions = ["tls", `key:${key}`, `certificate:${certificate}`];
+  // All other words are addresses, networks or remotes. Without conditions each is a rule by
+  // itself, as a plain string.
   const places = words.filter((word) => !conditions.includes(word));
   if (key === undefined && certificate === undefined && !tls) return places;
 
@@ -137,6 +143,7 @@ export function buildSettingsChange(before: Readonly<Record<string, unknown>>, t
   return { settings, unset };
 }
 
+/** Describes an access rule for display, such as "192.0.2.0/24 with key a over TLS". */
 export function ruleText({ prefix, key, tls, certificate }: Rule): string {
   const conditions = [
     key && `with key ${key}`,
@@ -146,6 +153,10 @@ export function ruleText({ prefix, key, tls, certificate }: Rule): string {
   return [prefix ?? "any address", ...conditions].join(" ");
 }
 
+/**
+ * Describes a server for display: its addresses, the id of its remote, or both, and then key and
+ * TLS as in a rule.
+ */
 export function serverText({
   remote,
   addresses,

@@ -22,6 +22,7 @@ import { useTransfers } from "./transfers.tsx";
 export function SettingsTab({ zone }: { zone: ZoneStatus }) {
   const resource = useDocument<ResourceDocument>(zonePath(zone.zone, ["settings"]));
   const transfers = useTransfers(zone.zone);
+  // Only a zone that was created by API can be edited, and only with the right to manage it.
   const isEditable =
     useMay()("editZoneSettings") && zone.origin === "api" && zone.access === "manage";
   const editButton = isEditable && resource.answer && (
@@ -80,6 +81,7 @@ function WhereToChange({ zone: { member } }: { zone: ZoneStatus }) {
   );
 }
 
+/** `transfers` has the settings in force, and `own` those that are set for this zone itself. */
 function InForce({
   transfers,
   own,
@@ -122,7 +124,8 @@ function InForce({
 
 function ZoneFile({ zone }: { zone: ZoneStatus }) {
   const path = shortenSharedPaths(zone.file);
-  // A file that the cluster shares is only a copy here, so it has no buttons to reload or write it.
+  // Only the path of a file that the cluster shares gets shorter. Such a file is only a copy here,
+  // so it has no buttons to reload or write it.
   if (path !== zone.file) {
     return (
       <Card title="Zone file">

@@ -64,6 +64,7 @@ export function SteeredTab({ zone }: { zone: ZoneStatus }) {
   const noNamesText =
     "No name of this zone is steered. A steered name is answered by a policy, which picks the endpoints for each client.";
 
+  // The ALIAS targets come first if one has a problem, and otherwise last.
   return (
     <>
       {zone.aliases?.some(hasProblem) && <Aliases aliases={zone.aliases} />}
@@ -108,12 +109,14 @@ function RowActions({ zone, row, run }: RowProps) {
   const { owner, types } = row;
   const name = bareName(owner);
 
+  // The steering of a name may have several rows. Only the types of this row are removed.
   const remove = async (): Promise<void> => {
     const before = await readResource("names", owner);
     const value = withoutTypes(before.value, types);
     reviewChange(`Stop steering ${name}`, { kind: "names", id: owner, before, value });
   };
   const edit = async () => openForm(zone, row, await readResource("names", owner));
+  // A wildcard is explained by a name that it matches.
   const question = { name: name.replace(/^\*/, "any"), type: types[0] };
 
   return (
@@ -144,6 +147,9 @@ function RowActions({ zone, row, run }: RowProps) {
   );
 }
 
+/**
+ * `row` is the row to edit, and `before` all steering of its name. Both are null for a new entry.
+ */
 function openForm(zone: string, row: Steered | null, before: ResourceDocument | null): void {
   openDialog({
     title: row === null ? "Steer a name by a policy" : `Edit ${bareName(row.owner)}`,
@@ -174,6 +180,8 @@ function NameForm({ zone, row, before: seen, close }: NameFormProps) {
     const id = row?.owner ?? qualifyTypedName(zone, values["id"]!);
     const before = seen ?? (await readExistingSteering(id));
     const types = splitWords(values["types"]!.toUpperCase());
+    // The types of the edited row are taken out of the name's steering, and the typed ones are put
+    // in.
     const otherTypes = withoutTypes(before?.value ?? null, row?.types ?? []);
     const value = withSteering(otherTypes, { policy: values["policy"]!, types });
     return { kind: "names", id, before, value, replace: Boolean(values["replace"]) } as const;
@@ -204,6 +212,7 @@ function NameForm({ zone, row, before: seen, close }: NameFormProps) {
   );
 }
 
+/** The order of the keys is the sort order, worst first. */
 const TONES: Readonly<Record<Alias["state"], Tone>> = {
   failed: "bad",
   stale: "warn",
@@ -213,6 +222,7 @@ const TONES: Readonly<Record<Alias["state"], Tone>> = {
 
 const hasProblem = ({ state }: Alias): boolean => state !== "ok";
 
+/** A target that a policy steers shows that policy. Any other shows its addresses. */
 function answerCell({ policy, regions }: Alias) {
   if (policy !== null) return <PolicyLink policy={policy} />;
   const distinctAddresses = [...new Set(regions.flatMap(({ addresses }) => addresses))];

@@ -17,7 +17,9 @@ import { bareName, countText, numberText, type Tone } from "../parts/words.ts";
 import { ActionButton } from "./actions.tsx";
 import { ruleText, serverText } from "./settings-values.ts";
 
+/** A server that gets NOTIFY, with the result of the `last` message to it. */
 type Target = TransfersDocument["notify"][number];
+/** The last outgoing transfer to one client. */
 type Sent = TransfersDocument["sent"][number];
 type Props = { zone: ZoneStatus; transfers: TransfersDocument };
 
@@ -47,6 +49,7 @@ export function TransfersTab({ zone }: { zone: ZoneStatus }) {
   );
 }
 
+/** What a secondary zone is doing now, by the value of `busy`. */
 const ACTIVITY_WORDS = {
   nothing: "",
   soa: "asking for the serial",
@@ -55,6 +58,8 @@ const ACTIVITY_WORDS = {
 };
 
 function Incoming({ zone, transfers: { primaries } }: Props) {
+  // `confirmedAt` is the time of the last successful refresh, and `nextAt` that of the next
+  // attempt.
   const { primary, busy = "nothing", confirmedAt, nextAt, expiresAt, error } = zone.secondary ?? {};
   const actions = (
     <>
@@ -101,6 +106,8 @@ const SENT_COLUMNS: readonly Column<Sent>[] = [
 ];
 
 function Outgoing({ zone, transfers: { allowTransfer, transferSteered, sent } }: Props) {
+  // Somebody may transfer the zone. Transfers are still refused (`isBlocked`) if it has steered
+  // names that are not to be flattened.
   const isOpen = allowTransfer.length > 0;
   const isBlocked = isOpen && transferSteered === "refuse" && (zone.steeredCount ?? 0) > 0;
   const settingsLink = <a href={href(["zones", bareName(zone.zone), "settings"])}>Settings</a>;
@@ -175,6 +182,10 @@ function Notified({ zone, transfers: { notify, notifyNs } }: Props) {
   );
 }
 
+/**
+ * A zone can have three relations to catalogs: `member` if it comes from one, `catalog` if it is
+ * one, and `catalogGroups` for its groups in the catalogs that this server produces.
+ */
 function Catalog({ zone: { member, catalog }, transfers: { catalogGroups } }: Props) {
   if (member === null && catalog === null && catalogGroups.length === 0) return null;
   const link = (zone: string) => <a href={href(["zones", bareName(zone)])}>{bareName(zone)}</a>;

@@ -12,6 +12,8 @@ import { bareName, type Tone } from "../parts/words.ts";
  */
 export function asciiName(name: string): string {
   const convert = (label: string): string => {
+    // Printable ASCII needs no conversion, and the characters of the second test would be read as
+    // URL syntax. Otherwise the URL parser does the conversion.
     if (/^[ -~]*$/.test(label) || /[\s/\\:@?#%]/.test(label)) return label;
     return URL.parse(`http://${label}`)?.hostname ?? label;
   };
@@ -24,6 +26,7 @@ export function asciiName(name: string): string {
  */
 export function checkTypedName(typed: string): string {
   if (typed.includes("://")) return "Write the name alone, not a URL.";
+  // A space or comma after a backslash is escaped, and allowed.
   return /(?<!\\)[\s,]/.test(typed.trim()) ? "Write one name, without spaces or commas." : "";
 }
 
@@ -35,6 +38,7 @@ export function qualifyTypedName(zone: string, typed: string): string {
   const name = asciiName(typed).toLowerCase();
   if (name === "@" || name === "") return zone;
   if (name.endsWith(".")) return name;
+  // A name that ends in the zone's name is taken as complete. Any other is relative to the zone.
   return zone === "." || `.${name}.`.endsWith(`.${zone}`) ? `${name}.` : `${name}.${zone}`;
 }
 
@@ -86,6 +90,7 @@ export function troubleTone({ dnssec, aliases = [], secondary, catalog }: ZoneSt
   return signing === "warn" || has("stale") || secondary?.error || catalog?.broken ? "warn" : "";
 }
 
+/** The text for each phase of signing. All other phases belong to a key rollover. */
 const PHASES: Readonly<Record<string, string>> = {
   pending: "waits for keys",
   signing: "being signed",
@@ -97,6 +102,7 @@ const PHASES: Readonly<Record<string, string>> = {
   off: "off",
 };
 
+/** The text and tone for each problem of signing. */
 const CONDITIONS: Readonly<Record<string, readonly [string, Tone]>> = {
   unsigned: ["not signed yet", "warn"],
   failing: ["signing fails", "warn"],
@@ -106,6 +112,10 @@ const CONDITIONS: Readonly<Record<string, readonly [string, Tone]>> = {
   expired: ["signatures expired", "bad"],
 };
 
+/**
+ * Returns the text and colour of the DNSSEC badge. A problem (`condition`) takes precedence over
+ * the phase.
+ */
 export function describeSigningState(dnssec: {
   phase: string;
   condition: string;
@@ -127,6 +137,8 @@ export interface Finding {
  * error.
  */
 export function parseZoneFinding(fault: string): Finding {
+  // The file is optional, and so are its line and column. The lazy `??` first tries the text
+  // without a file.
   const match = /^(?:(.*?)(?::(\d+):\d+)? )??(error|warning|note) [A-Z][A-Z\d_]+ (.*)$/s.exec(
     fault,
   );
