@@ -32,9 +32,11 @@ const LINK_HEADERS: Readonly<Record<number, number>> = {
 const ETHERNET = 1;
 const VLAN_ETHERTYPES = [0x8100, 0x88a8, 0x9100];
 
+/** The first word of a pcap file, with timestamps in microseconds or in nanoseconds. */
 const PCAP_MAGICS = [0xa1b2c3d4, 0xa1b23c4d];
 const PCAPNG_SECTION_HEADER = 0x0a0d0d0a;
 const PCAPNG_BYTE_ORDER_MAGIC = 0x1a2b3c4d;
+/** The IP protocol number. */
 const UDP = 17;
 
 export function isCapture(octets: Uint8Array): boolean {
@@ -65,6 +67,7 @@ export function* readCapturedClients(octets: Uint8Array): Generator<Uint8Array> 
 }
 
 interface Packet {
+  /** The link type, a key of `LINK_HEADERS`; -1 if the packet's interface is unknown. */
   readonly link: number;
   readonly frame: Uint8Array;
 }
@@ -81,6 +84,7 @@ function* readPcapPackets(reader: OctetReader): Generator<Packet> {
   const link = view.getUint32(20, isLittleEndian) & 0xffff;
 
   for (let head = reader.take(16); head.length === 16; head = reader.take(16)) {
+    // The captured size of the packet. One above what the reader can take at once ends the capture.
     const size = viewOf(head).getUint32(8, isLittleEndian);
     if (size > PIECE_SIZE_MAX) return;
     yield { link, frame: reader.take(size) };
@@ -90,6 +94,7 @@ function* readPcapPackets(reader: OctetReader): Generator<Packet> {
 /** pcapng: blocks with type and length; each section may have another byte order and other interfaces. */
 function* readPcapngPackets(reader: OctetReader): Generator<Packet> {
   let isLittleEndian = true;
+  // The link type of each interface of the current section, by interface number.
   let links: number[] = [];
 
   for (let start = reader.peek(12); start.length === 12; start = reader.peek(12)) {
@@ -108,6 +113,8 @@ function* readPcapngPackets(reader: OctetReader): Generator<Packet> {
     // Block types: 1 describes an interface, 6 is an enhanced packet, 3 is a simple packet.
     if (type === 1) links.push(view.getUint16(8, isLittleEndian));
     if (type === 6 && size >= 32) {
+      // An enhanced packet has its interface at offset 8, its captured size at 20 and its data at
+      // 28.
       const link = links[view.getUint32(8, isLittleEndian)] ?? -1;
       yield { link, frame: block.subarray(28, 28 + view.getUint32(20, isLittleEndian)) };
     }
@@ -121,12 +128,18 @@ function stripLinkHeader(link: number, frame: Uint8Array): Uint8Array {
   let header = LINK_HEADERS[link];
   if (header === undefined) return frame.subarray(0, 0);
   const typeAt = (offset: number): number => ((frame[offset] ?? 0) << 8) | (frame[offset + 1] ?? 0);
+  // The last two octets of the header are the EtherType. Each VLAN tag adds four octets before it.
   if (link === ETHERNET) while (VLAN_ETHERTYPES.includes(typeAt(header - 2))) header += 4;
   return frame.subarray(header);
 }
 
+/**
+ * Reads the query in an IPv4 or IPv6 packet. Returns null unless UDP, whose own header has 8
+ * octets, follows the IP header directly.
+ */
 function readQueryFromIp(ip: Uint8Array): CapturedQuery | null {
   const version = (ip[0] ?? 0) >> 4;
+  // IPv4 gives the size of its header in words of four octets. That of IPv6 is fixed.
   const header = version === 4 ? (ip[0]! & 15) * 4 : 40;
   const protocol = version === 4 ? ip[9] : version === 6 ? ip[6] : undefined;
   if (protocol !== UDP || ip.length < header + 8) return null;
@@ -147,6 +160,7 @@ export function parseCapturedQuery(message: Uint8Array, source: Uint8Array): Cap
   const question = query.questions[0]!;
   const option = query.edns?.options.find(({ code }) => code === EdnsOption.ECS);
   const subnet = option === undefined ? null : readClientSubnet(option.data);
+  // `source` is here the source prefix length of ECS. With 0 the client reveals no subnet.
   if (subnet !== null && subnet.source > 0)
     return { question, client: subnet.address, bits: subnet.source };
   return { question, client: new Uint8Array(source), bits: 8 * source.length };

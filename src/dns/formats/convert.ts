@@ -43,6 +43,7 @@ export interface Converted {
   readonly text: string;
   /** The number of leading lines of `text` that have the same line number as in the export. */
   readonly ownLines: number;
+  /** The remarks for the user, mostly on records that were left out or changed. */
   readonly notes: readonly RecordNote[];
 }
 
@@ -54,6 +55,8 @@ const NOT_UTF8 = "The file is not valid UTF-8, and its bytes are served as they 
 export function* convertZoneExport(exported: Export, apex: string): Generator<void, Converted> {
   const text = normalizeNewlines(exported.text);
   const foreign = yield* readForeignFormat({ ...exported, text }, apex);
+  // The export is already a zone file. Its repaired `lines` stay in place, and the `records` that
+  // the repair adds follow them.
   if (foreign === null) {
     const { lines, records, ...rest } = yield* repairZoneFile(
       escapeHighOctets(text, exported),
@@ -107,14 +110,19 @@ const normalizeNewlines = (text: string): string =>
  */
 function escapeHighOctets(text: string, { encoding }: Export): string {
   if (encoding === undefined) return text;
+  // An escaped backslash is matched first and kept. A backslash directly before a high octet is
+  // replaced with it.
   return text.replace(/\\\\|\\?([\x80-\xff])/g, (all, high?: string) =>
     high === undefined ? all : octetToEscape(high.charCodeAt(0)),
   );
 }
 
+/** The records of an export that is not a zone file. */
 type ForeignExport = PlainRecords & { readonly format: string };
 
+/** A data line of tinydns, such as `+www.example.org:192.0.2.1`, or a location such as `%in`. */
 const TINYDNS = /^[.&=+@'^CSZ:%36-][^\s:]*:\S|^%\w\w?$/;
+/** The start of a YAML list item, explicit key or `key:`. */
 const YAML = /^([?-] |[^\s:]+:(\s|$))/;
 /** The title above a zone file may look like YAML. */
 const ZONE_FILE_MARKER = /^\$(ORIGIN|TTL)\s|[ \t]IN[ \t]{1,20}SOA[ \t]/im;
@@ -127,8 +135,12 @@ function* readForeignFormat(
   { text, encoding }: Export,
   apex: string | null,
 ): Generator<void, ForeignExport | null> {
+  // The first line that is not blank, a `#` comment or a YAML preamble. An empty text counts as a
+  // zone file comment.
   const firstLine = /^(?!#|---|%YAML)[ \t]*[^\s#].*/m.exec(text)?.[0].trim() ?? ";";
   const trialZone = new TextEncoder().encode(`$TTL 1\n${firstLine}`);
+  // It is a zone file if that line is a comment or a directive, or if the scanner reads a record
+  // from it.
   if (
     /^[;$]/.test(firstLine) ||
     scanZone(trialZone, { apex: ROOT_NAME, file: "" }).value.recordCount > 0
@@ -147,6 +159,7 @@ function readDocuments(documents: readonly unknown[], syntax: "JSON" | "YAML"): 
   const [first] = documents;
   const has = (value: unknown, key: string): boolean => Object.hasOwn(Object(value), key);
   const { rrsets } = Object(first) as { rrsets?: unknown };
+  // The record sets are under `rrsets`, or in one list, or each in a YAML document of its own.
   const items = Array.isArray(rrsets) ? rrsets : documents.flat();
 
   if (has(first, "ResourceRecordSets") || (has(items[0], "Name") && has(items[0], "Type"))) {

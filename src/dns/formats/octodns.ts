@@ -31,6 +31,10 @@ const EXPANDED_MAX = 4 * NEW_ZONE_BODY_MAX;
 /** Matches the types that only one provider has, such as `Route53Provider/ALIAS`. */
 const PROVIDER_SPECIFIC_TYPE = /^URLFWD$|\//;
 
+/**
+ * The reasons of notes, which tell the user what was left out or changed. `ROUTED` is for values
+ * that now go to all clients, and `UNCHOSEN` for values that went only to some and are left out.
+ */
 const DYNAMIC = `${ROUTED}. octoDNS can send dynamic records through the API of PowerDNS`;
 const IGNORED = "Left out, because octoDNS ignores them";
 const PARTIAL = "Imported, although octoDNS sends them only to some providers";
@@ -38,7 +42,7 @@ const FOREIGN = "Left out, because their type is a feature of a provider";
 
 /**
  * The YAML keys of each type, in the order of a zone file. `a|b`: key a, or else the older key b.
- * `a=1`: the default is 1. `"a`: the value is quoted.
+ * `a=1`: the default is 1. `a=`: the default is empty. `"a`: the value is quoted.
  */
 const FIELDS: Readonly<Record<string, string>> = {
   CAA: 'flags=0 tag "value',
@@ -55,6 +59,7 @@ const FIELDS: Readonly<Record<string, string>> = {
 };
 
 const stringOrList = z.union([z.string(), z.array(z.string())]);
+/** A string, or the fields of a value by key. A field that is a map holds SVCB parameters. */
 const valueShape = z.union([
   z.string(),
   z.record(z.string(), z.union([z.string(), z.record(z.string(), stringOrList)])),
@@ -147,13 +152,15 @@ function convertRecord(
   if (octodns.included || octodns.excluded) for (const data of served) note(PARTIAL, data);
   if (!record.dynamic && !record.geo) return;
 
+  // Every value of a routed record gets a note, which shows whether it is served or left out.
   const allValues = new Set([...defaultValues, ...listRoutedValues(record)].map(toRdataText));
   for (const data of allValues) note(served.has(data) ? DYNAMIC : UNCHOSEN, data);
 }
 
 /**
- * Returns the values of the dynamic rule that matches all clients, or null. octoDNS uses the
- * record's own values only as a last resort.
+ * Returns the values of the dynamic rule that matches all clients, heaviest first, without those
+ * that are down or have weight 0. A CNAME gets only the heaviest. Returns null if there is no such
+ * value. These values win over the record's own, which octoDNS uses only as a last resort.
  */
 function findCatchAllValues({ dynamic, type }: OctodnsRecord): string[] | null {
   const rule = dynamic?.rules.find(({ geos, subnets }) => !geos?.length && !subnets?.length);
@@ -170,12 +177,14 @@ function listRoutedValues({ dynamic, geo = {} }: OctodnsRecord): string[] {
   return [...pools.map(({ value }) => value), ...Object.values(geo).flat()];
 }
 
+/** Quotes a text, cut into strings of at most `size` octets (255 by default). */
 const inQuotes = (text: string, size?: number) =>
   octetsToQuotedStrings(new TextEncoder().encode(text), size);
 
 function valueToRdataText(name: string, type: string, value: Value): string {
   if (typeof value === "string") {
     if (type !== "TXT" && type !== "SPF") return withAbsoluteNames(type, value);
+    // Undo the outer quotes, the splitting into strings, and the `\;` that octoDNS requires.
     const bare = value.startsWith('"') ? value.slice(1, -1) : value;
     return inQuotes(bare.replaceAll('" "', "").replaceAll("\\;", ";"));
   }
@@ -193,11 +202,13 @@ function valueToRdataText(name: string, type: string, value: Value): string {
     if (fieldValue === undefined) throw new Unreadable(`lacks ${key} in the ${type} of ${name}`);
     if (typeof fieldValue !== "string")
       return Object.entries(fieldValue).map(formatSvcParam).join(" ");
+    // The large size keeps the field in one string.
     return field.startsWith('"') ? inQuotes(fieldValue, 4096) : fieldValue;
   });
   return withAbsoluteNames(type, words.join(" "));
 }
 
+/** A parameter whose value is empty or YAML's null is written as its key alone. */
 function formatSvcParam([key, value]: [string, string | string[]]): string {
   const text = [value].flat().join(",");
   return ["", "null", "~"].includes(text) ? key : `${key}="${text}"`;

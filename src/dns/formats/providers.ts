@@ -6,16 +6,25 @@
 import { type Entry, lacksDot } from "./entries.ts";
 import { absolute, endsInName } from "./records.ts";
 
+/** What a repair may know about the whole zone. */
 export interface Zone {
   readonly apex: string;
   /** The record types at each absolute name. */
   readonly types: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
+/**
+ * One rule. An `Entry` is a record line: `owner` as written, `name` (the absolute owner), `words`
+ * (those between owner and type, such as TTL and class), `type`, `data` and `comment`.
+ */
 export interface Repair {
   readonly applies: (entry: Entry, zone: Zone) => boolean;
-  /** Returns the fields to replace. Null means that the record is left out. */
+  /**
+   * Returns the fields to replace; none if the rule only adds its note. If `change` itself is null,
+   * the record is left out.
+   */
   readonly change: ((entry: Entry) => Partial<Entry>) | null;
+  /** The note for the user on each record to which the rule applies. */
   readonly reason: string;
 }
 
@@ -87,11 +96,13 @@ const CLOUDFLARE: readonly Repair[] = [
 /** For providers that take every name in record data as absolute. */
 const FINAL_DOTS: readonly Repair[] = [
   {
+    /** The second field of the SOA, the mailbox, has a dot inside but none at its end. */
     applies: ({ type, data }) => type === "SOA" && /^\S+\s+[^\s.]+\.\S*[^\s.](\s|$)/.test(data),
     change: ({ data }) => ({ data: data.replace(/^\S+\s+\S+/, "$&.") }),
     reason: "Repaired, because names in their data lack the final dot",
   },
   {
+    /** The data ends in a name of several labels without a final dot. */
     applies: ({ type, data }) => endsInName(type) && /\.[\w-]+$/.test(data),
     change: ({ data }) => ({ data: absolute(data) }),
     reason: "Repaired, because names in their data lack the final dot",
@@ -107,6 +118,7 @@ const GODADDY: readonly Repair[] = [
   },
 ];
 
+/** The first provider that matches is used. */
 export const PROVIDERS: readonly Provider[] = [
   { name: "Cloudflare", inSoa: /\.ns\.cloudflare\.com/, inText: /cf_tags=/, repairs: CLOUDFLARE },
   {

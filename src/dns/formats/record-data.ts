@@ -35,6 +35,10 @@ const ZONE_FILE_TEXT = /^[\s(]*(?:"|\\#\s)/;
 /** Parsing with this origin and with the root gives different results for a relative name. */
 const OTHER_ORIGIN = nameFromText("x.")!;
 
+/**
+ * Parses the text. All names count as absolute, also without their final dot. An error or a doubt
+ * is the rest of a sentence about the value, such as "is too long for a record".
+ */
 export function readRecordData(type: number, text: string): ParsedRdata {
   // TXT and SPF data that is not in zone file syntax is taken as one plain string.
   const isPlainText = (type === Type.TXT || type === Type.SPF) && !ZONE_FILE_TEXT.test(text);
@@ -48,13 +52,17 @@ export function readRecordData(type: number, text: string): ParsedRdata {
 
 const COMMENT = "has a ; outside of quotes, which begins a comment: put the text in quotes";
 
+/** Returns the first doubt about a text that could be parsed, or null. */
 function findDoubt(type: number, text: string, rdata: Uint8Array): string | null {
   if (hasComment(text)) return COMMENT;
 
   for (const [i, name] of extractNames(type, rdata).entries()) {
     if (!isAscii(text) && name.some((octet) => octet > 127)) return describeNonAsciiName(text);
     if (hasOriginSign(text, name)) return ORIGIN_SIGN;
+    // `mail.example.org` without its dot is taken as absolute. A single label such as `mail`, or
+    // `@`, was probably meant relative to the zone.
     if (labelCount(name) > 1 || !isRelative(type, text, i)) continue;
+    // A name of one octet is the root, which is what `@` was read as.
     const written = name.length === 1 ? "@" : nameToText(name).slice(0, -1);
     return `has the relative name ${written}: write the whole name`;
   }
@@ -68,6 +76,7 @@ export const ORIGIN_SIGN = "has @ as a label: for the apex write the name of the
  * apex into `@.example.org`.
  */
 export function hasOriginSign(text: string, name: Uint8Array): boolean {
+  // The wire name begins with a label of length 1 that holds `@` (0x40).
   return name[0] === 1 && name[1] === 0x40 && /(?:^|\s)@\./.test(text);
 }
 
@@ -85,6 +94,7 @@ export function describeNonAsciiName(text: string): string {
  */
 function plainTextToRdata(text: string): ParsedRdata {
   const octets = resolveEscapes(new TextEncoder().encode(text));
+  // The number of strings. Each takes one more octet for its length.
   const count = Math.max(1, Math.ceil(octets.length / STRING_SIZE_MAX));
   if (octets.length + count > RDATA_SIZE_MAX) return { error: "is too long for a record" };
 
@@ -116,6 +126,7 @@ function hasComment(text: string): boolean {
 
   const { octets, start, end, count } = tokens;
   const outside = octets.slice();
+  // Blank out the tokens, so that any semicolon (0x3b) that remains begins a comment.
   for (let i = 0; i < count; i += 1) outside.fill(0, start[i], end[i]);
   return outside.includes(0x3b);
 }
@@ -124,7 +135,10 @@ function extractNames(type: number, rdata: Uint8Array): readonly Uint8Array[] {
   return rdataNames(type, rdata).map(({ at, size }) => rdata.subarray(at, at + size));
 }
 
-/** Whether the name with this index was written without its final dot. */
+/**
+ * Whether the name with this index was written without its final dot. The text is parsed under two
+ * origins, and only a relative name changes its size.
+ */
 function isRelative(type: number, text: string, index: number): boolean {
   const [sizeUnderRoot, sizeUnderOther] = [ROOT_NAME, OTHER_ORIGIN].map((origin) => {
     const read = rdataFromText(type, text, origin);

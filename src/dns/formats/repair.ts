@@ -15,11 +15,18 @@ import {
   recordText,
 } from "./records.ts";
 
+/** `records` has only the new records, and `notes` tells the user what was changed. */
 export interface Repaired extends PlainRecords {
+  /** The name of the format for the user: the provider, if one was recognised. */
   readonly format: string;
+  /** The repaired lines of the file. A line that is left out is empty. */
   readonly lines: readonly string[];
 }
 
+/**
+ * Repairs the file. It yields now and then, so that the thread can do other work. An `Entry` is the
+ * first line of a record, or an `$ORIGIN` line.
+ */
 export function* repairZoneFile(text: string, apex: string): Generator<void, Repaired> {
   const { lines, notes } = stripTitle(text);
   const entriesAndOrigins = yield* readEntries(lines, apex);
@@ -28,6 +35,8 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
 
   const soa = entries.find(({ type }) => type === "SOA")?.data ?? "";
   const provider = PROVIDERS.find(({ inSoa, inText }) => inSoa.test(soa) || inText?.test(text));
+  // cli53, a client of Route 53, writes aliases and routing policies in a syntax of its own. Those
+  // entries are `replaced`: their lines are blanked, and plain records are appended.
   const cli53 = entries.some(isCli53Entry) ? convertCli53Entries(entries) : null;
   yield;
 
@@ -39,6 +48,7 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
   let isOwnerGone = false;
   for (const entry of entries) {
     if (entry.line % 256 === 0) yield;
+    // Null if the record is left out, and `entry` itself if no repair applies.
     let repairedEntry = replaced.has(entry) ? null : applyRepairs(entry, repairs, zone, notes);
     if (repairedEntry?.owner === "" && isOwnerGone)
       repairedEntry = { ...repairedEntry, owner: repairedEntry.name };
@@ -124,9 +134,11 @@ const LIKE_A_RECORD =
 function stripTitle(text: string): { lines: string[]; notes: RecordNote[] } {
   const lines = text.split("\n");
   const notes: RecordNote[] = [];
+  // Only a text with a directive or an SOA is surely a zone file, which may have a title.
   if (!/^\$(ORIGIN|TTL)\s|\sSOA\s/im.test(text)) return { lines, notes };
 
   for (const [i, line] of lines.entries()) {
+    // Blank lines and comments stay. A line with `#` or `//` in front is title, whatever follows.
     if (/^\s*(;|$)/.test(line)) continue;
     if (!/^\s*(#|\/\/)/.test(line) && LIKE_A_RECORD.test(line)) break;
     notes.push({ reason: "The text above the first record is left out", record: line.trim() });
@@ -148,6 +160,7 @@ function readCommentedRecords(
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
   for (const line of lines) {
+    // Such as `; example.org. 3600 IN ALIAS host.example.net`.
     if (!/^; ?\S+\.[ \t]+\d+[ \t]+IN[ \t]+(ALIAS|URL|POOL)[ \t]+\S/.test(line)) continue;
 
     const { owner, words, type, data } = splitRecord(line.slice(1).trim())!;

@@ -15,6 +15,7 @@ import type { Route53Set } from "./route53.ts";
 
 /** The longest chain of aliases. A longer one counts as a loop. */
 const HOPS_MAX = 16;
+/** The address families, as record types. */
 const FAMILIES = ["A", "AAAA"];
 
 /** How a record is converted, and why. `dangling`: it becomes an ALIAS that gives no address. */
@@ -26,6 +27,10 @@ interface Outcome {
 const changed = (reason: string): Outcome => ({ kind: "changed", reason });
 const leftOut = (reason: string): Outcome => ({ kind: "left-out", reason });
 
+/**
+ * The outcomes. `ROUTED` is the reason for records that now go to all clients, and `UNCHOSEN` for
+ * those that went only to some.
+ */
 const CONVERTIBLE = changed(`${ROUTED}. \`azimuth import route53\` converts the policies`);
 const STANDBY = leftOut(UNCHOSEN);
 const TRAFFIC_POLICY = leftOut(
@@ -50,7 +55,12 @@ interface Route53Records extends PlainRecords {
   readonly notes: readonly Route53Note[];
 }
 
+/**
+ * Record sets of one name and type. There are several only under a routing policy. A set has either
+ * `values` or an `alias`.
+ */
 type Sets = readonly Route53Set[];
+/** Returns the served sets of a name and type; undefined if the zone has none. */
 type FindSets = (name: string, type: string) => Sets | undefined;
 
 /** Converts the sets. An alias target that is not among them counts as outside the zone. */
@@ -65,6 +75,7 @@ export function flattenRoute53Sets(sets: Sets): Route53Records {
   // First choose the sets to serve for each name and type.
   const served = new Map<string, Sets>();
   for (const [key, group] of Map.groupBy(sets, ({ name, type }) => `${name} ${type}`)) {
+    // A set with neither alias nor values stands for a traffic policy.
     if (group.some(({ alias, values }) => !alias && values.length === 0)) {
       notes.push({ ...TRAFFIC_POLICY, record: key });
       continue;
@@ -91,8 +102,11 @@ export function flattenRoute53Sets(sets: Sets): Route53Records {
  */
 function convertGroup(group: Sets, find: FindSets, records: PlainRecord[]): Outcome | null {
   const { name, type, alias } = group[0]!;
+  // The alias that becomes the ALIAS record of this name, if there is to be one.
   const aliasSet = FAMILIES.includes(type) ? findAddressAlias(name, find) : null;
   const chainEnd = followAliases(group, find);
+  // Set if the chain ends in an alias and not in values. If the target of that alias exists, the
+  // chain was cut off at `HOPS_MAX`.
   const lastAlias = chainEnd[0]!.alias;
   if (lastAlias && find(lastAlias.target, type)) return LOOP;
 
@@ -102,11 +116,15 @@ function convertGroup(group: Sets, find: FindSets, records: PlainRecord[]): Outc
     if (type === "A" || !find(name, "A"))
       records.push({ name, type: "ALIAS", ttl: chainEnd[0]!.ttl, data: target });
 
+    // This type's alias may point elsewhere than the ALIAS, or this type may have plain values. It
+    // is then lost.
     const hasSameTarget = alias?.target === target || lastAlias?.target === target;
     if (!hasSameTarget) return UNFIT;
     const isDangling = lastAlias && findTargetFamilies(lastAlias.target, find)?.length === 0;
     return isDangling ? DANGLING : ALIASED;
   }
+  // No ALIAS is made. A chain that ends in values is copied, and one that ends in an alias cannot
+  // be.
   if (lastAlias) return UNFIT;
 
   const ttl = chainEnd.reduce((least, set) => Math.min(least, set.ttl), Infinity);
@@ -124,6 +142,8 @@ export function findTargetFamilies(target: string, find: FindSets): string[] | n
   let families = addressTypesAt(target);
   let isCname = find(target, "CNAME") !== undefined;
 
+  // Walk from the target up to the root. While no address or CNAME is found, try the wildcard below
+  // each ancestor. An SOA marks the apex, and NS records before it a delegation.
   for (let name = target; name !== ""; name = name.slice(name.indexOf(".") + 1 || name.length)) {
     if (name !== target && families.length === 0 && !isCname)
       [families, isCname] = [addressTypesAt(`*.${name}`), find(`*.${name}`, "CNAME") !== undefined];
@@ -133,7 +153,12 @@ export function findTargetFamilies(target: string, find: FindSets): string[] | n
   return null;
 }
 
-/** Chooses, among the routed sets of one name and type, those that all clients will get. */
+/**
+ * Chooses, among the routed sets of one name and type, those that all clients will get: the
+ * primary, those with a weight above 0, or the default location (`*`). If there is none of these,
+ * all are chosen. Aliases and CNAMEs cannot be merged, so with one of them only the heaviest set is
+ * kept.
+ */
 function chooseServedSets(candidates: Sets): Sets {
   const weightOf = ({ routing }: Route53Set) => (routing?.kind === "weighted" ? routing.weight : 0);
   const preferred = candidates.filter(({ routing }) => {
@@ -175,11 +200,15 @@ function findAddressAlias(name: string, find: FindSets): Route53Set | null {
   const target = first[0]!.alias?.target;
   if (target === undefined) return null;
 
+  // Exact means that each family either is an alias to `target`, or is missing both here and at
+  // `target`. An ALIAS to `target` then gives the same answers.
   const isExact = FAMILIES.every((type, i) =>
     families[i] ? families[i][0]!.alias?.target === target : !find(target, type),
   );
   if (isExact) return first[0]!;
 
+  // Otherwise follow the chain of the first family. If it ends in values, they are copied. If it
+  // ends in an alias, that one is used.
   const [end] = followAliases(first, find);
   return end!.alias ? end! : null;
 }

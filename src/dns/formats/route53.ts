@@ -31,6 +31,7 @@ export type Routing =
       readonly kind: "geoproximity";
       readonly region?: string | undefined;
       readonly localZone?: string | undefined;
+      /** Grows the area of this location if positive, and shrinks it if negative. */
       readonly coordinates?: { readonly latitude: number; readonly longitude: number } | undefined;
       readonly bias: number;
     }
@@ -45,9 +46,11 @@ export interface Route53Set {
   readonly ttl: number;
   /** Empty for an alias, and for the record of a traffic policy. */
   readonly values: readonly string[];
+  /** Set if the answer is that of another name. `target` is absolute and in lower case. */
   readonly alias?:
     | { readonly target: string; readonly hostedZoneId: string; readonly evaluatesHealth: boolean }
     | undefined;
+  /** Absent for a simple set, which has no routing policy. */
   readonly routing?: Routing | undefined;
   /** Distinguishes the sets of one name and type. */
   readonly id?: string | undefined;
@@ -118,6 +121,7 @@ function convertSet(set: z.infer<typeof setShape>): Route53Set {
   const { AliasTarget: alias, ResourceRecords: records = [] } = set;
   const type = set.Type.toUpperCase();
   const routing = readRouting(set);
+  // Only routed sets have an identifier, so this set has a policy that `readRouting` does not know.
   if (routing === undefined && set.SetIdentifier !== undefined)
     throw new Unreadable(`has a routing policy of Route 53 that is not known, at ${set.Name}`);
 
@@ -165,6 +169,8 @@ const normalizeName = (text: string): string => absolute(octalToDecimalEscapes(t
 
 /** Converts octal escapes to decimal ones. `\052` is how Route 53 writes the `*` of a wildcard. */
 function octalToDecimalEscapes(text: string): string {
+  // An escaped backslash is matched first and kept, so that digits after it are not taken for an
+  // escape.
   return text.replace(/\\\\|\\([0-3][0-7]{2})/g, (all, octal?: string) => {
     if (octal === undefined) return all;
     return octal === "052" ? "*" : octetToEscape(Number.parseInt(octal, 8));

@@ -34,7 +34,9 @@ const TAI_EPOCH = 2n ** 62n + 10n;
  */
 const TTL_FIELD: Readonly<Record<string, number>> = { ".": 3, "&": 3, "@": 4, ":": 3, S: 6, Z: 8 };
 
+/** The reasons of notes, which tell the user what was left out or changed. */
 const DISABLED = "Left out, because they are disabled";
+/** The reason of the note for a line with a location. */
 const LOCATED = "Left out, because only clients in one location got them";
 const TIMING_NOTES = {
   valid: null,
@@ -84,9 +86,11 @@ export function* readTinydnsRecords(
 /** The settings of a conversion, and its results so far. */
 interface Conversion {
   readonly apex: string | null;
+  /** The name of the location that matches all clients, if the file defines one. */
   readonly catchAllLocation: string | undefined;
   readonly records: PlainRecord[];
   readonly notes: RecordNote[];
+  /** The names that have an SOA so far. Those below the apex are child zones. */
   readonly soaOwners: Set<string>;
   outOfZoneCount: number;
 }
@@ -102,6 +106,7 @@ function convertLine(conversion: Conversion, line: string, lineNumber: number): 
     );
 
   const { ttl, isKept, reason } = readLineOptions(kind, fields, catchAllLocation);
+  // Fields 4 and 5 are weight and priority. Their order matters only if they differ.
   const hasAmbiguousSrvOrder = kind === "S" && (fields[4] || "0") !== (fields[5] || "0");
   if (lineRecords.length === 0 && isInZone(fieldToName(fields[0]), apex))
     notes.push({ reason: NO_ADDRESS, record: line });
@@ -140,6 +145,7 @@ function readLineOptions(
 ): LineOptions {
   const [ttlText = "", stamp = "", location = ""] = fields.slice(TTL_FIELD[kind] ?? 2);
   const timing = readTiming(ttlText, stamp);
+  // A line with an expiry time has the TTL 0, which is not meant as a TTL, and gets an hour.
   const ttl =
     timing === "expiring" ? 3600 : Number(/^\d+/.exec(ttlText)?.[0] ?? findDefaultTtl(kind));
 
@@ -154,10 +160,18 @@ function findDefaultTtl(kind: string): number {
   return kind === "Z" ? TTL_NEGATIVE : TTL_POSITIVE;
 }
 
-/** Returns the records of one line, or null if the line is not understood. */
+/**
+ * Returns the records of one line, or null if the line is not understood. A line with an invalid
+ * address gives no address record. The kinds: `Z` SOA; `.` SOA, NS and A; `&` NS and A; `@` MX and
+ * A; `S` SRV and A; `+` A; `=` A and PTR; `3` AAAA; `6` AAAA and PTR; `C` CNAME; `^` PTR; `'` TXT;
+ * `:` any type by number.
+ */
 function parseLine(kind: string, fields: readonly string[]): LineRecord[] | null {
+  // In a line that names a server (`.`, `&`, `@`, `S`), `first` is its address, `second` its name,
+  // and `third` the preference of MX or the port of SRV.
   const [fqdn, first = "", second = "", third = ""] = fields;
   const name = fieldToName(fqdn);
+  // A server name without a dot is short: `a` with the infix `ns` stands for `a.ns.fqdn`.
   const host = (infix: string) =>
     fieldToName(second.includes(".") ? second : `${second}.${infix}.${fqdn}`);
   const address = (owner: string): LineRecord[] =>
@@ -166,6 +180,7 @@ function parseLine(kind: string, fields: readonly string[]): LineRecord[] | null
     return { name: `${parts.reverse().join(".")}.${tree}.arpa.`, type: "PTR", data: name };
   };
 
+  // Only these four kinds have a default for every field after the name.
   if (fields.length < 2 && !".&@Z".includes(kind)) return null;
   switch (kind) {
     case "Z": {
@@ -214,6 +229,7 @@ function parseLine(kind: string, fields: readonly string[]): LineRecord[] | null
   }
 }
 
+/** Resolves the escapes of tinydns: up to three octal digits, or a single character. */
 function unescapeField(field: string): Buffer {
   const plain = field.replace(/\\([0-7]{1,3}|.)/gs, (_, escaped: string) =>
     /^[0-7]/.test(escaped) ? String.fromCharCode(Number.parseInt(escaped, 8) & 0xff) : escaped,
@@ -252,10 +268,12 @@ function removeChildZones(
   soaOwners: ReadonlySet<string>,
 ): PlainRecords {
   const servers = new Set(all.records.flatMap(({ type, data }) => (type === "NS" ? data : [])));
+  // A record belongs to a child zone if its name, or an ancestor below the apex, has an SOA.
+  // Excepted are the addresses of name servers, and the NS and DS at the child's apex.
   const isInChildZone = ({ name, type }: PlainRecord): boolean => {
     if ((type === "A" || type === "AAAA") && servers.has(name)) return false;
     const isDelegation = type === "NS" || type === "DS";
-    // A longer name is refused later.
+    // Only the last 1024 characters are walked. A longer name is invalid, and is refused later.
     for (
       let ancestor = name.slice(-1024);
       ancestor.length > apex.length;
