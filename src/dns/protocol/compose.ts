@@ -79,6 +79,7 @@ function parseClientSubnet(ecs: ClientSubnet | string): ClientSubnet {
   const [text, bits] = ecs.split("/");
   const address = addressFromText(text!);
   assert(address !== null && /^\d+$/.test(bits ?? ""), `not a subnet: ${ecs}`);
+  // The address family numbers of IANA: 1 is IPv4, 2 is IPv6.
   const family = address.length === 4 ? 1 : 2;
   return { family, source: Number(bits), scope: 0, address };
 }
@@ -90,6 +91,7 @@ function parseClientSubnet(ecs: ClientSubnet | string): ClientSubnet {
 function encodeClientSubnet(ecs: ClientSubnet): Uint8Array {
   const size = Math.ceil(ecs.source / 8);
   const data = new Uint8Array(4 + size);
+  // The family has two octets. The source and scope prefix lengths follow.
   data.set([0, ecs.family, ecs.source, ecs.scope]);
   data.set(ecs.address.subarray(0, size), 4);
   const spareBits = size * 8 - ecs.source;
@@ -103,6 +105,10 @@ type Suffixes = Map<string, number>;
 /** A pointer has 14 bits. */
 const POINTER_MAX = 0x3fff;
 
+/**
+ * Writes labels until the rest of the name is one that was written before, and then a pointer to
+ * that (0xc000 marks a pointer). Each new suffix is added to `suffixes`.
+ */
 function putName(sink: Sink, name: Uint8Array, suffixes: Suffixes): void {
   const lower = lowerName(name);
   let offset = 0;
@@ -130,8 +136,11 @@ function putRecord(sink: Sink, record: ResourceRecord, suffixes: Suffixes): void
   put16(sink, record.class);
   put32(sink, record.ttl);
 
+  // RDLENGTH is filled in at the end, when the compressed size is known.
   const sizeAt = sink.at;
   put16(sink, 0);
+  // The RDATA is copied up to this offset. It is copied unchanged, except for the names that may be
+  // compressed.
   let from = 0;
   for (const { at, size, compressible } of rdataNames(type, rdata)) {
     if (!compressible) continue;
@@ -148,6 +157,8 @@ function putRecord(sink: Sink, record: ResourceRecord, suffixes: Suffixes): void
 
 /** Builds the OPT record, which also carries the upper bits of the RCODE. */
 function buildOptRecord(edns: Edns, rcode: number): ResourceRecord {
+  // The first argument is the origin, here the root. A sink is a growing buffer, and writing a
+  // message does not use its origin.
   const sink = createSink(new Uint8Array(1), 0);
   for (const { code, data } of edns.options) {
     reserve(sink, data.length + 4);
@@ -157,6 +168,8 @@ function buildOptRecord(edns: Edns, rcode: number): ResourceRecord {
     sink.at += data.length;
   }
 
+  // In OPT the TTL holds the upper eight bits of the RCODE, the version and the DO bit. The class
+  // holds the payload size.
   const ttl = ((rcode >> 4) << 24) | (edns.version << 16) | (edns.dnssecOk ? 0x8000 : 0);
   const rdata = sink.octets.slice(0, sink.at);
   return { owner: new Uint8Array(1), type: Type.OPT, class: edns.payload, ttl: ttl >>> 0, rdata };

@@ -3,8 +3,11 @@
  * Codecs (see `Field` in `fields.ts`) for RDATA fields that hold binary data in a text encoding:
  * hexadecimal, Base64, Base32, EUI, NSAP and 64-bit locators.
  *
- * They decode directly from the tokens into the output buffer (the sink). Decoding continues across
- * tokens, because line breaks may split keys and signatures in the middle of a group.
+ * Each codec has three functions. `read` parses tokens from `index` on into the sink (the output
+ * buffer), and returns the index of the next token. `size` validates the wire form in `octets[at,
+ * end)`, and returns its size. Both return -1 on error, as does `refuse`, which stores the message.
+ * `text` prints a valid wire form. Decoding continues across tokens, because line breaks may split
+ * keys and signatures in the middle of a group.
  *
  * RFC 4648 §4 Base64, §7 Base32 with the extended hex alphabet; RFC 7043 EUI; RFC 6742 locators;
  * RFC 1706 NSAP.
@@ -28,6 +31,7 @@ export function hexText(octets: Uint8Array, at: number, size: number): string {
  * `last`, or -1 on error.
  */
 export function readHex(tokens: TokenList, index: number, last: number, sink: Sink): number {
+  // The first digit of an unfinished pair; -1 between pairs.
   let high = -1;
   for (let i = index; i < last; i += 1) {
     for (let at = tokens.start[i]!; at < tokens.end[i]!; at += 1) {
@@ -69,6 +73,7 @@ export const salt: Field = {
     const lengthOffset = sink.at;
     put8(sink, 0);
     if (tokenText(tokens, index) === "-") return index + 1;
+    // Two digits make an octet, so 510 digits are 255 octets.
     if (tokens.end[index]! - tokens.start[index]! > 510) {
       return refuse(sink, index, "longer than 255 octets");
     }
@@ -82,6 +87,7 @@ export const salt: Field = {
 };
 
 const BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+/** The value of each character; -1 if it is not a digit of Base64. */
 const base64Digit = new Int8Array(256).fill(-1);
 for (let i = 0; i < 64; i += 1) base64Digit[BASE64.charCodeAt(i)] = i;
 
@@ -102,6 +108,7 @@ export function readBase64(tokens: TokenList, index: number, last: number, sink:
   const { octets } = tokens;
   const out = sink.octets;
   let to = sink.at;
+  // The last four digits, of six bits each. Every fourth digit completes three octets.
   let bits = 0;
   let digits = 0;
   let pads = 0;
@@ -110,6 +117,7 @@ export function readBase64(tokens: TokenList, index: number, last: number, sink:
     const end = tokens.end[i]!;
     for (let at = tokens.start[i]!; at < end; at += 1) {
       const digit = base64Digit[octets[at]!]!;
+      // Anything but a digit must be the pad `=` (0x3d), and only pads may follow a pad.
       if (digit < 0 || pads > 0) {
         if (octets[at] !== 0x3d) return refuse(sink, i, "not Base64");
         pads += 1;
@@ -131,6 +139,7 @@ export function readBase64(tokens: TokenList, index: number, last: number, sink:
   // A last group of two digits needs two pads, and one of three digits needs one. A single digit is
   // invalid.
   if (rest === 1 || pads !== ((4 - rest) & 3)) return refuse(sink, last - 1, "not whole Base64");
+  // Two digits hold one octet and four spare bits. Three hold two octets and two spare bits.
   if (rest === 2) put8(sink, bits >> 4);
   if (rest === 3) put16(sink, bits >> 2);
   return last;
@@ -167,6 +176,8 @@ export const base32: Field = {
     put8(sink, 0);
 
     let bits = 0;
+    // Each digit adds five bits. The lowest `bitCount` bits of `bits` are not yet written, and
+    // there are never more than twelve.
     let bitCount = 0;
     for (const char of tokenText(tokens, index).toLowerCase()) {
       const digit = BASE32_DIGITS.indexOf(char);
@@ -179,6 +190,7 @@ export const base32: Field = {
       put8(sink, bits >> bitCount);
     }
 
+    // The hash is empty, or a whole digit is left over.
     if (sink.at === lengthOffset + 1 || bitCount >= 5)
       return refuse(sink, index, "not whole Base32");
     sink.octets[lengthOffset] = sink.at - lengthOffset - 1;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Codecs (see `Field` in `fields.ts`) for the RDATA fields of DNSSEC records: algorithms, covered
- * types, type bitmaps and signature times.
+ * types, type bitmaps and signature times. Each codec has three functions. `read` parses tokens
+ * from `index` on into the sink (the output buffer), and returns the index of the next token.
+ * `size` validates the wire form in `octets[at, end)`, and returns its size. Both return -1 on
+ * error, as does `refuse`, which stores the message. `text` prints a valid wire form.
  *
  * Dates are converted by arithmetic on the proleptic Gregorian calendar, because this code must not
  * depend on the runtime's clock or time zone.
@@ -110,6 +113,7 @@ function daysSinceEpoch(year: number, month: number, day: number): number {
   const marchYear = month > 2 ? year : year - 1;
   const era = Math.floor(marchYear / 400);
   const yearOfEra = marchYear - era * 400;
+  // From March on, the lengths of the months repeat every five months, which have 153 days.
   const dayOfYear = Math.floor((153 * (month + (month > 2 ? -3 : 9)) + 2) / 5) + day - 1;
   const dayOfEra =
     yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100) + dayOfYear;
@@ -123,6 +127,8 @@ export function timeText(secs: number): string {
   const days = Math.floor(secs / 86_400) + 719_468;
   const era = Math.floor(days / 146_097);
   const dayOfEra = days - era * 146_097;
+  // Remove the leap days, so that every year has 365 days. There is one every 4 years (1460 days),
+  // except every 100 years (36,524 days), and one on the last day of the era.
   const yearOfEra = Math.floor(
     (dayOfEra -
       Math.floor(dayOfEra / 1460) +
@@ -165,6 +171,7 @@ export function tokenTime(tokens: TokenList, index: number): number {
   if (size !== 14 || tokenNumber(tokens, index, 99_999_999_999_999) < 0) return -1;
 
   const { octets } = tokens;
+  // 0x30 is the digit `0`.
   const readTwoDigits = (at: number): number =>
     (octets[start + at]! - 0x30) * 10 + octets[start + at + 1]! - 0x30;
   const year = readTwoDigits(0) * 100 + readTwoDigits(2);
@@ -194,10 +201,16 @@ export const time: Field = {
     put32(sink, secs);
     return index + 1;
   },
+  /** `u32.text` serves to read the four octets as a number. */
   text: (octets, at) => timeText(Number(u32.text(octets, at, 4, at))),
 };
 
-/** The type bitmap of NSEC, NSEC3 and CSYNC, up to the end of the RDATA (RFC 4034 §4.1.2). */
+/**
+ * The type bitmap of NSEC, NSEC3 and CSYNC, up to the end of the RDATA (RFC 4034 §4.1.2). A window
+ * covers the 256 types with the same high octet. On the wire it is that octet, a size of 1 to 32,
+ * and so many octets with one bit for each type, highest bit first. Windows ascend, and none ends
+ * in a zero octet.
+ */
 export const typeBitmap: Field = {
   kind: "typeBitmap",
   read(tokens, index, sink) {

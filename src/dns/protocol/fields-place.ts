@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Codecs (see `Field` in `fields.ts`) for RDATA fields that describe a place or an address, and
- * whose format depends on their content: LOC, APL, and the gateways of IPSECKEY and AMTRELAY.
+ * whose format depends on their content: LOC, APL, and the gateways of IPSECKEY and AMTRELAY. Each
+ * codec has three functions. `read` parses tokens from `index` on into the sink (the output
+ * buffer), and returns the index of the next token. `size` validates the wire form in `octets[at,
+ * end)`, and returns its size. Both return -1 on error, as does `refuse`, which stores the message.
+ * `text` prints a valid wire form.
  *
  * All numbers are integers: thousandths of a second of arc, centimetres. With floating point, a LOC
  * would not always be printed as it was written.
@@ -29,6 +33,8 @@ function readArc(tokens: TokenList, index: number, sink: Sink, letters: string):
   const maxima = [degreesMax, 59, 59];
   const scale = [DEGREE, 60_000, 1000];
   let arc = 0;
+  // Parts 0 to 2 are degrees, minutes and seconds. The letter may come after any of them, and ends
+  // the angle. Only seconds may have a fraction.
   for (let part = 0; part <= 3; part += 1) {
     const i = index + part;
     if (!expectToken(tokens, i, sink, "a direction")) return -1;
@@ -90,11 +96,16 @@ function arcText(value: number, letters: string): string {
 const LENGTHS_DEFAULT = [100, 1_000_000, 1000] as const;
 const LENGTH_CM_MAX = 9_000_000_000;
 
-/** The whole RDATA of LOC, version 0. */
+/**
+ * The whole RDATA of LOC, version 0. It has 16 octets: the version, three packed lengths (size,
+ * horizontal and vertical precision), and then latitude, longitude and altitude with four octets
+ * each.
+ */
 export const location: Field = {
   kind: "location",
   read(tokens, index, sink) {
     const start = sink.at;
+    // Room for the version and the three lengths, which come last in the text.
     put32(sink, 0);
     let i = readArc(tokens, index, sink, "NS");
     if (i < 0) return -1;
@@ -103,6 +114,7 @@ export const location: Field = {
 
     if (!expectToken(tokens, i, sink, "an altitude")) return -1;
     const altitude = parseCentimetres(tokens, i) + ALTITUDE_ZERO;
+    // The test is negated so that it also refuses NaN.
     if (!(altitude >= 0 && altitude <= 0xffff_ffff)) return refuse(sink, i, "not an altitude");
     put32(sink, altitude);
     i += 1;
@@ -156,7 +168,11 @@ function readPrefix(tokens: TokenList, index: number, sink: Sink): string | null
   return null;
 }
 
-/** The address prefixes of APL, up to the end of the RDATA. The list may be empty. */
+/**
+ * The address prefixes of APL, up to the end of the RDATA. The list may be empty. On the wire each
+ * has the family (two octets: 1 is IPv4, 2 is IPv6), the prefix length, an octet with the negation
+ * bit (0x80) and the address size, and the address without trailing zero octets.
+ */
 export const prefixes: Field = {
   kind: "prefixes",
   read(tokens, index, sink) {
@@ -171,6 +187,7 @@ export const prefixes: Field = {
     let i = at;
     while (i < end) {
       if (i + 4 > end) return -1;
+      // The size of a whole address of the family; 0 if the family is unknown.
       const width = [0, 4, 16][get16(octets, i)] ?? 0;
       const size = octets[i + 3]! & 0x7f;
       if (width === 0 || octets[i + 2]! > width * 8 || size > width || i + 4 + size > end)
@@ -196,7 +213,7 @@ export const prefixes: Field = {
   },
 };
 
-/** The codec for each gateway type. */
+/** The codec for each gateway type. Type 0 has no gateway, and so no codec. */
 const GATEWAYS = [null, ipv4, ipv6, name] as const;
 
 /** A gateway of kind `type`: none (written `.`), IPv4, IPv6, name. */
@@ -228,7 +245,10 @@ export const gateway: Field = {
   text: (octets, at, size, rdata) => gatewayText(octets, at, size, octets[rdata + 1]!),
 };
 
-/** Discovery bit, relay type and relay of AMTRELAY: three tokens, the first two in one octet. */
+/**
+ * Discovery bit, relay type and relay of AMTRELAY: three tokens. The first two share one octet, in
+ * which the discovery bit is 0x80. The relay has the form of a gateway.
+ */
 export const relay: Field = {
   kind: "relay",
   read(tokens, index, sink) {

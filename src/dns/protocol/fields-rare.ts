@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Codecs (see `Field` in `fields.ts`) for the RDATA fields of rare, mostly old types. Each field
- * occurs in one type.
+ * occurs in one type. Each codec has three functions. `read` parses tokens from `index` on into the
+ * sink (the output buffer), and returns the index of the next token. `size` validates the wire form
+ * in `octets[at, end)`, and returns its size. Both return -1 on error, as does `refuse`, which
+ * stores the message. `text` prints a valid wire form.
  *
  * They are supported because BIND supports them. So a zone that has been served for twenty years
  * can be loaded without changes.
@@ -15,8 +18,8 @@ import { get16, put8, put32, refuse, type Sink } from "./sink.ts";
 import type { TokenList } from "./tokens.ts";
 
 /**
- * HIP: algorithm, host identity tag and key, then the rendezvous servers. On the wire, the sizes of
- * tag and key come first.
+ * HIP: algorithm, host identity tag and key, then the rendezvous servers. The wire form begins with
+ * four octets: the size of the tag, the algorithm, and the size of the key in two octets.
  */
 export const hostIdentity: Field = {
   kind: "hostIdentity",
@@ -62,6 +65,7 @@ export const hostIdentity: Field = {
     const tag = hexText(octets, at + 4, octets[at]!);
     const parts = [String(octets[at + 1]), tag, base64Text(octets, keyAt, keySize)];
     for (let i = keyAt + keySize; i < at + size; i += name.size(octets, i, at + size, at)) {
+      // `name.text` ignores the size, so 0 is passed.
       parts.push(name.text(octets, i, 0, at));
     }
     return parts.join(" ");
@@ -115,6 +119,9 @@ const SERVICES: Readonly<Record<string, number>> = {
   pop3s: 995,
 };
 
+/**
+ * Returns the token as a number of at most `max`, or the number of its name; -1 if it is neither.
+ */
 function parseNumberOrName(
   tokens: TokenList,
   index: number,
@@ -162,7 +169,8 @@ export const services: Field = {
     return tokens.count;
   },
   size(octets, at, end) {
-    // Trailing zero octets are refused, so that each record has one form.
+    // Address and protocol take 5 octets, and the bits of all ports 0x2000. Trailing zero octets
+    // are refused, so that each record has one form.
     if (at + 5 > end || end - at > 5 + 0x2000) return -1;
     return end > at + 5 && octets[end - 1] === 0 ? -1 : end - at;
   },
@@ -212,6 +220,8 @@ export const chainedAddress: Field = {
     if (prefixLength < 128) {
       const at = sink.at;
       if ((next = ipv6.read(tokens, next, sink)) < 0) return -1;
+      // The whole address has been written. Drop the octets that lie within the prefix, and clear
+      // the prefix's bits in the first octet that remains.
       const skip = prefixLength >> 3;
       sink.octets.copyWithin(at, at + skip, at + 16);
       sink.octets[at]! &= 0xff >> (prefixLength & 7);
@@ -220,6 +230,7 @@ export const chainedAddress: Field = {
     return prefixLength === 0 ? next : name.read(tokens, next, sink);
   },
   size(octets, at, end) {
+    // A missing octet becomes a length that is refused below.
     const prefixLength = octets[at] ?? 0xff;
     const size = 1 + 16 - (prefixLength >> 3);
     if (prefixLength > 128 || at + size > end) return -1;
@@ -253,6 +264,7 @@ export const atmAddress: Field = {
     const pattern = isPhone ? /^\d{1,255}$/ : /^([0-9a-f]{2}){1,255}$/i;
     if (!pattern.test(digits)) return refuse(sink, index, "not an ATM address");
 
+    // The first octet gives the format: 1 for a telephone number in ASCII digits, 0 for raw octets.
     put8(sink, isPhone ? 1 : 0);
     if (isPhone) for (const digit of digits) put8(sink, digit.charCodeAt(0));
     else for (const pair of digits.match(/../g)!) put8(sink, Number.parseInt(pair, 16));
@@ -284,7 +296,7 @@ export const dataOrDash: Field = {
 
 /**
  * IPN: a number of 64 bits, or its two halves with a dot between them (draft-johnson-dns-ipn-cla
- * §3.1).
+ * §3.1). It has only `read`, because the type is accepted in input but never written.
  */
 export const nodeNumber: Pick<Field, "read"> = {
   read(tokens, index, sink) {
@@ -292,6 +304,7 @@ export const nodeNumber: Pick<Field, "read"> = {
 
     const text = tokenText(tokens, index);
     const parts = /^\d{1,20}(\.\d{1,10})?$/.test(text) ? text.split(".").map(BigInt) : [];
+    // The width of each part.
     const bits = parts.length === 2 ? 32n : 64n;
     if (parts.length === 0 || parts.some((part) => part >> bits !== 0n))
       return refuse(sink, index, "not a number of 64 bits, or two of 32 bits joined by a dot");

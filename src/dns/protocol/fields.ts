@@ -5,7 +5,10 @@
  * The RDATA of some sixty types consists of some twenty kinds of field. There are three functions
  * per kind, and a row of kinds per type (`rdata.ts`). So no type needs a parser of its own, and
  * everything that can be read can be printed. This file has the common kinds; `fields-code.ts`,
- * `fields-dnssec.ts`, `fields-place.ts`, `fields-rare.ts` and `svcb.ts` have the rest.
+ * `fields-dnssec.ts`, `fields-place.ts`, `fields-rare.ts` and `svcb.ts` have the rest. A token is
+ * one word or quoted string of the text. The sink is the output buffer: `sink.at` is its end, and
+ * `sink.limit` is where the RDATA would exceed 65535 octets. `refuse` stores an error in it and
+ * returns -1.
  *
  * Invariants
  *   F1  `read` takes tokens from `index` on, writes at the sink's end and returns the index after
@@ -58,6 +61,7 @@ export function tokenNumber(tokens: TokenList, index: number, max: number): numb
   let at = tokens.start[index]!;
   if (at >= end) return -1;
   for (; at < end; at += 1) {
+    // 0x30 is the digit `0`.
     const digit = tokens.octets[at]! - 0x30;
     if (digit < 0 || digit > 9) return -1;
     value = value * 10 + digit;
@@ -68,6 +72,7 @@ export function tokenNumber(tokens: TokenList, index: number, max: number): numb
 
 /** Returns the seconds of a TTL unit letter (s, m, h, d or w, in either case), or -1. */
 function unitSecs(octet: number): number {
+  // Setting the bit 0x20 makes a letter lower case. The cases are s, m, h, d and w, in this order.
   switch (octet | 0x20) {
     case 0x73:
       return 1;
@@ -87,6 +92,8 @@ function unitSecs(octet: number): number {
 /** A token as a TTL: seconds, or numbers with units such as `1h30m`; -1 if it is none. */
 export function tokenTtl(tokens: TokenList, index: number): number {
   const end = tokens.end[index]!;
+  // `total` sums the finished pairs of number and unit, and `units` counts them. `value` and
+  // `digits` describe the number that is being read.
   let total = 0;
   let value = 0;
   let digits = 0;
@@ -108,7 +115,8 @@ export function tokenTtl(tokens: TokenList, index: number): number {
     units += 1;
   }
 
-  // Refuse `1h30`: a bare number after a unit could mean minutes or seconds.
+  // Refuse an empty token, and also `1h30`: a bare number after a unit could mean minutes or
+  // seconds.
   if (digits === 0 ? units === 0 : units > 0) return -1;
   total += value;
   return total > 0xffff_ffff ? -1 : total;
@@ -215,6 +223,7 @@ export function writeDecoded(tokens: TokenList, index: number, sink: Sink, max: 
   let to = from;
   for (let i = start; i < end; i += 1) {
     let octet = octets[i]!;
+    // A backslash.
     if (octet === 0x5c) {
       octet = escapedOctet(octets, i + 1, end);
       if (octet < 0) return refuse(sink, index, "a bad escape");
@@ -233,6 +242,8 @@ export function quotedText(octets: Uint8Array, at: number, size: number): string
   let text = '"';
   for (let i = at; i < at + size; i += 1) {
     const octet = octets[i]!;
+    // An unprintable octet becomes `\DDD`. A quote (0x22) or a backslash (0x5c) gets a backslash in
+    // front.
     if (octet < 0x20 || octet >= 0x7f) text += `\\${String(octet).padStart(3, "0")}`;
     else if (octet === 0x22 || octet === 0x5c) text += `\\${String.fromCharCode(octet)}`;
     else text += String.fromCharCode(octet);
@@ -240,6 +251,7 @@ export function quotedText(octets: Uint8Array, at: number, size: number): string
   return text + '"';
 }
 
+/** Writes a token as one character-string. Its length octet is filled in last. */
 function readString(tokens: TokenList, index: number, sink: Sink): number {
   const at = sink.at;
   sink.at += 1;
@@ -276,6 +288,8 @@ function readLongText(tokens: TokenList, index: number, sink: Sink): number {
   if (size < 0) return -1;
 
   const count = Math.max(1, Math.ceil(size / 255));
+  // The text lies in the sink in one piece. Move each part of 255 octets up to make room for the
+  // length octets, the last part first, so that none is overwritten.
   for (let i = count - 1; i >= 0; i -= 1) {
     const from = i * 255;
     const to = Math.min(size, from + 255);
@@ -334,6 +348,7 @@ export const restText: Field = {
   text: (octets, at, size) => quotedText(octets, at, size),
 };
 
+/** Whether the octet is one of `0` to `9`, `a` to `z` or `A` to `Z`. */
 function isAlphanumeric(octet: number): boolean {
   const lower = octet | 0x20;
   return (octet >= 0x30 && octet <= 0x39) || (lower >= 0x61 && lower <= 0x7a);

@@ -240,7 +240,10 @@ export const EXTENDED_ERRORS = [
   { number: 30, text: "Invalid Query Type" },
 ] as const;
 
-/** draft-johnson-dns-ipn-cla §3. */
+/**
+ * The numbers of the types CLA and IPN (draft-johnson-dns-ipn-cla §3). They are not in `RR_TYPES`:
+ * see `TYPE_SYNONYMS`.
+ */
 export const TYPE_CLA = 263;
 export const TYPE_IPN = 264;
 

@@ -114,8 +114,8 @@ export interface RecordRun {
 }
 
 /**
- * A fast reader that consumes up to `countMax` records from `at`. It stops at one that it cannot
- * prove well-formed.
+ * A fast reader that consumes up to `countMax` records from `at`, without passing them to `take`.
+ * It stops at a record that it cannot prove well-formed, so it may consume none.
  */
 export type ReadRun = (message: Uint8Array, at: number, countMax: number) => RecordRun;
 
@@ -140,6 +140,7 @@ export function readMessageStreamingAnswers(
 
   const cursor: Cursor = { octets, at: HEADER_SIZE, error: "" };
   const questions: Question[] = [];
+  // The header has the counts of the four sections at offsets 4, 6, 8 and 10.
   for (let i = get16(octets, 4); i > 0 && cursor.error === ""; i -= 1) {
     const question = readQuestion(cursor);
     if (question !== null) questions.push(question);
@@ -170,6 +171,7 @@ export function readMessageStreamingAnswers(
 
 function readHeader(octets: Uint8Array, opt: ResourceRecord | undefined): Header {
   const flags = get16(octets, 2);
+  // The top octet of OPT's TTL holds the upper bits of the RCODE.
   const extendedRcode = opt === undefined ? 0 : opt.ttl >>> 24;
   return {
     id: get16(octets, 0),
@@ -188,7 +190,7 @@ function readHeader(octets: Uint8Array, opt: ResourceRecord | undefined): Header
 function readQuestion(cursor: Cursor): Question | null {
   const name = readName(cursor);
   if (name === null) return null;
-  if (cursor.at + 4 > cursor.octets.length) return recordError(cursor, "a question is cut short");
+  if (cursor.at + 4 > cursor.octets.length) return failAt(cursor, "a question is cut short");
   cursor.at += 4;
   return {
     name,
@@ -197,7 +199,11 @@ function readQuestion(cursor: Cursor): Question | null {
   };
 }
 
-function recordError(cursor: Cursor, error: string): null {
+/**
+ * Stores the error in the cursor, unless it has an earlier one. Returns null for the caller to pass
+ * on.
+ */
+function failAt(cursor: Cursor, error: string): null {
   if (cursor.error === "") cursor.error = error;
   return null;
 }
@@ -211,6 +217,10 @@ function readRecords(cursor: Cursor, count: number): ResourceRecord[] {
   return records;
 }
 
+/**
+ * Passes `count` records to the consumer. In each round `readRun` consumes as many as it can. If
+ * that is none, one record is parsed here and given to `take`.
+ */
 function streamRecords(cursor: Cursor, count: number, { take, readRun }: AnswerConsumer): void {
   for (let left = count; left > 0 && cursor.error === ""; ) {
     const run = readRun(cursor.octets, cursor.at, left);
@@ -240,14 +250,15 @@ function readRecord(cursor: Cursor, reusesBuffers: boolean): ResourceRecord | nu
   const owner = readName(cursor, reusesBuffers ? spareOwners : null);
   if (owner === null) return null;
   const { octets } = cursor;
-  if (cursor.at + 10 > octets.length) return recordError(cursor, "a record is cut short");
+  // Type, class, TTL and RDLENGTH take ten octets.
+  if (cursor.at + 10 > octets.length) return failAt(cursor, "a record is cut short");
 
   const type = get16(octets, cursor.at);
   const cls = get16(octets, cursor.at + 2);
   const ttl = get32(octets, cursor.at + 4);
   const size = get16(octets, cursor.at + 8);
   cursor.at += 10;
-  if (cursor.at + size > octets.length) return recordError(cursor, "RDATA is cut short");
+  if (cursor.at + size > octets.length) return failAt(cursor, "RDATA is cut short");
 
   const rdata = expandRdata(cursor, type, cursor.at + size, reusesBuffers ? spareRdatas : null);
   if (rdata !== null) return { owner, type, class: cls, ttl, rdata };
@@ -287,7 +298,7 @@ function expandRdata(
       cursor.at += size;
       parts.push(cursor.octets.subarray(from, cursor.at));
     }
-    if (cursor.at > end) return recordError(cursor, "a name ends outside its RDATA");
+    if (cursor.at > end) return failAt(cursor, "a name ends outside its RDATA");
   }
 
   parts.push(cursor.octets.subarray(cursor.at, end));
@@ -322,25 +333,27 @@ function readName(cursor: Cursor, spares: Spares | null = null): Uint8Array | nu
   let size = 0;
   let offset = cursor.at;
   let afterFirstPointer = -1;
+  // Where the current run of labels began. A pointer must point before it, which rules out loops
+  // (M2).
   let lowest = cursor.at;
+  // Each round follows a pointer or copies a label. The empty label of the root ends the name.
   for (;;) {
-    if (offset >= octets.length) return recordError(cursor, "a name is cut short");
+    if (offset >= octets.length) return failAt(cursor, "a name is cut short");
     const length = octets[offset]!;
+    // A pointer has its two top bits set, and an offset in the other 14.
     if (length >= 0xc0) {
-      if (offset + 1 >= octets.length) return recordError(cursor, "a pointer is cut short");
+      if (offset + 1 >= octets.length) return failAt(cursor, "a pointer is cut short");
       const target = get16(octets, offset) & 0x3fff;
       if (afterFirstPointer < 0) afterFirstPointer = offset + 2;
-      if (target >= lowest)
-        return recordError(cursor, "a compression pointer does not point backwards");
+      if (target >= lowest) return failAt(cursor, "a compression pointer does not point backwards");
       lowest = target;
       offset = target;
       continue;
     }
 
-    if (length > LABEL_SIZE_MAX) return recordError(cursor, "a label of unknown kind");
-    if (offset + 1 + length > octets.length) return recordError(cursor, "a label is cut short");
-    if (size + 1 + length > NAME_SIZE_MAX)
-      return recordError(cursor, "a name longer than 255 octets");
+    if (length > LABEL_SIZE_MAX) return failAt(cursor, "a label of unknown kind");
+    if (offset + 1 + length > octets.length) return failAt(cursor, "a label is cut short");
+    if (size + 1 + length > NAME_SIZE_MAX) return failAt(cursor, "a name longer than 255 octets");
     for (let i = 0; i <= length; i += 1) nameScratch[size + i] = octets[offset + i]!;
     size += 1 + length;
     offset += 1 + length;
@@ -352,17 +365,18 @@ function readName(cursor: Cursor, spares: Spares | null = null): Uint8Array | nu
 }
 
 function readEdns(cursor: Cursor, opt: ResourceRecord): Edns | null {
-  if (opt.owner.length !== 1) return recordError(cursor, "the owner of OPT is not the root");
+  if (opt.owner.length !== 1) return failAt(cursor, "the owner of OPT is not the root");
   const options: EdnsOptionValue[] = [];
   const { rdata } = opt;
   for (let at = 0; at < rdata.length; ) {
-    if (at + 4 > rdata.length) return recordError(cursor, "an EDNS option is cut short");
+    if (at + 4 > rdata.length) return failAt(cursor, "an EDNS option is cut short");
     const end = at + 4 + get16(rdata, at + 2);
-    if (end > rdata.length) return recordError(cursor, "an EDNS option is cut short");
+    if (end > rdata.length) return failAt(cursor, "an EDNS option is cut short");
     options.push({ code: get16(rdata, at), data: rdata.slice(at + 4, end) });
     at = end;
   }
 
+  // In OPT the class holds the payload size, and the TTL holds the version and the DO bit.
   return {
     payload: opt.class,
     version: (opt.ttl >>> 16) & 0xff,
@@ -376,6 +390,7 @@ function readEdns(cursor: Cursor, opt: ResourceRecord): Edns | null {
  * zeros to 4 or 16 octets.
  */
 export interface ClientSubnet {
+  /** 1 is IPv4, 2 is IPv6. */
   readonly family: 1 | 2;
   readonly source: number;
   readonly scope: number;
@@ -394,6 +409,7 @@ export function readClientSubnet(data: Uint8Array): ClientSubnet | null {
   const size = Math.ceil(source / 8);
   if (source > width * 8 || scope > width * 8 || data.length !== 4 + size) return null;
   const spareBits = size * 8 - source;
+  // The bits of the last octet that lie beyond the source prefix must be zero.
   if (size > 0 && (data[3 + size]! & ((1 << spareBits) - 1)) !== 0) return null;
 
   const address = new Uint8Array(width);

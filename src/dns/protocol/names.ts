@@ -79,6 +79,8 @@ export function writeName(
   }
 
   const limit = at + NAME_SIZE_MAX;
+  // `lengthOffset` is where the length octet of the current label goes, once the label has ended.
+  // `to` is where the next octet goes.
   let lengthOffset = at;
   let to = at + 1;
   let i = from;
@@ -115,6 +117,10 @@ export function writeName(
   return appendOrigin(origin, out, at, to);
 }
 
+/**
+ * Writes `origin` at `to`, behind the labels that begin at `at`. Returns the size of the whole
+ * name, or a NameError.
+ */
 function appendOrigin(origin: Uint8Array, out: Uint8Array, at: number, to: number): number {
   const size = to - at + origin.length;
   if (size > NAME_SIZE_MAX) return NameError.NAME_TOO_LONG;
@@ -135,6 +141,7 @@ export function escapedOctet(text: Uint8Array, at: number, end: number): number 
   const first = text[at]!;
   if (!isDigit(first)) return first;
   if (at + 3 > end || !isDigit(text[at + 1]!) || !isDigit(text[at + 2]!)) return -1;
+  // Three decimal digits. 0x30 is the digit `0`.
   const value = (first - 0x30) * 100 + (text[at + 1]! - 0x30) * 10 + (text[at + 2]! - 0x30);
   return value > 255 ? -1 : value;
 }
@@ -151,6 +158,7 @@ export function isNameText(text: string): boolean {
   return (text.length < NAME_SIZE_MAX - 1 && PLAIN_NAME.test(text)) || nameFromText(text) !== null;
 }
 
+/** Labels of letters, digits, `_` and `-`, which need no escapes. */
 const PLAIN_NAME = /^(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?$/;
 
 const encoder = new TextEncoder();
@@ -175,6 +183,7 @@ export function nameToText(octets: Uint8Array, at = 0): string {
   if (octets[at] === 0) return ".";
   let text = "";
   let i = at;
+  // Each round prints one label. The root label ends the loop, as does a malformed one.
   for (;;) {
     const size = octets[i];
     if (size === undefined || size === 0 || size > LABEL_SIZE_MAX) return text;
@@ -272,6 +281,7 @@ export function isSubdomainAt(
   size: number,
   ancestor: Uint8Array,
 ): boolean {
+  // Where the ancestor would have to begin within the name.
   const from = at + size - ancestor.length;
   if (from < at) return false;
 

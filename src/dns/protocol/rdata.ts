@@ -2,10 +2,12 @@
 /**
  * The table of RR types: the fields of each type's RDATA, and all functions that follow from them.
  *
- * There is one row per type. Reading text, printing, checking wire form, canonical form,
+ * There is one row per type. It lists the codecs of the type's fields (`Field` in `fields.ts`),
+ * each of which can `read` tokens of text into the sink (the output buffer), find the `size` of its
+ * wire form, and print its `text`. Reading text, printing, checking wire form, canonical form,
  * compression of names and names that need additional data are functions over the row. So a new
- * type is one row, and cases in `rdata.test.ts`. Types without a row have only the form of
- * RFC 3597.
+ * type is one row, and cases in `rdata.test.ts`. Types without a row are "opaque": they have only
+ * the form of RFC 3597.
  *
  * Invariants
  *   R1  Everything that writeRdata accepts is valid by validRdata, and rdataToText of it reads back
@@ -234,6 +236,9 @@ export function writeRdata(type: number, tokens: TokenList, index: number, sink:
   return -1;
 }
 
+/**
+ * Reads the fields of the type, or the generic form. Returns the index of the next token, or -1.
+ */
 function readFields(type: number, tokens: TokenList, index: number, sink: Sink): number {
   if (isGeneric(tokens, index)) return readGeneric(tokens, index, sink);
   const fields = rdataRow(type)?.fields ?? INPUT_FIELDS.get(type);
@@ -264,6 +269,7 @@ const NUMERIC_FIELDS: ReadonlySet<Pick<Field, "read">> = new Set([u8, u16, u32, 
 export function isGeneric(tokens: TokenList, index: number): boolean {
   if (index >= tokens.count) return false;
   const at = tokens.start[index]!;
+  // 0x5c is the backslash, and 0x23 is `#`.
   if (tokens.octets[at] !== 0x5c || tokens.end[index]! - at !== 2) return false;
   return tokens.octets[at + 1] === 0x23 && (tokens.flags[index]! & TOKEN_QUOTED) === 0;
 }
@@ -311,6 +317,7 @@ export function rdataToText(type: number, rdata: Uint8Array): string {
   const parts: string[] = [];
   let offset = 0;
   for (const field of row.fields) {
+    // The last argument is the offset at which the RDATA begins.
     const size = field.size(rdata, offset, rdata.length, 0);
     const text = field.text(rdata, offset, size, 0);
     if (text !== "") parts.push(text);
@@ -358,6 +365,7 @@ export function servesAsOpaque(type: number, rdata: Uint8Array): boolean {
   if (lastNameField < 0) return true;
   if (lastNameField === fields.length - 1) return false;
 
+  // The fields up to the last name must be well-formed. What follows may be anything.
   let offset = 0;
   for (const field of fields.slice(0, lastNameField + 1)) {
     const size = field.size(rdata, offset, rdata.length, 0);
@@ -365,6 +373,8 @@ export function servesAsOpaque(type: number, rdata: Uint8Array): boolean {
     offset += size;
   }
 
+  // The parameters of SVCB and HTTPS are walked in search of `auto` hints. So their lengths must
+  // add up, and no hint may be empty, which would mean `auto`.
   const isService = type === Type.SVCB || type === Type.HTTPS;
   return !isService || (endsInParam(rdata) && !hasAutoHint(rdata));
 }

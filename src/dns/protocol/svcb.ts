@@ -29,13 +29,15 @@ import {
   type TokenList,
 } from "./tokens.ts";
 
-/**
- * The codec of one key. `read` converts a value whose string escapes are resolved to wire format,
- * or returns null.
- */
+/** The codec of one key. */
 interface KeyRow {
   readonly name: string;
+  /**
+   * Converts the text of a value, with its string escapes resolved, to wire format; null if it
+   * cannot.
+   */
   readonly read: (value: Uint8Array) => Uint8Array | null;
+  /** Whether a value in wire format is allowed for this key. */
   readonly valid: (value: Uint8Array) => boolean;
   readonly text: (value: Uint8Array) => string;
 }
@@ -58,6 +60,7 @@ function splitList(value: Uint8Array): number[][] | null {
   const items: number[][] = [[]];
   for (let i = 0; i < value.length; i += 1) {
     let octet = value[i]!;
+    // 0x2c is the comma, and 0x5c the backslash. Only these two may be escaped.
     if (octet === 0x2c) {
       items.push([]);
       continue;
@@ -100,6 +103,7 @@ function readAlpn(value: Uint8Array): Uint8Array | null {
   return Uint8Array.from(items.flatMap((item) => [item.length, ...item]));
 }
 
+/** Whether the value is one or more strings, each with a length octet and none empty. */
 function validAlpn(value: Uint8Array): boolean {
   let at = 0;
   while (at < value.length && value[at]! > 0) at += 1 + value[at]!;
@@ -111,6 +115,7 @@ function alpnText(value: Uint8Array): string {
   for (let at = 0; at < value.length; at += 1 + value[at]!) {
     if (at > 0) out.push(0x2c);
     for (const octet of value.subarray(at + 1, at + 1 + value[at]!)) {
+      // A comma or a backslash in an item gets a backslash in front (V3).
       if (octet === 0x2c || octet === 0x5c) out.push(0x5c);
       out.push(octet);
     }
@@ -152,10 +157,12 @@ function addressRow(keyName: string, width: 4 | 16): KeyRow {
   };
 }
 
+/** Decodes Base64. The decoder works on tokens and a sink, so the value is wrapped as one token. */
 function readEch(value: Uint8Array): Uint8Array | null {
   const tokens = createTokenList(value, 1);
   tokens.end[0] = value.length;
   tokens.count = 1;
+  // The result is shorter than the text, so these sizes are ample. The sink's origin is not used.
   const sink = createSink(value, value.length + 16);
   sink.limit = value.length + 8;
   return readBase64(tokens, 0, 1, sink) < 0 ? null : sink.octets.slice(0, sink.at);
@@ -168,6 +175,7 @@ const opaqueRow = (keyName: string): KeyRow => ({
   text: (value) => quotedText(value, 0, value.length),
 });
 
+/** A key that takes no value. */
 const flagRow = (keyName: string): KeyRow => ({
   name: keyName,
   read: (value) => (value.length === 0 ? value : null),
@@ -222,8 +230,9 @@ const KEYS: readonly KeyRow[] = [
 ];
 
 /**
- * Keys whose names are read, but which are otherwise opaque. Release 0.5.0 accepts any value for them, and
- * knows only their numbers. RFC 9953 §3 (docpath), draft-ietf-intarea-proxy-config §2.1 (pvd).
+ * Keys whose names are accepted in input, but which are printed as `keyNNNNN` and not validated.
+ * Release 0.5.0 knows only their numbers and accepts any value, and saved zones must stay readable
+ * for it after a rollback. RFC 9953 §3 (docpath), draft-ietf-intarea-proxy-config §2.1 (pvd).
  */
 const INPUT_KEYS = new Map<number, Pick<KeyRow, "name" | "read">>([
   // The root path has no segments.
@@ -252,12 +261,14 @@ export function isAutoHint(key: number, size: number): boolean {
 }
 
 /**
- * Iterates over the parameters of well-formed SVCB or HTTPS RDATA. `at` is the offset of the key,
- * `size` that of the value in octets.
+ * Iterates over the parameters of well-formed SVCB or HTTPS RDATA. Each has a key and a size of two
+ * octets each, and then its value. `at` is the offset of the key, and `size` is the size of the
+ * value.
  */
 export function* iterateSvcParams(
   rdata: Uint8Array,
 ): Generator<{ readonly key: number; readonly at: number; readonly size: number }> {
+  // Skip the priority and the target name.
   let at = 2;
   while (rdata[at]! > 0) at += 1 + rdata[at]!;
   for (at += 1; at < rdata.length; ) {
@@ -272,6 +283,7 @@ export function* iterateSvcParams(
  * well-formed.
  */
 export function endsInParam(rdata: Uint8Array): boolean {
+  // The end of priority and target, which is the end of the RDATA if there is no parameter.
   let end = 2;
   while (rdata[end]! > 0) end += 1 + rdata[end]!;
   end += 1;
@@ -325,7 +337,8 @@ interface Param {
 }
 
 /**
- * Parses one parameter from the token at `index`, and from a quoted value that adjoins it. A string
+ * Parses one parameter from the token at `index`. `key=value` is one token, whereas `key="value"`
+ * is two: `key=` and an adjoining quoted one. `next` is the index of the following token. A string
  * result is an error message.
  */
 function readParam(
@@ -351,12 +364,15 @@ function readParam(
     valueToken.end[0] = tokens.end[valueIndex]!;
     valueToken.flags[0] = tokens.flags[valueIndex]! & TOKEN_ESCAPED;
     valueToken.count = 1;
+    // Resolve the escapes, with the free end of the sink as scratch space.
     const at = sink.at;
     if (writeDecoded(valueToken, 0, sink, sink.limit - at) < 0) return sink.error;
     value = sink.octets.slice(at, sink.at);
     sink.at = at;
   }
 
+  // `row` validates the value of a known key, however the key was written. `namedRow` converts the
+  // value, and is set only if the key was written by name.
   const row = KEYS[key];
   // A known key may also be written keyNNNNN; its value is then opaque (RFC 9460 §2.1).
   const namedRow = /^key\d/i.test(text) ? undefined : (row ?? INPUT_KEYS.get(key));

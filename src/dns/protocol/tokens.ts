@@ -11,7 +11,7 @@
  * Invariants
  *   T1  The entries of a text do not depend on where it was cut.
  *   T2  A broken entry ends at the end of its line, so that one missing quote costs one line.
- *   T3  Spans point into the octets passed last, from `start` on.
+ *   T3  Spans point into the octets passed last, from `Tokeniser.start` on.
  *
  * RFC 1035 §5.1: parentheses, semicolons, quotes, backslashes. A quoted string ends on its line, as
  * in BIND. `key="value"` gives two tokens, the second ADJOINED (RFC 9460 §2.1 needs to know).
@@ -36,7 +36,10 @@ export interface TokenList {
   count: number;
 }
 
-/** The results of `nextEntry`. Those from UNBALANCED_CLOSE on are errors. */
+/**
+ * The result codes of `nextEntry`, and not an entry itself. Those from UNBALANCED_CLOSE on are
+ * errors. In `Tokeniser.error`, MORE stands for "no error".
+ */
 export const Entry = {
   /** More octets are needed. Not returned for the final piece. */
   MORE: 0,
@@ -74,6 +77,7 @@ export interface Tokeniser {
   /** The offset of the outermost open parenthesis. */
   parenAt: number;
   mode: Mode;
+  /** The offset and the TOKEN_ flags of the token that is being scanned. */
   tokenAt: number;
   tokenFlags: number;
   /** End of the previous token or quote, to detect adjoining ones. */
@@ -123,6 +127,7 @@ const KIND_CLOSE = 5;
 const KIND_QUOTE = 6;
 const KIND_BACKSLASH = 7;
 const kindOf = new Uint8Array(256);
+// In this order: space, tab and CR; LF; `;`; `(`; `)`; `"`; backslash.
 kindOf[0x20] = kindOf[0x09] = kindOf[0x0d] = KIND_BLANK;
 kindOf[0x0a] = KIND_NEWLINE;
 kindOf[0x3b] = KIND_COMMENT;
@@ -132,8 +137,9 @@ kindOf[0x22] = KIND_QUOTE;
 kindOf[0x5c] = KIND_BACKSLASH;
 
 /**
- * Goes on to the end of the next entry. `octets[t.at, end)` is new text, `octets[t.start, t.at)`
- * the text seen before (see `shiftTokens`). `final`: no text follows `end`.
+ * Scans to the end of the next entry. `octets[tokeniser.at, end)` is new text, and
+ * `octets[tokeniser.start, tokeniser.at)` the text seen before (see `shiftTokens`). `final` means
+ * that no text follows `end`.
  */
 export function nextEntry(
   tokeniser: Tokeniser,
@@ -144,18 +150,23 @@ export function nextEntry(
   tokeniser.list.octets = octets;
   if (tokeniser.at === tokeniser.start) beginEntry(tokeniser, octets, end);
 
+  // Each round skips blanks and then scans what they led to: one token, quoted string or comment.
+  // The scanners change the mode. The loop ends at the newline that ends the entry, or when the
+  // text runs out.
   for (;;) {
     if (tokeniser.mode === Mode.BETWEEN) scanBetween(tokeniser, octets, end);
     if (tokeniser.mode === Mode.TOKEN) scanToken(tokeniser, octets, end, final);
     else if (tokeniser.mode === Mode.QUOTED) scanQuoted(tokeniser, octets, end);
     else if (tokeniser.mode === Mode.REST) scanRest(tokeniser, octets, end);
-    // A token or quote stops before `end` only at a backslash whose escaped octet has not arrived.
+    // The text has run out. If the mode is still TOKEN or QUOTED before `end`, the scanner has
+    // paused at a backslash whose escaped octet has not arrived.
     if (tokeniser.at >= end || tokeniser.mode === Mode.TOKEN || tokeniser.mode === Mode.QUOTED) {
       return final ? endText(tokeniser, end) : Entry.MORE;
     }
     if (tokeniser.mode === Mode.BETWEEN && octets[tokeniser.at] === 0x0a) {
       tokeniser.at += 1;
       tokeniser.line += 1;
+      // Inside parentheses the entry goes on in the next line, unless it has an error (T2).
       if (tokeniser.depth > 0 && tokeniser.error === Entry.MORE) continue;
       return finishEntry(tokeniser);
     }
@@ -182,6 +193,9 @@ export function startNextEntry(tokeniser: Tokeniser): void {
   tokeniser.start = tokeniser.at;
 }
 
+/**
+ * Ends the last entry of the text, which has no newline. An open quote or parenthesis is an error.
+ */
 function endText(tokeniser: Tokeniser, end: number): Entry {
   if (tokeniser.start >= end) return Entry.END;
   if (tokeniser.mode === Mode.TOKEN) pushToken(tokeniser, end);
@@ -271,12 +285,17 @@ function scanToken(tokeniser: Tokeniser, octets: Uint8Array, end: number, final:
     pushToken(tokeniser, at);
     tokeniser.lastEnd = at;
     tokeniser.at = at;
+    // `pushToken` may have found too many tokens. After an error the rest of the line is skipped.
     tokeniser.mode = tokeniser.error === Entry.MORE ? Mode.BETWEEN : Mode.REST;
     return;
   }
   tokeniser.at = at;
 }
 
+/**
+ * Scans a quoted string up to its closing quote (0x22). A newline (0x0a) before that is an error,
+ * also after a backslash (0x5c). Pauses at a backslash that is the last available octet.
+ */
 function scanQuoted(tokeniser: Tokeniser, octets: Uint8Array, end: number): void {
   let at = tokeniser.at;
   while (at < end) {

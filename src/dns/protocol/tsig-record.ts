@@ -55,10 +55,13 @@ export interface TsigRecord {
   readonly algorithmName: Uint8Array;
   /** UNIX time, seconds; 48 bits. */
   readonly timeSecs: number;
+  /** How far the receiver's clock may be from `timeSecs`. */
   readonly fudgeSecs: number;
   readonly mac: Uint8Array;
+  /** The id that the message had when it was signed. */
   readonly originalId: number;
   readonly error: number;
+  /** The "other data": the server's time with BADTIME, and otherwise normally empty. */
   readonly other: Uint8Array;
 }
 
@@ -70,14 +73,17 @@ export function findTsig(octets: Uint8Array): TsigRecord | null | "malformed" {
   if (octets.length < HEADER_SIZE) return "malformed";
 
   let offset = HEADER_SIZE;
+  // Skip the questions. The header has the counts of the four sections at offsets 4, 6, 8 and 10.
   for (let i = get16(octets, 4); i > 0; i -= 1) {
     offset = nameEnd(octets, offset) + 4;
+    // A malformed name gives -1 + 4, which is below HEADER_SIZE.
     if (offset < HEADER_SIZE || offset > octets.length) return "malformed";
   }
 
   const countBeforeAdditional = get16(octets, 6) + get16(octets, 8);
   const count = countBeforeAdditional + get16(octets, 10);
   for (let i = 1; i <= count; i += 1) {
+    // The ten fixed octets after the owner: type, class, TTL and, at offset 8, RDLENGTH.
     const fixedAt = nameEnd(octets, offset);
     if (fixedAt < 0 || fixedAt + 10 > octets.length) return "malformed";
     const end = fixedAt + 10 + get16(octets, fixedAt + 8);
@@ -92,12 +98,18 @@ export function findTsig(octets: Uint8Array): TsigRecord | null | "malformed" {
   return null;
 }
 
+/**
+ * Parses the record in `octets[at, end)`, whose type field is at `fixedAt`; null if it is
+ * malformed. Its RDATA is the algorithm's name, the time (6 octets), fudge (2), MAC size (2), the
+ * MAC, original id (2), error (2), the size of the other data (2), and that data.
+ */
 function parseTsigRecord(
   octets: Uint8Array,
   at: number,
   fixedAt: number,
   end: number,
 ): TsigRecord | null {
+  // The class must be ANY, and the TTL 0.
   if (get16(octets, fixedAt + 2) !== Class.ANY || get32(octets, fixedAt + 4) !== 0) return null;
 
   const keyName = nameAt(octets, at);
@@ -134,6 +146,7 @@ function nameEnd(octets: Uint8Array, at: number): number {
   for (let i = at; i < octets.length; ) {
     const size = octets[i]!;
     if (size === 0) return i + 1;
+    // A compression pointer, which has two octets and ends the name.
     if (size >= 0xc0) return i + 2 <= octets.length ? i + 2 : -1;
     if (size > LABEL_SIZE_MAX) return -1;
     i += 1 + size;
@@ -181,6 +194,7 @@ export function encodeTsigVariables(
   const { error, other } = signed;
   return concat([
     keyName,
+    /** The class in two octets, and a TTL of 0 in four. */
     new Uint8Array([0, Class.ANY, 0, 0, 0, 0]),
     tsigName(algorithm),
     encodeTsigTimers(signed),
@@ -229,10 +243,12 @@ export function appendTsigRecord(
     algorithm,
     encodeTsigTimers(signed),
     prefixMacLength(mac),
+    /** The first number is the original id, from the header of the message. */
     encodeUint16s(get16(octets, 0), error, other.length),
     other,
   ]);
 
+  // The two zeros are the TTL.
   const fixed = encodeUint16s(Type.TSIG, Class.ANY, 0, 0, rdata.length);
   const out = concat([octets, keyName, fixed, rdata]);
   set16(out, 10, get16(octets, 10) + 1);

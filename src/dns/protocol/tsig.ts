@@ -59,8 +59,9 @@ export interface TsigCrypto {
 }
 
 /**
- * The result of verifying a request. `malformed` is answered with FORMERR (§5.1, §5.2.2.1).
- * `failed` is answered with NOTAUTH and `error` in the TSIG record, which `signError` adds.
+ * The result of verifying a request. `none` means that it has no TSIG. `malformed` is answered with
+ * FORMERR (§5.1, §5.2.2.1). `failed` is answered with NOTAUTH and `error` in the TSIG record, which
+ * `signError` adds.
  */
 export type TsigCheck =
   | { readonly status: "none" }
@@ -115,6 +116,7 @@ function usesKeyAlgorithm(record: TsigRecord, key: TsigKey): boolean {
   return sameOctets(record.algorithmName, tsigName(key.algorithm));
 }
 
+/** Finishes `mac` and compares it with a received MAC, which may be truncated. */
 function sameMac(mac: Mac, received: Uint8Array, crypto: TsigCrypto): boolean {
   return crypto.equal(mac.digest().subarray(0, received.length), received);
 }
@@ -131,6 +133,7 @@ function putMessage(mac: Mac, octets: Uint8Array, record: TsigRecord): void {
   // This copies even if `octets` is a Buffer, whose slice() would share memory.
   const header = new Uint8Array(octets.subarray(0, HEADER_SIZE));
   set16(header, 0, record.originalId);
+  // ARCOUNT, at offset 10, no longer counts the TSIG record.
   set16(header, 10, get16(octets, 10) - 1);
   mac.update(header);
   mac.update(octets.subarray(HEADER_SIZE, record.at));
@@ -156,6 +159,11 @@ function fieldsWithoutError(nowSecs: number): SignedTsigFields {
   return { timeSecs: nowSecs, fudgeSecs: TSIG_FUDGE_SECS, error: 0, other: new Uint8Array(0) };
 }
 
+/**
+ * Signs a request, or the first message of a response. The MAC covers that of the request (null
+ * when signing a request), the message, and all TSIG variables: key name, algorithm, times, error
+ * and other data.
+ */
 function signWithAllVariables(
   octets: Uint8Array,
   key: TsigKey,
@@ -189,6 +197,8 @@ export function createSigner(key: TsigKey, requestMac: Uint8Array, crypto: TsigC
         return first.octets;
       }
 
+      // A later message is chained to the previous MAC, and of the variables only the timers are
+      // covered.
       const running = crypto.begin(key.algorithm, key.secret);
       running.update(prefixMacLength(previousMac));
       running.update(octets);
@@ -242,6 +252,8 @@ export function createVerifier(
   requestMac: Uint8Array,
   crypto: TsigCrypto,
 ): StreamVerifier {
+  // The MAC in progress. It covers the previous MAC, at first that of the request, and every
+  // message since. So an unsigned message is verified by the next signed one.
   let running = crypto.begin(key.algorithm, key.secret);
   running.update(prefixMacLength(requestMac));
   let isFirst = true;
