@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Turns the ALIAS records of a zone into steered names (docs/internals/decisions/0036-alias.md). To
- * "follow" an ALIAS is to remove the record, and answer A and AAAA at its owner with the addresses
- * of its target.
+ * Turns the ALIAS records of a zone into steered names, which a policy answers
+ * (docs/internals/decisions/0036-alias.md). To "follow" an ALIAS is to remove the record, and
+ * answer A and AAAA at its owner with the addresses of its target. An ALIAS is "named" if its type
+ * was written as ALIAS or ANAME, and "numbered" if as TYPE65401.
  *
  * Releases up to 0.2.0 served type 65401 as opaque data. So a record that cannot be followed stays
  * in the zone as such data, with a warning. It is an error only if it was written as ALIAS or
@@ -60,6 +61,7 @@ export interface AliasOptions extends AliasSpelling {
    * only if its name is left without addresses.
    */
   readonly isLenient?: boolean;
+  /** Allocates the memory of the result, for a zone that threads share. */
   readonly make?: MakeBuffer | undefined;
 }
 
@@ -79,6 +81,7 @@ export function steerAliases(
   const check = createCheck(input.zone, input.index, input.steered);
   const { zone } = check;
 
+  // Owners that have regions configured. Any that remains at the end has no ALIAS, and is reported.
   const unusedRegionOwners = new Set(Object.keys(regions));
   const rows: SteeredOwner[] = [];
   const followed = new Set<number>();
@@ -87,6 +90,8 @@ export function steerAliases(
   const aliases = [...listAliases(check)];
   const followable = aliases.flatMap(({ record, obstacle }) => (obstacle === null ? record : []));
   const { count, excess } = findExcessAliases(zone, followable, isNamed);
+  // Above the limit a named ALIAS is an error, and then no ALIAS is followed. Others just stay as
+  // data.
   const namedExcess = excess.values().find(isNamed);
   if (namedExcess !== undefined) {
     report(check, "ZONE_ALIAS_LIMIT", namedExcess, tooManyAliases(count));
@@ -98,7 +103,9 @@ export function steerAliases(
     const name = nameToText(owner);
     unusedRegionOwners.delete(name);
     if (obstacle !== null) {
-      // Release 0.3.0 accepted `ALIAS .`.
+      // Only a named ALIAS can be an error. If lenient, it is one only when several targets are its
+      // sole obstacle. Otherwise every obstacle is one, except `ALIAS .`, which release 0.3.0
+      // accepted.
       const isError = isNamed(record) && (isLenient ? isAmbiguous : !isToRoot);
       const key = isError ? "ZONE_ALIAS_UNFIT" : "ZONE_ALIAS_OPAQUE";
       report(check, key, record, `${describeOwnerAndType(check, record)} ${obstacle}`);
@@ -125,6 +132,7 @@ export function steerAliases(
     }
 
     const alias = { ttlSecs: recordTtl(zone, record), target, by: regions[name] };
+    // One steered row each for A and AAAA. The id of its policy encodes target, TTL and regions.
     for (const type of ALIAS_TYPES) {
       rows.push({ owner, types: [Type[type]], policy: aliasId({ ...alias, type }) });
     }
@@ -175,8 +183,9 @@ export function tooManyAliases(count: number): string {
 }
 
 /**
- * Counts the distinct aliases, and picks the records above the limit. Those that may stay as opaque
- * data are dropped first. Keys are sorted, since the order of records may differ between servers.
+ * Counts the distinct aliases, and picks the records above the limit. Named ones get the places
+ * first, since the others may stay as opaque data. Keys are sorted, since the order of records may
+ * differ between servers.
  */
 function findExcessAliases(
   zone: ZoneValue,
@@ -226,6 +235,8 @@ function* listAliases(check: Check): Generator<FoundAlias> {
     if (recordType(zone, record) !== Type.ALIAS) continue;
     const name = recordOwner(zone, record);
     const owner = index.find(name, 0, name.length);
+    // The position of the owner's ALIAS RRset in `index.order`, which lists the records by owner
+    // and type.
     const first = findRRset(zone, index, owner, Type.ALIAS);
     if (index.order[first] !== record) continue;
 
@@ -240,8 +251,10 @@ function* listAliases(check: Check): Generator<FoundAlias> {
 /** A single zero octet is likelier to be private data than the root, which has no addresses. */
 const isRoot = (rdata: Uint8Array): boolean => rdata.length === 1 && isAliasTarget(rdata);
 
+/** The types that answer address queries, and so cannot be at the owner of a followed ALIAS. */
 const CONFLICTING_TYPES = [Type.A, Type.AAAA, Type.CNAME];
 
+/** Why an ALIAS cannot be followed, as the rest of a sentence about it; null if it can. */
 function findObstacle(check: Check, record: number, owner: number): string | null {
   const { zone, index } = check;
   const [name, rdata] = [recordOwner(zone, record), recordRdata(zone, record)];
@@ -255,6 +268,7 @@ function findObstacle(check: Check, record: number, owner: number): string | nul
   }
 
   if (isSigned(zone, index)) return "is in a zone that was signed elsewhere";
+  // The delegation or DNAME that hides the name, or null.
   const cover = describeOcclusion(check, name);
   return cover && `is ${cover}`;
 }

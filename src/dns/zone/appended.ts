@@ -48,6 +48,7 @@ export interface Difference {
   /** The serials before and after the change. */
   readonly from: number;
   readonly to: number;
+  /** Each changed owner, with all RRsets that it has after the change. */
   readonly changes: readonly { readonly owner: Uint8Array; readonly after: readonly RRset[] }[];
 }
 
@@ -76,7 +77,10 @@ export interface ScannedZone {
   readonly faults: readonly Fault[];
 }
 
-/** Applies the differences in a zone's text, which start at offset `at`, to the scanned zone. */
+/**
+ * Applies the differences in a zone's text, which start at offset `at`, to the scanned zone. `make`
+ * allocates the memory of the result, for a zone that threads share.
+ */
 export function applyAppendedDifferences(
   scanned: ScannedZone,
   { text, at }: { readonly text: Uint8Array; readonly at: number },
@@ -113,7 +117,10 @@ export function applyAppendedDifferences(
 
 /**
  * Returns the number of leading lines that form valid differences, or an error message if the file
- * must be refused (A2).
+ * must be refused (A2). Each difference is judged at its end line. It is ignored if its checksum is
+ * wrong, or if its head names another offset than its own. But a wrong offset in the first one
+ * means that the text before it was edited. A valid difference must follow the previous valid one
+ * directly, and begin at its serial.
  */
 function countValidLines(
   lines: readonly string[],
@@ -121,6 +128,7 @@ function countValidLines(
   checksum: Checksum,
 ): number | string {
   let { at: lineOffset, serial } = start;
+  // The lines accepted so far, and the line number and file offset of the latest head line.
   let [validCount, headLine, headOffset] = [0, 0, lineOffset];
 
   for (const [i, line] of lines.entries()) {
@@ -137,6 +145,7 @@ function countValidLines(
     if (offset !== headOffset) continue;
     if (line !== endLine(`${lines.slice(headLine, i).join("\n")}\n`, checksum)) continue;
 
+    // Something invalid lies between the previous valid difference and this one.
     if (headLine !== validCount) return `the difference from serial ${serial} is damaged`;
     if (from !== serial) return EDITED;
     [validCount, serial] = [i + 1, to!];
@@ -151,6 +160,7 @@ const EDITED = "the file was edited after differences were appended to it";
  * so that line numbers stay.
  */
 function collectLatestRecords(lines: readonly string[]): { owners: Uint8Array[]; records: string } {
+  // For each owner, the number of its last `;=` line. Only the `;+` lines under that one count.
   const latest = new Map<string, number>();
   for (const [i, line] of lines.entries()) if (line.startsWith(";= ")) latest.set(line, i);
 
@@ -174,6 +184,7 @@ function replaceOwners(
 ): ZoneValue {
   const isRemoved = new Uint8Array(zone.recordCount);
   const replaced = new Set(owners.map((name) => index.find(name, 0, name.length)));
+  // An owner that is new to the zone has no id.
   replaced.delete(-1);
   for (const owner of replaced) {
     for (let i = index.start[owner]!; i < index.start[owner + 1]!; i += 1) {
@@ -191,6 +202,8 @@ function replaceOwners(
   }
 
   const allocate = make ?? ((size: number) => new ArrayBuffer(size));
+  // The added names and RDATA go behind the old ones, so the offsets in the added records grow by
+  // this much.
   const shift = zone.octets.length;
   const octets = new Uint8Array(allocate(shift + added.octets.length));
   octets.set(zone.octets);

@@ -41,6 +41,7 @@ export interface OwnerChange {
 /** The zone before an edit. */
 export interface EditedZone {
   readonly apex: Uint8Array;
+  /** The names that a policy answers for. */
   readonly steered: Steered;
   rrsetsAt(owner: Uint8Array): readonly RRset[];
 }
@@ -75,6 +76,8 @@ function collectUnchangedRRsets(zone: EditedZone, changes: readonly OwnerChange[
   const keyOf = (name: Uint8Array): string => String.fromCharCode(...name);
   const visited = new Set(changes.map(({ owner }) => keyOf(owner)));
   const rrsets: RRset[] = [];
+  // Adds the name and its ancestors up to the apex, except for changed owners and those already
+  // added.
   const addWithAncestors = (name: Uint8Array): void => {
     for (
       let ancestor = name;
@@ -112,6 +115,7 @@ function summarizeFindings({ apex, steered }: EditedZone, text: string): string 
   const index = indexZone(value);
   if (fitZone(value, index, steered).faults.length > 0) return null;
 
+  // `true` marks the zone as an excerpt, whose NSEC or NSEC3 chain is not checked.
   const findings = [...faults, ...checkZone(value, index, steered, true)];
   if (findings.length >= FAULTS_MAX) return null;
   return findings
@@ -141,9 +145,12 @@ export function keepsChain(apex: Uint8Array, form: DenialForm, diff: ZoneDiff): 
     : compareNames;
   const apexKey = isHashed ? hashOfName(apex, form) : apex;
 
+  // For each name or hash, the change in links that leave it minus links that arrive. Two more keys
+  // count the links that do not ascend, and those that leave the apex. All must end at zero.
   const countChanges = new Map<string | symbol, number>();
   const add = (key: string | symbol, by: number) =>
     countChanges.set(key, (countChanges.get(key) ?? 0) + by);
+  // `sign` is -1 for removed RRsets and 1 for added ones. Returns false at an invalid link.
   const countLinks = (rrsets: readonly RRset[], sign: number): boolean =>
     rrsets.every((rrset) => {
       if (rrset.type !== (isHashed ? Type.NSEC3 : Type.NSEC)) return true;
@@ -172,7 +179,8 @@ function readLink({ owner, type, rdatas }: RRset): Link | null {
   }
 
   const from = hashOfLabel(owner, 0);
-  // The next hash follows algorithm, flags, iterations and the salt.
+  // The next hash has a length octet, and follows algorithm, flags, iterations and the salt, whose
+  // length is at offset 4.
   const hashAt = 5 + rdata[4]!;
   if (from === null || rdata[hashAt] !== SHA1_SIZE) return null;
   return { from, to: rdata.subarray(hashAt + 1, hashAt + 1 + SHA1_SIZE) };

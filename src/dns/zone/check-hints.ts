@@ -48,6 +48,7 @@ export function checkHints(
   }
 
   const [signaturesStart, signaturesEnd] = findSignatureRange(zone, index, owner, type);
+  // Auto hints are fine if neither this RRset nor the zone is signed.
   if (signaturesStart === signaturesEnd && !isSigned(zone, index)) return;
   report(
     check,
@@ -62,10 +63,12 @@ function checkRecord(check: Check, owner: number, record: number): number {
   const rdata = recordRdata(check.zone, record);
   // AliasMode must have no parameters, which is reported as ZONE_ALIAS_PARAMS.
   const isServiceMode = get16(rdata, 0) !== 0;
+  // The keys that `mandatory` lists. It has the lowest key, so it is read before the hints.
   const mandatory = new Set<number>();
   let autoHintCount = 0;
   for (const { key, at, size } of iterateSvcParams(rdata)) {
     if (key === KEY_MANDATORY) {
+      // The value follows four octets of key and size.
       for (let i = at + 4; i < at + 4 + size; i += 2) mandatory.add(get16(rdata, i));
     }
     if (key !== KEY_IPV4HINT && key !== KEY_IPV6HINT) continue;
@@ -79,6 +82,7 @@ function checkRecord(check: Check, owner: number, record: number): number {
     const { steered: policy, none: missingReason } = findAddressSource(check, target, type);
     const name = `${nameToText(target)} ${typeText(type)}`;
 
+    // A written hint is reported only if a policy steers the target, whose addresses then vary.
     if (!isAuto) {
       if (policy !== "") {
         report(
@@ -90,6 +94,8 @@ function checkRecord(check: Check, owner: number, record: number): number {
       }
       continue;
     }
+    // An auto hint is sure to be present only if the target has static addresses. Otherwise it must
+    // not be mandatory.
     if (mandatory.has(key) && (policy !== "" || missingReason !== "")) {
       report(check, "ZONE_HINT_MANDATORY", record, `${subject} as auto and mandatory`);
     } else if (missingReason !== "")
@@ -100,6 +106,7 @@ function checkRecord(check: Check, owner: number, record: number): number {
 
 /** The name that the service is at: the target, or the owner itself for `.`. */
 function readServiceTarget(check: Check, owner: number, rdata: Uint8Array): Uint8Array {
+  // The target follows the two octets of the priority.
   if (rdata[2] === 0) return ownerName(check.zone, check.index, owner);
   let end = 2;
   while (rdata[end]! > 0) end += 1 + rdata[end]!;
@@ -107,8 +114,9 @@ function readServiceTarget(check: Check, owner: number, rdata: Uint8Array): Uint
 }
 
 /**
- * Finds the source of a target's addresses. `steered` is the policy that steers them, and `none`
- * the reason why there are none. Both are "" for static addresses.
+ * Finds the source of a target's addresses. `steered` is the id of the policy that answers for
+ * them, and `none` the reason why there are none. Both are "" for static addresses, which are plain
+ * records.
  */
 function findAddressSource(
   check: Check,

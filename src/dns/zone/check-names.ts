@@ -29,11 +29,22 @@ export const TARGET_AT: ReadonlyMap<number, number> = new Map([
   [Type.SRV, 6],
 ]);
 
-/** The target of such a CNAME exists only while a certificate is renewed (RFC 8555 §8.4). */
+/**
+ * The label `_acme-challenge` with its length octet. The target of a CNAME at such a name exists
+ * only while a certificate is renewed (RFC 8555 §8.4).
+ */
 const CHALLENGE = lowerName(new TextEncoder().encode("\x0f_acme-challenge"));
 
+/**
+ * Checks each owner, and the names in its records. Owners and records are numbers. `index.order`
+ * lists the records by owner and type, and `index.start[owner]` is where those of an owner begin in
+ * it. So an RRset is a range `[from, to)` of `index.order`. `index.find` and `findRRset` return -1
+ * if there is none.
+ */
 export function checkNames(check: Check): void {
   const { zone, index } = check;
+  // DNAMEs whose target has no records. They are judged at the end, since there may be names below
+  // the target.
   const dnames: DanglingName[] = [];
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     const first = index.start[owner]!;
@@ -83,6 +94,7 @@ function checkNonAscii(check: Check, record: number, octets: Uint8Array, at: num
     const next = from + 1 + octets[from]!;
     for (let i = from + 1; i < next; i += 1) {
       if (!beginsUtf8Sequence(octets, i, next)) continue;
+      // The next label begins with `_`, so this label is a service instance.
       if (octets[next]! > 0 && octets[next + 1] === 0x5f) break;
       const isSpace = octets[i] === 0xc2 && octets[i + 1] === 0xa0;
       const what = isSpace ? "a no-break space" : "characters that are not ASCII";
@@ -102,6 +114,7 @@ export function isRemark(octets: Uint8Array, at: number): boolean {
 /** Whether a multi-octet UTF-8 character begins at `at`. */
 function beginsUtf8Sequence(octets: Uint8Array, at: number, end: number): boolean {
   const first = octets[at]!;
+  // A lead octet, and then a continuation octet (10xxxxxx).
   return first >= 0xc2 && first <= 0xf4 && at + 1 < end && (octets[at + 1]! & 0xc0) === 0x80;
 }
 
@@ -112,6 +125,7 @@ function beginsUtf8Sequence(octets: Uint8Array, at: number, end: number): boolea
 export function isDoubled(apex: Uint8Array, octets: Uint8Array, at: number, size: number): boolean {
   if (size < 2 * apex.length - 1 || labelCount(apex) < 2) return false;
   if (!isSubdomainAt(octets, at, size, apex)) return false;
+  // The name with its first apex cut off. The last octet stays zero, as the root label.
   const rest = new Uint8Array(size - apex.length + 1);
   rest.set(octets.subarray(at, at + rest.length - 1));
   return isSubdomainAt(rest, 0, rest.length, apex);
@@ -122,6 +136,7 @@ export function reportMissingDot(check: Check, record: number, detail: string): 
   report(check, "ZONE_DOT_MISSING", record, `${detail}: is its final dot missing?`);
 }
 
+/** A target in the zone for which nothing answers, and the record that points at it. */
 interface DanglingName {
   readonly record: number;
   readonly name: Uint8Array;
@@ -142,6 +157,7 @@ function checkSoa(check: Check, record: number): void {
   const { octets } = check.zone;
   let at = recordRdataAt(check.zone, record);
   const end = at + recordRdataSize(check.zone, record);
+  // The first name is the primary server, and the second the mailbox.
   for (let i = 0; i < 2; i += 1) {
     const size = nameSize(octets, at, end);
     if (isDoubled(check.zone.apex, octets, at, size)) {
@@ -160,6 +176,7 @@ function checkSoa(check: Check, record: number): void {
 function checkMailbox(check: Check, record: number, at: number): void {
   const { octets } = check.zone;
   const firstLabel = octets.subarray(at + 1, at + 1 + octets[at]!);
+  // 0x40 is `@`.
   if (!firstLabel.includes(0x40)) return;
   const suggestion = nameToText(octets, at).replace(/\\?@/, ".");
   const detail = `${describeOwnerAndType(check, record)} has an @ in its mailbox: write ${suggestion}`;
@@ -179,6 +196,7 @@ function findDanglingTarget(check: Check, record: number, at: number): Uint8Arra
 
   const name = lowerName(octets.subarray(at, at + size));
   if (check.index.find(name, 0, size) >= 0 || check.steered.typesOf(name).length > 0) return null;
+  // A name below a cut or a DNAME, or one that a wildcard covers, may be intended.
   return describeOcclusion(check, name) !== null || findCoveringWildcard(check, name) !== null
     ? null
     : name;
@@ -192,6 +210,7 @@ function isChallenge(check: Check, record: number): boolean {
 /** A DNAME may point at a name without data, if there are names below it. */
 function checkDnames(check: Check, dnames: readonly DanglingName[]): void {
   const { zone, index } = check;
+  // Every name in the zone that has an owner below it.
   const parents = new Set<string>();
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     const end = index.ownerAt[owner]! + index.ownerSize[owner]!;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Checks the zone for records that a delegation (a cut) or a DNAME hides, for name servers without
- * glue, and for NS, MX and SRV records that point at a CNAME.
+ * glue, and for NS, MX and SRV records that point at a CNAME. Owners and records are numbers.
+ * `index.order` lists the records by owner and type, and `index.start[owner]` is where those of an
+ * owner begin in it. So an RRset is a range `[from, to)` of `index.order`. `index.find` and
+ * `findRRset` return -1 if there is none.
  *
  * Ancestors are looked up in the owner index, nearest first. In a zone without delegations and
  * DNAMEs no owner can be occluded, so the walk is skipped. That is the case for nearly every zone
@@ -17,6 +20,10 @@ import { type Check, describeOwnerAndType, findCoveringWildcard, report } from "
 import { findRRset } from "./owner-index.ts";
 import { recordRdata, recordType } from "./records.ts";
 
+/**
+ * Bits that describe an owner: it has NS records and is not the apex; it has a DNAME; a CNAME; an A
+ * or AAAA.
+ */
 const OWNER_CUT = 1;
 const OWNER_DNAME = 2;
 const OWNER_CNAME = 4;
@@ -106,6 +113,11 @@ function findMarkedAncestor(
   return -1;
 }
 
+/**
+ * Reports an owner whose records no query can reach, at most once. If the nearest hiding ancestor
+ * is a DNAME, that holds for all its records. At or below a cut, the addresses of name servers
+ * (glue) are allowed, and at the cut itself also the types of `isAllowedAtCut`.
+ */
 function checkOccluded(check: Check, marks: Marks, owner: number): void {
   const { zone, index } = check;
   const at = index.ownerAt[owner]!;
@@ -164,6 +176,10 @@ function isAllowedAtCut(type: number): boolean {
   );
 }
 
+/**
+ * Checks the target of an NS, MX or SRV record, if it is in the zone. It must not be a CNAME, and
+ * that of an NS needs an address.
+ */
 function checkTarget(
   check: Check,
   marks: Marks,
@@ -198,7 +214,8 @@ function checkTarget(
   const cut = isCut
     ? targetOwner
     : findMarkedAncestor(check, marks, target, 0, target.length, OWNER_CUT);
-  // Sibling glue helps, but is not required (RFC 9471 §3.2).
+  // The server is under another delegation than the one that names it. Such sibling glue helps, but
+  // is not required (RFC 9471 §3.2).
   if (cut >= 0 && cut !== owner) return;
   if (cut < 0 && targetOwner < 0 && hasWildcard(check, target)) return;
 

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Checks a DNSSEC-signed zone for missing signatures and gaps in its NSEC or NSEC3 chain. It needs
- * neither keys nor a clock, and verifies no signature.
+ * neither keys nor a clock, and verifies no signature. Owners and records are numbers.
+ * `index.order` lists the records by owner and type, and `index.start[owner]` is where those of an
+ * owner begin in it. So an RRset is a range `[from, to)` of `index.order`. `index.find` and
+ * `findRRset` return -1 if there is none.
  *
  * Nearly all findings are warnings: a zone with a gap is answered with its existing data, as in NSD
  * and Knot, and only queries that need the missing data fail. Errors are zones that the server
@@ -46,7 +49,9 @@ export function checkSigned(
     return;
   }
 
+  // How the zone proves that something does not exist: by NSEC or NSEC3. Null if it has no chain.
   const form = findDenialForm(zone, index);
+  // Report every policy of every steered name, until the list of findings is full.
   for (let i = 0; i < steered.count && hasRoom(check, "ZONE_STEERED_SIGNED"); i += 1) {
     for (const { policy } of steered.kinds[steered.kindOf[i]!]!) {
       const subject = `${nameToText(steeredName(steered, i))} of policy ${policy}`;
@@ -109,6 +114,10 @@ interface ChainRow {
   readonly next: Uint8Array;
 }
 
+/**
+ * Checks the RRsets of one owner, and adds its NSEC or NSEC3 records to `chain`. In a zone with
+ * NSEC, every owner that is not hidden must have one.
+ */
 function checkOwner(
   check: Check,
   owner: number,
@@ -128,6 +137,7 @@ function checkOwner(
       const rdata = recordRdata(zone, record);
       chain.push({ record, key: ownerName(zone, index, owner), next: rdata });
     }
+    // Only authoritative RRsets are signed. At a cut these are DS and NSEC, and below it none.
     const isAuthoritative = !isHidden && (!isCut || type === Type.DS || type === Type.NSEC);
     if (type !== Type.RRSIG && isAuthoritative) checkCovered(check, owner, type, from, to);
     from = to;
@@ -171,6 +181,10 @@ function checkCovered(check: Check, owner: number, type: number, from: number, t
   );
 }
 
+/**
+ * The TTL of negative answers: the lower of the SOA's TTL and its MINIMUM, the last four octets.
+ * Without an SOA it is the largest TTL.
+ */
 function negativeTtl({ zone, index, apex }: Check): number {
   const soa = findRRset(zone, index, apex, Type.SOA);
   if (soa < 0) return 0x7fffffff;
@@ -216,6 +230,7 @@ function checkNsec3(
       continue;
     }
 
+    // The next hash has a length octet, and follows the salt, whose length is at offset 4.
     const hashAt = 5 + rdata[4]!;
     const next = rdata.subarray(hashAt + 1, hashAt + 1 + rdata[hashAt]!);
     const key = hashOfLabel(zone.octets, index.ownerAt[owner]!);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Checks steered names (those that a policy answers for) against the zone's records and each other,
- * so that each owner and type has only one source of answers.
+ * so that each owner and type has only one source of answers. A "row" is one policy with the types
+ * that it answers, and a "kind" is the list of rows of one owner. Records of the zone are called
+ * "static". A "cut" is a delegation.
  *
  * The rules of DNS apply to a steered RRset as to any other: it may not be next to a CNAME, below a
  * cut, or outside of the zone. Since it comes from a policy and not from the text, findings are
@@ -20,6 +22,7 @@ import { type SteeredIndex, type SteeredKind, steeredName } from "./steered.ts";
 
 export function checkSteered(check: Check, steered: SteeredIndex): void {
   for (const owner of listSuspectSteeredOwners(check, steered)) {
+    // Stop when the list of errors is full.
     if (!hasRoom(check, "ZONE_STEERED_STATIC")) return;
     const name = steeredName(steered, owner);
     for (const row of steered.kinds[steered.kindOf[owner]!]!) checkSteeredRow(check, name, row);
@@ -39,6 +42,8 @@ export function* listSuspectSteeredOwners(check: Check, steered: SteeredIndex): 
   for (let owner = 0; owner < count; owner += 1) {
     const at = starts[owner]!;
     const size = starts[owner + 1]! - at;
+    // An owner needs no check if its policies agree, it is in the zone, it has no static records,
+    // and no cut or DNAME hides it.
     const isPlain =
       isKindConsistent[kindOf[owner]!] &&
       isSubdomainAt(octets, at, size, check.zone.apex) &&
@@ -93,6 +98,8 @@ function checkType(check: Check, row: SteeredKind[number], owner: Uint8Array, ty
     return;
   }
 
+  // The number of the owner among the static records, and the position of its RRset in
+  // `index.order`. Each is -1 if there is none.
   const ownerId = index.find(owner, 0, owner.length);
   const staticRRset = findRRset(zone, index, ownerId, type);
   if (staticRRset >= 0) {
@@ -104,6 +111,7 @@ function checkType(check: Check, row: SteeredKind[number], owner: Uint8Array, ty
   }
 
   const policies = check.steered.policiesOf(owner, type);
+  // The first policy keeps the type, and the later ones are reported.
   if (policies.length > 1 && policies[0] !== row.policy) {
     reportZone(
       check,
@@ -155,6 +163,8 @@ function describeLocation(check: Check, position: number): string {
  */
 export function describeOcclusion(check: Check, owner: Uint8Array): string | null {
   const { zone, index, apex } = check;
+  // Walk from the owner up to the apex. A delegation hides its own name too, a DNAME only the names
+  // below it.
   for (let from = 0; owner.length - from >= zone.apex.length; from += 1 + owner[from]!) {
     const ownerId = index.find(owner, from, owner.length - from);
     const name = (): string => nameToText(owner, from);

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks a whole zone for errors that no single line shows.
+ * Checks a whole zone for errors that no single line shows. Owners and records are numbers.
+ * `index.order` lists the records by owner and type, and `index.start[owner]` is where those of an
+ * owner begin in it. So an RRset is a range `[from, to)` of `index.order`. `index.find` and
+ * `findRRset` return -1 if there is none.
  *
  * An error is anything that would make answers wrong or ambiguous. A warning is anything that NSD
  * and Knot load and only report, such as missing glue or data that no query can reach. All findings
@@ -129,8 +132,11 @@ function checkTtlRange(check: Check): void {
   }
 }
 
+/** Checks each RRset of an owner, and that a CNAME is alone. */
 function checkOwner(check: Check, owner: number): void {
   const { zone, index } = check;
+  // The positions in `index.order` of the CNAME, and of the first RRset that may not be beside one;
+  // -1 for none.
   let cnamePosition = -1;
   let conflictPosition = -1;
   for (let from = index.start[owner]!; from < index.start[owner + 1]!; ) {
@@ -226,6 +232,7 @@ function checkRRset(check: Check, owner: number, type: number, from: number, to:
   }
   if (type === Type.NS) {
     const at = index.ownerAt[owner]!;
+    // The first label is `*`.
     if (zone.octets[at] === 1 && zone.octets[at + 1] === 0x2a) {
       report(
         check,
@@ -251,6 +258,7 @@ function checkAliasMode(check: Check, record: number): void {
   const at = recordRdataAt(zone, record);
   if (get16(zone.octets, at) !== 0) return;
 
+  // Skip the priority and the target name. Any octets after them are parameters.
   let end = at + 2;
   while (zone.octets[end]! > 0) end += 1 + zone.octets[end]!;
   if (end + 1 < at + recordRdataSize(zone, record)) {
@@ -263,6 +271,7 @@ function checkAliasMode(check: Check, record: number): void {
   }
 }
 
+/** Reports `no-default-alpn` without `alpn`, which leaves the service no protocol. */
 function checkAlpn(check: Check, record: number): void {
   let hasNoDefaultAlpn = false;
   for (const { key } of iterateSvcParams(recordRdata(check.zone, record))) {

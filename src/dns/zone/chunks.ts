@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Scans a large zone file in independent chunks, so that several threads can share the work:
- * `cutZone` plans the chunks, `scanChunk` scans one, and `joinChunks` combines the results.
+ * `cutZone` plans the chunks, `scanChunk` scans one, and `joinChunks` combines the results. An
+ * "entry" is one record or directive. A "context" is the scanner's state between two entries:
+ * origin, default TTL, last TTL, last owner and class. A "checkpoint" is an offset in the text with
+ * its context, from which a later edit can be scanned. The "pool" holds the names and RDATA.
  *
  * A chunk begins at a line whose first octet looks like an owner, with a guess of the scanner's
  * state there. $ORIGIN and $TTL are found by a search for dollar signs at the beginning of lines,
@@ -18,9 +21,9 @@
  *
  * K1 rests on this: every chunk was scanned without a fault and ended between two entries, and the
  * next one began with the origin, the default TTL and the class that it ended with. The owner is
- * not inherited, because the chunk begins with one. The last written TTL is not known to a chunk;
- * it matters only at a record without a TTL and without a default, which is a fault then, or an SOA,
- * which only the first chunk may hold.
+ * not inherited, because the chunk begins with one. A chunk does not know the last TTL written
+ * before it. A record that would need that TTL gives a fault, and so a serial scan. An SOA would
+ * take its own MINIMUM instead, so only the first chunk may hold one.
  */
 import { hashLabel, NAME_HASH_ROOT, nameHash } from "../../base/common/hash.ts";
 import { Type } from "../protocol/iana.ts";
@@ -70,7 +73,10 @@ export interface ChunkMemory extends ScanMemory {
   readonly hashes: Int32Array;
 }
 
-/** A chunk that was scanned without a fault. The chunk has the positions of its records. */
+/**
+ * The result of scanning a chunk without a fault. Its records are in the shared memory, at the
+ * offsets that the `ZoneChunk` gives.
+ */
 export interface ChunkScan {
   readonly recordCount: number;
   /** The octets of the pool that the chunk used. */
@@ -93,13 +99,17 @@ const LINE_SEARCH_SIZE = 64 * 1024;
 /** $ORIGIN and $TTL lines that are followed to guess a context. */
 const DIRECTIVES_MAX = 20_000;
 /**
- * Octets of the pool per octet of text: a record of twelve octets, `a A 192.0.2.1`, becomes 6 + the
- * size of the apex. Room that is not used costs no memory.
+ * Octets of the pool per octet of text. It is generous, because relative names grow: the 14 octets
+ * of the line `a A 192.0.2.1` become 6 plus the size of the apex. Room that is not used costs no
+ * memory, and a chunk that needs more causes a serial scan.
  */
 const POOL_FACTOR = 4;
 /** Spare room for one RDATA of the largest size (S1 of ../protocol/sink.ts). */
 const POOL_SLACK = 128 * 1024;
-/** A record takes at least `\tA 1.2.3.4\n`, that is eleven octets, and few are as short. */
+/**
+ * The octets of text for which room for one record is reserved. It is below the eleven octets of a
+ * very short line, `\tA 1.2.3.4\n`.
+ */
 const TEXT_PER_RECORD_MIN = 8;
 const NEWLINE = 0x0a;
 const DOLLAR = 0x24;
@@ -114,6 +124,7 @@ export function cutZone(
   const { headSize = HEAD_SIZE } = options;
   for (let i = 1; i < count; i += 1) {
     const cut = findCut(text, Math.floor((text.length * i) / count));
+    // A cut must lie behind the previous one, and the first behind the head. This also drops -1.
     if (cut > (cuts.at(-1) ?? headSize)) cuts.push(cut);
   }
   if (cuts.length === 0) return null;
@@ -148,6 +159,7 @@ function findCut(text: Uint8Array, at: number): number {
 
 /** Neither blank nor newline, comment, directive, quote or parenthesis. */
 function looksLikeOwner(octet: number): boolean {
+  // All of those but `;` (0x3b) come before `*` (0x2a) in ASCII.
   return octet >= 0x2a && octet !== 0x3b;
 }
 
@@ -169,6 +181,9 @@ function guessContexts(
   const end = cuts.at(-1)!;
   let directives = 0;
 
+  // Go from one `$` to the next, and feed only the directives to the scanner. Each cut that is
+  // passed gets the scanner's context. When no `$` is left, all remaining cuts get it, which ends
+  // the loop.
   for (let at = text.indexOf(DOLLAR, headEnd); ; at = text.indexOf(DOLLAR, at + 1)) {
     const nextDirectiveAt = at < 0 ? end : at;
     while (contexts.length < cuts.length && cuts[contexts.length]! <= nextDirectiveAt) {
@@ -177,6 +192,7 @@ function guessContexts(
     if (contexts.length === cuts.length) break;
 
     if (text[at - 1] !== NEWLINE) continue;
+    // In lower case: 0x69 is `i`, 0x6f is `o` and 0x74 is `t`.
     const firstLetter = text[at + 1]! | 0x20;
     // Only $ORIGIN and $TTL change a context. A text with $INCLUDE cannot be scanned in chunks.
     if (firstLetter === 0x69) return null;
@@ -272,6 +288,7 @@ export function hashOwners({ octets, records, recordCount }: ZoneValue, hashes: 
   let hasParent = false;
   for (let i = 0; i < recordCount; i += 1) {
     const at = records[i * RECORD_WORDS + RECORD_OWNER]!;
+    // The size of the owner is in the high half of this word, and the type in the low half.
     const size = records[i * RECORD_WORDS + RECORD_SIZE_TYPE]! >>> 16;
     const labelSize = octets[at]!;
     const from = at + 1 + labelSize;
@@ -279,6 +296,7 @@ export function hashOwners({ octets, records, recordCount }: ZoneValue, hashes: 
       hashes[i] = NAME_HASH_ROOT;
       continue;
     }
+    // Hash the parent anew unless it equals the previous one.
     if (
       !hasParent ||
       size - 1 - labelSize !== parentSize ||
@@ -329,6 +347,7 @@ export function joinChunks(
   for (const [i, scan] of scans.entries()) {
     if (scan === null) return null;
     const { context } = chunks[i]!;
+    // Every chunk but the first must have begun with the right context, and must have no SOA (K1).
     if (
       context !== null &&
       (previousContext === null || scan.hasSoa || !isGuessCorrect(context, previousContext))
@@ -357,6 +376,7 @@ export function joinChunks(
       for (let word = 0; word < RECORD_WORDS; word += 1)
         records[targetWord + word] = records[from + word]!;
       hashes[targetWord / RECORD_WORDS] = hashes[from / RECORD_WORDS]!;
+      // A chunk counts offsets and lines from its own beginning.
       records[targetWord + RECORD_OWNER]! += poolAt;
       records[targetWord + RECORD_RDATA]! += poolAt;
       records[targetWord + RECORD_LINE]! += linesBefore;

@@ -4,7 +4,7 @@
  *
  * It compares RRsets and not records, because an RRset is what the table stores and what an answer
  * carries. A changed RRset is both removed and added. The order of the result is canonical, so that
- * two nodes that compare the same zones propose the same octets.
+ * two servers that compare the same zones get the same octets.
  *
  * Invariants
  *   D1  With diffZones(a, b) applied, a holds the same RRsets as b.
@@ -53,12 +53,16 @@ export function diffZones(
   };
 }
 
-/** Lists the RRsets of `a` that are missing or different in `b`. */
+/**
+ * Lists the RRsets of `a` that are missing or different in `b`. An index lists the records by owner
+ * and type in `order`, so an RRset is a range `[from, to)` of that.
+ */
 function subtractZones(a: ZoneValue, aIndex: ZoneIndex, b: ZoneValue, bIndex: ZoneIndex): RRset[] {
   const rrsets: RRset[] = [];
   for (let owner = 0; owner < aIndex.ownerCount; owner += 1) {
     const hash = aIndex.ownerHash[owner]!;
     const size = aIndex.ownerSize[owner]!;
+    // The number of the same owner in `b`, or -1.
     const bOwner = bIndex.findHashed(hash, a.octets, aIndex.ownerAt[owner]!, size);
     for (let from = aIndex.start[owner]!; from < aIndex.start[owner + 1]!; ) {
       const to = rrsetEnd(a, aIndex, owner, from);
@@ -87,6 +91,7 @@ function findCounterpart(
 ): number {
   const type = recordType(a, record);
   if (type !== Type.RRSIG) return findRRset(b, bIndex, owner, type);
+  // The RRSIGs of an owner form one RRset for each type that they cover.
   if (owner < 0) return -1;
   const [from, to] = findSignatureRange(b, bIndex, owner, coveredType(a, record));
   return from < to ? from : -1;
@@ -108,6 +113,7 @@ function areRRsetsEqual(
   const size = to - from;
   if (rrsetTtl(a, aIndex, from, to) !== rrsetTtl(b, bIndex, bFrom, bFrom + size)) return false;
 
+  // Both indexes sort an RRset by RDATA, so its records can be compared in pairs.
   for (let i = 0; i < size; i += 1) {
     const aRecord = aIndex.order[from + i]!;
     const bRecord = bIndex.order[bFrom + i]!;

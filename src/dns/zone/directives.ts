@@ -17,7 +17,10 @@ import { addFault, FILES_MAX, INCLUDE_DEPTH_MAX, type ScanState, setOrigin } fro
 /** Scans an included file. `scan.ts` passes it in, since importing it would form a cycle. */
 export type ScanFile = (s: ScanState, octets: Uint8Array) => void;
 
-/** Executes the directive whose tokens the tokeniser holds. */
+/**
+ * Executes the directive whose tokens the tokeniser holds. Token 0 is its name. The number passed
+ * to `addFault` is the token at which the fault is shown.
+ */
 export function runDirective(state: ScanState, tokeniser: Tokeniser, scanFile: ScanFile): void {
   const count = tokeniser.list.count;
   switch (tokenText(tokeniser.list, 0).toUpperCase()) {
@@ -86,6 +89,7 @@ function readNameToken(state: ScanState, tokeniser: Tokeniser, index: number): U
 /** Returns a token as text with its escapes resolved, or null if an escape is invalid. */
 function readPathToken(state: ScanState, tokeniser: Tokeniser, index: number): string | null {
   const { sink } = state;
+  // The free end of the output buffer serves as scratch space, and is given back below.
   beginRdata(sink);
   const from = sink.at;
   const size = writeDecoded(tokeniser.list, index, sink, RDATA_SIZE_MAX);
@@ -93,6 +97,7 @@ function readPathToken(state: ScanState, tokeniser: Tokeniser, index: number): s
   return size < 0 ? null : new TextDecoder().decode(sink.octets.slice(from, from + size));
 }
 
+/** Scans the file of `$INCLUDE file [origin]` in place of the directive. */
 function runInclude(state: ScanState, tokeniser: Tokeniser, scanFile: ScanFile): void {
   const path = readPathToken(state, tokeniser, 1);
   if (path === null) {
@@ -123,6 +128,7 @@ function runInclude(state: ScanState, tokeniser: Tokeniser, scanFile: ScanFile):
   const origin =
     tokeniser.list.count === 3 ? readNameToken(state, tokeniser, 2) : state.sink.origin;
   if (origin === null) return;
+  // `open` returns a fault (which has a `key`), the file with its name, or its bare octets.
   const opened = open(path, state.files[state.file]!);
   if ("key" in opened) {
     addFault(state, tokeniser, opened.key, 1, opened.detail);

@@ -122,10 +122,13 @@ export function readEdit(before: ZoneText, after: Uint8Array, equal: EqualOctets
   const added: RRset[] = [];
   const checkpoints: Checkpoint[] = [];
   let recordDelta = 0;
+  // How far the old text (`at`) and the new text (`newAt`) have been dealt with.
   let at = 0;
   let newAt = 0;
   let sizeLeft = EDIT_SIZE_MAX;
 
+  // Each round passes over an equal part, and reads the differing span that follows. The loop ends
+  // when both texts are equal to their ends.
   for (let spans = 0; ; spans += 1) {
     const equalSize = commonSize(texts, at, newAt);
     const isAtEnd = at + equalSize === before.octets.length && newAt + equalSize === after.length;
@@ -142,6 +145,7 @@ export function readEdit(before: ZoneText, after: Uint8Array, equal: EqualOctets
     }
     if (isAtEnd) return { removed, added, recordDelta, checkpoints };
 
+    // The span begins at the last checkpoint before the first differing octet.
     const spanEdit = readSpan(texts, last - 1, newAt - at, at + equalSize, sizeLeft);
     if (spanEdit === null) return null;
     sizeLeft -= spanEdit.span.newTo - spanEdit.span.newFrom;
@@ -172,6 +176,9 @@ function readSpan(
   const { before, after } = texts;
   const { checkpoints } = before;
   const from = checkpoints[start]!;
+  // Try each later checkpoint as the end of the span, and finally the end of the text, where `to`
+  // is undefined. A checkpoint serves if it lies behind the difference, is found in the new text,
+  // and has the same scanner state there.
   for (let i = start + 1; ; i += 1) {
     const to = checkpoints[i];
     const end = to?.at ?? before.octets.length;
@@ -192,6 +199,9 @@ function readSpan(
 
 /**
  * Finds the offset in the new text that corresponds to the checkpoint at `to`; −1 if there is none.
+ * The span begins at `from` in the old text, and at `from + delta` in the new. First try whether
+ * the span has kept its size. Otherwise search the new text for the octets that follow the
+ * checkpoint.
  */
 function locateCheckpoint(texts: Texts, from: number, to: number, delta: number): number {
   const { before, after } = texts;
@@ -217,10 +227,12 @@ function textsAgreeFrom(
   const { before, after, equal } = texts;
   const newFrom = from + delta;
   if (newTo < newFrom || newTo > after.length) return false;
+  // An entry begins after a newline (0x0a), unless the new span is empty.
   if (newTo > newFrom && after[newTo - 1] !== 0x0a) return false;
 
   const left = before.octets.length - to;
   const newLeft = after.length - newTo;
+  // Near the end, where fewer octets can be compared, both texts must have equally many left.
   if (Math.min(left, newLeft) < RESUME_SIZE && left !== newLeft) return false;
   return equal(before.octets, to, after, newTo, Math.min(left, RESUME_SIZE));
 }
@@ -289,6 +301,7 @@ function hasSuspectNames(
   removed: readonly RRset[],
 ): boolean {
   if (isSuspectName(owner, apex)) return true;
+  // A PTR target in this zone might not exist, which only the full check can find out.
   if (type === Type.PTR) {
     return rdatas.some(
       (target) => isSuspectName(target, apex) || isSubdomainAt(target, 0, target.length, apex),
@@ -296,6 +309,7 @@ function hasSuspectNames(
   }
 
   if (type !== Type.SOA) return false;
+  // An SOA passes only if its two names are unchanged.
   const before = removed.find((rrset) => rrset.type === Type.SOA)?.rdatas[0];
   const names = (rdata: Uint8Array): Uint8Array => rdata.subarray(0, -SOA_NUMBERS_SIZE);
   return before === undefined || !sameOctets(names(before), names(rdatas[0]!));
@@ -345,6 +359,7 @@ function commonSize(texts: Texts, at: number, newAt: number): number {
   const { before, after, equal } = texts;
   const size = Math.min(before.octets.length - at, after.length - newAt);
   let equalSize = 0;
+  // Compare whole blocks until one differs, and then that block octet by octet.
   for (; equalSize < size; equalSize += BLOCK_SIZE) {
     const block = Math.min(BLOCK_SIZE, size - equalSize);
     if (!equal(before.octets, at + equalSize, after, newAt + equalSize, block)) break;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the records of a zone that do not fit into answers, and warns of them. Records by which an
- * RRset exceeds one TCP message stay in the zone for transfers (src/serving/table/overflow.ts), if
- * their type allows it. Types by which a name exceeds NODE_TYPES_MAX are removed.
+ * Finds the records of a zone that do not fit into answers, and warns of them. There are two
+ * limits. If an RRset exceeds one TCP message, answers leave out its excess records. These stay in
+ * the zone for transfers (src/serving/table/overflow.ts), unless their type is in REMOVED_TYPES or
+ * they are too large even alone. If a name has more than NODE_TYPES_MAX types, the highest are
+ * removed.
  *
  * Other servers load such zones, and one RRset that is too large must not take all other names out
  * of service. Signatures are counted for each type that they cover, as they are stored. The
@@ -53,8 +55,9 @@ export interface FittingZone {
 }
 
 /**
- * Returns the zone without the records that have to be removed. `make` allocates its memory, for a
- * zone that threads share.
+ * Returns the zone without the records that have to be removed. `owners` are the steered names, at
+ * which a policy answers some types. `make` allocates the memory of the result, for a zone that
+ * threads share.
  */
 export function fitZone(
   zone: ZoneValue,
@@ -71,6 +74,7 @@ export function fitZone(
   // Steering adds to the types of a name.
   const steered = indexSteered(owners);
   const { typesOf } = createSteeredTypes(steered);
+  // The most types that are steered at any one name.
   const steeredTypesMax = steered.kinds.reduce(
     (most, kind) => Math.max(most, typesOfKind(kind).length),
     0,
@@ -98,6 +102,10 @@ interface FitJob extends FaultList {
   readonly left: Set<number>;
 }
 
+/**
+ * Applies both limits to one owner. Its RRsets are ranges `[from, to)` of `index.order`, by
+ * ascending type. RRSIG does not count as a type.
+ */
 function fitOwner(job: FitJob, owner: number, steeredAt: SteeredTypes["typesOf"]): void {
   const { zone, index, left: removed } = job;
   const end = index.start[owner + 1]!;
@@ -130,6 +138,7 @@ function findRRsetEnd({ zone, index }: FitJob, from: number, end: number): numbe
   const keyOf = (i: number): number => {
     const record = index.order[i]!;
     const type = recordType(zone, record);
+    // Adding 0x10000 keeps the key of a signature apart from every type number.
     return type === Type.RRSIG ? 0x10000 + coveredType(zone, record) : type;
   };
   const key = keyOf(from);
@@ -149,6 +158,8 @@ export function recordsBeyond(zone: ZoneValue, records: Uint32Array, ownerSize: 
   const totalSize = records.reduce((sum, record) => sum + sizeOf(record), 0);
   if (totalSize <= rrsetSizeMax(ownerSize)) return beyond;
 
+  // A truncated RRset gets a little less room than a whole one, so that every EDNS option fits
+  // beside it.
   let room = cutRRsetSize(ownerSize);
   for (const record of records) {
     if (sizeOf(record) <= room) room -= sizeOf(record);
@@ -157,6 +168,9 @@ export function recordsBeyond(zone: ZoneValue, records: Uint32Array, ownerSize: 
   return beyond;
 }
 
+/**
+ * Warns of the excess records of one RRset, and removes those that cannot be kept for transfers.
+ */
 function fitRRset(job: FitJob, from: number, to: number, ownerSize: number): void {
   const { zone, index, left: removed } = job;
   const beyond = recordsBeyond(zone, index.order.subarray(from, to), ownerSize);

@@ -52,7 +52,10 @@ export function parseRange(text: string): Range | null {
   return range.first <= range.last && range.step >= 1 ? range : null;
 }
 
-/** Formats a number as in ip6.arpa: hexadecimal digits in reverse order, separated by dots. */
+/**
+ * Formats a number as in ip6.arpa: hexadecimal digits in reverse order, separated by dots. It is
+ * padded to `width` characters, dots included: 0x1a is `a.1`, and with width 7 `a.1.0.0`.
+ */
 function formatNibbles(value: number, width: number, upper: boolean): string {
   let text = "";
   let remaining = value;
@@ -133,6 +136,8 @@ export function expandTemplate(template: string, iterator: number): string | nul
 /** Executes the $GENERATE whose tokens the tokeniser holds. */
 export function runGenerateDirective(state: ScanState, tokeniser: Tokeniser): void {
   const { list } = tokeniser;
+  // The words are `$GENERATE`, the range, the owner, optional TTL and class, the type and the data.
+  // The number passed to `addFault` is the word at which the fault is shown.
   const words: string[] = [];
   for (let i = 0; i < list.count; i += 1) words.push(tokenText(list, i));
 
@@ -202,7 +207,10 @@ export function runGenerateDirective(state: ScanState, tokeniser: Tokeniser): vo
   }
 }
 
-/** Scans the text of one generated record as if it were at `line`. */
+/**
+ * Scans the text of one generated record as if it were at `line`. Returns false unless the text is
+ * exactly one valid record.
+ */
 function scanGeneratedRecord(
   state: ScanState,
   tokeniser: Tokeniser,
@@ -211,6 +219,7 @@ function scanGeneratedRecord(
 ): boolean {
   const octets = new TextEncoder().encode(text);
   restartTokeniser(tokeniser, line);
+  // `true` means that no more text follows.
   if (nextEntry(tokeniser, octets, octets.length, true) !== Entry.READY) return false;
   if (tokeniser.at !== octets.length || tokeniser.list.count === 0) return false;
   return scanRecord(state, tokeniser, line);

@@ -11,6 +11,7 @@ import { rdataRow, validRdata } from "../protocol/rdata.ts";
 import { createSink, reserve, type Sink } from "../protocol/sink.ts";
 import { receivedRecordToLine } from "./master.ts";
 
+/** One record: owner, TTL, type and RDATA. */
 type Received = Parameters<typeof receivedRecordToLine>[0];
 
 export interface LineWriter {
@@ -43,6 +44,7 @@ const IS_PLAIN = Uint8Array.from({ length: 256 }, (_, octet) =>
 
 /** `onPiece` gets whole lines, in a buffer that is reused afterwards. */
 export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWriter {
+  // A sink is a growing buffer that is filled up to `at`. Its origin, here the root, is not used.
   const sink = createSink(new Uint8Array(1));
   let flushed = 0;
   const flush = (): void => {
@@ -64,6 +66,8 @@ export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWrit
     size: () => flushed + sink.at,
     write(record) {
       const { owner, ttl, type, rdata } = record;
+      // The codecs of the type's fields. Private and unknown types, and invalid RDATA, go the slow
+      // way through a string.
       const fields = isPrivateType(type) ? undefined : rdataRow(type)?.fields;
       const isValid = validRdata(type, rdata);
       if (fields === undefined || !isValid) putText(sink, receivedRecordToLine(record));
@@ -97,6 +101,8 @@ function putFields(sink: Sink, fields: readonly Field[], rdata: Uint8Array): voi
     offset += size;
   }
 
+  // The newline replaces the space after the last field. If no field had text, there is no such
+  // space.
   if (sink.at === start) sink.at += 1;
   sink.octets[sink.at - 1] = NEWLINE;
 }
@@ -123,6 +129,8 @@ function putName(sink: Sink, name: Uint8Array, from: number): void {
   reserve(sink, FIELD_ROOM);
   const { octets } = sink;
   let { at } = sink;
+  // Copy the labels in the hope that none needs an escape. If one does, `sink.at` is not advanced,
+  // and the copy is overwritten.
   let isPlain = name[from] === 0 ? 0 : 1;
   for (let i = from; name[i]! > 0; ) {
     const end = i + name[i]!;
@@ -149,5 +157,6 @@ function putAddress(sink: Sink, rdata: Uint8Array, from: number): void {
     octets[at++] = ZERO + (value % 10);
     octets[at++] = DOT;
   }
+  // Drop the last dot.
   sink.at = at - 1;
 }

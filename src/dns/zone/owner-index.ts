@@ -53,7 +53,10 @@ export interface ZoneIndexData {
   readonly order: Uint32Array;
   /** Record numbers that were dropped because a copy was kept. */
   readonly duplicates: readonly number[];
-  /** SLOT_WORDS words per slot, a power of two of them: owner id + 1 or zero; hash. */
+  /**
+   * The hash table. It has a power of two of slots, each of two words: the owner id + 1 (zero if
+   * the slot is empty), and the owner's hash.
+   */
   readonly slots: Uint32Array;
 }
 
@@ -86,6 +89,7 @@ export function indexZone(
 ): ZoneIndex {
   const count = zone.recordCount;
   let slotCount = 16;
+  // The table is at most two thirds full, so every search ends at an empty slot.
   while (slotCount < count * 1.5) slotCount *= 2;
   const allocateWords = (length: number): Uint32Array =>
     make === null ? scratchWords(length) : new Uint32Array(make(length * 4), 0, length);
@@ -99,6 +103,7 @@ export function indexZone(
     ownerCount: 0,
   };
 
+  // The owner id of each record.
   const ownerOf = scratchWords(count);
   for (let from = 0; from < count; from += BATCH_RECORDS) {
     enterRecords(draft, ownerOf, from, Math.min(count, from + BATCH_RECORDS));
@@ -154,9 +159,11 @@ function findSlot(
 ): number {
   const { slots, ownerAt, ownerSize } = data;
   const mask = slots.length - 1;
+  // Linear probing. `<< 1` turns a slot number into the position of its first word.
   for (let slot = (mixHash(hash) << 1) & mask; ; slot = (slot + SLOT_WORDS) & mask) {
     const id = slots[slot]! - 1;
     if (id < 0) return slot;
+    // XOR compares the 32 bits, whether or not a hash is signed.
     if ((slots[slot + 1]! ^ hash) !== 0 || ownerSize[id] !== size) continue;
     const other = ownerAt[id]!;
     let i = 0;
@@ -165,6 +172,7 @@ function findSlot(
   }
 }
 
+/** The owner hashes of the current batch of records. */
 const batchHash = new Int32Array(BATCH_RECORDS);
 
 /** Keeps the prefetching reads of `enterRecords` from being optimised away. */
@@ -191,6 +199,7 @@ function enterRecords(draft: Draft, ownerOf: Uint32Array, from: number, to: numb
 
   for (let record = from; record < to; record += 1) {
     const at = recordOwnerAt(zone, record);
+    // A record that shares its owner's octets with the previous one needs no lookup.
     if (record > 0 && at === recordOwnerAt(zone, record - 1)) {
       ownerOf[record] = ownerOf[record - 1]!;
       continue;
@@ -220,6 +229,7 @@ function groupRecords(
   order: Uint32Array,
 ): { start: Uint32Array; order: Uint32Array; duplicates: number[] } {
   const count = zone.recordCount;
+  // Count the records of each owner, sum the counts into start positions, and place each record.
   for (let i = 0; i < count; i += 1) start[ownerOf[i]! + 1]! += 1;
   for (let i = 0; i < ownerCount; i += 1) start[i + 1]! += start[i]!;
   const next = start.slice(0, ownerCount);
@@ -230,6 +240,9 @@ function groupRecords(
   }
 
   const duplicates: number[] = [];
+  // Sort each owner's records, and close the gaps that duplicates leave. `[from, to)` is the
+  // owner's old range, and `kept` the next position to write. Of equal records the one with the
+  // lowest TTL is first, and stays (I3).
   let kept = 0;
   let from = 0;
   for (let owner = 0; owner < ownerCount; owner += 1) {

@@ -4,9 +4,9 @@
  * writes their text. So the first compilation need not scan that text.
  *
  * Invariants
- *   R1  A value has the records and lines that the scanner reads from the text, and the scanner has no
- *       finding there. So findings have one source: a zone with invalid RDATA, or with a record outside
- *       of it, gets no value.
+ *   R1  The value equals what the zone file scanner would read from the text, line numbers
+ *       included. A text in which the scanner would find a fault (invalid RDATA, or a record
+ *       outside of the zone) gets no value and is scanned. So all findings come from the scanner.
  */
 import { Class } from "../protocol/iana.ts";
 import { isSubdomainAt } from "../protocol/names.ts";
@@ -28,17 +28,20 @@ export interface ReceivedValue {
   /** In shared memory. */
   readonly zone: ZoneValue;
   /**
-   * Some records, with the text offsets of their lines. `checkpointsOf` turns them into
-   * checkpoints, which would be much slower to send between threads.
+   * A mark is a record with the text offset of its line. There is one about every PIECE_SIZE
+   * octets. `checkpointsOf` turns marks into checkpoints: offsets with the scanner's state, from
+   * which an edit of the text can be scanned. Those would be much slower to send between threads.
    */
   readonly marks: readonly { readonly record: number; readonly at: number }[];
 }
 
 export interface Collector {
   readonly apex: Uint8Array;
+  /** The owners and RDATA. */
   octets: Uint8Array;
   /** Used part of `octets`. */
   size: number;
+  /** RECORD_WORDS words for each record, with offsets into `octets`. */
   records: Uint32Array;
   recordCount: number;
   readonly marks: { readonly record: number; readonly at: number }[];
@@ -48,7 +51,8 @@ export interface Collector {
 
 /**
  * Buffers of at least this size are shared memory. The garbage collector does not count that, so
- * small zones must not use it.
+ * smaller ones are ordinary memory while they grow, and `collectedValue` copies them once at the
+ * end.
  */
 const SHARED_SIZE_MIN = 1024 * 1024;
 /**
@@ -83,6 +87,7 @@ export function collectReceivedRecord(
   records[at + RECORD_SIZE_TYPE] = (owner.length << 16) | type;
   records[at + RECORD_TTL] = ttl;
   records[at + RECORD_RDATA] = putOctets(collector, rdata);
+  // The high half of this word is the file index, which is 0.
   records[at + RECORD_FILE_RDATA_SIZE] = rdata.length;
   records[at + RECORD_LINE] = recordCount + 1;
   collector.recordCount += 1;
@@ -100,6 +105,7 @@ export function markRecord(collector: Collector, textAt: number): void {
 function putOwner(collector: Collector, owner: Uint8Array): number {
   const { octets, records } = collector;
   const previousRecordAt = (collector.recordCount - 1) * RECORD_WORDS;
+  // The previous owner can be shared only if there is one, and it has the same size and octets.
   if (previousRecordAt < 0 || records[previousRecordAt + RECORD_SIZE_TYPE]! >>> 16 !== owner.length)
     return putOctets(collector, owner);
 

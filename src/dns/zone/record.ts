@@ -2,9 +2,10 @@
 /**
  * Converts the tokens of one entry to one record: the scanner's hot path.
  *
- * Owner and RDATA are written directly into the pool, numbers into the record words. Strings and
- * objects are made only to describe a fault. TTL and class may be in either order before the type,
- * and missing values are taken from the lines before.
+ * An entry is a line of a zone file, or several in parentheses. Owner and RDATA are written
+ * directly into the pool (`state.sink`, which holds the octets of all records), numbers into the
+ * record words. Strings and objects are made only to describe a fault. TTL and class may be in
+ * either order before the type, and missing values are taken from the lines before.
  *
  * RFC 1035 §5.1 defines the format. A missing TTL is that of $TTL (RFC 2308 §4), or else the last
  * written one (RFC 1035). An SOA without either uses its MINIMUM, which then stays the default, as
@@ -49,7 +50,10 @@ import {
 export function scanRecord(state: ScanState, tokeniser: Tokeniser, line: number): boolean {
   const list = tokeniser.list;
   let index = 0;
+  // A line that begins with a blank inherits the previous owner. `ownerAt` is negative if there is
+  // none, or if it has been reported as invalid or outside the zone.
   if (!tokeniser.blank) {
+    // A record outside the zone is left out, but does not count as a failure.
     if (!readOwner(state, tokeniser)) return state.ownerAt === OWNER_OUTSIDE;
     index = 1;
   } else if (state.ownerAt < 0) {
@@ -74,6 +78,7 @@ export function scanRecord(state: ScanState, tokeniser: Tokeniser, line: number)
       return false;
     }
     const start = list.start[index]!;
+    // A token that begins with a digit (0x30 is `0`) is the TTL.
     const firstDigit = list.octets[start]! - 0x30;
     if (firstDigit >= 0 && firstDigit <= 9 && ttl < 0) {
       ttl = tokenTtl(list, index);
@@ -81,6 +86,8 @@ export function scanRecord(state: ScanState, tokeniser: Tokeniser, line: number)
       addFault(state, tokeniser, "ZONE_TTL", index, `${tokenText(list, index)} is not a TTL`);
       return false;
     }
+    // The number of a type, or that of a class with CLASS_FLAG set; negative for neither. Class 1
+    // is IN.
     const code = mnemonicCode(list.octets, start, list.end[index]!);
     if (code >= CLASS_FLAG && !classSeen) {
       classSeen = true;
@@ -197,6 +204,8 @@ function readOwner(state: ScanState, tokeniser: Tokeniser): boolean {
   }
 
   lowerInPlace(sink.octets, sink.at, size);
+  // A name without a final dot (0x2e) gets the origin appended, so it is in the zone if the origin
+  // is.
   const isRelativeInZone = state.originInside && list.octets[end - 1] !== 0x2e;
   if (!isRelativeInZone && !isSubdomainAt(sink.octets, sink.at, size, state.apex)) {
     state.ownerAt = OWNER_OUTSIDE;
@@ -245,6 +254,7 @@ function resolveTtl(
   }
 
   if (type !== Type.SOA) return -1;
+  // MINIMUM is the last four octets of the SOA.
   state.ttlDefault = get32(state.sink.octets, state.sink.start + rdataSize - 4);
   warnOfGuessedTtl(
     state,
@@ -275,6 +285,8 @@ function appendRecord(
   size: number,
   line: number,
 ): boolean {
+  // Stop at the limit on records or on size. `mayGrow` checks the size limit, and otherwise raises
+  // `sizeAllowed`.
   if (
     state.recordCount >= state.recordsMax ||
     (estimateSizeWith(state, 1) > state.sizeAllowed && !mayGrow(state))

@@ -30,7 +30,7 @@ export function recordType(zone: ZoneValue, record: number): number {
   return zone.records[record * RECORD_WORDS + RECORD_SIZE_TYPE]! & 0xffff;
 }
 
-/** The TTL in force, in seconds: one above 2^31 - 1 means zero (RFC 2181 §8). */
+/** The TTL in force, in seconds. Any TTL above 2^31 - 1 counts as zero (RFC 2181 §8). */
 export function recordTtl(zone: ZoneValue, record: number): number {
   const ttl = zone.records[record * RECORD_WORDS + RECORD_TTL]!;
   return ttl > TTL_MAX ? 0 : ttl;
@@ -98,7 +98,9 @@ export function coveredBy({ type, rdatas }: RRset): number {
   return type === Type.RRSIG ? get16(rdatas[0]!, 0) : type;
 }
 
-/** Canonical order: by owner (RFC 4034 §6.1), then by type. */
+/**
+ * Canonical order: by owner (RFC 4034 §6.1), then by type, and RRSIGs by the type that they cover.
+ */
 export function compareRRsets(a: RRset, b: RRset): number {
   return (
     compareNames(a.owner, b.owner) ||
@@ -151,6 +153,7 @@ export function zoneOfRRsets(apex: Uint8Array, rrsets: Iterable<RRset>, file = "
     }
     for (const rdata of rdatas) {
       const sizeType = ((owner.length << 16) | type) >>> 0;
+      // The six words of a record (value.ts). File index and line are 0.
       words.push(ownerAt, sizeType, ttl, put(rdata), rdata.length, 0);
     }
   }

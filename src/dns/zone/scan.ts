@@ -96,6 +96,7 @@ export function createScanner(options: ScanOptions): Scanner {
 
   const scan = (octets: Uint8Array, end: number, final: boolean): void => {
     if (atStart) {
+      // Wait for three octets, the size of a byte order mark.
       if (end < 3 && !final) return;
       skipByteOrderMark(tokeniser, octets, end);
       atStart = false;
@@ -108,6 +109,9 @@ export function createScanner(options: ScanOptions): Scanner {
       if (state.stopped) return;
 
       pushedSize += chunk.length;
+      // The piece can be scanned where it is, unless an incomplete entry is waiting, or the file
+      // begins with too few octets to recognise a byte order mark. Otherwise it is added to
+      // `pending`, which is scanned.
       const scansInPlace = pendingSize === 0 && (!atStart || chunk.length >= 3);
       if (!scansInPlace) append(chunk);
       const octets = scansInPlace ? chunk : pending;
@@ -151,6 +155,10 @@ function skipByteOrderMark(tokeniser: Tokeniser, octets: Uint8Array, end: number
   tokeniser.start = 3;
 }
 
+/**
+ * Scans entries until the text up to `end` runs out, or a limit stops the scan. `final` means that
+ * no text follows.
+ */
 function scanEntries(
   state: ScanState,
   tokeniser: Tokeniser,
@@ -160,6 +168,7 @@ function scanEntries(
 ): void {
   while (!state.stopped) {
     const status = nextEntry(tokeniser, octets, end, final);
+    // The size of the entry, or of its part so far if it is incomplete (MORE).
     if ((status === Entry.MORE ? end : tokeniser.at) - tokeniser.start > ENTRY_SIZE_MAX) {
       addFaultAt(state, "ZONE_TOKENS", tokeniser.startLine, 1, TOO_LONG);
       state.stopped = true;
@@ -177,6 +186,7 @@ function scanEntries(
 
 function scanEntry(state: ScanState, tokeniser: Tokeniser): void {
   const { list } = tokeniser;
+  // A directive begins with an unquoted `$` in the first column.
   const startsWithDollar = list.octets[list.start[0]!] === 0x24;
   if (startsWithDollar && !tokeniser.blank && (list.flags[0]! & TOKEN_QUOTED) === 0)
     runDirective(state, tokeniser, scanFile);
@@ -194,6 +204,7 @@ const TOO_LONG = "the entry that begins here is too long";
 
 function reportBrokenEntry(state: ScanState, tokeniser: Tokeniser, status: Entry): void {
   const { line, column } = placeInEntry(tokeniser, tokeniser.errorAt);
+  // A hint on the probable mistake, to append to the message.
   const cause = explainLikelyCause(tokeniser.list);
   switch (status) {
     case Entry.UNBALANCED_CLOSE:

@@ -3,8 +3,9 @@
  * Rules for the records of a signed zone: signatures belong to the RRsets that they cover, and
  * NSEC3 owners are not names of the zone.
  *
- * The table stores these parts of a zone value separately. They are distinguished only here, for
- * the builder and for the checks.
+ * The table stores signatures and NSEC3 records apart from the other records. The table builder and
+ * the checks both use this file to pick them out. `index.order` lists the records by owner and
+ * type, so an RRset is a range of it.
  *
  * RFC 4034 §3 RRSIG, §4 NSEC; RFC 5155 §4 NSEC3PARAM, §7.1 which chain is in force.
  */
@@ -49,6 +50,7 @@ export function signaturesFrom(
     i < end &&
     recordType(zone, order[i]!) === Type.RRSIG &&
     coveredType(zone, order[i]!) < typeLimit;
+  // Skip the signatures of lower types, and then take those of `type` itself.
   let from = at;
   while (coversTypeBelow(from, type)) from += 1;
   let to = from;
@@ -88,8 +90,11 @@ export function findDenialForm(zone: ZoneValue, index: ZoneIndex): DenialForm | 
   if (apex < 0) return null;
 
   const param = findRRset(zone, index, apex, Type.NSEC3PARAM);
+  // Without an NSEC3PARAM both are -1, and the loop is skipped.
   const end = param < 0 ? -1 : rrsetEnd(zone, index, apex, param);
   for (let i = param; i < end; i += 1) {
+    // The RDATA is algorithm, flags, iterations (two octets), the length of the salt, and the salt.
+    // That of NSEC3 begins in the same way.
     const rdata = recordRdata(zone, index.order[i]!);
     // An NSEC3PARAM with any flag set must be ignored (RFC 5155 §4.1.2).
     if (rdata[0] !== ALGORITHM_SHA1 || rdata[1] !== 0) continue;
@@ -128,7 +133,10 @@ export function isOfChain(rdata: Uint8Array, { iterations, salt }: DenialForm): 
   return salt.every((octet, i) => octet === rdata[5 + i]);
 }
 
-/** The owner of the NSEC3 of a hash: its label in front of the apex (RFC 5155 §3). */
+/**
+ * The owner of the NSEC3 for the hash at `octets[at]`: the hash as a label in front of the apex
+ * (RFC 5155 §3).
+ */
 export function ownerOfHash(octets: Uint8Array, at: number, apex: Uint8Array): Uint8Array {
   const owner = new Uint8Array(HASH_LABEL_SIZE + apex.length);
   putHashLabel(owner, 0, octets, at);

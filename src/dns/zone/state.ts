@@ -39,6 +39,7 @@ export interface ScanContext {
   readonly ttlLast: number | null;
   /** Owner of the record before, lower case; null if there was none. */
   readonly owner: Uint8Array | null;
+  /** The class number; 1 is IN. */
   readonly class: number;
 }
 
@@ -89,7 +90,10 @@ export const OWNER_OUTSIDE = -3;
 export interface ScanState extends FaultList {
   readonly options: ScanOptions;
   readonly apex: Uint8Array;
-  /** The pool; its `origin` is the origin in force. */
+  /**
+   * The pool: the growing buffer with the names and RDATA of all records. Its `origin` is the
+   * origin in force.
+   */
   readonly sink: Sink;
   /** The origin is at or below the apex, so relative owners need no check. */
   originInside: boolean;
@@ -102,6 +106,7 @@ export interface ScanState extends FaultList {
   ownerAt: number;
   ownerSize: number;
   class: number;
+  /** RECORD_WORDS words for each record (value.ts). */
   records: Uint32Array;
   recordCount: number;
   readonly recordsMax: number;
@@ -123,8 +128,13 @@ export interface ScanState extends FaultList {
  * reading them.
  */
 const SPARE_SIZE = 256 * 1024;
+/** The shared buffer; null while a scan has borrowed it, and before the first scan. */
 let spare: Uint8Array | null = null;
 
+/**
+ * Returns the first buffer for a text of `hint` octets: the shared one for a small text, and a new
+ * one for a large text.
+ */
 function borrowOctets(hint: number): Uint8Array {
   if (hint > SPARE_SIZE / 4) return new Uint8Array(128 * 1024 + hint);
   const octets = spare ?? new Uint8Array(SPARE_SIZE);
@@ -138,6 +148,7 @@ function borrowOctets(hint: number): Uint8Array {
  */
 export function takeOctets({ sink, options }: ScanState): Uint8Array {
   const octets = sink.octets.subarray(0, sink.at);
+  // The shared buffer is recognised by its size.
   if (options.memory !== undefined || sink.octets.length !== SPARE_SIZE) return octets;
   spare = sink.octets;
   return octets.slice();
@@ -162,6 +173,7 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
     ownerAt: OWNER_NONE,
     ownerSize: 0,
     class: context?.class ?? 1,
+    /** Begin with room for one record per 32 octets of text. */
     records: memory?.records ?? scratchWords(RECORD_WORDS * (16 + (hint >>> 5))),
     recordCount: 0,
     recordsMax: Math.min(options.recordsMax ?? RECORDS_MAX, RECORDS_MAX),
@@ -174,6 +186,7 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
     stopped: false,
   };
 
+  // Put the inherited owner into the pool, as if a record before had written it.
   if (context?.owner) {
     sink.octets.set(context.owner, 0);
     sink.at = context.owner.length;
@@ -194,7 +207,10 @@ export function estimateSizeWith(state: ScanState, more: number): number {
 /** Octets between two calls of `onGrowth`. */
 const GROWTH_STEP = 2 * 1024 * 1024;
 
-/** Whether there is room for one more record. */
+/**
+ * Whether there is room for one more record. If so, it also reports the growth, and raises
+ * `sizeAllowed` so that the next call comes GROWTH_STEP octets later.
+ */
 export function mayGrow(state: ScanState): boolean {
   const size = estimateSizeWith(state, 1);
   if (size > state.sizeMax) return false;
@@ -263,6 +279,7 @@ export function addFault(
   else if (list.count > 0) offset = list.end[list.count - 1]!;
 
   const { line, column } = placeInEntry(tokeniser, offset);
+  // An error gets a hint on the probable mistake, if there is one.
   const cause = faults[key].severity === "error" ? explainLikelyCause(list) : "";
   addFaultAt(state, key, line, column, `${detail}${cause}`);
 }

@@ -39,15 +39,18 @@ export type Steered = SteeredIndex | readonly SteeredOwner[];
 export type WriteOwner = (octets: Uint8Array, at: number) => number;
 
 /**
- * Builds an index. `fill` must add exactly `count` different owners, of at most `size` octets
- * together.
+ * Builds an index. `fill` must call `add` for exactly `count` different owners, of at most `size`
+ * octets together. Owners share an entry of `kinds` if they pass the same array. `make` allocates
+ * the memory.
  */
 export function buildSteeredIndex(
   { count, size }: { readonly count: number; readonly size: number },
   fill: (add: (write: WriteOwner, kind: SteeredKind) => void) => void,
   make: MakeBuffer = (length) => new ArrayBuffer(length),
 ): SteeredIndex {
+  // A power of two that keeps the table at most two thirds full.
   const slotCount = 2 ** Math.ceil(Math.log2(count * 1.5 + 1));
+  // One buffer holds four arrays of 32-bit words, and then the names.
   const buffer = make((3 * count + 1 + slotCount) * 4 + size);
   const starts = new Uint32Array(buffer, 0, count + 1);
   const hashes = new Int32Array(buffer, starts.byteLength, count);
@@ -98,6 +101,8 @@ export function withSteered(
 ): SteeredIndex {
   const addedIndex = indexSteered(rows);
   const owners: [Uint8Array, SteeredKind][] = [];
+  // First the old owners that get no new row, unchanged. Then the owners with new rows, each with
+  // its old rows in front.
   for (const source of [index, addedIndex]) {
     for (let owner = 0; owner < source.count; owner += 1) {
       const name = steeredName(source, owner);

@@ -7,8 +7,9 @@
  *
  *   key of the owner │ 0 │ type │ RDATA
  *
- * In the key, each label from the right ends with 0, and the octets 0 and 1 are escaped. No label begins with 0,
- * so the records of a name come before those of its children.
+ * In the key of an owner the labels go from right to left, and each ends with 0. The octets 0 and 1
+ * are escaped as `1 1` and `1 2`. So `www.example.org.` is `org 0 example 0 www 0`. No label begins
+ * with 0, so the records of a name come before those of its children.
  */
 import { compareOctets, sameOctets } from "../../base/common/octets.ts";
 import { Type } from "../protocol/iana.ts";
@@ -54,6 +55,7 @@ export function verifyZonemd(zone: ZoneValue, createHash: CreateHash): string | 
   });
   if (zonemds.length === 0) return "the zone has no ZONEMD";
 
+  // The RDATA begins with the serial (four octets), the scheme and the hash algorithm.
   const supported = zonemds.filter(
     (rdata) => rdata[4] === SCHEME_SIMPLE && rdata[5]! in HASH_NAMES,
   );
@@ -82,6 +84,7 @@ export function digestZone(
   hash: ReturnType<CreateHash>,
 ): Uint8Array {
   const { keys, owners, rows, count } = collectRecords(apex, listRecords);
+  // The size of a record's sort key, which ends where that of the next record begins.
   const sizeOf = (i: number): number => rows[(i + 1) * ROW_SIZE]! - rows[i * ROW_SIZE]!;
   const compare = (a: number, b: number): number =>
     compareOctets(keys, rows[a * ROW_SIZE]!, sizeOf(a), keys, rows[b * ROW_SIZE]!, sizeOf(b));
@@ -94,11 +97,13 @@ export function digestZone(
   };
   chunk.at = 0;
   for (const [position, i] of order.entries()) {
+    // A duplicate is hashed only once.
     if (position > 0 && compare(order[position - 1]!, i) === 0) continue;
 
     const row = i * ROW_SIZE;
     const [typeAt, ownerAt, ttl] = [rows[row + 1]!, rows[row + 2]!, rows[row + 3]!];
     const rdata = keys.subarray(typeAt + 2, rows[row + ROW_SIZE]);
+    // The record in wire form: owner, type, class IN (`0, 1`), TTL, RDLENGTH and RDATA.
     append(chunk, owners.subarray(ownerAt, ownerAt + nameSize(owners, ownerAt, owners.length)));
     append(chunk, [keys[typeAt]!, keys[typeAt + 1]!, 0, 1]);
     append(chunk, [ttl >>> 24, ttl >>> 16, ttl >>> 8, ttl, rdata.length >> 8, rdata.length]);
@@ -109,9 +114,16 @@ export function digestZone(
   return hash.digest();
 }
 
-/** For each record: the offsets of its key and of its type in `keys`, that of its owner in `owners`, and its TTL. */
+/**
+ * The numbers in `rows` for each record: the offsets of its sort key and of its type in `keys`, the
+ * offset of its owner in `owners`, and its TTL.
+ */
 const ROW_SIZE = 4;
 
+/**
+ * Writes the sort key (owner, type and RDATA) of each record into `keys`, and its owner as it is
+ * into `owners`. `rows` says where they are.
+ */
 function collectRecords(apex: Uint8Array, listRecords: (add: AddRecord) => void) {
   const [keys, owners] = [createSink(apex), createSink(apex)];
   const rows: number[] = [];
@@ -130,6 +142,7 @@ function collectRecords(apex: Uint8Array, listRecords: (add: AddRecord) => void)
   });
 
   const count = rows.length / ROW_SIZE;
+  // One more offset marks the end of the last key.
   rows.push(keys.at);
   return { keys: keys.octets, owners: owners.octets, rows, count };
 }
