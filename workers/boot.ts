@@ -36,11 +36,13 @@ import type {
 import { currentRoot } from "../src/serving/table/publish.ts";
 
 export interface Reader {
+  /** What the main thread gave this thread. `data.reader` is its number. */
   readonly data: ReaderData;
   readonly memory: Memory;
   readonly answerer: Answerer;
   /** The native kernel, if any. It is available here even if `answerer` is wrapped for sampling. */
   readonly kernel: Answerer["native"];
+  /** This thread's statistics, in shared memory. */
   readonly counters: Float64Array;
 }
 
@@ -103,6 +105,7 @@ function waitForData(): Promise<ReaderData> {
   const port = parentPort!;
   return new Promise((resolve, reject) => {
     const onMessage = (message: ReaderData | ReadOrder): void => {
+      // A `ReadOrder` asks for the saved table in a folder. Any other message is the data.
       if ("folder" in message) {
         readSavedTable(message).then((reply) => port.postMessage(reply), reject);
         return;
@@ -136,6 +139,8 @@ export async function openSockets<T>(
     readonly sockets: readonly OpenSocket[];
   }>,
 ): Promise<T> {
+  // `isRelief` means that this thread takes over from another process. A root of 0 means that no
+  // table is published yet.
   const waitsForTable = data.isRelief === true && currentRoot(memory.control) === 0;
   if (waitsForTable) {
     parentPort?.postMessage(earlyReady());
@@ -171,6 +176,7 @@ export function countTurn(reader: Reader): void {
 }
 
 export function isStopRequested(reader: Reader): boolean {
+  // `>> 2` turns an offset in octets into the index of a 32-bit word.
   return Atomics.load(reader.memory.control, CONTROL_BLOCK_STOP >> 2) !== 0;
 }
 

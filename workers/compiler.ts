@@ -62,6 +62,8 @@ giveWayToReaders();
 function giveWayToReaders(): void {
   if (data === null) return;
   const { control } = data;
+  // A root other than 0 means that a table is published. Without a control block there is nothing
+  // to wait for.
   if (control === null || currentRoot(new Int32Array(control)) !== 0)
     lowerThreadPriority(NICE_COMPILE);
 }
@@ -102,6 +104,7 @@ const REPORT_COUNT_MAX = 16;
  * a job and a message cost more than a hundred records.
  */
 export function zones({ jobs, port, link }: ZoneBatch): void {
+  // An empty list shows the caller that the job has begun.
   port.postMessage([]);
   let totalSize = 0;
   const results: ZoneResult[] = [];
@@ -122,6 +125,7 @@ export function zones({ jobs, port, link }: ZoneBatch): void {
     throw error;
   } finally {
     report();
+    // `link` leads to a thread that helps with large zones, if there is one.
     if (link !== null) finishAndClose(link, dismissHelper);
     port.close();
     giveWayToReaders();
@@ -143,6 +147,8 @@ export function rows(job: RowsJob): RowEdit | null {
   if (!edit?.built) return edit;
 
   const { parts, at } = edit.built.shards;
+  // The last offset in `at` is the total size of the shards, the pieces in which the table stores a
+  // zone.
   if (at.at(-1)! >= COLLECT_SIZE_MIN) collectGarbage();
   return markTransferred(
     edit,
@@ -226,8 +232,9 @@ export async function replacedRows(job: ReplacedRowsJob): Promise<ReplacedRows> 
 export function nothing(): void {}
 
 /**
- * Compiles the first job and removes it from the list. This is a separate function so that no
- * variable holds the result, or the records of a received zone, when garbage is collected.
+ * Compiles the first job, removes it from the list, and returns the size of its result. `onSlow` is
+ * called if the zone will take long. This is a separate function so that no variable holds the
+ * result, or the records of a received zone, when garbage is collected.
  */
 function compileNext(
   jobs: ZoneJob[],
@@ -237,6 +244,7 @@ function compileNext(
 ): number {
   const job = jobs.shift()!;
   const result = isOtherProgram ? refuseZone(job) : compileZone(job, link, onSlow);
+  // Leave the steered names out of the result, since the caller has them.
   results.push(withSteered(result, []));
   return estimateWrittenSize(result.built);
 }
@@ -269,6 +277,7 @@ function listTransferBuffers({ built, source }: ZoneResult): ArrayBuffer[] {
 /** Compiles a map. */
 export function map(job: MapJob): MapResult {
   if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
+  // `keeps` saves the last good version of the map's lists, as a server must.
   const result = compileMap({ ...job, keeps: true });
   if ((result.built?.octets.length ?? 0) >= COLLECT_SIZE_MIN) collectGarbage();
   return markTransferred(result, result.built === null ? [] : [result.built.octets.buffer]);

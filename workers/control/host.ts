@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Creates and connects the parts of the control thread that all services use: configuration, loop,
- * watcher, saver, and the channel to the transfer thread.
+ * watcher, saver, and the channel to the transfer thread. The "table" is the shared memory from
+ * which queries are answered; its root is 0 until one is published. The "desired state" is what the
+ * files, the store (changes made over the API) and catalog zones ask for. The "loop" compiles that
+ * state and publishes it as a table. A "service" is the part of a feature that runs in this thread.
  *
  * `openHost` creates the sources of the desired state, then the loop, then the services. Earlier parts reach later
  * ones through functions such as `host()`, which they must not call before those exist. Each new desired state, from
@@ -89,10 +92,13 @@ import { listOrders } from "../../src/steering/rules/orders.ts";
 
 /** The host, and the parts of it that only the thread itself uses. */
 export interface ControlHost extends Host {
+  /** The watcher of the configuration and zone files. */
   readonly files: ChangedFiles;
+  /** Saves the table to disk, for the next start. */
   readonly saver: ReturnType<typeof createSaver>;
   /** A table was in force when the thread started. */
   readonly servesSaved: boolean;
+  /** Resolves as soon as a table is in force. */
   readonly firstTable: Promise<void>;
   /** Applies the configuration again if its catalogs list other zones. */
   readonly checkCatalogs: () => void;
@@ -118,6 +124,7 @@ export function openHost(
   const services = createServices();
   const { transitions, earlierPoints, sinceStart } = openTransitions(data, log, services);
   const servesSaved = currentRoot(memory.control) !== 0;
+  // Converts a time on the clock of `now` to a calendar time.
   const timeText = (instant: number) => new Date(Date.now() - now() + instant).toISOString();
 
   const parts = openSources(
@@ -160,10 +167,13 @@ function openSources(
     () => host().store.reader,
   );
 
+  // The composer adds the zones that are not in the configuration files to the desired state.
   const composer = createComposer();
   composer.use("zones of the API", { extend: storedZones.extend, read: storedZones.take });
   composer.use("members of catalogs", { extend: catalogs.extend });
 
+  // A server that joins a cluster goes on serving its own table until the cluster has merged its
+  // data. That needs a table.
   const canHold = (): boolean => Boolean(data.node.cluster) && currentRoot(memory.control) !== 0;
   const joining = createJoining({ stateFolder, now, canHold });
   const review = createEditReview(
@@ -244,7 +254,11 @@ function openStoredZones(host: () => Host, log: Log, stateFolder: string): Store
   });
 }
 
-/** The ring of transitions, with those of the last run. The log and the services get each new one. */
+/**
+ * Opens the ring of recent transitions (changes of state), with those of the last run. The log and
+ * the services get each new one. `sinceStart` lists those of this run, for the services that were
+ * not yet open then.
+ */
 function openTransitions(data: ControlData, log: Log, services: Services) {
   const { transitions: earlier, start, points } = readHistory(data, log);
   const write = createTransitionLog(log);
@@ -285,6 +299,8 @@ function openTransfer(
 ) {
   const keyring = createKeyring((text) => log.warn(text));
   const wants = createTransferWantedCache();
+  // What the transfer thread has to know: the desired state, the secrets of the keys, the resolvers
+  // and the orders for the POPs.
   const findWanted = () => {
     const orders = listOrders(desired().pops, loop().followedStates());
     return wants(desired(), keyring.read(desired().keys), state.loaded.node.resolvers, orders);
@@ -312,6 +328,7 @@ function openLoop(host: WithSources) {
     host.store.reader,
   );
   const onSaved = (): Promise<void> => knownZones.save(loop);
+  // The steering rules are saved with each table, so that it can fail over right after a start.
   const rules = createRulesKeeper(() => loop.core, stateFolder);
   const onSaving = rules.take;
   const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved, onSaving });
@@ -366,6 +383,7 @@ function resumeSteering(host: ControlHost, knownHealth: KnownHealth | null): () 
     : null;
   if (saved !== null) {
     const { state } = saved;
+    // When each endpoint will leave service by its schedule.
     const ends = listPlannedEnds(state, Date.now(), now());
     loop.feed({
       ...restored(),
@@ -376,9 +394,12 @@ function resumeSteering(host: ControlHost, knownHealth: KnownHealth | null): () 
       change: "structure",
       saved,
     });
+    // The loop has the restored state now, so the first configuration has nothing to add.
     return () => ({});
   }
 
+  // No saved rules fit. Try the states that the first configuration offers, to take over the plans
+  // of the saved table.
   return () => {
     const states = servesSaved
       ? listCandidateStates(configuration.desired(), stateFolder, data.configFile)
@@ -387,7 +408,10 @@ function resumeSteering(host: ControlHost, knownHealth: KnownHealth | null): () 
   };
 }
 
-/** Returns the function that brings a configuration into force. */
+/**
+ * Returns the function that brings a configuration into force. Its argument `keep` saves the
+ * configuration, and returns it packed for a restart of this thread, or null if it is unchanged.
+ */
 function createApply(
   host: ControlHost,
   rules: RulesKeeper,
@@ -412,6 +436,8 @@ function createApply(
     removeFormerCopies(desired, state, (apex) => zones.get(apex)?.phase === "loaded");
     host.review.configured(loaded, state, host.configuration.state.faults);
 
+    // The fields named `...InForce` describe the table that is served now. Only the first
+    // configuration carries the restored state.
     loop.feed({
       kind: "configured",
       now: now(),
@@ -436,6 +462,8 @@ function createApply(
 
     transfer.configured();
     services.configured(loaded, state);
+    // The saved files of secondary zones that were removed or reset. The transfer thread must
+    // forget them.
     const forgotten = [...catalogs.handedOn(), ...host.storedZones.handedOn()];
     if (forgotten.length > 0) transfer.forget(forgotten);
     files.configured();
@@ -445,6 +473,7 @@ function createApply(
 /** The serial of a zone that has data in the table. */
 function findServedSerial(image: TableImage, apex: string): number | undefined {
   const name = image.zoneCount === 0 ? null : nameFromText(apex);
+  // A reference to the zone's header in the table; 0 if the zone is not there.
   const zone = name === null ? 0 : findHeaderRef(image, name);
   const { views } = image;
   return zone !== 0 && hasData(views, zone) ? headerWord(views, zone, ZONE_SERIAL) : undefined;
@@ -459,6 +488,8 @@ async function reloadAndConfirm(host: ControlHost): Promise<ReloadResult> {
   host.post({ kind: "reload" });
   const result = await host.reloadFiles();
 
+  // Read the catalogs, so that the confirmation covers their latest changes. The second check
+  // applies what was confirmed.
   host.checkCatalogs();
   host.catalogs.confirm();
   if (result.ok) host.services.confirmed();

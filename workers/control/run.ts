@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the control thread: its start, ticks, commands and stop. host.ts connects its parts, and the
- * features add theirs as services (src/reconciler/service-host/service.ts).
+ * Runs the control thread: its start, ticks (periodic work), commands and stop. It compiles the
+ * configuration into the table, the shared memory from which queries are answered. host.ts connects
+ * its parts, and the features add theirs as services (src/reconciler/service-host/service.ts). The
+ * "plans" decide which endpoints get traffic. The failover thread writes them once they are "handed
+ * over", and this thread until then.
  *
  * A restart of this thread costs no query: it finds the table in memory and continues from it. It
  * compiles the configuration again, and equal segments keep their places.
@@ -72,6 +75,7 @@ export async function runControl(
 
   failover.setProber(data.prober);
   const { takeCommands, handedOver } = deferCommands(host, onCommand);
+  // The failover thread has been requested, but has not started yet.
   if (failover.isAwaited())
     await Promise.race([handedOver, pause(HANDOVER_MS_MAX, null, { ref: false })]);
 
@@ -82,6 +86,7 @@ export async function runControl(
   }
 
   beginCompiling(host);
+  // The main thread may now connect the transfer thread, although this one is not ready yet.
   post({ kind: "takes-transfers" });
   await Promise.race([host.firstTable, pause(API_AFTER_MS)]);
 
@@ -126,7 +131,8 @@ function beginCompiling({ data, files, configuration, saver }: ControlHost): voi
   // From here on no change of a file is missed.
   files.configured();
   configuration.begin();
-  // Until a save succeeds, status and metrics show what is wrong with the state folder.
+  // `isClaimed` is false if the state folder could not be written at the start. Until a save
+  // succeeds, status and metrics show what is wrong with it.
   if (!data.isClaimed) saver.soon();
 }
 
@@ -168,6 +174,8 @@ function deferCommands({ transfer, loop: { failover } }: Host, onCommand: OnComm
 
 function tick(host: ControlHost): void {
   const { configuration, loop, services, store, checkCatalogs, now } = host;
+  // A server that joins a cluster holds back the cluster's files and store until its own data is
+  // merged. `release` returns true once, when that hold ends.
   if (host.joining.release()) {
     // The cluster's files and rows are taken in one turn, so that no table has only one of them.
     void reloadAll(host);
@@ -175,6 +183,7 @@ function tick(host: ControlHost): void {
   }
 
   configuration.checkPeriods();
+  // After the handover the failover thread has its own timer for the plans.
   loop.feed({ kind: loop.failover.isHandedOver() ? "publication-tick" : "tick", now: now() });
   services.tick();
   host.review.tick();

@@ -2,7 +2,8 @@
 /**
  * Sets up a new connection that Node.js serves: reads the PROXY header of a load balancer, checks
  * the client's limits, performs the TLS handshake, and passes the stream on to plain DNS, HTTP/1.1
- * or HTTP/2. A listener's "role" names its transport, and whether it expects a PROXY header.
+ * or HTTP/2. A listener's "role" names its transport, and whether it expects a PROXY header. The
+ * "native pump" is the addon's C++ loop, which serves connections without Node.js where it can.
  */
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -38,7 +39,10 @@ export interface Acceptors {
    * Node.js.
    */
   isForPump(role: StreamRole): boolean;
-  /** Reads the certificate again; null if nothing has changed. */
+  /**
+   * Reads the certificate again, and takes new keys for session tickets. Returns null if there is
+   * no TLS, or if the same certificate was read without a problem.
+   */
   reloadTls(ticketKeys: Uint8Array): TlsReport | null;
 }
 
@@ -66,11 +70,13 @@ export function createAcceptors(
     http1(connection, stream);
   };
 
+  // Performs the TLS handshake, and then calls `onSecure`.
   const secure = (connection: Connection, onSecure: typeof serveSecure): void => {
     const protocols = connection.transport === TRANSPORT_TLS ? DOT_PROTOCOLS : HTTPS_PROTOCOLS;
     tls?.secure(connection, protocols, (stream) => onSecure(connection, stream));
   };
 
+  // Serves a connection after its handshake, by its transport and the protocol that ALPN chose.
   const serveSecure = (connection: Connection, stream: TLSSocket): void => {
     if (connection.transport === TRANSPORT_HTTPS) context.count(COUNTER_HTTPS_ACCEPTED);
     if (connection.transport === TRANSPORT_TLS) serveFrames(context, connection, stream);
@@ -83,7 +89,8 @@ export function createAcceptors(
     else secure(connection, serveSecure);
   };
 
-  // HAProxy sends its header before the handshake, dnsdist after it.
+  // The PROXY header may come before the TLS handshake (HAProxy) or after it, inside TLS (dnsdist).
+  // The first octet shows which.
   const serveProxied = (connection: Connection): void =>
     peekFirstOctet(connection.socket, (firstOctet) => {
       if (connection.transport === TRANSPORT_TCP || firstOctet !== TLS_HANDSHAKE) {
@@ -137,6 +144,7 @@ function admitDirect(
   transport: number,
   serve: (connection: Connection) => void,
 ): void {
+  // The time from `begin` to `end` is charged to the client. `may` checks that it has time left.
   const since = time.begin();
   const client = new Uint8Array(16);
   const family = writeAddress(socket.remoteAddress ?? "", client, 0);

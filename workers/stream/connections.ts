@@ -13,7 +13,9 @@
  * answers and then its FIN, and discards input until the client closes. An earlier close would make
  * the system reset it at the next input, and drop the answers that it has not delivered.
  *
- * The limits also hold for the connections in the native pump, which count together with these.
+ * The limits also hold for the connections in the native pump (the addon's C++ loop), which count
+ * together with these. A "slow" request is one that the transfer thread answers, such as a zone
+ * transfer.
  *
  * Invariants
  *   V1  A connection is counted once from `open` until it is closed, for its client from
@@ -47,6 +49,7 @@ import type { TcpLimits } from "../../src/runtime/dataplane/threads.ts";
 import type { Asker } from "./answer.ts";
 
 export interface Connection extends Asker {
+  /** The client's address in 16 octets. It is all zeros until the client is known. */
   client: Uint8Array;
   family: number;
   port: number;
@@ -74,15 +77,26 @@ export interface Connection extends Asker {
   bornAt: number;
   /** It counts towards its client's limit. */
   counted: boolean;
+  /** False once the connection is no longer tracked. */
   open: boolean;
 }
 
 interface TrackedConnection extends Connection {
+  /**
+   * Its place in the list of connections by last use. `behind` is the next more recently used one.
+   */
   byUse: Place<TrackedConnection>;
+  /** The time at which it was retired. */
   closingAt: number;
-  /** The octets that the client has acknowledged, as of the last check. */
+  /**
+   * The octets that the client had acknowledged at the last check for a stall; NaN before the
+   * first. A change shows that the client is reading.
+   */
   acknowledged: number;
-  /** Octets that had been written when the client last had all of them. */
+  /**
+   * The octets that had been written when the client was last seen to have received everything.
+   * Until much more is written, the send queue need not be checked.
+   */
   delivered: number;
 }
 
@@ -158,7 +172,9 @@ export interface ConnectionParts {
   readonly count: (counter: number) => void;
   /** A clock in milliseconds that never goes back. */
   readonly now: () => number;
+  /** Counts the connections of each client and its network, over all threads. */
   readonly admission: Admission;
+  /** Looks up how many written octets a client has not acknowledged. */
   readonly sendQueues: SendQueues;
   readonly pump: StreamPump | null;
   readonly onTransferReset: (connection: Connection, reason: string) => void;
@@ -174,6 +190,7 @@ export function createConnections(parts: ConnectionParts): Connections {
   const byUse = createOrder<TrackedConnection>();
   const state: State = { ...parts, all: new Set(), byUse, isDraining: false };
   const { all, limits, count, pump } = state;
+  // A twentieth of the longer timeout, but from 10 ms to POLL_MS_MAX.
   const pollMs = Math.min(POLL_MS_MAX, Math.max(10, limits.idleMs / 20, limits.totalMs / 20));
   const timer = setInterval(() => expireConnections(state), pollMs);
   timer.unref();
@@ -201,6 +218,7 @@ export function createConnections(parts: ConnectionParts): Connections {
       return waitUntilEmpty(state, ms);
     },
     async close(ms) {
+      // With an age limit of 0, the pump closes its idle connections and hands over those in use.
       pump?.sweep(0);
       pump?.close();
       for (const connection of all) retire(state, connection);
@@ -214,6 +232,10 @@ export function createConnections(parts: ConnectionParts): Connections {
 const countInThread = ({ all, pump }: State): number => all.size + (pump?.size() ?? 0);
 /** Includes the connections of the other threads. */
 const countInServer = (state: State): number => countInThread(state) + state.admission.elsewhere();
+/**
+ * "Work" is a slow request under way, or an unsent answer. "Slow work" is a slow request, or a
+ * transfer that the client has not fully received.
+ */
 const hasWork = ({ inFlight, unsent }: Connection): boolean => inFlight > 0 || unsent() > 0;
 const hasSlowWork = ({ inFlight, transfer }: Connection): boolean =>
   inFlight > 0 || transfer !== null;
@@ -298,6 +320,7 @@ function makeRoom(state: State): boolean {
   if (!pumpHasConnections && idlest === null) return false;
 
   count(COUNTER_TCP_EVICTED);
+  // Close the idlest of the pump or the idlest here, whichever has been idle longer.
   if (pumpHasConnections && (idlest === null || pump.idleMs() > now() - idlest.usedAt))
     pump.closeIdlest();
   else end(state, idlest!);
@@ -323,6 +346,7 @@ function idleMs(state: State): number {
   if (isDraining) return Math.min(DRAINED_IDLE_MS, limits.idleMs);
 
   const usedShare = countInServer(state) / limits.connectionsMax;
+  // The slope 1.8 takes the factor from 1 at a share of 0.5 to 0.1 at a share of 1.
   const factor = usedShare <= 0.5 ? 1 : Math.max(0.1, 1 - (usedShare - 0.5) * 1.8);
   return Math.ceil(limits.idleMs * factor);
 }
@@ -346,8 +370,13 @@ function expireInPump(state: State): void {
   }
 }
 
-/** Checks the connections that were not used recently, the idlest first. */
+/**
+ * Checks the connections that were not used recently, the idlest first. One whose client has not
+ * received everything may be stalled. Any other may be idle.
+ */
 function expireQuiet(state: State, checkedAt: number): void {
+  // A connection whose stream has ended is closed after LINGER_MS, so the check must begin that
+  // early.
   const quietSince = checkedAt - Math.min(LINGER_MS, idleMs(state));
   const quiet = [...state.all].filter(({ usedAt }) => usedAt <= quietSince);
   const queueOf = state.sendQueues();
@@ -357,6 +386,7 @@ function expireQuiet(state: State, checkedAt: number): void {
     const mayHaveQueuedOctets =
       connection.unsent() > 0 || socket.bytesWritten - delivered > RECEIVE_OCTETS_MIN;
     const queued = mayHaveQueuedOctets ? queueOf(socket) : 0;
+    // The send queue cannot be read just now. A later round checks this connection.
     if (queued === null) continue;
     if (queued > 0 || connection.unsent() > 0) expireStalled(state, connection, queued);
     else expireIdle(state, connection);
@@ -407,6 +437,8 @@ function expireIdle(state: State, connection: TrackedConnection): void {
   }
 
   connection.transfer = null;
+  // If our side has ended, the client has had its time to close. Otherwise the idle timeout
+  // applies.
   const hasEnded = connection.stream.writableEnded;
   if (!hasEnded && state.now() - connection.usedAt < idleMs(state)) return;
   if (!hasEnded && !connection.isClosing) state.count(COUNTER_TCP_TIMED_OUT);
@@ -421,7 +453,10 @@ function retire(state: State, connection: TrackedConnection): void {
   else connection.wrapUp();
 }
 
-/** An idle connection is closed; one with work is cut off. */
+/**
+ * Ends a connection at once. An idle one is closed, and one with work is reset. `reason` is for the
+ * log, if that aborts a transfer.
+ */
 function end(state: State, connection: TrackedConnection, reason = ""): void {
   const { socket, stream } = connection;
   untrack(state, connection);

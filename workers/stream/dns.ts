@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Serves DNS over one TCP or TLS stream (RFC 7766): reads pipelined, length-prefixed queries and
- * sends the answers. "Slow" requests, such as transfers, go to the transfer thread. Their answers
- * may come later and out of order, but each is sent as a whole.
+ * Serves DNS over one TCP or TLS stream (RFC 7766): reads pipelined, length-prefixed queries
+ * ("frames") and sends the answers. "Slow" requests, such as transfers, go to the transfer thread;
+ * `connection.inFlight` counts them. Their answers may come later and out of order, but each is
+ * sent as a whole. The "native pump" is the addon's C++ loop, which may have served the stream so
+ * far.
  *
  * Reading stops while the client has too many unread answers, or too many slow requests are
  * running. The client then waits, and its idle time runs. So a connection holds at most one chunk
@@ -66,15 +68,20 @@ export function serveFrames(
 ): void {
   const { answerer, connections, time, count, answered } = context;
   const framer = createFramer();
+  // Input that was read but not processed, for lack of room or of processor time.
   let backlog: Uint8Array | null = null;
+  // The answers to the current chunk, which are written together.
   let replies: Buffer[] = [];
   let replyOctets = 0;
+  // No more input is taken, because it was malformed or the client was dismissed.
   let hasInputEnded = false;
   /** The client is over its processor time, but has a transfer under way. */
   let isHeld = false;
 
   const hasRoom = (): boolean => !isFull(context, connection, replyOctets);
 
+  // Answers one query, and returns whether the next may be taken. A slow request is refused if the
+  // transfer thread does not accept it.
   const onFrame = (octets: Uint8Array, at: number, size: number): boolean => {
     let reply = answerer.answer(connection, octets, at, size);
     if (answerer.isSlow()) {
@@ -101,6 +108,8 @@ export function serveFrames(
 
     const since = time.begin();
     answerer.begin();
+    // The number of octets processed, which is less than the chunk if room ran out; -1 if a frame
+    // is malformed.
     const consumed = pushChunk(framer, chunk, onFrame);
     answerer.end();
 
@@ -121,7 +130,11 @@ export function serveFrames(
     time.end(connection, since);
   };
 
-  /** Resumes reading when there is room again, and ends the stream after the last answer. */
+  /**
+   * Called whenever room may have become free. It first processes the backlog, unless that is held
+   * until a transfer ends. With no backlog left, it reads on, or, if the input is over, ends the
+   * stream after the last slow answer.
+   */
   const resume = (): void => {
     if (!stream.writable) return;
     if (backlog !== null && hasRoom() && !(isHeld && connection.inFlight > 0)) {
@@ -132,6 +145,8 @@ export function serveFrames(
 
     if (backlog !== null) return;
     const isOver = hasInputEnded || stream.readableEnded || connection.isClosing;
+    // After `end`, further input is read and discarded, so that the system does not reset the
+    // connection.
     if (isOver && connection.inFlight === 0) stream.end().resume();
     else if (!isOver && hasRoom()) stream.resume();
   };
@@ -193,6 +208,7 @@ function handOver(
   };
   const onClose = (): void => slow.gone(id);
 
+  // Undefined on plain TCP.
   const version = (stream as Partial<TLSSocket>).getProtocol?.();
   const oldTls = version !== undefined && version !== "TLSv1.3";
   const question = answerer.question();
@@ -202,6 +218,10 @@ function handOver(
   const id = slow.ask(
     { ...question, oldTls, certificate: readClientCertificate(stream) },
     {
+      /**
+       * `written` must be called when the reply has been passed on. An empty reply has nothing to
+       * send.
+       */
       reply: (octets, last, written) => {
         if (last) finishRequest();
         else connection.transfer = questionStart;
@@ -219,6 +239,7 @@ function handOver(
         });
         time.end(connection, since);
       },
+      /** The transfer thread has ended, or did not start in time. */
       lost: () => {
         finishRequest();
         // Half of a transfer must not look like a whole one.
@@ -229,6 +250,7 @@ function handOver(
     },
   );
 
+  // The id 0 means that too many requests are pending, or that the link is closed.
   if (id === 0) return false;
   connection.inFlight += 1;
   connections.touch(connection);

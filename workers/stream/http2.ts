@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Serves DNS over HTTPS by HTTP/2. `resumeHttp2` continues a connection that the native pump has
- * handed over, whose frames the addon still handles. `serveHttp2` uses Node.js; its twin with the
- * same limits is native/src/stream/http2.cc.
+ * Serves DNS over HTTPS by HTTP/2. `resumeHttp2` continues a connection that the native pump (the
+ * addon's C++ loop) has handed over, whose frames the addon still handles. `serveHttp2` uses
+ * Node.js; its twin with the same limits is native/src/stream/http2.cc. A "slow" request is one
+ * that the transfer thread answers.
  *
  * A request waits while its connection has too many unread answers or slow requests. Reading goes
  * on meanwhile, because the client's window updates arrive on the same connection.
@@ -47,6 +48,7 @@ export function resumeHttp2(
   stream: SessionStream,
   isSlow: boolean,
 ): () => void {
+  // Guards `answerPending` against calling itself: each response that it sends calls it again.
   let isTaking = false;
   const senderFor = (id: number) => (reply: Reply) => {
     const fields = Object.entries({ ":status": reply.status, ...reply.headers });
@@ -59,6 +61,8 @@ export function resumeHttp2(
     while (!isFull(context, connection)) {
       const request = stream.takeRequest();
       if (request === null) return true;
+      // The kind "body" means that the query is in the request's body. Such a request is answered
+      // only if it comes with that body.
       const head = readHttpsQueryHead(request, path);
       const parsed = head.kind === "body" && request.body ? readHttpsQueryBody(request.body) : head;
       if (parsed.kind !== "body")
@@ -71,7 +75,8 @@ export function resumeHttp2(
     if (isTaking || !stream.writable) return;
     isTaking = true;
     let isDone = false;
-    // The responses to the requests of one chunk are sent together.
+    // The responses to the requests of one chunk are sent together. Sending may make room, so this
+    // repeats until no request is left or the connection stays full.
     do {
       isDone = takeRequests();
       stream.flush();
@@ -111,7 +116,12 @@ export function serveHttp2(
   inner.on("data", closeAtEnd);
 }
 
+/**
+ * Returns the handler for the requests of one connection. It counts the octets of unanswered
+ * requests and of unsent responses, and makes requests wait while the connection is full.
+ */
 function createRequestHandler(context: DnsContext, path: string, connection: Connection) {
+  // For each complete request that waits for room, the function that answers it.
   const waiting = new Set<() => void>();
   let requestOctets = 0;
   let replyOctets = 0;
@@ -145,6 +155,8 @@ function createRequestHandler(context: DnsContext, path: string, connection: Con
 
   return (stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void => {
     let heldOctets = 0;
+    // Counts a part of the request towards the connection's limit, and cancels the request above
+    // it.
     const hold = ({ length }: { readonly length: number }): void => {
       heldOctets += length;
       requestOctets += length;
@@ -205,6 +217,7 @@ function splitIntoRecords(stream: Duplex): Duplex {
     read: () => void stream.resume(),
     writev: (writes, done) => write(Buffer.concat(writes.map(({ chunk }) => chunk)), done),
   });
+  // Pass the input on, and pause while `inner` is full.
   stream.on("data", (chunk) => inner.writable && !inner.push(chunk) && stream.pause());
   stream.once("close", () => inner.destroy());
   return inner.once("finish", endAfterWrites).once("close", endAfterWrites);
@@ -216,6 +229,7 @@ function splitIntoRecords(stream: Duplex): Duplex {
  */
 function firstResponseEnd(frames: Buffer): number {
   for (let offset = 0; offset + FRAME_HEAD_SIZE <= frames.length; ) {
+    // A frame begins with its length (three octets), its type and its flags.
     const isLast = frames[offset + 3] === FRAME_DATA && (frames[offset + 4]! & END_STREAM) !== 0;
     offset += FRAME_HEAD_SIZE + frames.readUIntBE(offset, 3);
     if (isLast) return offset;

@@ -32,7 +32,8 @@ export interface Reply {
 
 /**
  * Calls `onComplete` once: at once if the request needs no body, and else when the body has arrived
- * or is too large.
+ * or is too large. An `HttpHead` is a DNS "message", a request that is "refused" with a status, or
+ * "body" if the message is still to come.
  */
 export function awaitRequestBody(
   request: Readable,
@@ -101,6 +102,8 @@ function replyTo(
   const answer = answerer.answer(connection, head.octets, 0, head.octets.length);
   answerer.end();
 
+  // A "slow" message needs the transfer thread. An answer is copied, because its buffer is reused.
+  // A message that gets no answer is a bad request.
   if (answerer.isSlow()) replyToSlow(context, connection, send);
   else if (answer !== null) send(buildDnsReply(Buffer.from(answer)));
   else {
@@ -147,6 +150,7 @@ function handOver(
     },
     lost: () => finish(UNAVAILABLE),
   });
+  // The id 0 means that the request was not accepted.
   if (id !== 0) connection.inFlight += 1;
   return id !== 0;
 }
@@ -155,5 +159,6 @@ function handOver(
 function isQuery(octets: Uint8Array): boolean {
   const typeAt = HEADER_SIZE + nameSize(octets, HEADER_SIZE, octets.length);
   const type = (octets[typeAt]! << 8) | octets[typeAt + 1]!;
+  // 0x78 masks the opcode, and 0 is QUERY.
   return (octets[2]! & 0x78) === 0 && type !== TYPE_AXFR && type !== TYPE_IXFR;
 }

@@ -3,12 +3,15 @@
  * Thread stream-M: DNS over TCP (RFC 7766), TLS (RFC 7858) and HTTPS (RFC 8484), also behind load
  * balancers that send the address of the client.
  *
- * Every message goes through the same kernel as a datagram; only the size limit differs.
+ * Every message goes through the same kernel (the code that answers a query) as a datagram; only
+ * the size limit differs. The "slow path" is the transfer thread, for requests such as transfers
+ * and UPDATE.
  *
  *   accept ─► connections: within limits? ─► (PROXY header) ─► (TLS) ─► frames or HTTP ─► kernel
  *                                                                            └─► slow path
  *
- * With the addon, connections begin in the native pump, and most of them never leave it (native.ts).
+ * With the addon, connections begin in the native pump, its C++ loop, and most of them never leave
+ * it (native.ts).
  */
 import { parentPort } from "node:worker_threads";
 import { addressText } from "../../src/base/common/address.ts";
@@ -44,6 +47,7 @@ import { openPump } from "./native.ts";
 const STOP_MS_MAX = 3000;
 
 guardThread("stream");
+/** This thread's own copy of the settings, into which it writes its current idle timeout. */
 let mirror: SettingsMirror | null = null;
 const reader = await bootReader(({ settings }) => {
   mirror = createSettingsMirror(settings);
@@ -68,6 +72,7 @@ collectAfterStart();
 function createContext(): DnsContext {
   const { counters, data, memory } = reader;
   const limits = data.tcp;
+  // Forget the connections that an earlier thread in this place had counted.
   clearAdmitted(data.admitted);
   const count = (counter: number): void => {
     counters[counter] = counters[counter]! + 1;
@@ -76,6 +81,7 @@ function createContext(): DnsContext {
     addDurations(counters, HISTOGRAM_ANSWER_TIME, performance.now() - since, answers);
 
   const slow = createSlowLink(SLOW_WAITING_MAX, askForTransfer);
+  // Clients that may transfer zones have a connection limit of their own.
   const secondaries = {
     networks: () => slow.secondaries,
     connectionsMax: limits.connectionsMax / 2,
@@ -99,6 +105,7 @@ function createContext(): DnsContext {
     count,
     pump,
     now: () => performance.now(),
+    /** The pump, if there is one, counts the connections of each client for the whole thread. */
     admission: pump ?? createAdmission(limits, data.admitted, secondaries),
     sendQueues: createSendQueues(loadNative().addon?.StreamPump.unacknowledged),
     onTransferReset,
@@ -107,6 +114,10 @@ function createContext(): DnsContext {
   return { answerer, connections, pump, slow, time, limits, count, answered };
 }
 
+/**
+ * Logs an aborted transfer. `transfer` is the start of its question, which begins with the zone's
+ * name.
+ */
 function onTransferReset({ client, family, transfer }: Connection, reason: string): void {
   if (!reader.data.logsWarnings) return;
   const zone = nameToText(transfer!.subarray(0, nameSize(transfer!, 0, transfer!.length)));
@@ -119,7 +130,10 @@ function reloadTls(ticketKeys: Uint8Array): void {
   if (report !== null) parentPort?.postMessage(report);
 }
 
-/** Takes no more connections. Those that are in use may go on for `ms`. */
+/**
+ * Takes no more connections. Those that are in use may go on for `ms`, and then get `finishMs` to
+ * read their last answers.
+ */
 async function drain(ms: number, finishMs: number): Promise<void> {
   listeners.close();
   await context.connections.drain(ms);

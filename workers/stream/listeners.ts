@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Opens the listening sockets of a stream thread, one for each role (TCP, TLS, HTTPS, PROXY) and
- * address. A socket is given to the native pump if that can serve it, and else served by Node.js.
+ * address. PROXY listeners are for load balancers, which send the client's address in a header. A
+ * socket is given to the native pump (the addon's C++ loop) if that can serve it, and else served
+ * by Node.js.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { READER_STATE_SERVING } from "../../src/base/layout/gen/enums.ts";
@@ -54,6 +56,7 @@ export function createListeners(
 
   /** Binds the same addresses and ports for TCP and for UDP. */
   const listenProxy = async (): Promise<readonly BoundAddress[]> => {
+    // The ports are held for both protocols until they are bound below.
     const { addresses, releaseUdp, releaseTcp } = await reservePorts(streams.listenProxy);
     const bound = await listenAll("proxy", addresses);
     const udpAddresses = addresses.map((address, i) => ({ ...address, port: bound[i]!.port }));
@@ -77,6 +80,10 @@ export function createListeners(
   };
 
   return {
+    /**
+     * While another process still answers, the expected addresses are reported first, and bound
+     * later.
+     */
     open: () => openSockets(reader, () => buildExpectedReport(tcp, streams), openAll),
     follow(listen, next) {
       acceptors.prepare(next);
@@ -112,6 +119,7 @@ async function openServer(
   acceptors: Acceptors,
   { pump }: DnsContext,
 ): Promise<HeldSocket> {
+  // A TLS or HTTPS address behind a load balancer is served as "proxy-tls" or "proxy-https".
   const servedRole =
     address.isProxied && role !== "tcp" && role !== "proxy" ? (`proxy-${role}` as const) : role;
   const server = await listen(address, (socket) => acceptors.accept(servedRole, socket));
@@ -123,6 +131,7 @@ async function openServer(
   const pumpDescriptor = isForPump
     ? pump.listen(listener.descriptor, STREAM_ROLES.indexOf(servedRole))
     : -1;
+  // A negative descriptor means that the pump does not serve this socket.
   if (pumpDescriptor < 0) return { ...listener, close: () => void server.close() };
   server.close();
   return { ...listener, descriptor: pumpDescriptor, close: () => pump!.unlisten(pumpDescriptor) };
@@ -148,6 +157,7 @@ async function openDatagrams(
 function listen(address: ListenAddress, accept: (socket: Socket) => void): Promise<Server> {
   const server = createServer({ allowHalfOpen: false, noDelay: true }, accept);
   const { host, port, family, descriptor } = address;
+  // With a descriptor the socket exists already, and is taken over.
   const options =
     descriptor === undefined
       ? { host, port, ipv6Only: family === 6, reusePort: true, backlog: BACKLOG }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Connects the native pump (the addon's C++ loop for TCP, TLS and HTTPS) to the stream thread. When
- * the pump hands a connection over, for example for a slow request, this file continues it in
- * JavaScript.
+ * the pump hands a connection over, for example for a slow request (one for the transfer thread),
+ * this file continues it in JavaScript. The "kernel" is the code that answers a query.
  */
 import { Socket } from "node:net";
 import {
@@ -35,7 +35,9 @@ export interface PumpParts {
   readonly answerer: StreamAnswerer;
   /** Renews the settings of the kernel. */
   readonly follow: () => void;
+  /** The connection limit of clients that may transfer zones. */
   readonly secondaries: SecondaryLimit;
+  /** These two are created after the pump, and so are reached through functions. */
   readonly context: () => DnsContext;
   readonly acceptors: () => Acceptors;
 }
@@ -47,6 +49,8 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
   if (addon === null || kernel === null) return null;
 
   const { slab } = parts.answerer;
+  // Answers the query that the pump has put into the slab, its one packet slot, from the table at
+  // `root`.
   const answerSampled = (root: number): void => {
     answerer.root = root;
     answerer.answer(slab, 0);
@@ -60,6 +64,10 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
       countTurn(reader);
     },
     follow: parts.follow,
+    /**
+     * An answerer that samples queries has no `native`. The pump must then call it through
+     * JavaScript, and not the kernel directly.
+     */
     ...(answerer.native === null && { answer: answerSampled }),
     isSecondary: (client, family, inUse) =>
       hasRoomAsSecondary(parts.secondaries, client, family, inUse),
@@ -69,10 +77,14 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
       const context = parts.context();
       const role = STREAM_ROLES[index]!;
       const asker = { client, family, port, transport: transportOf(role) };
+      // The client behind a load balancer is not known yet, and so is not counted towards its
+      // limit.
       const history = { ageMs, idleMs, counted: !role.startsWith("proxy") };
       const connection = context.connections.adopt(socket, asker, history);
 
       const handover = { unsent, unread, isSlow };
+      // Plain TCP goes on as it is. Direct TLS and HTTPS go on in the pump's TLS session. A
+      // connection from a load balancer starts again at its PROXY header.
       if (role === "tcp") serveFrames(context, connection, socket, handover);
       else if (history.counted)
         serveSession(parts, data.streams.httpsPath, connection, session, handover);
@@ -104,6 +116,7 @@ function serveSession(
   connection.stream = stream;
 
   let isSecure = stream.protocol !== "handshake";
+  // Does something only for HTTP/2, whose requests come from the addon and not as plain text.
   let takeRequests = (): void => {};
   const serve = (isFirstSlow: boolean): void => {
     if (stream.protocol === "h2") {
@@ -131,6 +144,7 @@ function serveSession(
     proceed(plain);
   });
 
+  // If the input ends during the handshake, end our side too. The handshake then counts as failed.
   stream.once("end", () => isSecure || stream.end());
   stream.once("close", () => isSecure || count(COUNTER_TLS_FAILED));
   stream.send(unsent);

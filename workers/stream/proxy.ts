@@ -96,8 +96,10 @@ export function consumeProxyHeader(
     }
 
     count(COUNTER_PROXY_ACCEPTED);
+    // A header that names no client leaves the load balancer as the client.
     const { octets, family, port } = header.client ?? { ...connection, octets: connection.client };
     if (!connections.identify(connection, octets, family, port)) return;
+    // The client has used up its processor time.
     if (!time.may(connection)) {
       connections.dismiss(connection);
       return;
@@ -120,6 +122,7 @@ export function listenProxyUdp(
   allow: readonly Prefix[],
   address: ListenAddress,
 ): Promise<UdpSocket> {
+  // The 0 keeps the system's buffer sizes.
   return bindUdpSocket(address, 0, (socket, message, from) =>
     onDatagram(context, allow, socket, message, from),
   );
@@ -132,6 +135,7 @@ function onDatagram(
   message: Uint8Array,
   from: RemoteInfo,
 ): void {
+  // Port 0 cannot be answered.
   if (from.port === 0 || !isAllowed(allow, from.address)) {
     count(from.port === 0 ? COUNTER_DROPPED_PORT : COUNTER_PROXY_REFUSED);
     return;
@@ -152,12 +156,15 @@ function onDatagram(
   const send = (octets: Uint8Array): void => {
     if (octets.length > 0) socket.send(octets, from.port, from.address, () => {});
   };
-  // A message larger than a slot is truncated, and the parser then finds it incomplete.
+  // A message larger than the answerer's buffer (its "slot") is truncated, and the parser then
+  // finds it incomplete.
   const size = Math.min(message.length - header.size, UDP_SIZE_MAX);
   const asker = { client, family, port, transport: TRANSPORT_UDP };
 
   answerer.begin();
   let answer = answerer.answer(asker, message, header.size, size);
+  // A "slow" request goes to the transfer thread, which replies later. The id 0 means that it was
+  // not accepted.
   if (answerer.isSlow()) {
     const requestId = slow.ask(answerer.question(), createDatagramAsker(send));
     answer = requestId === 0 ? answerer.refuse() : null;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Presents a TLS connection that has left the native pump as a Duplex stream of its plain text.
- * Node.js cannot take over the keys of a session, so the addon goes on encrypting, while JavaScript
- * reads and writes the socket.
+ * Presents a TLS connection that has left the native pump (the addon's C++ loop) as a Duplex stream
+ * of its plain text. Node.js cannot take over the keys of a session, so the addon goes on
+ * encrypting, while JavaScript reads and writes the socket. The addon's `open` decrypts, and its
+ * `seal` encrypts.
  *
  * Invariants
  *   E1  What the session gives is written to the socket at once, so records keep their order.
@@ -22,13 +23,16 @@ const NOTHING = new Uint8Array(0);
 type Done = (error?: Error | null) => void;
 
 export class SessionStream extends Duplex {
+  /** The addon's TLS sessions. `#session` is the number of this one. */
   readonly #sessions: Sessions;
   readonly #session: number;
   readonly #socket: Socket;
   readonly #queuedOctetsMax: number;
   /** Octets being sent that no writer of this stream waits for, such as HTTP/2 frames. */
   #queued = 0;
+  /** The reader of this stream has room for more plain text. */
   #wantsMore = true;
+  /** The input has ended. */
   #hasEnded = false;
 
   /** `socket` allows half-open connections. Reading stops beyond `queuedOctetsMax`. */
@@ -55,6 +59,7 @@ export class SessionStream extends Duplex {
     });
   }
 
+  /** The protocol that the session speaks; "handshake" until that is done. */
   get protocol(): (typeof PROTOCOLS)[number] {
     return PROTOCOLS[this.#sessions.protocol(this.#session)]!;
   }
@@ -83,6 +88,10 @@ export class SessionStream extends Duplex {
     this.flush();
   }
 
+  /**
+   * Sends what the session has to send of its own, such as handshake messages and HTTP/2 frames.
+   * Sealing no plain text returns just that.
+   */
   flush(): void {
     if (this.destroyed) return;
     this.send(this.#sessions.seal(this.#session, NOTHING));
@@ -102,15 +111,20 @@ export class SessionStream extends Duplex {
     this.#applyBackpressure();
   }
 
+  /** Returns the next HTTP/2 request, or null if none is waiting. */
   takeRequest(): Http2Request | null {
     return this.destroyed ? null : this.#sessions.takeRequest(this.#session);
   }
 
+  /** The id of the HTTP/2 request that was taken last. */
   lastTaken(): number {
     return this.#sessions.lastTaken(this.#session);
   }
 
-  /** Queues an HTTP/2 response, which the next `flush` sends. */
+  /**
+   * Queues an HTTP/2 response, which the next `flush` sends. In `fields` the names and values of
+   * the headers alternate.
+   */
   respond(id: number, fields: readonly string[], body: Uint8Array): void {
     if (!this.destroyed) this.#sessions.respond(this.#session, id, body, ...fields);
   }

@@ -15,13 +15,18 @@ import { type LoadedTls, loadTls, type TlsFiles, tls } from "../../src/runtime/n
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 
-/** The first part of the ticket keys is for Node.js, the rest for the addon. */
+/**
+ * The ticket keys encrypt session tickets. So many of their first octets are for Node.js, and the
+ * rest is for the addon.
+ */
 const NODE_KEYS_SIZE = 48;
 
 export interface Tls {
   /** The fingerprint of the certificate in force. */
   readonly fingerprint: string;
-  /** Whether the native pump has loaded the certificate too. */
+  /**
+   * Whether the native pump, the addon's C++ loop for connections, has loaded the certificate too.
+   */
   readonly isInPump: boolean;
   /**
    * Reads the files again. Returns null on success, or the reason why the previous certificate
@@ -36,6 +41,10 @@ export interface Tls {
   ): void;
 }
 
+/**
+ * `time` charges the processor time between `begin` and `end` to a client, and `time.may` checks
+ * that the client has time left.
+ */
 export type TlsContext = Pick<DnsContext, "count" | "time" | "connections" | "pump">;
 
 /**
@@ -83,6 +92,10 @@ export function createTls(
   };
 }
 
+/**
+ * Reads the files, and makes a TLS context with the ticket keys. A string result is the reason for
+ * a failure.
+ */
 function loadWithTickets(files: TlsFiles, keys: Uint8Array): LoadedTls | string {
   const loaded = loadTls(files);
   if (typeof loaded === "string") return loaded;
@@ -119,6 +132,7 @@ function awaitClientHello(
       return;
     }
 
+    // Put the ClientHello back, for TLS to read.
     socket.unshift(buffered);
     onHello();
   };
@@ -139,6 +153,7 @@ function handshake(
     secureContext,
     // HTTPS carries no transfers, and a browser would ask its user to choose a certificate.
     requestCert: options.ca !== undefined && connection.transport === TRANSPORT_TLS,
+    /** A client without a trusted certificate may still connect. */
     rejectUnauthorized: false,
     ALPNProtocols: [...protocols],
   });

@@ -5,9 +5,9 @@
  * such as zone transfers, NOTIFY and UPDATE.
  *
  * It is a separate thread because a transfer takes seconds and an answer microseconds, and because
- * its state (keys, journals, queues) must exist only once. It reads the table like the threads that
- * answer, but only this thread may stay in an old epoch for a while: replaced data is not
- * overwritten until it has computed the difference.
+ * its state (keys, journals, queues) must exist only once. It reads the table (the served zones, in
+ * shared memory) like the threads that answer. But only this thread may go on reading an old
+ * version for a while: replaced data is not overwritten until it has computed the difference.
  */
 import type { MessagePort } from "node:worker_threads";
 import { Breach } from "../../src/base/common/assert.ts";
@@ -55,9 +55,16 @@ const STOP_MS_MAX = 4000;
 
 interface Thread extends Handlers {
   readonly context: TransferContext;
+  /** The zones and keys that the control thread has configured. */
   readonly state: WantedState;
+  /** Counts the running requests, so that a stop can wait for them. */
   readonly work: Work;
+  /** This thread's pending requests to the control thread. */
   readonly questions: Questions;
+  /**
+   * The channels from the "readers": the threads that answer queries, and pass requests on to this
+   * one.
+   */
   readonly readers: Readers;
   /** Null while there is no control thread. */
   readonly link: { control: MessagePort | null };
@@ -75,6 +82,8 @@ export async function runTransfer(
   const { context, readers, link } = thread;
 
   await new Promise<void>((resolve) => {
+    // A plain stop ends the thread. A stop with `finishMs` is an upgrade: the thread winds down,
+    // and if it still has clients it reports "left" and goes on until the "drain" that follows.
     onCommand((command) => {
       if (command.kind === "control") connectControl(thread, command.port);
       else if (command.kind === "slow") readers.connect(command.name, command.port);
@@ -107,6 +116,8 @@ function createThread(data: TransferData): Thread {
   const backend = data.hasCluster
     ? createClusterBackend(data.stateFolder)
     : createLocalBackend(data.stateFolder, () => context.report({ kind: "store-changed" }));
+  // Two channels to the cluster thread, each false without a cluster. One passes an UPDATE from a
+  // follower to the cluster. The other reads another server's copy of a secondary zone.
   const passUpdate = data.hasCluster && openPassedUpdates(data.stateFolder, (job) => handle(job));
   const readCopy = async (question: CopyQuestion) => handlers.secondaries.readCopy(question);
   const copyLine = data.hasCluster && openLine(data.stateFolder, readCopy, COPY_LINE);
@@ -146,6 +157,7 @@ function createThread(data: TransferData): Thread {
 function connectControl(thread: Thread, port: MessagePort): void {
   const { context, link, questions, configured } = thread;
   link.control?.close();
+  // Requests to the previous control thread get no answer any more.
   questions.forsake();
   link.control = port;
 
@@ -162,6 +174,7 @@ function connectControl(thread: Thread, port: MessagePort): void {
 
 function handleOrder(thread: Thread, order: TransferOrder): void {
   const { context, questions, secondaries, versions, work } = thread;
+  // These are answers to this thread's own requests.
   if (order.kind === "checked" || order.kind === "basis" || order.kind === "served") {
     questions.answered(order);
     return;
@@ -173,6 +186,7 @@ function handleOrder(thread: Thread, order: TransferOrder): void {
     return;
   }
 
+  // The remaining orders are acknowledged with "seen". The last case is that a table was published.
   if (order.kind === "wanted" || order.kind === "wanted-zones")
     configure(thread, thread.state.apply(order));
   else if (order.kind === "forget") secondaries.forget(order.files);
@@ -191,6 +205,10 @@ function configure(thread: Thread, changes: WantedChanges): void {
   thread.configured.resolve();
 }
 
+/**
+ * Does what an operator asks for one zone: "flush" its updates, "report" its NOTIFYs and transfers,
+ * "refresh" or "retransfer" a secondary, or "notify" its secondaries.
+ */
 function actOnZone(thread: Thread, apex: string, action: TransferAction): void {
   const { context, updates, secondaries, versions, notifier, work } = thread;
   const flush = async (): Promise<void> =>
@@ -260,8 +278,8 @@ async function windDown(
 }
 
 /**
- * Logs an error of `work` and goes on, unless it is a breach. A restart would meet the same error,
- * and would end the transfers of all other zones.
+ * Logs an error of `work` and goes on, unless it is a breach (a failed assertion). A restart would
+ * meet the same error, and would end the transfers of all other zones.
  */
 function runGuarded(log: Log, work: () => void): void {
   try {

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The JavaScript UDP pump: receives queries with node:dgram, has the kernel answer them, and sends
- * the answers. It needs no native addon.
+ * The JavaScript UDP pump: receives queries with node:dgram, has the kernel (our code that answers
+ * a query) answer them, and sends the answers. It needs no native addon. A "slot" is the memory for
+ * one query and then its answer. The "root" names the current version of the table of zones, and a
+ * reader that is "offline" holds no version, so old ones can be freed.
  *
- * One socket per address with SO_REUSEPORT, so that the kernel spreads clients over the threads,
- * and an answer is sent from the address that was queried (RFC 2181 §4.1).
+ * There is one socket per address with SO_REUSEPORT, so that the operating system spreads clients
+ * over the threads, and an answer is sent from the address that was queried (RFC 2181 §4.1).
  *
  * Invariants
  *   G1  A turn consists of the datagrams that libuv delivers before it looks for other work. The
@@ -144,11 +146,13 @@ function createDatagramHandler(
 ): OnDatagram {
   const { answerer, counters, memory, data } = reader;
   const slab = tableViews(new ArrayBuffer(RING_SLOTS * UDP_SLOT_STRIDE));
+  // Keeps an occasional answered query as a sample of the traffic.
   const sample = createSampler(memory.overload, data.reader);
   let isInTurn = false;
   let nextSlot = 0;
   let freeSlots = RING_SLOTS / 2;
   let randomState = seed | 0;
+  // The clocks are read once in each turn.
   let unixSecs = 0;
   let nowMs = 0;
 
@@ -186,6 +190,8 @@ function createDatagramHandler(
     const slotAt = nextSlot * UDP_SLOT_STRIDE;
     nextSlot = (nextSlot + 1) & (RING_SLOTS - 1);
     putRequest(slab, slotAt, message, from);
+    // Mix the counter into a random number, with a multiplier of MurmurHash3. `>> 2` turns an
+    // offset in octets into the index of a 32-bit word.
     slab.i32[(slotAt + slot.PACKET_SLOT_RANDOM) >> 2] = Math.imul(
       randomState ^ (randomState >>> 15),
       0x85ebca6b,
@@ -195,6 +201,8 @@ function createDatagramHandler(
 
     let sizeOut = answerer.answer(slab, slotAt);
     sample(slab, slotAt);
+    // A "slow" request goes to the transfer thread, which replies later. If it is not accepted (id
+    // 0), it is refused here.
     if (slab.u8[slotAt + slot.PACKET_SLOT_VERDICT] === VERDICT_SLOW) {
       const send = (octets: Uint8Array): void => {
         if (sockets.includes(socket)) socket.send(octets, from.port, from.address, () => {});
@@ -203,6 +211,7 @@ function createDatagramHandler(
       sizeOut = answerer.refuseSlow(slab, slotAt);
     }
 
+    // The message follows the slot's header, whose size is PACKET_SLOT_SIZE.
     const start = slotAt + slot.PACKET_SLOT_SIZE;
     if (sizeOut === 0) return;
     socket.send(slab.u8, start, sizeOut, from.port, from.address);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The native UDP pump: receives and sends datagrams in batches through the addon. A "turn" is one
- * call into its loop.
+ * call into its loop. The "slab" is an array of slots, each for one query and then its answer. The
+ * "kernel" is our code that answers a query. A "slow" request is one for the transfer thread. A
+ * reader that is "offline" holds no version of the table of zones.
  *
  * The thread sleeps in native code and not in its event loop, which saves a system call for each
  * batch. But it must also receive messages from other threads. So a turn in native code is limited,
@@ -61,6 +63,7 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
   );
   if (data.udp.pin) pinToProcessor(native.addon, data.reader);
 
+  // Set only if queries are sampled and need the time at which their answers were sent.
   const { sent } = answerer;
   // Answers a batch if the addon cannot call the kernel directly.
   const answerSlots: AnswerSlots = (count, root, first) => {
@@ -68,6 +71,8 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
     sent?.(pump.sentAgo());
     answerer.root = root;
     answerer.answerBatch(slab, first * UDP_SLOT_STRIDE, UDP_SLOT_STRIDE, count);
+    // Set the slow requests aside for `handOver`. One that is still marked as slow did not fit
+    // there, and is refused.
     pump.keepSlow(first, count);
     for (let i = first; i < first + count; i += 1) {
       const slotAt = i * UDP_SLOT_STRIDE;
@@ -77,11 +82,15 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
   const answer = answerer.native ?? answerSlots;
   const handOver = createHandOver(reader, native.addon, pump, slab, slow);
 
+  // Null until `close` is called.
   let onClosed: (() => void) | null = null;
   let idleMs: number = IDLE_MS.min;
   const turn = (): void => {
     const since = performance.now();
+    // Wait up to `idleMs` for datagrams, but not when closing. While slow replies are due, a
+    // message from another thread ends the turn early.
     const received = pump.run(answer, onClosed === null ? idleMs : 0, slow.waiting);
+    // The turn has waited its full time, with no datagram and no slow request pending.
     const isQuiet = received + slow.waiting === 0 && performance.now() - since >= idleMs;
     idleMs = isQuiet ? Math.min(idleMs * 2, IDLE_MS.max) : IDLE_MS.min;
 
@@ -123,6 +132,7 @@ function createHandOver(
   slab: TableViews,
   slow: SlowLink,
 ): () => void {
+  // The number of the socket at which each slow request arrived.
   const sockets = new Uint8Array(addon.slowMax);
   return () => {
     const count = pump.takeSlow(sockets);
@@ -135,6 +145,7 @@ function createHandOver(
         if (octets.length > 0) pump.send(socket, client, family, port, octets);
       };
 
+      // The id 0 means that the request was not accepted, and is refused here.
       const requestId = slow.ask(question, createDatagramAsker(send));
       if (requestId !== 0) continue;
       const size = answerer.refuseSlow(slab, slotAt);
@@ -146,6 +157,8 @@ function createHandOver(
 
 function buildPumpOptions(addon: NativeAddon, { data }: Reader): NativePumpOptions {
   const { spread, workers, busyPollMicros, spinMicros } = data.udp;
+  // Datagrams are spread over the threads by the processor that received them ("incoming-cpu" or
+  // "program"). With -1 and 0 the system's hash does it.
   return {
     incomingCpu: spread === "incoming-cpu" ? addon.cpuAt(data.reader) : -1,
     spreadWorkers: spread === "program" ? workers : 0,
