@@ -98,8 +98,8 @@ AZIMUTH_INLINE void set_limit(Lane* lane) {
   if (lane->edns != 0) set_opt_limit(lane);
 }
 
-// Writes OPT with client subnet, cookie and NSID (RFC 6891 §6.1, RFC 7871 §7.2.2, RFC 7873 §4, RFC
-// 5001).
+// Writes OPT with client subnet, cookie and NSID (RFC 6891 §6.1, RFC 7871 §7.2.2, RFC 7873 §4,
+// RFC 5001).
 AZIMUTH_INLINE void write_opt(Lane* lane) {
   uint32_t at = lane->at;
   const uint32_t octets = (lane->ecs_source + 7) >> 3;

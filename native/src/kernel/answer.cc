@@ -267,8 +267,8 @@ uint32_t find_earlier_visit(const Kernel& k, uint32_t depth) noexcept {
   return i;
 }
 
-// Writes the RRset that was found. A DNAME that the chain has already written is not repeated (RFC
-// 2181 §5).
+// Writes the RRset that was found. A DNAME that the chain has already written is not repeated
+// (RFC 2181 §5).
 void conclude_hit(Kernel& k, uint32_t depth) noexcept {
   // ANY: a synthesized record cannot be signed, so a signed RRset is returned (RFC 8482 §4.1).
   if (k.found.rrset == 0 && k.question->dnssec_ok != 0) {

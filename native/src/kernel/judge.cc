@@ -9,8 +9,8 @@ namespace azimuth {
 
 namespace {
 
-// Whether this is a zone transfer to serve. AXFR needs a stream, but IXFR may fit a datagram (RFC
-// 1995 §4).
+// Whether this is a zone transfer to serve. AXFR needs a stream, but IXFR may fit a datagram
+// (RFC 1995 §4).
 bool is_transfer(uint32_t type, bool udp) noexcept {
   return type == type_ixfr || (type == type_axfr && !udp);
 }

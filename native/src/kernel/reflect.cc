@@ -45,8 +45,8 @@ void format_v4(AddressText& text, Octets address) noexcept {
   }
 }
 
-// Like `format_v4`, for IPv6. The first longest run of two or more zero groups becomes `::` (RFC
-// 5952 §4). `gap_at` stays 8, past the end, if there is none.
+// Like `format_v4`, for IPv6. The first longest run of two or more zero groups becomes `::`
+// (RFC 5952 §4). `gap_at` stays 8, past the end, if there is none.
 void format_v6(AddressText& text, Octets address) noexcept {
   uint32_t gap_at = 8;
   uint32_t gap_size = 1;

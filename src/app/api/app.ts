@@ -8,8 +8,8 @@
  * are logged.
  *
  * Invariants
- *   H1  Every reply that is not 2xx, or the result of a health check, is a problem document (RFC
- *       9457). Below the paths of PowerDNS it has the form of that API.
+ *   H1  Every reply that is not 2xx, or the result of a health check, is a problem document
+ *       (RFC 9457). Below the paths of PowerDNS it has the form of that API.
  *   H2  A body is accepted only if the route has one: as JSON, up to the size that the route needs, or
  *       as a file, which the route reads itself.
  *   H3  A broken invariant is answered with 500 and then thrown uncaught, so that the supervisor

@@ -19,8 +19,8 @@
  *       IndexShard and Zone, and their digests cover the children's digests instead.
  *   T2  The number of slots of a shard is a power of two. They are in robin-hood order, and no
  *       search reads more than `probeMax` ≤ PROBE_MAX of them.
- *   T3  Empty non-terminals are nodes, so if a name exists, all its ancestors in the zone do (RFC
- *       8020).
+ *   T3  Empty non-terminals are nodes, so if a name exists, all its ancestors in the zone do
+ *       (RFC 8020).
  *   T4  An RRset is stored as a template: whole RRs in wire form, ready to copy, whose owner is a
  *       pointer to the question's name (0xC00C). A name in RDATA that ends like the apex, the owner
  *       or an earlier name is shortened, and ends in a pointer. The fix-ups list the offsets of

@@ -89,8 +89,8 @@ export function describeNonAsciiName(text: string): string {
 }
 
 /**
- * Splits a text into strings of 255 octets, which readers of SPF, DKIM and DMARC join again (RFC
- * 7208 §3.3).
+ * Splits a text into strings of 255 octets, which readers of SPF, DKIM and DMARC join again
+ * (RFC 7208 §3.3).
  */
 function plainTextToRdata(text: string): ParsedRdata {
   const octets = resolveEscapes(new TextEncoder().encode(text));

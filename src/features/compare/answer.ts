@@ -108,8 +108,8 @@ function findFollowedTarget(
 }
 
 /**
- * Returns the NS and DS records of a referral, and the glue that resolvers cannot do without (RFC
- * 9471).
+ * Returns the NS and DS records of a referral, and the glue that resolvers cannot do without
+ * (RFC 9471).
  */
 function listDelegationRecords({ authorities, additionals }: Message): readonly ResourceRecord[] {
   const cut = authorities.find(({ type }) => type === Type.NS);

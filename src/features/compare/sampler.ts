@@ -8,7 +8,7 @@ import { NoAnswerError, type Sides } from "./side.ts";
 import type { Draw } from "./statistics.ts";
 import type { Cause, Clients, Outcome, Question } from "./types.ts";
 
-/** Its promises reject with `Silent` if a server does not answer. */
+/** Its promises reject with `NoAnswerError` if a server does not answer. */
 export interface Sampler {
   readonly question: Question;
   /** The targets of the CNAME records that a server has followed. */

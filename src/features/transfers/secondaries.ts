@@ -632,8 +632,8 @@ async function sendRequest(
   if (request.kind === "ask-soa") {
     const answer = await askSoa(server, nameFromText(zone.apex)!);
     if (answer.kind === "failed") return makeFailureEvent(request, answer.reason);
-    // `left` is the seconds until the primary's own version expires, if it has sent them (RFC
-    // 7314).
+    // `left` is the seconds until the primary's own version expires, if it has sent them
+    // (RFC 7314).
     return { kind: "soa", primary, serial: answer.serial, left: answer.left };
   }
 

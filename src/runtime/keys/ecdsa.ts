@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Computes ECDSA signatures in batches. With the addon they depend only on key and message (RFC
- * 6979), so all signers of a cluster produce the same octets. Without it they are random, and just
+ * Computes ECDSA signatures in batches. With the addon they depend only on key and message
+ * (RFC 6979), so all signers of a cluster produce the same octets. Without it they are random, and just
  * as valid.
  *
  * Other side: native/src/addon/ecdsa.hh.

@@ -69,8 +69,8 @@ export function readToken(file: string): string | Error {
 }
 
 /**
- * Reads the secret of an OpenID Connect client, which may have any printable ASCII character (RFC
- * 6749 §A.2).
+ * Reads the secret of an OpenID Connect client, which may have any printable ASCII character
+ * (RFC 6749 §A.2).
  */
 export function readClientSecret(file: string): string | Error {
   const octets = readRegular(file, FILE_SIZE_MAX);

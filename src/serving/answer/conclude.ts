@@ -115,8 +115,8 @@ function concludeReflected(k: Kernel, slab: TableViews, slot: number, depth: num
 }
 
 /**
- * Writes the RRset that was found. A DNAME that the chain has already written is not repeated (RFC
- * 2181 §5).
+ * Writes the RRset that was found. A DNAME that the chain has already written is not repeated
+ * (RFC 2181 §5).
  */
 function concludeHit(k: Kernel, slab: TableViews, slot: number, depth: number): void {
   const { out, found, question: q } = k;

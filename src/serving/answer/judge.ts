@@ -113,8 +113,8 @@ function isBrowserProbe({ name: { octets } }: Kernel): boolean {
 }
 
 /**
- * Whether this is a zone transfer to serve. AXFR needs a stream, but IXFR may fit a datagram (RFC
- * 1995 §4).
+ * Whether this is a zone transfer to serve. AXFR needs a stream, but IXFR may fit a datagram
+ * (RFC 1995 §4).
  */
 function isTransfer(type: number, udp: boolean): boolean {
   return type === TYPE_IXFR || (type === TYPE_AXFR && !udp);

@@ -93,7 +93,7 @@ export function chargeTime(
 
 /**
  * Whether a bucket of the client is over its limit. It also stores in `l.times` the values after
- * `micros` of further work, which `fill` then writes.
+ * `micros` of further work, which `fillBuckets` then writes.
  */
 function isOverTimeLimit(
   l: Limiter,

@@ -167,8 +167,8 @@ function formatV4(octets: Uint8Array, at: number): number {
 }
 
 /**
- * Like `formatV4`, for IPv6. The first longest run of two or more zero groups becomes `::` (RFC
- * 5952 §4).
+ * Like `formatV4`, for IPv6. The first longest run of two or more zero groups becomes `::`
+ * (RFC 5952 §4).
  */
 function formatV6(octets: Uint8Array, at: number): number {
   // Find the run of zero groups to leave out. `gapAt` stays 8, past the end, if there is none.

@@ -63,7 +63,7 @@ export interface Geography {
   readonly city?: string;
   readonly country?: string;
   readonly asn?: string;
-  /** Prefixes by id, for rows `net/<id>`. The longest prefix decides. Make ids with `freeId`. */
+  /** Prefixes by id, for rows `net/<id>`. The longest prefix decides. Make ids with `chooseFreeId`. */
   readonly networks?: Readonly<Record<string, readonly string[]>>;
   /** AS numbers by id, for rows `asn/<id>`. */
   readonly asns?: Readonly<Record<string, readonly number[]>>;

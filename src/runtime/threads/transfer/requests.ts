@@ -194,8 +194,8 @@ function chooseHandler(handlers: Handlers, { opcode, questions }: Message): Hand
 }
 
 /**
- * Composes a reply to `message` that has only an RCODE, and optionally an extended error (RFC
- * 8914).
+ * Composes a reply to `message` that has only an RCODE, and optionally an extended error
+ * (RFC 8914).
  */
 export function composeRefusal(
   message: Message,
