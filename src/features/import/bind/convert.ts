@@ -2,9 +2,10 @@
 /**
  * `azimuth import bind`: converts a named.conf to azimuth.yaml (the statements of BIND 9.18).
  *
- * An option is looked up first in the zone, then in the view, then in the global options, as in
- * BIND. The files of PowerDNS's BIND backend are read too: there a zone of type `native` is a primary
- * that sends no NOTIFY.
+ * A scope is a list of statements. An option is looked up first in the zone, then in the view, then
+ * in the global options, as in BIND; `scopes` lists them in that order. In a statement, `parts[0]`
+ * is the keyword and `parts[1]` its name or value. The files of PowerDNS's BIND backend are read
+ * too: there a zone of type `native` is a primary that sends no NOTIFY.
  */
 import { resolve } from "node:path";
 import { nameFromText } from "../../../dns/protocol/names.ts";
@@ -55,6 +56,7 @@ import { steerViews } from "./view-zones.ts";
 import { chooseBindView, configureSeparateServer, type View } from "./views.ts";
 import { findZoneObstacle, NATIVE, noteJournal, readZoneType, SECONDARY } from "./zone-types.ts";
 
+/** `view` is the argument of `--view`. `zonesFolder` is for zone files that have to be changed. */
 export function importBind(
   file: string,
   read: ReadText,
@@ -109,6 +111,7 @@ interface NamedConf {
   /** The option `directory`, as an absolute path. */
   readonly base: string;
   readonly view: View;
+  /** The named lists and global settings that access lists and lists of servers depend on. */
   readonly lists: BindLists;
 }
 
@@ -121,6 +124,8 @@ function fillDraft(draft: Draft, file: string, read: ReadText, wantedView?: stri
   noteResolver(draft, scopes);
 
   addKeys(draft, [...statements, ...view.statements]);
+  // `apart` is set for a view that only some clients may see. It gets a server of its own, on
+  // loopback.
   if (view.apart === undefined) fillListen(draft, options, lists);
   else configureSeparateServer(draft, view.apart);
   fillSettings(draft, scopes, lists);
@@ -131,6 +136,8 @@ function fillDraft(draft: Draft, file: string, read: ReadText, wantedView?: stri
   const catalogZones = findStatement(scopes, "catalog-zones");
   if (catalogZones !== null) addCatalogs(draft, catalogZones, scopes, lists);
 
+  // Merge the geographic views into the zones. A signed file that this changes must be signed
+  // again.
   const viewSigners = steerViews({ draft, lists, options, base, read }, view, zones);
   addSigning(draft, conf, zones, viewSigners);
   noteDefaults(draft, zones, scopes);
@@ -171,7 +178,10 @@ function indexByName(statements: readonly Statement[], ...keywords: string[]) {
   return new Map(named.map((statement) => [wordOf(statement.parts[1]).toLowerCase(), statement]));
 }
 
-/** Lists the written and the added zones of the view, and notes those added to other views. */
+/**
+ * Lists the zones of the view: those in named.conf, and those of `rndc addzone`. Zones that were
+ * added to a view that is left out get a note.
+ */
 function listZones(
   draft: Draft,
   { statements, options, base, view }: NamedConf,
@@ -195,7 +205,8 @@ function addSigning(
   for (const zone of zones) {
     const apex = normalizeImportedName(wordOf(zone.parts[1]));
     const draftZone = draft.zones.get(apex);
-    // On a catalog zone, `dnssec` would apply to its members.
+    // Skip zones that were left out or are forwarded. Skip catalog zones too: there, `dnssec` would
+    // apply to the members.
     if (draftZone === undefined || draftZone.catalog !== undefined || draftZone.forward) continue;
     const signer =
       readBindSigner(signing, [blockOf(zone), view.statements, options]) ?? viewSigners.get(apex);
@@ -266,7 +277,8 @@ function noteDefaults(
 }
 
 /**
- * Returns the option `notifyNs`. By default, BIND sends NOTIFY to the servers of the NS records.
+ * Returns the option `notifyNs`, for NOTIFY to the servers of the NS records. BIND sends that by
+ * default; `notify explicit` limits NOTIFY to the servers of `also-notify`.
  */
 function convertNsNotify(
   context: ServersContext,
@@ -311,6 +323,8 @@ function addCatalogs(
       continue;
     }
 
+    // The statement is cut at `default-primaries`, so that the rest reads like a `primaries`
+    // statement.
     const primariesIndex = catalog.parts.findIndex((part) =>
       /^default-(?:primaries|masters)$/i.test(wordOf(part)),
     );
@@ -335,6 +349,7 @@ function addCatalogs(
       );
     };
 
+    // Members are secondary zones, hence `true` here and for `convertNsNotify`.
     const alsoNotify = sendsNoNotify(scopes, true) ? null : findStatement(scopes, "also-notify");
     const notify =
       alsoNotify === null
@@ -357,6 +372,7 @@ function addCatalogs(
   }
 }
 
+/** Statements in a zone's block that are handled, and so get no "not mapped" note. */
 const ZONE_KEYS = new Set([
   "type",
   "file",
@@ -390,6 +406,7 @@ function addZone(
   const zoneBlock = scopes[0]!;
   const type = readZoneType(zoneBlock);
 
+  // These only serve BIND's resolver, so no authoritative answer changes.
   if (type === "hint" || (apex === "." && type === "mirror")) {
     note(draft, zone.at, `zone ${apex} is left out: type ${type}`, { kind: "none" });
     return;
@@ -412,11 +429,11 @@ function addZone(
   }
 
   const rules = convertZoneRules(context, type);
-  const row = SECONDARY.has(type)
+  const zoneOrReason = SECONDARY.has(type)
     ? convertSecondary(context, rules)
     : convertPrimary(context, zone, base, rules);
-  if (typeof row === "string") noteZoneLeftOut(draft, zone.at, apex, row);
-  else putZone(draft, zone.at, apex, row);
+  if (typeof zoneOrReason === "string") noteZoneLeftOut(draft, zone.at, apex, zoneOrReason);
+  else putZone(draft, zone.at, apex, zoneOrReason);
 }
 
 /** The context of a `zone` statement: `what` is the apex, and the first scope is its block. */
@@ -497,8 +514,8 @@ function convertAllowUpdate(context: ZoneContext): AccessLists {
   const update = findStatement(scopes, "allow-update");
   if (update === null) return [];
 
-  return convertZoneAccess(context, "allow-update").filter((row) => {
-    if (typeof row !== "string" && row.key !== undefined) return true;
+  return convertZoneAccess(context, "allow-update").filter((rule) => {
+    if (typeof rule !== "string" && rule.key !== undefined) return true;
     note(draft, update.at, `zone ${apex}: allow-update: a rule without a key is left out`);
     return false;
   });
@@ -513,7 +530,9 @@ function convertPolicyToAccess(context: ListContext, policy: Statement): AccessL
   const rules = convertUpdatePolicy(draft, apex, policy);
   draft.updateRules.set(apex, rules);
 
+  // Write the keys that have rules as the access list `{ key a; key b; }`, and convert that.
   const names = [...draft.keys].filter(([, { id }]) => rules.has(id)).map(([name]) => name);
   const list = names.map((name) => ({ at: policy.at, parts: ["key", name] }));
+  // `false`: the rules do not require TLS.
   return convertAccessEntries(context, list, false);
 }

@@ -12,6 +12,7 @@ import { blockOf, findStatement, findWordAfter, keyword, type Statement, wordOf 
 
 export const FORWARDED_TYPES = ["forward", "stub", "static-stub"];
 
+/** The blocks in which an option is looked up, the innermost first: zone, view, global options. */
 type Scopes = readonly (readonly Statement[])[];
 
 const RESOLVER_KEYS = ["recursion", "forwarders", "allow-recursion", "allow-query-cache"];
@@ -26,6 +27,8 @@ export const isResolverOption = (statement: Statement): boolean =>
 export function noteResolver(draft: Draft, scopes: Scopes): void {
   const isEmpty = (list: Statement): boolean =>
     blockOf(list).every(({ parts }) => wordOf(parts[0]).toLowerCase() === "none");
+  // `lists` are `allow-recursion` and `allow-query-cache`. If either admits nobody, BIND resolves
+  // for nobody.
   const [recursion, forwarders, ...lists] = RESOLVER_KEYS.map((key) => findStatement(scopes, key));
   if (isNo(wordOf(recursion?.parts[1])) || lists.some((list) => list && isEmpty(list))) return;
 
@@ -39,6 +42,7 @@ export function noteResolver(draft: Draft, scopes: Scopes): void {
 /** Adds a forwarded zone to the draft, or notes why it is left out. `context.what` is the apex. */
 export function addForwarded(context: ListContext, type: string, scopes: Scopes): void {
   const { draft, at, what: zone } = context;
+  // Only the zone's own block is searched. The keyword of the list depends on the type of the zone.
   const serverList = findStatement(
     [scopes[0]!],
     "forwarders",
@@ -58,6 +62,7 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
     return;
   }
 
+  // A server's own `port` has priority over that of the list. `tls` on either excludes the server.
   const forward = (serverList === null ? [] : blockOf(serverList)).flatMap(({ parts }) => {
     const isPlain = [parts, serverList!.parts].every(
       (words) => findWordAfter(words, "tls") === null,
@@ -67,12 +72,13 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
         findWordAfter(serverList!.parts, "port") ??
         context.lists.port,
     );
-    const server = isPlain ? parseServer(wordOf(parts[0]), port) : "it uses TLS";
-    if (typeof server !== "string") return printServer(server);
-    note(draft, at, `zone ${zone}: server ${wordOf(parts[0])} is left out: ${server}`);
+    const serverOrReason = isPlain ? parseServer(wordOf(parts[0]), port) : "it uses TLS";
+    if (typeof serverOrReason !== "string") return printServer(serverOrReason);
+    note(draft, at, `zone ${zone}: server ${wordOf(parts[0])} is left out: ${serverOrReason}`);
     return [];
   });
 
+  // These options restrict the server's own address, which `allowForward` cannot express.
   const restrictingOption = ["allow-query-on", "allow-recursion-on", "allow-query-cache-on"].find(
     (name) => {
       const statement = findStatement(scopes, name);
@@ -123,6 +129,8 @@ function listAllowedClients(context: ListContext, scopes: Scopes): readonly stri
     return ["127.0.0.1", "::1"];
   }
 
+  // A rule that is an object requires a key or TLS. It is dropped, since only networks are
+  // returned.
   const listPrefixes = (list: Statement): readonly Prefix[] =>
     convertAccessStatement(
       { ...context, at: list.at, what: `zone ${context.what}: ${wordOf(list.parts[0])}` },
@@ -133,6 +141,8 @@ function listAllowedClients(context: ListContext, scopes: Scopes): readonly stri
       )
       .map((text) => parsePrefix(text) as Prefix);
 
+  // Two prefixes are disjoint, or one covers the other. In that case their intersection is the
+  // smaller one.
   const intersection = lists
     .map(listPrefixes)
     .reduce((a, b) =>

@@ -37,7 +37,9 @@ import type { BindTls } from "./tls.ts";
  * ignores the case of names.
  */
 export interface BindLists {
+  /** The `acl` statements, by name. */
   readonly acls: ReadonlyMap<string, Statement>;
+  /** The named lists of servers, by name. */
   readonly primaries: ReadonlyMap<string, Statement>;
   /** The default port of listeners and remote servers. */
   readonly port: string;
@@ -61,11 +63,15 @@ export interface Blackhole {
   readonly isVague?: true;
 }
 
+/**
+ * One access list. A rule is "any", an address, a network, or an object with further conditions.
+ */
 export type AccessLists = readonly (string | DraftAccess)[];
 
 export interface ListContext {
   readonly draft: Draft;
   readonly lists: BindLists;
+  /** The file and line, for notes. */
   readonly at: Place;
   /** What the list is for, for notes. */
   readonly what: string;
@@ -84,11 +90,14 @@ type Row = { readonly prefix: string | null; readonly key: string | null };
  */
 export function convertAccessStatement(context: ListContext, statement: Statement): AccessLists {
   const words = statement.parts.slice(1).filter((part) => typeof part === "string");
+  // No conditions precede the list, so its rules do not require TLS (`false`).
   if (words.length === 0) return convertAccessEntries(context, blockOf(statement), false);
 
   const transport = findWordAfter(statement.parts, "transport")?.toLowerCase();
   const port = findWordAfter(statement.parts, "port");
   const tlsPort = context.lists.tls?.port ?? "853";
+  // `transport X` and `port N` are two words each. Any further word is a condition that we do not
+  // know.
   const understoodWordCount = 2 * (Number(transport !== undefined) + Number(port !== null));
   if (
     transport === "tls" &&
@@ -96,6 +105,7 @@ export function convertAccessStatement(context: ListContext, statement: Statemen
     words.length === understoodWordCount
   ) {
     const rows = convertAccessEntries(context, blockOf(statement), true);
+    // `asksClients`: BIND demands a certificate from its TLS clients.
     if (!context.lists.tls?.asksClients) return rows;
 
     noteMissingClientCa(context.draft, context.at);
@@ -131,13 +141,16 @@ export function convertAccessEntries(
  */
 function subtractBlackhole(blackhole: Blackhole | undefined, row: Row): readonly Row[] {
   if (blackhole === undefined) return [row];
+  // The unknown addresses could be in any rule, so no rule is safe.
   if (blackhole.isVague) return [];
 
   const texts = row.prefix === null ? ["0.0.0.0/0", "::/0"] : [toNetworkText(row.prefix)];
+  // An invalid prefix is passed on, and `buildAccessRule` notes it.
   if (texts.includes(null)) return [row];
 
   const whole = texts.map((text) => parsePrefix(text!) as Prefix);
   const remaining = whole.flatMap((prefix) => subtractPrefixes(prefix, blackhole.networks));
+  // If nothing was removed, the rule keeps its original form.
   if (whole.every((prefix) => remaining.includes(prefix))) return [row];
   return remaining.map((prefix) => ({ prefix: printPrefix(prefix), key: row.key }));
 }
@@ -161,7 +174,11 @@ export function isOpen(lists: BindLists, statement: Statement): boolean {
   return keylessPrefixes.includes(null) || coversEverybody(keylessPrefixes as string[]);
 }
 
-/** False if the list has exceptions, or if all its clients would be lost, as with `localnets` alone. */
+/**
+ * False if the conversion gives notes and no rule: the list has exceptions, or all its clients
+ * would be lost, as with `localnets` alone. A list that admits nobody by intent gives no note, and
+ * is convertible.
+ */
 export function isConvertible(lists: BindLists, statement: Statement): boolean {
   const context = createScratchContext(lists, statement);
   return convertAccessStatement(context, statement).length > 0 || context.draft.notes.length === 0;
@@ -201,6 +218,10 @@ export function flattenAccessList(
   return flattened;
 }
 
+/**
+ * Flattens an entry that is not a block: a keyword, a key, the name of an `acl`, or an address.
+ * Returns null if a named list has an exception.
+ */
 function flattenWordEntry(
   context: ListContext,
   parts: readonly Part[],
@@ -219,6 +240,7 @@ function flattenWordEntry(
   const acl = lists.acls.get(word);
   if (acl !== undefined && mayExpandList(acl, enclosingLists))
     return flattenAccessList(context, blockOf(acl), [...enclosingLists, acl]);
+  // Digits and dots with an optional length are IPv4, and anything with a colon is IPv6.
   if (/^[\d.]+(?:\/\d+)?$|:/.test(word)) return [{ prefix: expandShortPrefix(word), key: null }];
 
   note(draft, at, `${what}: ${word} is left out`);

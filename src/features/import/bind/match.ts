@@ -23,6 +23,7 @@ export interface NetworkTest {
   readonly prefixes: Prefix[];
 }
 
+/** An element `geoip FIELD VALUE`. */
 export interface PlaceTest {
   readonly kind: "place";
   readonly field: "continent" | "country" | "subdivision" | "city";
@@ -32,7 +33,10 @@ export interface PlaceTest {
   readonly database: string;
 }
 
-/** A test that a map cannot evaluate. It is assumed to match no client. */
+/**
+ * A test that an Azimuth map (which locates clients by address) cannot evaluate. It is assumed to
+ * match no client. `local` stands for `localhost` and `localnets`.
+ */
 export interface OpaqueTest {
   readonly kind: "key" | "local" | "unknown";
   readonly text: string;
@@ -43,6 +47,7 @@ export interface MatchList {
   readonly elements: readonly Element[];
 }
 
+/** A test that is not a nested list. */
 export type Leaf = NetworkTest | PlaceTest | OpaqueTest | { readonly kind: "any" };
 
 interface Element {
@@ -65,6 +70,9 @@ const ANY = { kind: "any" } as const;
 export function createListReader({ acls }: BindLists): (statement: Statement | null) => MatchList {
   const parsedAcls = new Map<Statement, MatchList>();
 
+  // `readTest` reads one element and `readList` a block. They call each other for nested blocks and
+  // named lists. `enclosingAcls` are the named lists being read; a cycle among them ends as an
+  // unknown leaf.
   const readTest = (
     parts: readonly Part[],
     enclosingAcls: readonly Statement[],
@@ -83,12 +91,14 @@ export function createListReader({ acls }: BindLists): (statement: Statement | n
     const elements: Element[] = [];
     for (const statement of block) {
       const { isNegated, parts } = splitNegation(statement);
+      // `none` means `!any`.
       if (wordOf(parts[0]).toLowerCase() === "none") {
         elements.push({ isNegated: !isNegated, test: ANY });
         continue;
       }
 
       const [test, last] = [readTest(parts, enclosingAcls), elements.at(-1)];
+      // Join a network to the networks before it, if both are negated or both are not.
       if (
         test.kind === "networks" &&
         last?.test.kind === "networks" &&
@@ -159,6 +169,7 @@ export function findAcceptingList(
     if (test.kind === "place") return place[test.field].toUpperCase() === test.value;
     if (test.kind !== "list") return test.kind === "any";
     return getOrCompute(decided, test, ({ elements }) => {
+      // A list accepts the client if its first matching element exists and is not negated.
       return elements.find((element) => matches(element.test))?.isNegated === false;
     });
   };
@@ -172,7 +183,9 @@ export function findAcceptingList(
  */
 export function listLeaves(list: MatchList, onlyAdmitting = false): readonly Leaf[] {
   const leaves = new Set<Leaf>();
+  // A list is visited at most twice: as admitting (index 0), and as excluding (index 1).
   const visited = [new Set<MatchList>(), new Set<MatchList>()] as const;
+  // `isInverted`: an odd number of `!` encloses this list. Two negations admit again.
   const visit = ({ elements }: MatchList, isInverted: boolean): void => {
     for (const { isNegated, test } of elements) {
       const excludes = isNegated !== isInverted;
@@ -193,8 +206,9 @@ export function listLeaves(list: MatchList, onlyAdmitting = false): readonly Lea
 }
 
 /**
- * A network that a list accepts, and that a later negated list names again, as in `11/8; !{ 11/8; };`. BIND keeps
- * one entry for both and rejects the network, although the first element should decide. Null if there is none.
+ * Finds a network that a list accepts, and that a later negated list names again, as in `11/8; !{
+ * 11/8; };`. BIND keeps one entry for both and rejects the network, although the first element
+ * should decide. Returns null if there is none. Nested lists are searched too.
  */
 export function findContradiction(list: MatchList, seen = new Set<MatchList>()): string | null {
   if (seen.has(list)) return null;
@@ -213,6 +227,7 @@ export function findContradiction(list: MatchList, seen = new Set<MatchList>()):
   return null;
 }
 
+/** Lists the networks that the admitting tests of a list name, as text. */
 function listAccepted(list: MatchList): readonly string[] {
   return listLeaves(list, true).flatMap((leaf) => {
     if (leaf.kind === "any") return ["0.0.0.0/0", "::/0"];

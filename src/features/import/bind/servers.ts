@@ -2,8 +2,9 @@
 /**
  * Converts the remote servers of a named.conf: primaries, and the servers that receive NOTIFY.
  *
- * A server may have its key in a statement of its own, `server 192.0.2.1 { keys k; };`. Without the
- * key, a zone would be accepted from any server at that address.
+ * BIND's `server` statement, called a peer here, has the settings for one address or network:
+ * `server 192.0.2.1 { keys k; };`. Its key must be converted too. Without the key, a zone would be
+ * accepted from any server at that address.
  */
 import { contains, covers, parseAddress, parsePrefix } from "../../../steering/geo/prefix.ts";
 import { addRemoteAddress, chooseSourceAddress, type Draft, note } from "../draft.ts";
@@ -35,8 +36,10 @@ export function convertRemoteList(
 }
 
 /**
- * Also expands named lists of servers. `inherited` has the key and the TLS name written on the
- * reference to this list.
+ * Converts the servers of one list, and recurses into the named lists that it refers to.
+ * `inherited` has the key and the TLS name written on the reference to this list. `enclosingLists`
+ * are the named lists being expanded, and `context.option` names the option with the source
+ * address.
  */
 function convertServers(
   context: ServersContext & { readonly option: string },
@@ -46,6 +49,7 @@ function convertServers(
 ): readonly string[] {
   const { draft, lists, at, what } = context;
   const ids = blockOf(statement).flatMap(({ parts }) => {
+    // `host` is an address, or the name of another list.
     const host = typeof parts[0] === "string" ? parts[0] : "";
     const key = findWordAfter(parts, "key") ?? inherited.key;
     const tlsName = findWordAfter(parts, "tls")?.toLowerCase() ?? inherited.tls;
@@ -71,6 +75,8 @@ function convertServers(
 
     const peer = findPeerBlock(lists.peers, host);
     const source = findSourceAddress(context, statement, peer, host);
+    // The port of the entry has priority, then that of the list, then the global one for TLS or
+    // plain DNS.
     const usualPort =
       findWordAfter(statement.parts, "port") ?? (tls ? lists.tls!.port : lists.port);
     const server = { host, port: Number(findWordAfter(parts, "port") ?? usualPort), source, tls };
@@ -80,8 +86,9 @@ function convertServers(
 }
 
 /**
- * Returns the value of the option `notifyNs`. Servers with a key become remotes, whose keys sign
- * NOTIFY to their addresses.
+ * Returns the value of the option `notifyNs`, for NOTIFY to the servers of the NS records: `true`
+ * if the defaults fit, or else an object. It also adds each peer with a key to the draft as a
+ * remote, so that NOTIFY to that address is signed.
  */
 export function buildNotifyNsOption(servers: ServersContext): true | object {
   const { draft, lists, at, scopes } = servers;
@@ -89,6 +96,7 @@ export function buildNotifyNsOption(servers: ServersContext): true | object {
   const port = Number(lists.port);
 
   for (const peer of lists.peers) {
+    // Remove /32 or /128. If a slash remains, the peer is a network, which cannot be a remote.
     const host = wordOf(peer.parts[1]).replace(/^([\d.]+)\/32$|\/128$/, "$1");
     const key = findPeerKey(blockOf(peer));
     if (key === null) continue;
@@ -100,10 +108,13 @@ export function buildNotifyNsOption(servers: ServersContext): true | object {
     }
   }
 
+  // Find the zone's source address for each family. The empty list and peer leave only the scopes
+  // to search.
   const sources = ["0.0.0.0", "::"].flatMap((family) => {
     return findSourceAddress(context, { at, parts: [] }, [], family) ?? [];
   });
 
+  // `notify-to-soa` also notifies the primary that the SOA names.
   const toSoa = findStatement(scopes, "notify-to-soa");
   const options = {
     ...(port === 53 ? {} : { port }),
@@ -153,6 +164,7 @@ function findPeerBlock(peers: readonly Statement[], host: string): readonly Stat
   return narrowest === undefined ? [] : blockOf(narrowest.peer);
 }
 
+/** Reads the key of a peer's block, written as `keys k;` or as `keys { k; };`. */
 function findPeerKey(peer: readonly Statement[]): string | null {
   const keys = findStatement([peer], "keys");
   if (keys === null) return null;

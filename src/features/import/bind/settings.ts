@@ -10,8 +10,13 @@ import { isNo } from "./clients.ts";
 import { type BindLists, flattenAccessList } from "./lists.ts";
 import { blockOf, findStatement, keyword, type Statement, wordOf } from "./text.ts";
 
+/**
+ * Converts the value of one option. `origin` has the draft, and the option's place and name for
+ * notes.
+ */
 type Convert = (origin: Origin, value: string) => void;
 
+/** For `setIdentity`, an empty text hides the field. */
 const noneToEmpty = (value: string): string => (value.toLowerCase() === "none" ? "" : value);
 
 const SIMPLE_OPTIONS: ReadonlyMap<string, Convert> = new Map<string, Convert>([
@@ -90,6 +95,7 @@ function fillServerNames(
   if (written === null) return;
 
   const origin = originOf(draft, written);
+  // Each is "" if its option is missing or `none`.
   const [host, id] = [noneToEmpty(readValue(hostname)), noneToEmpty(readValue(serverId))];
   // `server-id hostname` means the name of the machine, which is also our default.
   if (id.toLowerCase() === "hostname") {
@@ -97,6 +103,8 @@ function fillServerNames(
     return;
   }
 
+  // NSID is the server-id, and is hidden without one. The text for both names is the server-id, or
+  // else the hostname. It keeps our default if there is no server-id and `hostname` is not written.
   setIdentity(origin, "nsid", id);
   if (id !== "" || hostname !== null) setIdentity(origin, "serverId", id || host);
   if (id !== "" && host !== "" && id !== host) {
@@ -110,6 +118,7 @@ function fillServerNames(
 
 /** Limits for single kinds of response. They default to `responses-per-second`. */
 const RESPONSE_KIND_LIMITS = /^(?:referrals|nodata|nxdomains|errors)-per-second$/;
+/** The options of `rate-limit` that get no "not mapped" note. */
 const RATE_KEYS: ReadonlySet<string> = new Set([
   "responses-per-second",
   "all-per-second",
@@ -121,24 +130,30 @@ const RATE_KEYS: ReadonlySet<string> = new Set([
   "min-table-size",
 ]);
 
+/**
+ * Converts the block of `rate-limit`. `responses-per-second` becomes the limit on answers, and
+ * `all-per-second` the limit on requests. In both, 0 means no limit.
+ */
 function fillRateLimit(draft: Draft, block: readonly Statement[], lists: BindLists): void {
   const findOption = (name: string): Statement | null => findStatement([block], name);
   const origin = (statement: Statement): Origin => originOf(draft, statement, "rate-limit");
   const mode = isNo(readValue(findOption("log-only")) || "no") ? "on" : "dry-run";
-  const [answers, allPerSecond, slip] = [
+  const [responseLimit, allPerSecond, slip] = [
     findOption("responses-per-second"),
     findOption("all-per-second"),
     findOption("slip"),
   ];
 
-  const rate = parseImportedCount(readValue(answers) || "0");
-  if (answers !== null && rate !== 0) {
-    setOption(origin(answers), "rateLimit.mode", mode);
-    setOption(origin(answers), "rateLimit.answersPerSecond", rate);
+  const rate = parseImportedCount(readValue(responseLimit) || "0");
+  if (responseLimit !== null && rate !== 0) {
+    setOption(origin(responseLimit), "rateLimit.mode", mode);
+    setOption(origin(responseLimit), "rateLimit.answersPerSecond", rate);
     // BIND allows a burst of at most one second's answers.
-    setOption(origin(answers), "rateLimit.answersAtOnce", rate);
+    setOption(origin(responseLimit), "rateLimit.answersAtOnce", rate);
+    // With a slip of n, every nth limited answer is sent truncated instead of dropped. BIND's
+    // default is 2.
     setOption(
-      origin(slip ?? answers),
+      origin(slip ?? responseLimit),
       "rateLimit.slip",
       parseImportedCount(readValue(slip) || "2"),
     );
@@ -162,6 +177,7 @@ function fillRateLimit(draft: Draft, block: readonly Statement[], lists: BindLis
   if (exempt !== null) fillExempt(origin(exempt), exempt, lists);
 
   for (const option of block) {
+    // A limit for one kind of response that equals the general one needs no setting of its own.
     const isImplied =
       RESPONSE_KIND_LIMITS.test(keyword(option)) && parseImportedCount(readValue(option)) === rate;
     if (RATE_KEYS.has(keyword(option)) || isImplied) continue;

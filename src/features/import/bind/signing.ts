@@ -45,9 +45,12 @@ export function readBindSigner(
   scopes: readonly (readonly Statement[])[],
 ): FormerSigner | null {
   const readOption = (key: string): string => wordOf(findStatement(scopes, key)?.parts[1]);
+  // `keys` is the folder of the key files.
   const keys = resolve(base, readOption("key-directory"));
   const name = readOption("dnssec-policy").toLowerCase();
 
+  // Without a policy, the older options decide. `dnssec-policy none` overrides `inline-signing`,
+  // but not `auto-dnssec`.
   if (name === "" || name === "none") {
     const isInline =
       name === "" && readOption("inline-signing") !== "" && !isNo(readOption("inline-signing"));
@@ -60,6 +63,8 @@ export function readBindSigner(
   if (policy !== undefined)
     return { name, keys, ...readPolicySettings(draft, name, blockOf(policy)) };
 
+  // The file does not define the policy: it is built in (`default`, `insecure`), or missing. The
+  // zone counts as signed in each case, under the policy name "bind".
   const { at } = findStatement(scopes, "dnssec-policy")!;
   if (name === "insecure") {
     note(
@@ -71,6 +76,7 @@ export function readBindSigner(
   return { name: "bind", keys };
 }
 
+/** Reads the block of a `dnssec-policy`. The numbers after `??` are BIND's defaults, in seconds. */
 function readPolicySettings(draft: Draft, name: string, block: readonly Statement[]) {
   const addNote = ({ at }: Statement, text: string) =>
     note(draft, at, `dnssec-policy ${name}: ${text}`);
@@ -78,6 +84,7 @@ function readPolicySettings(draft: Draft, name: string, block: readonly Statemen
   for (const setting of block)
     if (!POLICY_KEYS.has(keyword(setting))) addNote(setting, `${keyword(setting)} is not mapped`);
 
+  // 0 stands for `unlimited`, and undefined for a text that is not a duration.
   const parseSecs = (statement: Statement, text: string): number | undefined => {
     const secs = /^unlimited$/i.test(text) ? 0 : parseDuration(text);
     if (secs === undefined) addNote(statement, `${text} is not a duration`);
@@ -95,6 +102,7 @@ function readPolicySettings(draft: Draft, name: string, block: readonly Statemen
       addNote(key, `name the folder of key-store ${store} when you import the keys`);
   }
 
+  // Reads the lifetime of the last key with one of these roles. A CSK is both KSK and ZSK.
   const readLifetime = (...roles: string[]): number | undefined => {
     const key = findStatement([keys], ...roles);
     return key === null
@@ -129,6 +137,7 @@ function parseDuration(written: string): number | undefined {
   const text = written.toLowerCase();
   if (!text.startsWith("p")) return parseImportedDuration(text, TIME_UNITS);
 
+  // In `P1MT5M`, `m` means months before the `T`, and minutes after it.
   const [date, time] = text.slice(1).split("t");
   const dateSecs = parseImportedDuration(date || "0", {
     ...TIME_UNITS,

@@ -19,6 +19,7 @@ import {
 /** A word, or a block in braces. */
 export type Part = string | readonly Statement[];
 
+/** For example, `zone "a" { type primary; };` has the parts "zone", "a" and a block. */
 export interface Statement {
   readonly at: Place;
   readonly parts: readonly Part[];
@@ -28,6 +29,7 @@ export interface Statement {
 export const blockOf = ({ parts }: Statement): readonly Statement[] =>
   parts.flatMap((part) => (typeof part === "string" ? [] : part));
 
+/** Returns the part if it is a word, and "" if it is a block or missing. */
 export const wordOf = (part: Part | undefined): string => (typeof part === "string" ? part : "");
 
 /** Prints everything after the first word of a statement, in the syntax of named.conf. */
@@ -102,8 +104,8 @@ function tokenize(text: string, file: string): readonly Token[] {
     const match = pattern.exec(text);
     if (match === null) throw new ImportError({ file, line }, "a quote or comment is not closed");
 
-    const [whole, , quoted, mark, word] = match;
-    if (mark !== undefined) tokens.push({ text: mark, line, word: false });
+    const [whole, , quoted, punctuation, word] = match;
+    if (punctuation !== undefined) tokens.push({ text: punctuation, line, word: false });
     else if (quoted !== undefined || word !== undefined) {
       const text = quoted === undefined ? word! : quoted.replace(/\\(.)/g, "$1");
       tokens.push({ text, line, word: true });
@@ -130,6 +132,10 @@ interface Bases {
   directory: string | null;
 }
 
+/**
+ * Finds the files of an `include` in `directory`, or in the first file's folder if `directory` is
+ * not set or has none of them.
+ */
 function resolveInclude(pattern: string, { folder, directory }: Bases): readonly string[] {
   const files = listIncludedFiles(pattern, directory ?? folder);
   return directory === null || files.some((file) => existsSync(file))
@@ -140,6 +146,10 @@ function resolveInclude(pattern: string, { folder, directory }: Bases): readonly
 /** The limit on nested blocks, which are parsed by recursion. */
 const LEVELS_MAX = 64;
 
+/**
+ * Parses one file. `depth` counts the includes that led to it, and `includedAt` is the last of
+ * them. All files share `bases`.
+ */
 function parseFile(
   file: string,
   read: ReadText,
@@ -148,8 +158,11 @@ function parseFile(
   bases: Bases,
 ): readonly Statement[] {
   const tokens = tokenize(readIncluded(file, read, depth, includedAt), file);
+  // The index of the current token, shared by all levels of `parseBlock`.
   let next = 0;
 
+  // Replaces an `include` by the statements of its files, and keeps any other statement. It also
+  // records a `directory` in `bases`.
   const expandInclude = (statement: Statement): readonly Statement[] => {
     const value = wordOf(statement.parts[1]);
     if (keyword(statement) === "directory") bases.directory = resolve(bases.folder, value);
@@ -159,6 +172,8 @@ function parseFile(
     );
   };
 
+  // Parses statements up to the closing brace, and leaves `next` on that brace. `openedAt` is the
+  // place of the opening one; with null, it parses up to the end of the file.
   const parseBlock = (openedAt: Place | null, level: number): readonly Statement[] => {
     if (level > LEVELS_MAX)
       throw new ImportError(openedAt!, `more than ${LEVELS_MAX} nested blocks`);
@@ -170,6 +185,8 @@ function parseFile(
       const token = tokens[next]!;
       if (parts.length === 0) line = token.line;
       const at = { file, line };
+      // A word or a block extends the current statement, and `;` ends it. The last three cases are
+      // for `}`.
       if (token.word) parts.push(token.text);
       else if (token.text === "{") {
         next += 1;

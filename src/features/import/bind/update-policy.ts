@@ -2,8 +2,9 @@
 /**
  * Converts the `update-policy` of a zone to the rules of each key.
  *
- * The first matching rule decides, in BIND as in Azimuth. So that no key gains rights, a `grant`
- * without an equivalent is left out, and such a `deny` is widened.
+ * A rule reads `grant|deny IDENTITY KIND NAME TYPES`, where the identity names a key. The first
+ * matching rule decides, in BIND as in Azimuth. No key may gain rights. So a `grant` without an
+ * equivalent is left out, and a `deny` without one is widened.
  */
 import { isMetaType, Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
 import { isSubdomain, nameFromText } from "../../../dns/protocol/names.ts";
@@ -11,7 +12,10 @@ import { type Draft, normalizeImportedName, note } from "../draft.ts";
 import { buildNamePatterns, type Reach, withNames, type ZoneRule } from "../rights.ts";
 import { blockOf, keyword, type Statement, wordOf } from "./text.ts";
 
-/** The kinds of rule that are converted, and which names each covers relative to its own name. */
+/**
+ * The kinds of rule that are converted, and which names each covers: the rule's name (`equal`), the
+ * names below it (`sub`), or both. For the `self` kinds, that name is the key's own.
+ */
 const REACH = new Map<string, Reach>([
   ["name", "equal"],
   ["subdomain", "subOrEqual"],
@@ -21,7 +25,10 @@ const REACH = new Map<string, Reach>([
   ["selfsub", "subOrEqual"],
   ["selfwild", "sub"],
 ]);
-/** Their identities are principals of Kerberos, which sign with GSS-TSIG and never with a shared key. */
+/**
+ * The kinds of rule for Kerberos. Its clients sign with GSS-TSIG and never with a shared key, so
+ * even a `deny` of these kinds can be left out.
+ */
 const KERBEROS = /^(?:krb5|ms)-/;
 /** BIND leaves these out of a rule without types. */
 const NOT_BY_DEFAULT = ["SOA", "NS", "RRSIG"];
@@ -34,6 +41,7 @@ export function convertUpdatePolicy(
 ): ReadonlyMap<string, readonly ZoneRule[]> {
   const byKey = new Map<string, ZoneRule[]>();
 
+  // A word instead of a block is `update-policy local;`.
   if (wordOf(policy.parts[1]) !== "") {
     const text = "update-policy local is left out: BIND creates a new key at each start";
     note(draft, policy.at, `zone ${apex}: ${text}`);
@@ -50,6 +58,7 @@ export function convertUpdatePolicy(
   return new Map([...byKey].filter(([, rules]) => rules.some(({ deny }) => !deny)));
 }
 
+/** Converts one `grant` or `deny` to rules for each key that it applies to. */
 function convertRule(
   { keys }: Draft,
   apex: string,
@@ -59,6 +68,7 @@ function convertRule(
   const [, identity = "", writtenKind = "", ...rest] = statement.parts.map(wordOf);
   const kind = writtenKind.toLowerCase();
   const isGrant = keyword(statement) === "grant";
+  // `zonesub` is written without a name: it applies to the zone.
   const [name = "", ...typeWords] = kind === "zonesub" ? [apex, ...rest] : rest;
 
   const reach = REACH.get(kind);
@@ -78,8 +88,10 @@ function convertRule(
   const matchingKeys = findMatchingKeys(keys, identity);
   if (matchingKeys.length === 0) addNote(`a rule is left out: no key matches ${identity}`);
 
+  // `wildcard *.a.example` covers the names below a.example.
   const base = kind === "wildcard" ? name.replace(/^\*\.?/, "") || "." : name;
   return matchingKeys.flatMap(([keyName, id]) => {
+    // If the rule covers no name of this zone, `names` is empty and `withNames` returns null.
     const names = buildNamePatterns(kind.startsWith("self") ? keyName : base, reach, apex);
     return rulesByType
       .flatMap((rule) => withNames(rule, names) ?? [])
@@ -119,6 +131,8 @@ function convertTypes(
   const deny = isGrant ? {} : { deny: true };
   if (words.length === 0) return [{ exceptTypes: NOT_BY_DEFAULT, ...deny }];
 
+  // `plainTypes` are granted or denied as the rule says. `limitedTypes` were granted with a limit,
+  // and are denied.
   const plainTypes: number[] = [];
   const limitedTypes: number[] = [];
   for (const word of words) {
@@ -138,13 +152,15 @@ function convertTypes(
     } else plainTypes.push(type);
   }
 
+  // Returns at most one rule. A rule without `types` applies to all types.
   const buildRules = (types: readonly number[], fields: ZoneRule): readonly ZoneRule[] => {
     if (types.length === 0) return [];
     return [types.includes(Type.ANY) ? fields : { types: types.map(typeText), ...fields }];
   };
   const limited = buildRules(limitedTypes, { deny: true });
 
-  // The limit of an explicitly named type takes precedence over that of ANY.
+  // Usually the denial of the limited types comes first. But a named type takes precedence over
+  // ANY: `ANY(2) A` must grant A first, and then deny all types.
   const isNamedFirst = limitedTypes.includes(Type.ANY) && !plainTypes.includes(Type.ANY);
   if (!isNamedFirst) return [...limited, ...buildRules(plainTypes, deny)];
   const unlimited = plainTypes.filter((type) => !limitedTypes.includes(type));

@@ -16,11 +16,14 @@ import {
   type TextSet,
 } from "../zone-records.ts";
 
+/** The zone as one view has it. */
 export interface Version {
   readonly view: string;
+  /** The record sets, by owner and type. */
   readonly nodes: Nodes;
 }
 
+/** A record set that differs between the views. */
 export interface VaryingSet {
   readonly owner: string;
   readonly type: string;
@@ -28,6 +31,7 @@ export interface VaryingSet {
   readonly sets: readonly (RecordSet | null)[];
 }
 
+/** A change in the answers for a name, which becomes a note. */
 export interface Difference {
   readonly owner: string;
   readonly kind: "approximated" | "lost";
@@ -35,6 +39,7 @@ export interface Difference {
 }
 
 export interface MergedZone {
+  /** The records that stay in the zone file. */
   readonly nodes: Nodes;
   readonly varying: VaryingSet[];
   readonly differences: Difference[];
@@ -49,6 +54,10 @@ interface Answer extends TextSet {
 type Answers = ReadonlyMap<string, Answer>;
 
 interface IndexedVersion extends Version {
+  /**
+   * `find` returns the records that answer for a name, possibly from a wildcard. `findCover` finds
+   * a delegation or DNAME that covers the name.
+   */
   readonly lookup: Lookup;
 }
 
@@ -74,6 +83,11 @@ export function mergeVersions(apex: string, rawVersions: readonly Version[]): Me
   return merged;
 }
 
+/**
+ * Merges one name whose records differ between the versions, and changes `merged`. A type that
+ * differs becomes a varying set if it can be steered. Any other type keeps the usual view's
+ * records.
+ */
 function mergeOwner(
   merged: MergedZone,
   versions: readonly IndexedVersion[],
@@ -95,6 +109,7 @@ function mergeOwner(
     return;
   }
 
+  // The name will exist for all clients, which changes the answers of each view that lacked it.
   for (const { view, lookup } of versions) {
     if (lookup.exists(owner)) continue;
     addDifference(
@@ -144,9 +159,13 @@ function describeNode(node: OwnRecords = new Map()): string {
   return String([...node].map(([type, set]) => `${type} ${describeSet(type, set)}`).sort());
 }
 
+/** The most CNAMEs that are followed. A longer chain, or a loop, gives no records. */
 const CHAIN_MAX = 8;
 
-/** The records that a resolver finds behind a CNAME, with the lowest TTL on the way. */
+/**
+ * Returns the records that a resolver finds behind a CNAME, with the lowest TTL on the way. Only
+ * types that can be steered are kept. Records without a CNAME are returned unchanged.
+ */
 function followAlias(lookup: Lookup, apex: string, start: OwnRecords): Answers {
   let [records, ttl] = [start, Infinity];
   for (let step = 0; records.has("CNAME"); step += 1) {
@@ -154,6 +173,8 @@ function followAlias(lookup: Lookup, apex: string, start: OwnRecords): Answers {
     const alias = records.get("CNAME")!;
     const target = alias.data[0]!.toLowerCase();
     ttl = Math.min(ttl, alias.ttl);
+    // The target is outside the zone, or covered by a delegation or DNAME. Its addresses are
+    // resolved at run time.
     if (!suffixesOf(target).includes(apex) || lookup.findCover(target) !== undefined) {
       const host = { ttl, data: [normalizeImportedName(target)], isHost: true } as const;
       return new Map(["A", "AAAA"].map((type) => [type, host]));

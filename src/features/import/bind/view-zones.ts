@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Merges the zones of BIND's geographic views into those of the usual view (the one for clients
- * that no list names). Names that differ between views become steered names, and the zone gets a
- * new file without them.
+ * that no list names). A version is a zone as one view has it. Names that differ between versions
+ * become steered names, and the zone gets a new file without them.
  *
  * Invariant
  *   by-resolver  BIND chooses a view by the source address, so policies ignore client subnets.
@@ -51,9 +51,9 @@ interface ZoneInView {
 }
 
 /**
- * Call it after the view `usual` and its `zones` have been converted. It returns the signer of each
- * changed zone whose file had signatures. These do not cover steered answers, so Azimuth has to
- * sign the zone.
+ * Merges the zones of all geographic views. Call it after the view `usual` and its `zones` have
+ * been converted. It returns, by apex, how BIND signed each changed zone whose file had signatures.
+ * The old signatures do not cover steered answers, so Azimuth has to sign such a zone.
  */
 export function steerViews(
   context: ViewsContext,
@@ -73,6 +73,8 @@ export function steerViews(
     }));
     if (!draft.zones.has(apex)) continue;
 
+    // Remove each handled zone, so that only the zones that are not served remain for the loop
+    // below.
     for (const viewZones of zonesByView) viewZones.delete(apex);
     const signer = steerZone(context, usual.geo, { zone, view: usual }, otherVersions);
     if (signer !== null) signers.set(apex, signer);
@@ -105,6 +107,7 @@ function listZones(context: ViewsContext, view: View, usual: View): Map<string, 
 const printStatement = (statement: Statement): string =>
   `${keyword(statement)} ${printArguments(statement)}`;
 
+/** Whether the two views differ in `allow-query` or `allow-query-on`. */
 const hasOwnQueryLimits = (view: View, usual: View): boolean =>
   ["allow-query", "allow-query-on"].some((key) => {
     const [viewList, usualList] = [view, usual].map(({ statements }) =>
@@ -113,6 +116,7 @@ const hasOwnQueryLimits = (view: View, usual: View): boolean =>
     return (viewList && printStatement(viewList)) !== (usualList && printStatement(usualList));
   });
 
+/** Statements that are handled elsewhere, and so may differ between views without a note. */
 const HANDLED_KEYS: ReadonlySet<string> = new Set([...CLIENT_KEYS, "zone", "type", "file", "key"]);
 
 /**
@@ -160,6 +164,9 @@ function steerZone(
   const id = normalizeImportedName(wordOf(parts[1]));
   const readVersion = createVersionReader(context, id);
 
+  // One entry for each other view. Null means that its clients get the usual version: because it is
+  // the same, because the view's own cannot be used, or because the view lacks the zone (the reason
+  // "").
   const differing = others.map(({ view, zone }): Version | null => {
     const versionOrReason = zone
       ? readDifferingVersion(context, { zone, view }, usual, readVersion)
@@ -173,6 +180,7 @@ function steerZone(
   });
   if (differing.every((version) => version === null)) return null;
 
+  // This cannot fail: `readDifferingVersion` has read the usual version before it returned another.
   const usualVersion = readVersion(usual) as ReadVersion;
   const versions = [usualVersion, ...differing.map((version) => version ?? usualVersion)];
   const { nodes, varying, differences } = mergeVersions(makeAbsolute(id), versions);
@@ -190,6 +198,7 @@ function steerZone(
   return usualVersion.signer;
 }
 
+/** Adds the new zone file to the draft, and a policy for each varying set. */
 function writeZone(
   draft: Draft,
   geo: GeoViews,
@@ -211,6 +220,7 @@ function writeZone(
   draft.zones.set(id, { ...draftZone, file, steer: writeSteering(draft, id, names) });
   for (const { owner } of varying) {
     const effect = { kind: "approximated", zone: id, name: normalizeImportedName(owner) } as const;
+    // `geo.differences` are the reasons why some clients get another view than in BIND.
     for (const text of geo.differences) note(draft, geo.views[0]!.at, text, effect);
   }
 
@@ -252,6 +262,8 @@ function toSteeredName(
     routes: new Map(),
   }));
   const route = getOrCompute(routes, JSON.stringify(sets), () => {
+    // `sets` has one entry for each view. Each location of the map gets that of its view as its
+    // only tier; no tier means no data.
     const tiers = sets.map((set) => (set === null ? [] : [set]));
     return { rows: new Map([...geo.map.rows].map(([location, view]) => [location, tiers[view]!])) };
   });
@@ -273,6 +285,7 @@ function readDifferingVersion(
   const zoneBlock = blockOf(other.zone);
   const id = normalizeImportedName(wordOf(other.zone.parts[1]));
 
+  // The home is the view that defines the zone: the one that `in-view` names, or else its own.
   const findHome = ({ zone, view }: ZoneInView) => view.homes?.get(zone) ?? view.name;
   const hasSameSource =
     findHome(other) === findHome(usual) ||
@@ -343,6 +356,7 @@ function createVersionReader({ base }: ViewsContext, id: string) {
     if (!apexNode?.has("SOA")) return `${file} has no SOA`;
     if (![...apexNode.keys()].map(typeNumber).some(isSignature)) return { nodes, signer: null };
 
+    // The file is signed. The folder of its keys is not known (null).
     const signer = { name: "bind", keys: null, hasNsec3: apexNode.has("NSEC3PARAM") };
     for (const [owner, node] of nodes) {
       for (const type of node.keys())

@@ -25,7 +25,10 @@ export interface View {
    * file, from 1.
    */
   readonly apart?: number;
-  /** The list of the clients that may reach that separate server. */
+  /**
+   * The list of the clients that may reach that separate server. Null if the view has no
+   * `match-clients`.
+   */
   readonly audience?: Statement | null;
   /** The views whose zones are reported as lost. */
   readonly others?: readonly View[];
@@ -69,10 +72,13 @@ export function chooseBindView(
     return readImplicitView(draft, statements, lists);
 
   const views = allViews.filter(isClassIn);
+  // Only a view without a restricting `match-destinations` or `match-recursive-only` can be the
+  // usual one.
   const viewsByClient = views.filter(
     (view) => listConditions(view, lists, ["match-destinations"]).length === 0,
   );
   const audiences = readAudiences(viewsByClient, lists);
+  // `audiences.usual` is the index of the view that a client gets if no list names it.
   const candidate = viewsByClient[audiences.usual];
   const usual = candidate && !isBehindPublicView(views, candidate, lists) ? candidate : undefined;
 
@@ -86,6 +92,8 @@ export function chooseBindView(
   }
   if (wanted !== undefined) return readWantedView(draft, views, chosen!, { lists, usual });
 
+  // `geo` has the views that each serve a part of the public, the usual one first. `guards` has the
+  // reason for each view that is kept private.
   const { geo = null, guards = new Map() } = usual
     ? classifyViews(draft, audiences, databases)
     : {};
@@ -116,15 +124,18 @@ function isBehindPublicView(
   const readList = createListReader(lists);
   return views.slice(0, views.indexOf(view)).some((earlier) => {
     const destinations = findStatement([blockOf(earlier)], "match-destinations");
+    // Only a view whose sole condition is `match-destinations` takes all clients of an address.
     if (destinations === null || listConditions(earlier, lists).length !== 1) return false;
     if (isOpen(lists, destinations)) return false;
 
+    // `true` lists only the tests that admit, not those that exclude.
     return listLeaves(readList(destinations), true).some(
       (leaf) => leaf.kind === "networks" && !leaf.prefixes.every(isPrivateNetwork),
     );
   });
 }
 
+/** Reads a view, and replaces each zone with `in-view` by its definition. */
 function readView(views: readonly Statement[], view: Statement): View {
   const homes = new Map<Statement, string>();
   const statements = blockOf(view).map((written) => {
@@ -146,6 +157,7 @@ function readWantedView(
   const conditions = listConditions(wantedView, lists);
   if (wantedView === usual && conditions.length === 0) return view;
 
+  // The view is restricted, by its own conditions or because earlier views take some clients.
   const apart = 1 + views.indexOf(wantedView);
   const earlierViews = views.slice(0, apart - 1).map(nameOf);
   const exclusion =
@@ -225,7 +237,11 @@ function noteOmittedView(
   return true;
 }
 
-/** Returns the text of each statement that restricts the clients of a view. */
+/**
+ * Returns the text of each statement that restricts the clients of a view. `names` are the lists to
+ * look at: by default `match-clients` and `match-destinations`. `match-recursive-only` always
+ * counts.
+ */
 function listConditions(view: Statement, lists: BindLists, names = VIEW_LISTS): readonly string[] {
   const scopes = [blockOf(view)];
   const recursive = findStatement(scopes, "match-recursive-only");
@@ -236,6 +252,7 @@ function listConditions(view: Statement, lists: BindLists, names = VIEW_LISTS): 
   return limits.map((limit) => `${keyword(limit)} ${printArguments(limit)}`);
 }
 
+/** Returns the name of the view after `in-view`, or "" for an ordinary zone. */
 const findHome = (zone: Statement): string =>
   wordOf(findStatement([blockOf(zone)], "in-view")?.parts[1]);
 
@@ -256,6 +273,8 @@ function resolveInView(views: readonly Statement[], zone: Statement): Statement 
     (statement) =>
       keyword(statement).startsWith("allow-") && !/recursion|cache/.test(keyword(statement)),
   );
+  // The view's lists go before the zone's own statements, because the last statement of a kind
+  // counts.
   return {
     ...definition,
     parts: [...definition.parts.slice(0, -1), [...viewAccessLists, ...blockOf(definition)]],
