@@ -3,7 +3,8 @@
  * `azimuth import gdnsd`: converts the configuration and zones of gdnsd 3 to azimuth.yaml and zone
  * files.
  *
- * The zones determine what is converted: resources that their DYNA and DYNC records use become
+ * DYNA and DYNC are gdnsd's records that a plugin answers. Each names a resource of that plugin, as
+ * `plugin!resource`. The zones determine what is converted: the resources that they use become
  * policies, pools, maps and probes. Unused ones get a note. As in gdnsd, all other files are looked
  * up beside the file `config`.
  */
@@ -69,7 +70,11 @@ function fillDraft(draft: Draft, file: string, read: ReadText, help: GdnsdHelp):
   const options = fillOptions(draft, readSection("options"));
   const plugins = readSection("plugins");
 
+  // Maps and resources are converted once, but their notes concern every name that uses them.
+  // `held.once` caches a result with its notes, and `held.release` writes the notes for one name.
   const held = holdNotes(draft);
+  // A watch is the result of gdnsd's health checks (`service_types`): the probes that an address
+  // must pass.
   const watches = createServiceTypeLookup(held, readSection("service_types"), options.stateFolder);
   const maps = createMapConverter(held, { file, read, readDatabase: help.readDatabase }, plugins);
   const context: ResourceContext = {
@@ -77,6 +82,7 @@ function fillDraft(draft: Draft, file: string, read: ReadText, help: GdnsdHelp):
     plugins,
     watchOf: watches.watchOf,
     mapOf: maps.mapOf,
+    /** Collects each `plugin!resource` that is looked up. */
     used: new Set(),
     lookups: { count: 0 },
   };
@@ -132,9 +138,10 @@ function createRecordConverter(held: HeldNotes, context: ResourceContext, option
   return ({ at, owner, source, ...ttl }: DynamicRecord, zone: string): SteeredName => {
     const [ttlMax, ttlMin] = [clamp(ttl.ttlMax), clamp(ttl.ttlMin)];
     const converted = held.once(`record ${source} ${ttlMax}/${ttlMin}`, () => {
+      // Split at the first `!`.
       const [plugin = "", resource = ""] = source.split(/!(.*)/s);
-      const lines = resolveGdnsdResource(context, plugin, resource, at);
-      return convertResourceToSteering(draft, { ...options, source, ttlMax, ttlMin }, lines);
+      const stagesByRow = resolveGdnsdResource(context, plugin, resource, at);
+      return convertResourceToSteering(draft, { ...options, source, ttlMax, ttlMin }, stagesByRow);
     });
     held.release({ zone, name: normalizeImportedName(owner) });
     return { ...converted, at, owner };
@@ -145,6 +152,7 @@ function createRecordConverter(held: HeldNotes, context: ResourceContext, option
 const FLAT_PLUGINS = ["multifo", "weighted", "simplefo", "static"];
 /** The keys of such a hash that are settings, and not resources. */
 const PLUGIN_SETTINGS = ["service_types", "up_thresh", "ignore_health", "multi"];
+/** The remaining plugins. If they have resources, these are under `resources`. */
 const OTHER_PLUGINS = [
   "metafo",
   "geoip",

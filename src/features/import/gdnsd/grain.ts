@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the granularity of a map that is imported from gdnsd.
+ * Chooses the granularity of a map that is imported from gdnsd: the finest level of places that it
+ * distinguishes. A row assigns datacenters to a location, such as `EU/DE/BY/Munich` (continent,
+ * country, subdivision, city), or to a list of networks, `net/<id>`.
  *
- * gdnsd merges places with the same datacenters, so cities cost it nothing. In Azimuth each city
- * would be a region, and the largest databases have more cities than a map may have regions. With
- * such a database, a city with its own datacenters becomes a list of networks, and distances are
- * measured from regions.
+ * gdnsd merges places with the same datacenters, so cities cost it nothing. In Azimuth each
+ * distinguished place is a region of the map, and the largest databases have more cities than a map
+ * may have regions. With such a database, a city with its own datacenters becomes a list of
+ * networks, and distances are measured from subdivisions.
  */
 
 import { REGIONS_MAX } from "../../../base/layout/limits.ts";
@@ -39,10 +41,14 @@ export interface GranularityInput {
   readonly byDistance: boolean;
   /** The rows of cities may be replaced by rows of networks. */
   readonly rows: Rows;
+  /** The map's lists of networks, by id. Those of cities are added here. */
   readonly networks: Networks;
 }
 
-/** The granularity needed for locations with this many parts. */
+/**
+ * The granularity needed for locations with this many parts. Without locations (0) it is the
+ * default, `country`.
+ */
 const GRANULARITY_BY_DEPTH = ["country", "continent", "country", "subdivision", "city"] as const;
 
 /**
@@ -59,6 +65,8 @@ export function chooseMapGranularity(
 
   const depth = findMaxDepth(rows);
   if (!byDistance) return GRANULARITY_BY_DEPTH[depth]!;
+  // Distances need the finest level that fits. `cities` is empty if the database could not be read;
+  // then `city` is chosen only if a row names one.
   if (hasFewCities && cities.size > 0) return "city";
 
   const text = `clients are located by region, since the database has too many cities (${cities.size})`;
@@ -90,6 +98,8 @@ function replaceCitiesByNetworks({
   const prefixesByRecord = database.records.map((record) =>
     prefixesByCity.get(pathOfRecord(record, "city")),
   );
+  // The database's networks are parallel arrays: first address, prefix length, and index of the
+  // record. An IPv6 address has only its first two 32-bit words.
   const { v4Starts, v4Lengths, v4Records, v6High, v6Low, v6Lengths, v6Records } = database;
   v4Records.forEach((record, i) => {
     prefixesByRecord[record]?.push(printPrefix(prefixOfWords([v4Starts[i]!], v4Lengths[i]!)));
@@ -131,6 +141,7 @@ function createCoverTest(networks: readonly string[]): (prefix: string) => boole
   const lengths = new Set(
     networks.map((network) => Number(network.slice(network.indexOf("/") + 1))),
   );
+  // Cut the prefix to each length that occurs among the networks, and look that up.
   return (text) => {
     const { family, octets, length } = parsePrefix(text) as Prefix;
     return [...lengths].some((outerLength) => {
@@ -142,6 +153,7 @@ function createCoverTest(networks: readonly string[]): (prefix: string) => boole
 
 /** Builds a prefix from 32-bit words: one for IPv4, four for IPv6. */
 export function prefixOfWords(words: readonly number[], length: number): Prefix {
+  // The array keeps the low eight bits of each shifted word.
   const octets = Uint8Array.from(words.flatMap((word) => [24, 16, 8, 0].map((by) => word >>> by)));
   return { family: words.length === 1 ? 4 : 6, octets, length };
 }

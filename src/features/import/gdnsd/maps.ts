@@ -4,9 +4,9 @@
  * serve which clients, and an entry is added to Azimuth's section `maps` that distinguishes the
  * same clients.
  *
- * In gdnsd, clients that are not in the database get the map's default. In Azimuth they count as
- * clients at a location named in the map, so this must be a location whose clients also get that
- * default.
+ * In gdnsd, clients that are not in the database get the map's default. Azimuth instead treats them
+ * as clients at one location, the map's option `default`. So a location must be found whose clients
+ * get gdnsd's default datacenters.
  */
 import { resolve } from "node:path";
 import { countries } from "../../../base/common/countries.ts";
@@ -87,6 +87,7 @@ export function convertGdnsdMap(source: MapSource, name: string, value: Value): 
   if (written === undefined) throw new ImportError(at, `map ${name} has no datacenters`);
   const datacenters = expectTexts(written, "datacenters");
   const points = readCoordinates(hash, name, datacenters);
+  // With coordinates, a list may be `auto`, and the default is by distance too.
   const listOf = createListReader(name, datacenters, points.size > 0);
 
   const database = openDatabase(source, name, entries.get("geoip2_db"));
@@ -98,6 +99,7 @@ export function convertGdnsdMap(source: MapSource, name: string, value: Value): 
     defaultDatacenters,
   );
   const nets = readNets(source, entries.get("nets"));
+  // This also adds a row for each list of networks to `rows`.
   const networks = { ...convertGdnsdNets({ draft, map: name, rows, listOf }, nets) };
   noteAutoLimit(draft, name, hash, points.size);
 
@@ -125,6 +127,7 @@ function addMapEntry(
   networks: ReturnType<typeof convertGdnsdNets>,
 ): void {
   const { id, at, rows, points } = map;
+  // This may add a row, and `chooseMapGranularity` may change `rows` and `networks`.
   const unknownClientPlace = choosePlaceForUnknown(map);
 
   const byDistance = points.size > 0;
@@ -159,6 +162,10 @@ function createListReader(name: string, datacenters: readonly string[], byDistan
 const resolveGeoipPath = ({ file }: MapSource, path: string): string =>
   resolve(folderOf(file), "geoip", path);
 
+/**
+ * Reads the map's database. `walked` has all its networks and records, and is null if there is no
+ * database or it cannot be read.
+ */
 function openDatabase(source: MapSource, name: string, path: Value | undefined) {
   if (path === undefined) return { file: null, walked: null };
   const file = resolveGeoipPath(source, expectText(path, "geoip2_db"));
@@ -187,6 +194,7 @@ function readCoordinates(
       if (!datacenters.includes(datacenter)) {
         throw new ImportError(value.at, `map ${name}: ${datacenter} is not among its datacenters`);
       }
+      // The defaults are out of range, so that a missing number fails the test.
       const [latitude = 91, longitude = 181] = expectTexts(value, datacenter).map(Number);
       const isPoint = Math.abs(latitude) <= 90 && Math.abs(longitude) <= 180;
       if (isPoint && (value as List).items.length === 2)
@@ -204,6 +212,7 @@ function noteAutoLimit(
   datacenterCount: number,
 ): void {
   const written = entries.get("auto_dc_limit");
+  // gdnsd tries only the nearest 3 datacenters by default; 0 means all.
   const limit = expectInteger(written, "auto_dc_limit", [0, 1_000_000], 3);
   if (limit === 0 || limit >= datacenterCount) return;
   const text = `after the nearest ${limit} datacenters Azimuth tries the others too`;
@@ -213,6 +222,7 @@ function noteAutoLimit(
 /** The most places that a note lists. */
 const NAMED_MAX = 5;
 
+/** Notes the places in which some clients get another order of datacenters than in gdnsd. */
 function noteMoved(draft: Draft, name: string, map: GdnsdMap, database: WalkedDatabase): void {
   const { at, datacenters, points, rows } = map;
   const ordered = datacenters.flatMap((datacenter) => points.get(datacenter) ?? []);
@@ -228,7 +238,10 @@ function noteMoved(draft: Draft, name: string, map: GdnsdMap, database: WalkedDa
   note(draft, at, `map ${name}: ${text}: ${why}`);
 }
 
-/** Chooses the option under which the map names its database file. */
+/**
+ * Chooses the option under which the map names its database file: `city` if distances are needed,
+ * or if the database has places below countries. If it could not be read, its file name decides.
+ */
 function chooseDatabaseKind(
   file: string,
   database: WalkedDatabase | null,
@@ -249,6 +262,7 @@ const PREFERRED_CONTINENTS = ["EU", "NA", "AS", "SA", "OC", "AF", "AN"];
  */
 function choosePlaceForUnknown({ datacenters, rows, points }: GdnsdMap): string {
   const defaultRow = rows.get("default")!;
+  // The row of the path, or else of its continent (the first two letters), or else the default.
   const rowAt = (path: string): readonly string[] =>
     rows.get(path) ?? rows.get(path.slice(0, 2)) ?? defaultRow;
 
@@ -259,7 +273,9 @@ function choosePlaceForUnknown({ datacenters, rows, points }: GdnsdMap): string 
     return UNINHABITED;
   }
 
-  // Without coordinates gdnsd uses the written order, so look for a country that is nearest to the first datacenter.
+  // The default is by distance. An unknown client has no coordinates, so gdnsd gives it the
+  // datacenters in their written order. Look among the countries that are served by distance, and
+  // whose nearest datacenter is the first one. Take the one closest to it.
   const first = points.get(datacenters[0]!);
   const candidates = [...countries].flatMap(([code, { continent, latitude, longitude }]) => {
     const km = (point: Point) => distanceKm(latitude, longitude, point.latitude, point.longitude);

@@ -29,9 +29,13 @@ export interface GdnsdOptions {
   readonly stateFolder: string;
 }
 
+/** The largest TTL that the options may have: 2^28 - 1 seconds. */
 const TTL_LIMIT = 0x0fff_ffff;
 
-/** Options of the node that are converted, each by a function. */
+/**
+ * The options that become settings of `node`, each with its converter. The last arguments of
+ * `expectInteger` are the allowed range and the default; that is 0 where a value is always present.
+ */
 const CONVERTED: Readonly<Record<string, (draft: Draft, value: Value, name: string) => void>> = {
   tcp_timeout: (draft, value, name) => {
     draft.node.set("limits", { tcpIdleSecs: expectInteger(value, name, [5, 1800], 0) });
@@ -91,6 +95,10 @@ const HINTS: Readonly<Record<string, string>> = {
   zones_strict_data: "write `strict: true` in `zoneDefaults` to refuse zones with warnings",
 };
 
+/**
+ * Writes the server-wide options to the draft, and returns those that zones and steered names need.
+ * Defaults are gdnsd's.
+ */
 export function fillOptions(draft: Draft, options: Hash): GdnsdOptions {
   const { entries } = options;
   for (const [name, value] of entries) {
@@ -123,6 +131,9 @@ function describeUnmapped(what: string, name: string): string {
   return `${what} is not mapped${hint}`;
 }
 
+/**
+ * `listen` is missing or `any`, a hash of addresses with their settings, or a list of addresses.
+ */
 function fillListen(draft: Draft, listen: Value | undefined, port: number): void {
   if (listen === undefined || (listen.kind === "text" && listen.text === "any")) {
     draft.listen.push(`*:${port}`);
@@ -145,8 +156,10 @@ function fillListen(draft: Draft, listen: Value | undefined, port: number): void
   }
 }
 
+/** Whether a listener expects the PROXY protocol. */
 const isProxy = ({ entries }: Hash): boolean => expectFlag(entries.get("tcp_proxy"), "tcp_proxy");
 
+/** Matches `[IPv6]` or IPv4, each with an optional `:port`, or a bare IPv6 address. */
 const LISTEN = /^(?:\[([\da-f:.]+)\](?::(\d+))?|([\d.]+)(?::(\d+))?|([\da-f:.]+))$/i;
 
 function addListen(draft: Draft, at: Place, text: string, port: number): void {

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts the places of a gdnsd map to our locations.
+ * Converts the places of a gdnsd map to rows. gdnsd nests them: `EU => { DE => { BY => [dc1],
+ * default => [dc2] } }`. A row has a location, such as `EU/DE/BY`, and its list of datacenters.
  *
- * gdnsd looks for the keys below a country at any depth of its database: `FR => { Paris => … }`
- * applies to Paris in any region, unless the region has its own key. Our locations include every
- * level, and the innermost applies. So each record of the database is looked up as in gdnsd, and
- * the rows are made from the results. Without the database a short key is read as a region, and
- * other keys get a note. As in gdnsd, the case of ASCII letters in a key does not matter.
+ * gdnsd lets a map skip levels below a country: `FR => { Paris => … }` applies to Paris in any
+ * region, unless the region has its own key. Our locations include every level, and the innermost
+ * applies. So each record of the database is looked up as in gdnsd, and the rows are made from the
+ * results. Without the database a short key is read as a region, and other keys get a note. As in
+ * gdnsd, the case of ASCII letters in a key does not matter.
  */
 import { continentOf, continents } from "../../../base/common/countries.ts";
 import { cleanPathPart } from "../../../steering/geo/location.ts";
@@ -42,12 +43,16 @@ export function convertGdnsdPlaces(
   for (const [continent, value] of listPlaces(map)) {
     if (!continents.has(continent)) {
       const text = `it is not a continent (${[...continents.keys()].join(", ")})`;
+      // HARMLESS marks a note that changes no answer: here, because gdnsd never matched the key
+      // either.
       const isUnused = context.database?.records.every((record) => record.continent !== continent);
       const effect = isUnused ? HARMLESS : undefined;
       note(context.draft, value.at, `map: ${continent} is left out: ${text}`, effect);
       continue;
     }
 
+    // At each level, a value is either a list of datacenters, or a hash of inner places with an
+    // optional `default`.
     const continentDefault = value.kind === "hash" ? value.entries.get("default") : value;
     if (continentDefault !== undefined) rows.set(continent, context.listOf(continentDefault));
     if (value.kind !== "hash") continue;
@@ -61,7 +66,8 @@ export function convertGdnsdPlaces(
   return rows;
 }
 
-const upper = (key: string): string => key.replace(/[a-z]+/g, (letters) => letters.toUpperCase());
+const upperAscii = (key: string): string =>
+  key.replace(/[a-z]+/g, (letters) => letters.toUpperCase());
 
 const cache = new WeakMap<Hash, ReadonlyMap<string, Value>>();
 
@@ -74,7 +80,7 @@ function listPlaces(hash: Hash): ReadonlyMap<string, Value> {
   if (cached !== undefined) return cached;
   const places = new Map<string, Value>();
   for (const [key, value] of hash.entries) {
-    if (key !== "default" && !places.has(upper(key))) places.set(upper(key), value);
+    if (key !== "default" && !places.has(upperAscii(key))) places.set(upperAscii(key), value);
   }
   cache.set(hash, places);
   return places;
@@ -92,9 +98,11 @@ interface CountryKey {
   readonly records: readonly GeoRecord[];
 }
 
+/** Adds the rows for one country of the map, and for the places in it. */
 function addCountry(context: PlaceContext, rows: Rows, key: CountryKey): void {
   const { draft, database, listOf } = context;
   const { continent, country, value } = key;
+  // Only records on the map's continent, or without a continent, reach this key in gdnsd.
   const records = key.records.filter((record) => (record.continent || continent) === continent);
   const ourContinent = continentOf(country);
   if (ourContinent === null) {
@@ -120,6 +128,7 @@ function addCountry(context: PlaceContext, rows: Rows, key: CountryKey): void {
 }
 
 interface Country {
+  /** The country's hash in the map. */
   readonly country: Hash;
   /** Datacenters of the country as a whole. */
   readonly usual: readonly string[];
@@ -151,15 +160,16 @@ function addRegions(context: PlaceContext, rows: Rows, { country, usual, records
   // regions at all.
   const effect = records.every(({ subdivision }) => subdivision === "") ? HARMLESS : undefined;
   for (const [key, value] of country.entries) {
-    if (key === "default" || matchedKeys.has(upper(key))) continue;
+    if (key === "default" || matchedKeys.has(upperAscii(key))) continue;
     const text = "it matches no city and no first-level region in the database";
     note(context.draft, value.at, `map: ${key} is left out: ${text}`, effect);
   }
 }
 
 /**
- * Looks up a record below its country as gdnsd does. The keys that match are added to
- * `matchedKeys`.
+ * Looks up a record below its country as gdnsd does: first its region, then its city. If the region
+ * has no key, the city is looked for directly in the country. The result is the matching list, or
+ * else the innermost `default`, or else `usual`. The keys that match are added to `matchedKeys`.
  */
 function lookUp(
   { listOf }: PlaceContext,
@@ -171,9 +181,9 @@ function lookUp(
   let list = usual;
   let hash = country;
   for (const name of [subdivision, city]) {
-    const value = listPlaces(hash).get(upper(name));
+    const value = listPlaces(hash).get(upperAscii(name));
     if (value === undefined) continue;
-    matchedKeys.add(upper(name));
+    matchedKeys.add(upperAscii(name));
     if (value.kind !== "hash") return listOf(value);
     const defaultValue = value.entries.get("default");
     if (defaultValue !== undefined) list = listOf(defaultValue);
@@ -198,7 +208,7 @@ function guessRegions(
 
   for (const [key, value] of country.entries) {
     if (key === "default") continue;
-    const region = upper(key);
+    const region = upperAscii(key);
     // `Ulm` is a city, `by` and `BY` are a region.
     if (!/^(?:[A-Z0-9]{1,3}|[a-z0-9]{1,3})$/.test(key)) {
       const text = `write \`${path}/<region>/${key}\` in \`match\``;
@@ -239,6 +249,8 @@ function addCountriesOfOtherContinents(
     const databaseContinents = [
       ...new Set(records.map(({ continent }) => continent || ourContinent)),
     ];
+    // The datacenters that gdnsd gives the country under each of these continents: its own list, or
+    // else that of the continent, or else the default.
     const lists = databaseContinents.map((continent) => {
       const continentValue = listPlaces(map).get(continent);
       const value =
@@ -254,6 +266,8 @@ function addCountriesOfOtherContinents(
     }
 
     const path = `${ourContinent}/${country}`;
+    // Add a row only if the country has none, and would inherit other datacenters from our
+    // continent.
     if (!rows.has(path) && String(rows.get(ourContinent) ?? usual) !== String(lists[0]))
       rows.set(path, lists[0]!);
   }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Converts a resolved gdnsd resource to the steering form that all importers share
- * (src/steering/translate/form.ts). The input has a list of stages for each row of the map, where a
- * stage is a set of addresses that serve together, in failover order. A stage becomes a record set,
- * and a resource that another one refers to becomes a nested route.
+ * (src/steering/translate/form.ts). The input, `Lines`, has a list of stages in failover order for
+ * each row (location) of the map. A stage is a set of addresses that serve together. The output is
+ * a route, which has a list of tiers for each row. A stage becomes a tier that is a record set, and
+ * a resource that another one refers to becomes a tier that is a nested route.
  *
  * Invariants
  *   G1  A client gets addresses of the datacenters in its row only, as in gdnsd.
@@ -48,6 +49,7 @@ export function convertResourceToSteering(
   const { usable, names: answersWithNames } = keepOneKind(draft, request, lines);
   noteThresholdWithoutFallback(draft, source, lines.at, usable);
   const stages = [...usable.values()].flat();
+  // A stage's `ttlSecs` is the time that gdnsd needs to notice its failure.
   const shortestTtlSecs = stages.reduce((least, { ttlSecs }) => Math.min(least, ttlSecs), ttlMax);
 
   return {
@@ -60,12 +62,18 @@ export function convertResourceToSteering(
   };
 }
 
+/**
+ * Builds the route of a resource from `usable`, its rows after `keepOneKind`. It recurses for each
+ * referenced resource that gets a policy of its own.
+ */
 function buildRoute(draft: Draft, request: SteerRequest, lines: Lines, usable: Rows): Route {
   const { source, ttlMax } = request;
   // The route of each referenced resource; null if its stages are inlined as record sets.
   const nestedRoutes = new Map<Stage["from"], Route | null>();
   const recordSets = new Map<Stage, RecordSet>();
 
+  // `from` is the referenced resource that the stage comes from, if any. All stages of a nested
+  // resource convert to the same route.
   const convertStage = (stage: Stage): Tier => {
     const { from } = stage;
     if (!nestedRoutes.has(from)) {
@@ -84,12 +92,17 @@ function buildRoute(draft: Draft, request: SteerRequest, lines: Lines, usable: R
   const rows = new Map(
     [...usable].map(([location, list]) => {
       const tiers = cutAtEmptyStage(draft, source, lines.at, list).map(convertStage);
+      // The set reduces the repeats of a nested route to one tier.
       return [location, [...new Set(tiers)]];
     }),
   );
 
+  // The name is the part after `!`. Only the plugin null has none.
   const [, name = NOBODY.name] = source.split(/!(.*)/s);
   return {
+    /**
+     * The first free id is used. The second serves a record with the same resource and another TTL.
+     */
     ids: [name, `${name}-${ttlMax}`],
     rows,
     isTogether:
@@ -105,6 +118,7 @@ function buildRoute(draft: Draft, request: SteerRequest, lines: Lines, usable: R
  */
 function getsOwnPolicy(from: NonNullable<Stage["from"]>, { map }: Lines, usable: Rows): boolean {
   if (from.lines.map !== null && from.lines.map !== map) return false;
+  // In each row, the resource is either not used, or used with all its stages, none of them empty.
   return [...usable].every(([location, list]) => {
     const allStages = from.lines.rows.get(location) ?? from.lines.rows.get("default")!;
     const keptStages = list.filter((stage) => stage.from === from);
@@ -130,7 +144,8 @@ function cutAtEmptyStage(draft: Draft, source: string, at: Place, list: readonly
 const CHOICES = { all: "all", each: "each", one: "random" } as const;
 
 function stageToRecordSet({ name, place, members, choice, probes, minUpRatio }: Stage): RecordSet {
-  // A datacenter becomes a POP of the same name, so that it can be drained as a whole.
+  // A datacenter becomes a POP of the same name, so that it can be drained as a whole. `site` is
+  // the member's own datacenter, or else that of the stage.
   const convertMember = ({
     down,
     place: site = place ?? undefined,
@@ -146,6 +161,7 @@ function stageToRecordSet({ name, place, members, choice, probes, minUpRatio }: 
     policyId: name,
     members: members.map(convertMember),
     choice: CHOICES[choice],
+    /** Members have their own datacenter only in a stage that was merged by distance. */
     isNearest: members.some((member) => member.place !== undefined),
     checks: probes,
     ...(minUpRatio !== undefined && { minUpRatio }),
@@ -167,6 +183,7 @@ function noteThresholdWithoutFallback(draft: Draft, source: string, at: Place, u
 type Rows = Lines["rows"];
 
 interface Kind {
+  /** The rows, without the stages of the other kind. */
   readonly usable: Rows;
   /** Answers are names, and not addresses. */
   readonly names: boolean;
@@ -183,6 +200,7 @@ function keepOneKind(draft: Draft, request: SteerRequest, lines: Lines): Kind {
   const firstStages = [...rows.values()].flatMap(
     (list) => list.find((stage) => !isEmpty(stage)) ?? [],
   );
+  // CNAME targets need a strict majority; in a tie, addresses win.
   const names = firstStages.filter(isName).length * 2 > firstStages.length;
 
   const fits = (stage: Stage): boolean => isEmpty(stage) || isName(stage) === names;
@@ -208,6 +226,7 @@ function keepOneKind(draft: Draft, request: SteerRequest, lines: Lines): Kind {
     ([location, list]) => list.length > 0 || rows.get(location)!.length === 0,
   );
   const hasDefault = keptRows.some(([location]) => location === "default");
+  // If the default row was removed, the first remaining row with stages takes its place.
   if (!hasDefault) keptRows.unshift(["default", keptRows.find(([, list]) => list.length > 0)![1]]);
 
   return { usable: new Map(keptRows), names };

@@ -32,6 +32,7 @@ export interface Watch {
 /** Looks up the service types that a resource names, and combines them. */
 export type WatchOf = (names: readonly string[], at: Place) => Watch;
 
+/** The upper limit of a probe's `rise` and of its `fall`. */
 const RISE_MAX = 100;
 const TIMEOUT_MAX_MS = 60_000;
 const ALWAYS_UP: Watch = { probes: [], down: false, ttlSecs: Number.POSITIVE_INFINITY };
@@ -63,6 +64,7 @@ export function createServiceTypeLookup(
 
     used.add(name);
     const what = `service type ${name}`;
+    // `once` converts the type at its first use, and repeats its notes at each later use.
     return held.once(what, () =>
       convertServiceType(held.draft, name, expectHash(type, what), stateFolder),
     );
@@ -94,6 +96,10 @@ const KEYS_BY_PLUGIN: Readonly<Record<string, readonly string[]>> = {
   extmon: ["cmd", "direct"],
 };
 
+/**
+ * Converts one service type, and adds its probe to the draft. The plugins null and static have a
+ * fixed state, and need no probe.
+ */
 function convertServiceType(draft: Draft, name: string, type: Hash, stateFolder: string): Watch {
   const plugin = type.entries.get("plugin");
   if (plugin === undefined) throw new ImportError(type.at, `service type ${name} has no plugin`);
@@ -119,17 +125,23 @@ function convertServiceType(draft: Draft, name: string, type: Hash, stateFolder:
   const id = chooseFreeId(name, draft.steering.probes);
   const service = { draft, name, type, pace: readPace(draft, name, type) };
   const convert = (): ConvertedType => {
+    // extfile reads states from a file, and extmon runs a command (outside.ts).
     if (kind === "extfile") return convertExtfileType(service, stateFolder);
     if (kind === "extmon") return convertExtmonType(service);
     return { probe: { ...readProbeRequest(kind, name, type), ...service.pace } };
   };
 
   const { interval, fall } = readThresholds(type);
+  // Unless the plugin gives a TTL, it is the time that `fall` failed checks take.
   const { probe, ttlSecs = interval * fall } = convert();
   draft.steering.probes.set(id, omitProbeDefaults(probe));
   return { probes: [id], down: false, ttlSecs };
 }
 
+/**
+ * Reads `interval` in seconds, and the numbers of checks that bring an address up (`rise`) and take
+ * it down (`fall`). The last arguments are gdnsd's defaults.
+ */
 function readThresholds({ entries }: Hash) {
   const count = (key: string, otherwise: number) =>
     expectInteger(entries.get(key), key, [1, 65_535], otherwise);
@@ -140,6 +152,7 @@ function readThresholds({ entries }: Hash) {
   };
 }
 
+/** Reads the timing and the thresholds of a probe, cut to our limits. */
 function readPace(draft: Draft, name: string, type: Hash): Pace {
   const { interval, rise, fall } = readThresholds(type);
   const timeout = expectInteger(type.entries.get("timeout"), "timeout", [1, 255], interval / 2);

@@ -4,10 +4,12 @@
  * its map. A stage is a set of addresses that serve together, and the list is in failover order.
  * The type `Lines` holds the result.
  *
- * Resources of metafo and geoip refer to other resources, which may refer to others again. All are
- * flattened into one list, because gdnsd uses the next datacenter when everything inside one is
- * down. Each stage records the resource that it comes from, so that policies can refer to each
- * other in the same way. Cycles, which gdnsd notices only at a query, are reported here.
+ * The plugins in SET_PLUGINS list addresses directly. Resources of metafo and geoip instead have a
+ * `dcmap`, which gives each datacenter its addresses or another resource, which may refer to others
+ * again. All are flattened into one list, because gdnsd uses the next datacenter when everything
+ * inside one is down. Each stage records the resource that it comes from, so that policies can
+ * refer to each other in the same way. Cycles, which gdnsd notices only at a query, are reported
+ * here.
  */
 import { ImportError, note, type Place } from "../draft.ts";
 import { type GdnsdMap, isAuto } from "./maps.ts";
@@ -85,6 +87,10 @@ export function resolveGdnsdResource(
   return { ...lines, rows: new Map(rows) };
 }
 
+/**
+ * Resolves one `plugin!resource`. It recurses through `resolveMeta` and `resolveDatacenter`, and
+ * ends at the plugins that list addresses.
+ */
 function resolveResource(context: ResourceContext, request: ResourceRequest): Lines {
   const { plugin, resource, at, around, place } = request;
   const name = `${plugin}!${resource}`;
@@ -122,6 +128,8 @@ function resolveResource(context: ResourceContext, request: ResourceRequest): Li
   }
 
   const resources = expectHash(scope.entries.get("resources") ?? emptyHash(scope.at), "resources");
+  // `name/dc` selects one datacenter of the resource `name`, unless a resource has exactly that
+  // name.
   const [baseName = "", datacenter] = resource.split("/");
   context.used.add(`${plugin}!${baseName}`);
   const value = resources.entries.get(resource) ?? resources.entries.get(baseName);
@@ -138,6 +146,7 @@ function resolveResource(context: ResourceContext, request: ResourceRequest): Li
 
   if (datacenter === undefined || resources.entries.has(resource)) {
     const lines = resolveMeta(context, meta);
+    // `place` is set if a datacenter of another resource refers to this one.
     const mayGetOwnPolicy = place !== null && around.length < NAMED_DEPTH_MAX;
     return mayGetOwnPolicy ? markStagesWithSource(name, lines) : lines;
   }
@@ -166,6 +175,7 @@ interface Meta {
   readonly hash: Hash;
   /** Settings of the plugin as a whole. */
   readonly scope: Hash;
+  /** The resources that led to this one, and this one itself. */
   readonly around: readonly string[];
   /** The datacenter of the enclosing resource for which this one is resolved. */
   readonly place: string | null;
@@ -189,6 +199,7 @@ function resolveMeta(context: ResourceContext, meta: Meta): Lines {
     if (written === undefined)
       throw new ImportError(hash.at, `resource ${name} has no datacenters`);
     const chain = chainLines(whole, resolver.resolveList(expectTexts(written, "datacenters")));
+    // `together`: A and AAAA come from the same datacenter.
     return { ...chain, together: true, at: hash.at };
   }
 
@@ -200,7 +211,9 @@ function resolveMeta(context: ResourceContext, meta: Meta): Lines {
 }
 
 interface DatacenterResolver {
-  /** The option `skip_first`. */
+  /**
+   * The option `skip_first`: the first datacenter of a list is left out, unless it is the only one.
+   */
   readonly skipsFirst: boolean;
   /** Returns null for a missing datacenter, if `undefined_datacenters_ok` allows that. */
   resolveOne(datacenter: string): Lines | null;
@@ -243,6 +256,7 @@ function resolveRows(whole: Whole, resolver: DatacenterResolver, map: GdnsdMap):
       return [location, stages.length === 0 ? [EMPTY] : stages];
     }
 
+    // The row is `auto`: all datacenters with coordinates compete by distance.
     const candidates = [...map.points.keys()].flatMap((datacenter): [string, Lines][] => {
       const resolved = resolver.resolveOne(datacenter);
       return resolved === null ? [] : [[datacenter, resolved]];
@@ -261,7 +275,8 @@ function skipNearest(
 ): Lines {
   const distanceRowCount = [...map.rows.values()].filter(isAuto).length;
   if (distanceRowCount === 0 || map.points.size === 1) return lines;
-  // A policy skips the nearest datacenter in all of its rows, or in none.
+  // A policy skips the nearest datacenter in all of its rows, or in none. So all rows must be by
+  // distance, and the zone must name this resource directly (`around` has only itself).
   if (distanceRowCount === map.rows.size && around.length === 1) return { ...lines, skip: true };
 
   const text = `skip_first of ${name} is not mapped where datacenters are ordered by distance`;
@@ -269,7 +284,11 @@ function skipNearest(
   return lines;
 }
 
-/** Resolves the entry of one datacenter in a resource's `dcmap`. Returns null if there is none. */
+/**
+ * Resolves the entry of one datacenter in a resource's `dcmap`. Returns null if there is none. The
+ * entry is a reference to another resource, a CNAME target, one or more addresses, or a hash that
+ * defines a resource on the spot.
+ */
 function resolveDatacenter(context: ResourceContext, meta: Meta, datacenter: string): Lines | null {
   const { name, hash, scope, around } = meta;
   const dcmap = hash.entries.get("dcmap");
@@ -278,6 +297,8 @@ function resolveDatacenter(context: ResourceContext, meta: Meta, datacenter: str
   if (value === undefined) return null;
 
   const ownScope = value.kind === "hash" ? [value] : [];
+  // The innermost `plugin` setting applies: that of the entry, of the resource, or of the plugin as
+  // a whole.
   const scopeWithPlugin = [...ownScope, hash, scope].find(({ entries }) => entries.has("plugin"));
   const defaultPlugin =
     scopeWithPlugin === undefined
@@ -287,6 +308,7 @@ function resolveDatacenter(context: ResourceContext, meta: Meta, datacenter: str
   const request = { at, place: datacenter, around, resource: `${name}-${datacenter}` };
 
   if (value.kind === "text") {
+    // A reference is `%plugin!resource`, or `!resource` for the default plugin.
     const [, plugin = defaultPlugin, resource] = /^(?:%([^!]*))?!(.+)$/.exec(value.text) ?? [];
     if (resource !== undefined)
       return resolveResource(context, { ...request, plugin: plugin || defaultPlugin, resource });
@@ -337,11 +359,13 @@ const META_KEYS: ReadonlySet<string> = new Set([
 /** Returns the hash of a datacenter, plus the keys that it inherits from the enclosing hashes. */
 function addInheritedKeys(value: Value, enclosing: readonly Hash[]): Hash {
   const items = value.kind === "array" ? value.items : [value];
+  // Addresses without labels get the labels 1, 2 and so on.
   const ownEntries =
     value.kind === "hash"
       ? [...value.entries]
       : items.map((item, i): [string, Value] => [`${i + 1}`, item]);
 
+  // A later entry replaces an earlier one, so the outermost hash comes first.
   const outerEntries = enclosing.toReversed().flatMap(({ entries }) => [...entries]);
   const rows = [...outerEntries.filter(([key]) => !META_KEYS.has(key)), ...ownEntries];
   return { kind: "hash", at: value.at, entries: new Map(rows) };

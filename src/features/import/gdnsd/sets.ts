@@ -46,6 +46,7 @@ export interface Stage {
   /** The name from which the id of its pool is made. */
   readonly name: string;
   readonly members: readonly Member[];
+  /** The ids of the probes that a member must pass. */
   readonly probes: readonly string[];
   /** The upper limit of gdnsd's TTL while all members are up. */
   readonly ttlSecs: number;
@@ -87,6 +88,7 @@ export interface SetContext {
 export interface SetSource {
   readonly plugin: string;
   readonly name: string;
+  /** The datacenter for which it is resolved; null if there is none. */
   readonly place: string | null;
   readonly value: Value;
   /** The innermost first. */
@@ -119,7 +121,11 @@ const SETTINGS: ReadonlySet<string> = new Set([
   "addrs_v6",
 ]);
 
-/** Converts a resource to its stages, in failover order. */
+/**
+ * Converts a resource to its stages, in failover order. null and static give one fixed answer.
+ * simplefo has a primary and a secondary address. multifo answers with all healthy addresses, and
+ * weighted chooses among them.
+ */
 export function convertSetToStages(context: SetContext, source: SetSource): readonly Stage[] {
   const { plugin, name, place, value } = source;
   const base = { place, name, probes: [], ttlSecs: Number.POSITIVE_INFINITY };
@@ -158,6 +164,10 @@ interface Family {
   readonly scopes: readonly Hash[];
 }
 
+/**
+ * Returns the parts `addrs_v4` and `addrs_v6` of a resource, or the whole resource if it has
+ * neither.
+ */
 function splitByFamily({ value, scopes }: SetSource): readonly Family[] {
   if (value.kind !== "hash") return [{ value, scopes }];
   const familyValues = ["addrs_v4", "addrs_v6"].flatMap((key) => value.entries.get(key) ?? []);
@@ -172,6 +182,9 @@ function splitByFamily({ value, scopes }: SetSource): readonly Family[] {
 const findSetting = (scopes: readonly Hash[], key: string): Value | undefined =>
   scopes.find(({ entries }) => entries.has(key))?.entries.get(key);
 
+/**
+ * Looks up the family's health checks (`service_types`). `down` in the result means always down.
+ */
 function findWatch({ watchOf }: SetContext, { scopes, value }: Family) {
   const types = findSetting(scopes, "service_types");
   return watchOf(
@@ -189,6 +202,8 @@ function mergeFamilies(stages: readonly Stage[]): readonly Stage[] {
   if (first.probes.join() !== second.probes.join() || first.choice !== second.choice) return stages;
 
   const members = [...first.members];
+  // Members with the same label, weight and state become one with both addresses. If only the label
+  // is the same, the IPv6 member gets another id.
   for (const member of second.members) {
     const index = members.findIndex(({ id }) => id === member.id);
     const twin = members[index];
@@ -262,6 +277,10 @@ function readMultifoMembers(
   return { members, choice: "all" };
 }
 
+/**
+ * Reads the members of weighted. An entry is `label => [ address, weight ]`, or a group: a hash of
+ * such entries.
+ */
 function readWeightedMembers(
   { draft }: SetContext,
   { name }: SetSource,
@@ -285,8 +304,9 @@ function readWeightedMembers(
     const text = `the groups of ${name} are not mapped: each answer has one address, chosen from all groups`;
     note(draft, value.at, text);
   }
-  // With one group, `multi` has the opposite effect on its members: gdnsd answers with several of
-  // them without it, and with one if it is set.
+  // Without groups, `multi` gives several addresses in an answer. With one group it has the
+  // opposite effect: gdnsd answers with several members without it, and with one if it is set.
+  // Several groups, and CNAME targets, give one.
   const answersWithSeveral = groups.length === 0 ? multi : groups.length === 1 && !multi;
   return {
     members,
@@ -300,6 +320,7 @@ function readWeightedMember(id: string, { at, items }: List): WrittenMember {
   if (address === undefined || weight === undefined || items.length > 2) {
     throw new ImportError(at, `${id} must be [ address, weight ]`);
   }
+  // gdnsd's weights go up to 2^20 - 1.
   const share = expectInteger(weight, `the weight of ${id}`, [1, 1_048_575], 0);
   return { ...parseAddressOrTarget(address, expectText(address, id)), id, weight: share };
 }
@@ -343,5 +364,6 @@ function readMinUpRatio(
 
   const weights = members.map(({ weight }) => (plugin === "weighted" ? weight : 1));
   const total = weights.reduce((sum, weight) => sum + weight, 0);
+  // If even the lightest member reaches the threshold alone, no ratio is needed.
   return Math.ceil(threshold * total) <= Math.min(...weights) ? undefined : threshold;
 }

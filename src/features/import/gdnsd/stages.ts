@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Combines the stages (sets of addresses in failover order) of several datacenters into those of
- * one gdnsd resource. They follow one after the other, or are merged if the nearest datacenter is
- * to serve.
+ * Combines the stages of several datacenters into those of one gdnsd resource. A stage is a set of
+ * addresses that serve together. `Lines` has a list of stages, in failover order, for each row
+ * (location) of a map. The datacenters' stages follow one after the other, or are merged if the
+ * nearest datacenter is to serve.
  */
 import { type Draft, note, type Place } from "../draft.ts";
 import type { GdnsdMap } from "./maps.ts";
@@ -40,8 +41,8 @@ export function isEmpty({ members }: Stage): boolean {
 }
 
 /**
- * Chains the stages of the parts in failover order. The result has the rows of the first map that a
- * part uses.
+ * Chains the stages of the parts, one part for each datacenter, in failover order. The result has
+ * the rows of the first map that a part uses.
  */
 export function chainLines(resource: Whole, parts: readonly Lines[]): Pick<Lines, "map" | "rows"> {
   const map = parts.find((part) => part.map !== null)?.map ?? null;
@@ -61,6 +62,7 @@ export function listStagesAtRow(
   location: string,
 ): readonly Stage[] {
   return parts.flatMap((part) => {
+    // A part without a map, or with another one, gives all clients its default row.
     if (part.map === map) return part.rows.get(location)!;
     if (part.map !== null) {
       const text = `resource ${name} uses two maps, but a policy has one: all clients get the default of map ${part.map.id}`;
@@ -72,7 +74,8 @@ export function listStagesAtRow(
 
 /**
  * Merges the first stages of all datacenters into one whose members are chosen by distance, then
- * the second stages, and so on.
+ * the second stages, and so on. With A = [a1, a2] and B = [b1], the result is [a1 + b1, a2].
+ * `candidates` are the datacenters by name.
  */
 export function mergeStagesByDistance(
   resource: Whole,
@@ -110,6 +113,7 @@ export function mergeStagesByDistance(
       note(draft, at, `${text}: all now use the method of the one with the fewest addresses`);
     }
 
+    // A stage has one list of probes, so only those that all datacenters share are kept.
     const probes = stages[0]!.probes.filter((probe) =>
       stages.every((stage) => stage.probes.includes(probe)),
     );
@@ -136,7 +140,8 @@ export function mergeStagesByDistance(
 
 /**
  * Picks one way of choosing for stages that may differ in it: the one that gives the fewest
- * addresses.
+ * addresses. `one` gives a single member, `each` gives each member with its own probability, and
+ * `all` gives all.
  */
 export function pickNarrowestChoice(stages: readonly Stage[]): Choice {
   const choices = new Set(stages.filter(hasChoice).map(({ choice }) => choice));

@@ -59,6 +59,7 @@ export function expectTexts(value: Value, what: string): readonly string[] {
   return items.map((item) => expectText(item, what));
 }
 
+/** Reads `true` or `false`. A missing value is false. */
 export function expectFlag(value: Value | undefined, what: string): boolean {
   const text = value === undefined ? "false" : expectText(value, what).toLowerCase();
   if (text === "true" || text === "false") return text === "true";
@@ -123,12 +124,18 @@ interface Cursor {
 }
 
 /**
- * Written so that it never backtracks: a quote that is not closed costs one pass, however long the
- * text.
+ * A quoted text. The pattern never backtracks: a quote that is not closed costs one pass, however
+ * long the text.
  */
 const QUOTED = String.raw`"([^"\\]*(?:\\[\s\S][^"\\]*)*)"`;
+/** A character that needs neither quotes nor an escape. */
 const LETTER = String.raw`[^\s\]\[}{;#,"=\\]`;
+/** A text without quotes: such characters and backslash escapes. */
 const PLAIN = String.raw`((?:\\[\s\S]|${LETTER})${LETTER}*(?:\\[\s\S]${LETTER}*)*)`;
+/**
+ * The alternatives are: white space or a comment, `$include{path}`, punctuation, a quoted text, and
+ * a plain text that does not begin with `$`.
+ */
 const TOKENS = new RegExp(
   String.raw`(\s+|[#;][^\n]*)|\$include\{\s*(?:${QUOTED}|${PLAIN})\s*\}|(=>|[\]\[}{,=])|${QUOTED}|(?!\$)${PLAIN}`,
   "y",
@@ -141,6 +148,7 @@ function parseFile(source: Source): Value {
 
   const at = placeOf(cursor);
   const isArray = isMark(cursor, "[");
+  // A file is an array, or a hash without braces (null). 0 is the depth of nesting.
   const value = isArray ? parseValue(cursor, 0) : parseHash(cursor, null, at, 0);
   if (cursor.token.kind === "end") return value;
   throw new ImportError(placeOf(cursor), `${describeToken(cursor.token)} is not expected here`);
@@ -152,6 +160,9 @@ const isMark = ({ token }: Cursor, text: string): boolean =>
 const describeToken = ({ kind, text }: Token): string =>
   kind === "end" ? "the end of the file" : kind === "include" ? "$include" : JSON.stringify(text);
 
+/**
+ * Reads the next token into `cursor.token`. The loop repeats only to skip white space and comments.
+ */
 function advance(cursor: Cursor): void {
   const { source, pattern } = cursor;
   for (;;) {
@@ -241,6 +252,9 @@ function parseHash(cursor: Cursor, close: "}" | null, at: Place, depth: number):
   return { kind: "hash", at, entries };
 }
 
+/**
+ * Parses a text, an include, a hash or an array. `depth` counts the enclosing hashes and arrays.
+ */
 function parseValue(cursor: Cursor, depth: number): Value {
   const { kind, text } = cursor.token;
   const at = placeOf(cursor);

@@ -3,10 +3,11 @@
  * Reads a zone file of gdnsd (gdnsd.zonefile(5)). It returns the DYNA and DYNC records, which
  * plugins answer, and the text of the zone without them.
  *
- * Our own tokeniser splits the text into entries, and unchanged parts stay as they were written,
- * including comments. Besides these records, gdnsd has syntax that other servers read differently
- * or not at all: the names @Z and @F, a serial beyond 32 bits, a TTL for records before any $TTL, and a $TTL that ends with
- * the file that includes it. A zone with any of these also gets a new text. All other files are
+ * Our own tokeniser splits the text into entries (records and directives), and unchanged parts stay
+ * as they were written, including comments. Besides DYNA and DYNC, gdnsd has syntax that other
+ * servers read differently or not at all: the names @Z (the zone) and @F (the origin at the start
+ * of the file), a serial beyond 32 bits, a default TTL for records before any $TTL, and a $TTL that
+ * ends with the included file. A zone with any of these also gets a new text. All other files are
  * used unchanged.
  *
  * The new text is a single file: included files are inserted.
@@ -79,6 +80,7 @@ interface State {
 /** A file while it is read. */
 interface Source {
   readonly file: string;
+  /** The number of includes that led to this file. */
   readonly depth: number;
   /** The origin at the start of the file, which @F means. */
   readonly first: string;
@@ -109,11 +111,13 @@ export function readGdnsdZone(file: string, options: ZoneOptions): GdnsdZone {
   return { records, notes, negativeTtlSecs, text: isUnchanged ? null : `${head}${out.join("")}` };
 }
 
+/** Reads all entries of a file into `state`. `from` is the place that includes it. */
 function scanFile(state: State, source: Source, from: Place): void {
   const text = readIncluded(source.file, state.options.read, source.depth, from);
   const octets = new TextEncoder().encode(text.endsWith("\n") ? text : `${text}\n`);
   const tokeniser = createTokeniser();
   for (;;) {
+    // `true`: no more input follows. The entry's tokens are then in `tokeniser.list`.
     const status = nextEntry(tokeniser, octets, octets.length, true);
     if (status === Entry.END) return;
 
@@ -129,8 +133,11 @@ function scanFile(state: State, source: Source, from: Place): void {
 const sliceText = ({ list }: Tokeniser, start: number, end: number): string =>
   new TextDecoder("utf-8", { ignoreBOM: true }).decode(list.octets.subarray(start, end));
 
+const DOLLAR_SIGN = 0x24;
+
+/** Whether the entry begins with an unquoted `$`. `blank` means that it begins with white space. */
 const isDirective = ({ list, blank }: Tokeniser): boolean =>
-  !blank && list.octets[list.start[0]!] === 0x24 && (list.flags[0]! & TOKEN_QUOTED) === 0;
+  !blank && list.octets[list.start[0]!] === DOLLAR_SIGN && (list.flags[0]! & TOKEN_QUOTED) === 0;
 
 function handleDirective(state: State, source: Source, tokeniser: Tokeniser, raw: string): void {
   const at = { file: source.file, line: tokeniser.startLine };
@@ -156,6 +163,10 @@ function handleDirective(state: State, source: Source, tokeniser: Tokeniser, raw
   } else state.out.push(raw);
 }
 
+/**
+ * Inserts the text of an included file, and then restores the origin, TTL and owner of the
+ * including file.
+ */
 function handleInclude(state: State, source: Source, tokeniser: Tokeniser, at: Place): void {
   const { list } = tokeniser;
   if (list.count < 2) throw new ImportError(at, "$INCLUDE needs a file");
@@ -184,6 +195,7 @@ function makeAbsolute({ options }: State, { first, origin }: Source, name: strin
   const special = /^(?:(.*)\.)?@([ZF])$/i.exec(name);
   const suffix = special?.[2]?.toUpperCase() === "Z" ? options.apex : first;
   if (special !== null) return special[1] === undefined ? suffix : appendOrigin(special[1], suffix);
+  // A name that ends in an unescaped dot is absolute already.
   return /(?:^|[^\\])\.$/.test(name) ? name : appendOrigin(name, origin);
 }
 
@@ -200,6 +212,7 @@ interface Head {
 /** Finds the type and the TTL of a record. TTL and class may come in either order. */
 function readRecordHead({ list, blank }: Tokeniser): Head {
   let ttl: string | null = null;
+  // Token 0 is the owner, unless the owner is blank.
   for (let i = blank ? 0 : 1; i < list.count; i += 1) {
     const word = tokenText(list, i);
     if (/^\d/.test(word) && ttl === null) ttl = word;
@@ -208,6 +221,7 @@ function readRecordHead({ list, blank }: Tokeniser): Head {
   return { typeAt: list.count, ttl };
 }
 
+/** Moves a DYNA or DYNC record to `state.records`, and copies any other record to the new text. */
 function handleRecord(state: State, source: Source, tokeniser: Tokeniser, raw: string): void {
   const { list, blank } = tokeniser;
   const { typeAt, ttl } = readRecordHead(tokeniser);
@@ -231,10 +245,12 @@ function handleRecord(state: State, source: Source, tokeniser: Tokeniser, raw: s
 
   if (type === "SOA") {
     const ownSecs = ttl === null ? (state.ttl ?? state.options.ttlDefault) : parseSeconds(ttl);
+    // The lower of the SOA's own TTL and its last field (RFC 2308 §3).
     state.negativeTtlSecs = Math.min(ownSecs, tokenTtl(list, list.count - 1));
   }
 
   if (ttl === null && state.ttl === null) state.usesDefault = true;
+  // The serial is the third field of an SOA's data; -1 means no serial.
   const text = rewriteRecord(
     state,
     source,
@@ -243,6 +259,8 @@ function handleRecord(state: State, source: Source, tokeniser: Tokeniser, raw: s
     typeAt,
     type === "SOA" ? typeAt + 3 : -1,
   );
+  // A blank owner repeats the previous one. If that record was removed, the owner must be written
+  // out.
   state.out.push(blank && !state.isOwnerWritten ? `${state.owner}${text}` : text);
   state.isOwnerWritten = true;
 }
@@ -275,8 +293,8 @@ function cutSerial(word: string): string | null {
 }
 
 /**
- * Rewrites a record with its serial cut to 32 bits, and with @Z and @F expanded. These have no
- * meaning in the data of text records. `serialAt` is the index of the serial's token, or -1.
+ * Rewrites a record with its serial cut to 32 bits, and with @Z and @F expanded. In the data of
+ * text records, @Z and @F are ordinary text. `serialAt` is the index of the serial's token, or -1.
  */
 function rewriteRecord(
   state: State,
@@ -292,6 +310,8 @@ function rewriteRecord(
   const isText = typeAt < list.count && /^(?:TXT|SPF|CAA|NAPTR)$/i.test(tokenText(list, typeAt));
   let text = "";
   let copiedUpTo = start;
+  // In a text record, look at most at the first token, the owner. Text between replaced tokens is
+  // copied as it is.
   for (let i = 0; i < (isText ? Math.min(1, typeAt) : list.count); i += 1) {
     const word = tokenText(list, i);
     const serial = i === serialAt ? cutSerial(word) : null;
